@@ -184,14 +184,26 @@ test-kubernetes:
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,tests/kubernetes/test_move.py,PROGRAMS=$(abspath $(KUBERNETES)):$(GO_PROGRAMS)/etcd-3.6)
 
-# Backups in a real S3 server. WEED=PROGRAM names SeaweedFS; otherwise micromamba installs it from conda-forge.
-WEED ?= $(BUILD)/seaweedfs/bin/weed
-.PHONY: test-s3
-test-s3:
+# Backups in real S3 servers. WEED=PROGRAM names SeaweedFS, and MINIO=FOLDER has minio and mc. Otherwise micromamba installs them from
+# conda-forge.
+WEED  ?= $(BUILD)/seaweedfs/bin/weed
+MINIO ?= $(abspath $(BUILD))/minio/bin
+.PHONY: minio test-s3 test-booted
+minio:
+	@test -x $(MINIO)/mc || micromamba create -y -q -p $(abspath $(BUILD))/minio --override-channels -c conda-forge minio-server minio-client
+
+test-s3: minio
 	@.ci/deps s3
 	@command -v $(WEED) >/dev/null || micromamba create -y -q -p $(abspath $(BUILD))/seaweedfs --override-channels -c conda-forge seaweedfs
 	@$(MAKE) -j$(CORES) all
-	@tests/run $(call script_items,tests/s3/test_seaweedfs.py,WEED=$(WEED))
+	@tests/run $(call script_items,tests/s3/test_seaweedfs.py,WEED=$(WEED)) $(call script_items,tests/s3/test_minio.py,MINIO=$(MINIO))
+
+# docs/backups.md on booted machines with the Debian packages (tests/e2e/service/README.md). It needs root.
+test-booted: minio
+	@.ci/deps booted
+	@test -n "$$HOLDFAST_DEBS" || $(MAKE) deb
+	@export HOLDFAST_DEBS=$${HOLDFAST_DEBS:-$(abspath $(BUILD))/deb} MINIO=$(MINIO) && \
+	    tests/e2e/service/machines.sh backup && tests/e2e/service/nfs.sh
 
 # Files of etcd 3.5 to 3.7 and of kine. It needs Go, which builds these programs in GO_PROGRAMS.
 GO_PROGRAMS ?= $(abspath $(BUILD))/go

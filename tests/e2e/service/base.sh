@@ -67,6 +67,35 @@ install_holdfast() {
         { tail -n 20 "$WORK/install.log" >&2; fail "make install"; }
 }
 
+# find_packages: sets $debs to a folder with the Debian packages. That is HOLDFAST_DEBS, or else `make deb` builds them.
+find_packages() {
+    debs=${HOLDFAST_DEBS:-}
+    [ -z "$debs" ] || return 0
+    say "building the packages"
+    make --no-print-directory -C "$(dirname "${BASH_SOURCE[0]}")/../../.." deb BUILD="$WORK/build" >"$WORK/deb.log" 2>&1 ||
+        { tail -n 20 "$WORK/deb.log" >&2; fail "make deb"; }
+    debs=$WORK/build/deb
+}
+
+# install_packages DIRECTORY PACKAGE...: the packages holdfast and holdfast-client, which stay in /packages, and these of Debian.
+install_packages() {
+    find_packages
+    mkdir "$1/packages"
+    cp "$debs"/holdfast_*.deb "$debs"/holdfast-client_*.deb "$1/packages/"
+    say "installing the packages"
+    # shellcheck disable=SC2016  # the inner shell expands it
+    chroot "$1" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
+        printf "#!/bin/sh\nexit 101\n" >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d &&
+        apt-get update -qq && apt-get install -y -qq --no-install-recommends /packages/*.deb "$@" &&
+        apt-get clean && rm /usr/sbin/policy-rc.d' sh "${@:2}" >"$WORK/apt.log" 2>&1 ||
+        { tail -n 20 "$WORK/apt.log" >&2; fail "apt-get in the root"; }
+}
+
+# listing FILE HEADING OPENING: the blocks of that section of a document which begin with ```OPENING.
+listing() {
+    sed -n "/^## $2\$/,/^## /p" "$1" | sed -n "/^\`\`\`$3\$/,/^\`\`\`\$/{/^\`\`\`/d;p}"
+}
+
 # boot_and_check DIRECTORY SCRIPT: boot the root with systemd-nspawn and run the script inside as a unit. It prints a line
 # for each finding, and "ALL DONE" at the end.
 boot_and_check() {

@@ -5,7 +5,7 @@
 #
 # A mode is a function mode_NAME. It finds a root with holdfast installed in $template, and uses the functions above it.
 #   manual   the first commands of docs/security.md make a cluster with TLS and users; then a reload and a reboot
-#   backup   docs/backups.md turns backups on, and restores a lost majority and a lost data centre
+#   backup   docs/backups.md with the Debian packages, and with MinIO as its S3. MINIO names the folder with minio and mc
 #   cloud-init   the bundle of docs/autoscaling.md is the user data of four machines; then one of them leaves
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -40,15 +40,21 @@ add_name() {
     kill -HUP "$dnsmasq"
 }
 
-# add_machine NAME: a copy of the template in $WORK/NAME, with an address and a name. /etc/hosts is as Debian's installer writes it.
-add_machine() {
+# make_root NAME: a copy of the template in $WORK/NAME. /etc/hosts is as Debian's installer writes it.
+make_root() {
     local name=$1 root=$WORK/$1
-    address[$name]=10.78.1.$((${#address[@]} + 1))
     cp -a --reflink=auto "$template" "$root"
     echo "$name" >"$root/etc/hostname"
     printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$name" >"$root/etc/hosts"
     echo "nameserver $name_server" >"$root/etc/resolv.conf"
     systemd-id128 new >"$root/etc/machine-id"
+}
+
+# add_machine NAME: such a root, with an address and a name.
+add_machine() {
+    local name=$1
+    address[$name]=10.78.1.$((${#address[@]} + 1))
+    make_root "$name"
     ip netns add "$net-$name"
     ip -n "$net" link add "v-$name" type veth peer name eth0 netns "$net-$name"
     ip -n "$net" link set "v-$name" master br0 up
@@ -71,7 +77,7 @@ boot() {
     local name
     for name in "$@"; do
         in_own_cgroup "$net-$name" systemd-nspawn --quiet -D "$WORK/$name" --machine="$name" --boot --register=no --keep-unit \
-            --bind="$WORK/srv:/srv" --resolv-conf=off --network-namespace-path="/run/netns/$net-$name" --console=pipe </dev/null >>"$WORK/$name.log" 2>&1 &
+            --resolv-conf=off --network-namespace-path="/run/netns/$net-$name" --console=pipe </dev/null >>"$WORK/$name.log" 2>&1 &
         nspawn[$name]=$!
     done
     for name in "$@"; do
@@ -101,6 +107,7 @@ finish() {
     local name top
     for name in "${!nspawn[@]}"; do power_off "$name"; done
     [ -z "${dnsmasq:-}" ] || kill "$dnsmasq"
+    [ -z "${s3_server:-}" ] || stop_s3
     for name in "${!address[@]}"; do
         ip netns del "$net-$name" || true
         for top in $cgroups; do find "$top/$net-$name" -depth -type d -delete 2>/dev/null || true; done
@@ -194,33 +201,170 @@ mode_manual() {
     eventually "it starts at boot, and finds itself by its address" inside desk holdfastctl -e host3:2379 get greeting
 }
 
-# section HEADING: runs these commands of docs/backups.md. A restore takes the newest point.
+page=$source_tree/docs/backups.md
+good_time=
+sections=0
+
+# section HEADING: runs the commands of this section of docs/backups.md. Only their time of day is replaced.
 section() {
-    # shellcheck disable=SC2016  # the backquotes are those of Markdown
-    inside desk sh -ec "$(sed -n "/^## $1\$/,/^## /p" "$source_tree/docs/backups.md" | sed -n '/^```sh$/,/^```$/{/^```/d;s/ --at 14:05//;p}')"
+    sections=$((sections + 1))
+    check "$1" inside desk bash -e -o pipefail -c "$(listing "$page" "$1" sh | sed "s/14:05/$good_time/")"
 }
 
-lose() {
+mc() { ip netns exec "$net" env -i HOME="$WORK" MC_HOST_s3="https://admin:admin-secret@$name_server" "$MINIO/mc" --insecure "$@"; }
+
+start_s3() {
+    ip netns exec "$net" env -i HOME="$WORK" MINIO_ROOT_USER=admin MINIO_ROOT_PASSWORD=admin-secret MINIO_BROWSER=off MINIO_UPDATE=off \
+        "$MINIO/minio" server --address "$name_server:443" --certs-dir "$WORK/s3-certs" "$WORK/s3" >>"$WORK/s3.log" 2>&1 &
+    s3_server=$!
+    eventually "MinIO runs" mc ls s3
+}
+
+stop_s3() {
+    kill "$s3_server" || true
+    wait "$s3_server" || true
+    s3_server=
+}
+
+# The bucket of the page, with Object Lock. The template trusts the certificate of the server.
+make_bucket() {
+    mkdir "$WORK/s3-certs"
+    check "a certificate for S3" openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=s3.example.org \
+        -addext subjectAltName=DNS:s3.example.org -keyout "$WORK/s3-certs/private.key" -out "$WORK/s3-certs/public.crt"
+    cat "$WORK/s3-certs/public.crt" >>"$template/etc/ssl/certs/ca-certificates.crt"
+    add_name "$name_server" s3.example.org
+    start_s3
+    listing "$page" "The bucket" json | sed '/"Rules"/,$d' >"$WORK/policy"
+    check "a bucket" mc mb --with-lock s3/backups
+    check "with a lock" mc retention set --default compliance 1d s3/backups
+    check "a user" mc admin user add s3 KEY long-secret
+    check "the policy of the page" mc admin policy create s3 holdfast "$WORK/policy"
+    check "is that user's" mc admin policy attach s3 holdfast --user KEY
+}
+
+# replace NAME...: new machines in the place of these. The package's single node runs on each, and has a key.
+replace() {
     local name
     for name in "$@"; do
-        inside "$name" sh -c 'systemctl -q disable --now holdfastd holdfast-backup && rm -r /var/lib/holdfast /etc/holdfast'
+        has_no_key "$name"
+        kill -KILL "$(pgrep -P "${nspawn[$name]}" -x systemd)"
+        power_off "$name"
+        rm -rf --one-file-system "${WORK:?}/$name"
+        make_root "$name"
+    done
+    boot "$@"
+    for name in "$@"; do
+        eventually "the package's node on $name takes a write" inside "$name" holdfastctl put packaged "$name"
     done
 }
 
+has_no_key() {
+    check "the private key is not on $1" not grep -rlF -D skip "$(grep ^AGE "$WORK/desk/root/prod/backup.key")" "$WORK/$1"/{etc,home,root,tmp,var}
+}
+
+desk() { inside desk holdfastctl "$@"; }
+
+is_archived() {
+    [ "$(desk cluster status -o json | grep -o '"archived_revision":[0-9]*' | cut -d: -f2)" -ge "$1" ]
+}
+
+put_and_archive() {
+    eventually "a put of $1" desk put "$1" "$2" -o json
+    eventually "it is archived" is_archived "$(grep -o '"revision":[0-9]*' "$WORK/output" | cut -d: -f2)"
+}
+
+has_values() { [ "$(desk -e "$1:2379" get shop/ --prefix --value-only | xargs)" = "$2" ]; }
+
+is_whole() {
+    local name
+    for name in "${hosts[@]}"; do eventually "$name has: $1" has_values "$name" "$1"; done
+    eventually "three vote" prints '; 3 vote;' desk cluster status
+}
+
+has_a_time() {
+    good_time=$(date -u +%FT%TZ)
+    prints apple desk get shop/a --at "$good_time"
+}
+
+# The AWS CLI runs in the sandboxes of both units. It finds the keys in a file, since there is no metadata service to ask.
+use_credential_process() {
+    local root=$WORK/$1
+    mv "$root/etc/holdfast/s3" "$root/etc/holdfast/aws"
+    listing "$page" "The bucket" ini >"$root/etc/holdfast/s3"
+    printf 'AWS_EC2_METADATA_DISABLED=true\nAWS_SHARED_CREDENTIALS_FILE=/etc/holdfast/aws\n' >"$root/etc/holdfast/environment"
+}
+
+restore_a_snapshot_as_root() {
+    check "snapshot restore, with the package's configuration" inside "$1" sh -ec 'holdfastctl snapshot save holdfast.db
+        systemctl stop holdfastd; rm -rf /var/lib/holdfast/*
+        holdfastctl snapshot restore holdfast.db -f /etc/holdfast/holdfast.conf; systemctl start holdfastd'
+    eventually "the node has the key" prints "^$1\$" inside "$1" holdfastctl get packaged
+}
+
+# Each unit has a mount namespace of its own, which the new mount must reach.
+mount_a_share_late() {
+    echo 'backup = { to = "/srv/holdfast"; };' >>"$WORK/$1/etc/holdfast/holdfast.conf"
+    check "an empty node starts without its share" inside "$1" sh -ec 'systemctl stop holdfastd; rm -rf /var/lib/holdfast/*
+        systemctl start holdfastd holdfast-backup'
+    eventually "it waits" prints 'the directory of the archive does not exist' inside "$1" journalctl -u holdfastd
+    check "the share comes" inside "$1" sh -ec 'mount -t tmpfs share /srv; install -d -o holdfast /srv/holdfast'
+    eventually "the node and the service use it" prints 'a restore was verified' inside "$1" holdfastctl status
+}
+
 mode_backup() {
+    local name
+    make_bucket
     secure_cluster
-    check "the operator writes" inside desk holdfastctl put greeting hello
-    check "backups are turned on" section "Turn it on"
-    eventually "the service verifies a restore" prints 'a restore was verified' inside desk holdfastctl status
-    check "so does the operator" section "See that it works"
-    lose host2 host3
-    check "a lost majority" section "A lost majority"
-    eventually "the data is back" prints hello inside host3 holdfastctl get greeting
-    lose "${hosts[@]}"
-    check "a lost data centre" section "A lost data centre"
-    check "the node could read the archive from its sandbox" prints 'holdfast has backups' inside host1 journalctl -u holdfastd
-    eventually "the data is back again" prints hello inside host3 holdfastctl get greeting
-    eventually "the new cluster is backed up" prints 'a restore was verified' inside desk holdfastctl status
+    listing "$page" "Turn it on" ini | sed s/SECRET/long-secret/ >"$WORK/desk/root/prod/s3"
+    section "Turn it on"
+    put_and_archive shop/a apple
+    section "See that it works"
+    section "Verify every day"
+    check "the job runs as under cron" inside desk env -i -C / HOME=/root PATH=/usr/bin:/bin sh -c "$(inside desk crontab -l | sed -n 's/^@daily //p')"
+    check "the cluster knows it" prints 'a restore was verified' desk status
+
+    section "A drill"
+    check "it has the key" prints '^apple$' echo "$(<"$WORK/output")"
+
+    eventually "the put has its time" has_a_time
+    check "a wrong delete" desk del shop/ --prefix
+    section "A wrong delete"
+    is_whole apple
+
+    stop_s3
+    section "A lost disk"
+    is_whole apple
+    check "host2 has joined without S3" not prints 'will not create' inside host2 journalctl -u holdfastd
+    start_s3
+
+    use_credential_process host2
+    check "host2 loses its disk again" inside host2 bash -c 'systemctl stop holdfastd && rm -r /var/lib/holdfast/{raft.*,group-*}'
+    for name in host1 host3; do check "$name stops" inside "$name" systemctl stop holdfastd holdfast-backup; done
+    check "host2 starts" inside host2 systemctl restart holdfastd holdfast-backup
+    eventually "its node reads the archive with the AWS CLI" prints 'prod has backups' inside host2 journalctl -u holdfastd
+    for name in host1 host3; do check "$name starts" inside "$name" systemctl start holdfastd; done
+    put_and_archive shop/b bread
+    check "its service writes with the AWS CLI" prints 'active on host2' desk status
+    check "the service of host1 starts" inside host1 systemctl start holdfast-backup
+
+    replace host2 host3
+    section "A lost majority"
+    is_whole "apple bread"
+    put_and_archive shop/c cheese
+
+    replace "${hosts[@]}"
+    section "A lost data centre"
+    is_whole apple
+    check "the package's node still has its data" prints host1 inside host1 holdfastctl sql -f /var/lib/holdfast/n1 'SELECT value FROM keys'
+    put_and_archive shop/d dates
+    check "no section with commands was left out" test "$sections" = "$(grep -E '^(## |```sh$)' "$page" | grep -A1 '^## ' | grep -c '^```')"
+
+    has_no_key host2
+    has_no_key host3
+
+    replace host1
+    restore_a_snapshot_as_root host1
+    mount_a_share_late host1
 }
 
 # launch NAME ZONE: a machine of the group. Its user data is node.sh, as a cloud without a metadata service passes it.
@@ -262,10 +406,12 @@ declare -F "mode_${mode//-/_}" >/dev/null || fail "there is no mode $mode"
 WORK=$(mktemp -d "${TMPDIR:-/var/tmp}/holdfast-machines-XXXXXX")
 template=$WORK/template
 trap finish EXIT
-mkdir "$WORK/srv"
 make_base "$template"
-if [ "$mode" = cloud-init ]; then packages=(cloud-init); else packages=(openssh-server openssh-client); fi
-install_holdfast "$template" "${packages[@]}"
+case $mode in
+backup) install_packages "$template" systemd systemd-sysv dbus openssh-server openssh-client ca-certificates age cron awscli ;;
+cloud-init) install_holdfast "$template" cloud-init ;;
+*) install_holdfast "$template" openssh-server openssh-client ;;
+esac
 chroot "$template" systemd-sysusers
 start_network
 "mode_${mode//-/_}"

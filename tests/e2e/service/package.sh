@@ -5,7 +5,6 @@
 # Debian's packages.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
-source_tree=$(cd "$here/../../.." && pwd)
 # shellcheck source=tests/e2e/service/base.sh
 . "$here/base.sh"
 need debootstrap systemd-nspawn make tar dpkg-deb
@@ -14,14 +13,7 @@ WORK=$(mktemp -d "${TMPDIR:-/var/tmp}/holdfast-package-XXXXXX")
 root=$WORK/root
 trap 'rm -rf --one-file-system "$WORK"' EXIT
 
-debs=${HOLDFAST_DEBS:-}
-if [ -z "$debs" ]; then
-    say "building the packages"
-    make --no-print-directory -C "$source_tree" deb BUILD="$WORK/build" >"$WORK/deb.log" 2>&1 ||
-        { tail -n 20 "$WORK/deb.log" >&2; fail "make deb"; }
-    debs=$WORK/build/deb
-fi
-
+find_packages
 make_base "$root"
 echo "127.0.0.1 localhost" >"$root/etc/hosts" # etcd listens on that name
 rm -f "$root/etc/apt/apt.conf.d/docker-clean" # it would delete the downloaded packages after the first installation
