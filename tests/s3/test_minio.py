@@ -85,7 +85,6 @@ class MinIO(unittest.TestCase):
         self.assert_verified()
         self.assertNotIn("cannot ", node.log_text())
         stored = {(v["key"], v["versionId"]) for v in self.versions() if not v.get("isDeleteMarker")}
-        self.assertFalse([key for key, _ in stored if "/." in key], "a check of the bucket has stored a file")
         good_time = datetime.datetime.now(datetime.timezone.utc).isoformat()
 
         # The intruder has the credentials of a node. Not even the administrator can destroy a version.
@@ -100,6 +99,18 @@ class MinIO(unittest.TestCase):
         node.write_config()
         self.assert_verified()
 
+    def test_an_idle_service_tries_its_right_to_write_and_stores_nothing(self):
+        self.mc("mb", "--with-lock", "admin/backups")
+        node = self.begin()
+        self.put("1")
+        self.allow(POLICY.replace('"s3:PutObject", ', ""))
+        self.cluster.services["active"] = self.cluster.services.pop("n1")
+        self.cluster.start_service(node)
+        node.wait_log("cannot write to s3://backups/prod")
+        self.allow(POLICY)
+        node.wait_log('a problem is over was="the service cannot use the archive"', 180)
+        self.assertEqual([version["key"] for version in self.versions() if "/." in version["key"]], [])
+
     def test_a_bucket_that_demands_encryption_by_the_server(self):
         self.mc("mb", "admin/backups")
         policy = json.loads(POLICY)
@@ -107,8 +118,7 @@ class MinIO(unittest.TestCase):
                                     "Condition": {"Null": {"s3:x-amz-server-side-encryption": ["true"]}}})
         self.allow(json.dumps(policy))
         node = self.begin()
-        node.wait_log("cannot write to s3://backups/prod")  # from the check that stores nothing
-        self.assertIn("AccessDenied", node.log_text())
+        node.wait_log("AccessDenied")
         for more, header, expected in (('s3_server_side_encryption = "AES256";', "X-Amz-Server-Side-Encryption", "AES256"),
                                        ('s3_server_side_encryption = "aws:kms"; s3_kms_key_id = "the-key";',
                                         "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id", "the-key")):
