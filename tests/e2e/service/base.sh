@@ -57,7 +57,7 @@ install_holdfast() {
     local root=$1
     say "installing systemd, holdfast and its libraries"
     # shellcheck disable=SC2016  # the inner shell expands it
-    chroot "$root" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
+    env -u TMPDIR chroot "$root" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
         apt-get update -qq && apt-get install -y -qq --no-install-recommends systemd systemd-sysv dbus libsqlite3-0 libconfig9 \
             libnghttp2-14 libhttp-parser2.9 libprotobuf-c1 libjansson4 libc-ares2 libsystemd0 libxxhash0 libssl3 libjwt0 \
             libzstd1 libcurl4 libexpat1 libedit2 libyaml-0-2 "$@" &&
@@ -84,7 +84,7 @@ install_packages() {
     cp "$debs"/holdfast_*.deb "$debs"/holdfast-client_*.deb "$1/packages/"
     say "installing the packages"
     # shellcheck disable=SC2016  # the inner shell expands it
-    chroot "$1" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
+    env -u TMPDIR chroot "$1" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
         printf "#!/bin/sh\nexit 101\n" >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d &&
         apt-get update -qq && apt-get install -y -qq --no-install-recommends /packages/*.deb "$@" &&
         apt-get clean && rm /usr/sbin/policy-rc.d' sh "${@:2}" >"$WORK/apt.log" 2>&1 ||

@@ -27,7 +27,7 @@ for package in "$root"/packages/*.deb; do # the same again as a later version
 done
 
 say "installing systemd into the root; what the packages depend on is only downloaded"
-chroot "$root" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
+env -u TMPDIR chroot "$root" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
     apt-get update -qq &&
     apt-get install -y -qq --no-install-recommends systemd systemd-sysv dbus iproute2 &&
     apt-get install -y -qq --download-only /packages/*.deb etcd-server' >"$WORK/apt.log" 2>&1 ||
