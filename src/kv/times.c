@@ -56,7 +56,7 @@ static size_t count_through(const struct times *t, bool by_stamp, int64_t number
  * A time is doubtful because of the marks on both sides of a jump. If only the earlier ones were removed, it would get a wrong answer.
  * So compaction removes no marks until it has passed the newest jump by JUMP_KEPT_MS.
  */
-static bool shows_recent_jump(const struct kv *kv)
+static bool shows_recent_jump(const struct kv *kv, int64_t needed_revision)
 {
     const struct times *t = &kv->times;
     if (kv->feature_level < FEATURE_LEVEL_0_4 || t->count == 0) {
@@ -64,21 +64,32 @@ static bool shows_recent_jump(const struct kv *kv)
     }
     int64_t era = stamp_era(mark_at(t, t->count - 1)->stamp);
     size_t before_era = count_through(t, true, era * STAMP_ERA_MS - 1);
-    size_t compacted = count_through(t, false, kv->compact_revision - 1);
+    size_t compacted = count_through(t, false, needed_revision - 1);
     if (before_era == 0) {
         return false;
     }
     return compacted <= before_era || mark_at(t, compacted - 1)->stamp - mark_at(t, before_era)->stamp < JUMP_KEPT_MS;
 }
 
+/* A backup service may have read changes that are compacted now, and asks for their marks only when it makes their file. */
+static int64_t first_needed_revision(const struct kv *kv)
+{
+    const struct backup_status *backup = kv_backup_status(kv);
+    if (kv->feature_level < FEATURE_LEVEL_0_4 || backup_is_vacant(backup, kv->cluster_time_us)) {
+        return kv->compact_revision;
+    }
+    return MIN(kv->compact_revision, backup->last.report.archived_revision + 1);
+}
+
 void times_trim(struct kv *kv)
 {
     struct times *t = &kv->times;
     char name[TIME_NAME_MAX];
-    bool keeps_all = shows_recent_jump(kv);
+    int64_t needed = first_needed_revision(kv);
+    bool keeps_all = shows_recent_jump(kv, needed);
     for (size_t i = 0; i < TIMES_TRIMMED_MAX && t->count > 1; i++) {
         /* One mark below the compact revision stays. It shows that the next one has the time of that revision. */
-        if (t->count <= TIME_MARKS_MAX && (keeps_all || mark_at(t, 1)->revision >= kv->compact_revision)) {
+        if (t->count <= TIME_MARKS_MAX && (keeps_all || mark_at(t, 1)->revision >= needed)) {
             return;
         }
         system_remove(kv, name_of(mark_at(t, 0)->revision, name));
