@@ -65,7 +65,7 @@ static enum cli_exit read_past(struct undo *u)
  */
 static enum cli_exit find_revisions(struct undo *u, bool only_archive)
 {
-    struct cli_session session = {.arguments = u->arguments};
+    struct cli_session session = {.arguments = u->arguments, .waits_for = "the count of the keys"};
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     Etcdserverpb__RangeResponse *present = NULL;
     struct view first = u->job.prefix;
@@ -157,18 +157,18 @@ static enum cli_exit run(struct undo *u)
     job->seen_revision = u->arguments->seen_revision != 0 ? u->arguments->seen_revision : u->present_revision;
     print_start(u);
     enum cli_exit code = restore_job_run(job);
-    if (code == CLI_OK) {
+    if (job->finished) {
         print_outcome(u);
     }
     if (u->listing.json) {
         listing_end(&u->listing);
     }
-    if (code != CLI_OK && job->written > 0) {
+    if (!job->finished && job->written > 0) {
         fprintf(stderr,
                 "holdfastctl: %" PRIu64 " keys were written before that; undo with --rev %" PRId64
                 " --seen-rev %" PRId64 " writes the others\n",
                 job->written, u->past.revision, job->seen_revision);
-    } else if (code == CLI_OK && job->kept > 0) {
+    } else if (job->finished && job->kept > 0) {
         fprintf(stderr,
                 "holdfastctl: %" PRIu64 " keys stay as clients have changed them; undo with only --rev %" PRId64
                 " overwrites them too\n",
@@ -186,12 +186,13 @@ static enum err extract_keys(const struct undo *u, uint64_t cluster_id, struct e
                     "an archive may have these keys; expected -f with the configuration of a node that has backup.to");
         return ERR_NOT_FOUND;
     }
-    const struct wish wish = {.revision = u->past.revision, .time_ms = u->past.time_ms, .now_ms = wall_time_now_ms()};
+    const struct restore_request request = {
+        .revision = u->past.revision, .time_ms = u->past.time_ms, .now_ms = wall_time_now_ms()};
     struct config *config = mem_zalloc(sizeof(*config));
     enum archive_machine machine = ANYWHERE;
     enum err error = archive_config_load(u->arguments, &machine, config, problem);
     if (error == OK) {
-        error = extract_prefix(&config->backup, cluster_id, wish, u->job.prefix, out, problem);
+        error = extract_prefix(&config->backup, cluster_id, request, u->job.prefix, out, problem);
     }
     config_free(config);
     mem_free(config);
