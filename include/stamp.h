@@ -18,7 +18,7 @@
 /* The numbers are those of TimeMark.jump in holdfast.proto. */
 enum clock_jump { JUMP_NONE = 0, JUMP_FORWARD = 1, JUMP_BACK = 2 };
 
-/* What the clock has shown, in milliseconds since 1970. */
+/* The time that the clock has shown, in milliseconds since 1970. */
 static inline int64_t stamp_time_ms(int64_t stamp)
 {
     return stamp % STAMP_ERA_MS;

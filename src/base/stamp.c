@@ -2,7 +2,8 @@
 /*
  * stamp.c: see stamp.h.
  *
- * stamp_find trusts the time between two readings if they have one era, and neither is *suspect*. Readings are suspect in two cases:
+ * stamp_find answers a time that the clock has shown once: between two readings of one era, which are not *suspect*. Readings are suspect
+ * in two cases:
  *
  *  1. The clock jumped one way, and the other way within a day. The era between these jumps is suspect.
  *  2. The clock went back, and a gap of that size lies shortly before or after. A node that restarts cannot see that its clock has
@@ -15,6 +16,7 @@
 #define TIME_MS_MAX      (STAMP_ERA_MS - INT64_C(1000000000)) /* leaves room for steps of 1 ms */
 #define ERA_MAX          (STAMP_MAX / STAMP_ERA_MS - 1)
 #define ERROR_LASTS_MS   INT64_C(86400000) /* at most, in case 1 */
+#define SURE_ERROR_MS    INT64_C(3600000)  /* a longer era is only suspect */
 #define ERROR_LASTS_SIZE 100               /* in case 2, an error lasts at most so many times its size */
 
 int64_t stamp_next(int64_t previous, int64_t time_ms, enum clock_jump jump)
@@ -51,8 +53,23 @@ enum clock_jump stamp_jump(int64_t previous, int64_t next)
 struct reading {
     int64_t stamp, time_ms;
     bool suspect;
-    bool between_jumps; /* suspect by case 1 */
+    bool is_error; /* the clock was wrong in its whole era, and right on both sides of that */
 };
+
+static int64_t gap_after(const struct reading *r)
+{
+    return r[1].time_ms - r[0].time_ms;
+}
+
+/* first, last: the readings of an era between two jumps in opposite directions. */
+static bool is_error(const struct reading *first, const struct reading *last)
+{
+    if (first[-1].is_error || last->time_ms - first->time_ms > SURE_ERROR_MS) {
+        return false; /* it may as well be the right time between two errors */
+    }
+    /* The jumps of one error cancel each other. The sum of the two gaps is then the time without writes. */
+    return gap_after(first - 1) + gap_after(last) >= -STAMP_TOLERANCE_MS;
+}
 
 static void suspect_eras(struct reading *r, size_t count)
 {
@@ -63,16 +80,19 @@ static void suspect_eras(struct reading *r, size_t count)
             continue;
         }
         enum clock_jump in = jump_into(r[first].stamp);
-        bool wrong = in != JUMP_NONE && in != out && r[next - 1].time_ms - r[first].time_ms < ERROR_LASTS_MS;
+        bool suspect = in != JUMP_NONE && in != out && r[next - 1].time_ms - r[first].time_ms < ERROR_LASTS_MS;
+        bool error = suspect && first > 0 && is_error(&r[first], &r[next - 1]);
         for (; first < next; first++) {
-            r[first].suspect = r[first].between_jumps = wrong;
+            r[first].suspect = suspect;
+            r[first].is_error = error;
         }
     }
 }
 
-static int64_t gap_after(const struct reading *r)
+/* A clock that is set by hand is not exactly right afterwards. So the gap may be a tenth less. */
+static bool could_undo(int64_t gap_ms, int64_t step_ms)
 {
-    return r[1].time_ms - r[0].time_ms;
+    return gap_ms >= step_ms - MAX(step_ms / 10, (int64_t)STAMP_TOLERANCE_MS);
 }
 
 static void suspect_range(struct reading *first, const struct reading *last)
@@ -89,7 +109,7 @@ static void suspect_before(struct reading *begin, struct reading *last, int64_t 
         if (last->time_ms - r->time_ms > ERROR_LASTS_SIZE * step_ms) {
             return;
         }
-        if (gap_after(r - 1) >= step_ms - STAMP_TOLERANCE_MS) {
+        if (could_undo(gap_after(r - 1), step_ms)) {
             suspect_range(r, last);
             return;
         }
@@ -103,14 +123,14 @@ static void suspect_after(struct reading *first, const struct reading *end, int6
         if (r->time_ms - first->time_ms > ERROR_LASTS_SIZE * step_ms) {
             return;
         }
-        if (gap_after(r) >= step_ms - STAMP_TOLERANCE_MS) {
+        if (could_undo(gap_after(r), step_ms)) {
             suspect_range(first, r);
             return;
         }
     }
 }
 
-/* If the era on one side of a step lies between two jumps, that explains the step. Then the other side is not suspect. */
+/* If the era before a step back is an error, the step is its correction. Then the later readings are not suspect. */
 static void suspect_steps(struct reading *r, size_t count)
 {
     for (size_t i = 0; i + 1 < count; i++) {
@@ -118,20 +138,18 @@ static void suspect_steps(struct reading *r, size_t count)
         if (step_ms <= STAMP_TOLERANCE_MS) {
             continue;
         }
-        if (r[i].between_jumps || !r[i + 1].between_jumps) {
-            suspect_before(r, &r[i], step_ms);
-        }
-        if (!r[i].between_jumps) {
+        suspect_before(r, &r[i], step_ms);
+        if (!r[i].is_error) {
             suspect_after(&r[i + 1], r + count, step_ms);
         }
     }
 }
 
-/* Whether the clock has shown this time between a reading and the next one, and can be trusted there. */
-static bool has_time(const struct reading *r, int64_t time_ms)
+/* Whether the clock has shown this time between a reading and the next one. A gap that leads into or out of an error does not count. */
+static bool has_shown(const struct reading *r, int64_t time_ms)
 {
-    return !r[0].suspect && !r[1].suspect && stamp_jump(r[0].stamp, r[1].stamp) == JUMP_NONE &&
-           r[0].time_ms <= time_ms && time_ms < r[1].time_ms;
+    return r[0].suspect == r[1].suspect && stamp_jump(r[0].stamp, r[1].stamp) == JUMP_NONE && r[0].time_ms <= time_ms &&
+           time_ms < r[1].time_ms;
 }
 
 /* Names the readings that are not suspect, and whose times are nearest to this one. */
@@ -173,15 +191,19 @@ struct stamp_place stamp_find(const int64_t *stamps, size_t count, int64_t time_
     /* A clock that has gone back below earlier readings may still be wrong. Then it says nothing about its future. */
     bool caught_up = r[count].time_ms + STAMP_TOLERANCE_MS >= latest_ms;
     r[count].time_ms = caught_up ? INT64_MAX : r[count].time_ms + STAMP_TOLERANCE_MS;
-    struct stamp_place place = doubt(r, count, time_ms);
-    size_t found = 0;
+    bool is_in_past =
+        caught_up && time_ms < latest_ms; /* a clock that is still behind would claim it for its last reading */
+    struct stamp_place shown = {.answer = STAMP_DOUBTFUL};
+    size_t times_shown = 0, times_trusted = 0;
     for (size_t i = 0; i < count; i++) {
-        if (has_time(&r[i], time_ms)) {
-            place.before = found++ == 0 ? i : place.before;
-            place.after = i;
+        if (has_shown(&r[i], time_ms)) {
+            shown.before = times_shown++ == 0 ? i : shown.before;
+            shown.after = i;
+            times_trusted += !r[i].suspect && !(i == count - 1 && is_in_past);
         }
     }
-    if (found == 1) {
+    struct stamp_place place = times_trusted > 0 ? shown : doubt(r, count, time_ms);
+    if (times_shown == 1 && times_trusted == 1) {
         place.answer = STAMP_FOUND;
         place.stamp = stamp_era(stamps[place.before]) * STAMP_ERA_MS + MIN(time_ms, STAMP_ERA_MS - 1);
     }

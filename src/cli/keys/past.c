@@ -133,6 +133,10 @@ enum cli_exit past_find(struct cli_session *session, struct view key, struct vie
         print_doubt(out->time_ms, &node);
         return CLI_FAILED;
     }
+    /* A clock that has gone back shows old times again, whose own marks may be compacted. The archive may still have them. */
+    if (now_ms - node.now_ms > CLOCKS_APART_MS && out->time_ms < out->oldest_ms) {
+        out->revision = 0;
+    }
     code = ask_kept(session, key, end, out);
     return code == CLI_OK && !out->kept && out->oldest_ms != 0 ? find_oldest(session, key, node.now_ms, &out->oldest_ms)
                                                                : code;
