@@ -188,7 +188,7 @@ static const struct usage_option options[] = {
      .text = "Configuration of a node"},
     FLAG("plan", plan, "Print what a new cluster of only this node would contain; change nothing"),
     TEXT("cluster-id", USAGE_TEXT, cluster_id, "ID", NULL,
-         "Use the backups of this cluster, instead of those with the configuration's name"),
+         "Use the backups of this cluster, if the archive has several or it has another name"),
     TEXT("identity-file", USAGE_FILE, identity_file, "FILE", NULL,
          "The private key of an encrypted archive, instead of backup.identity_file; - is standard input"),
     TEXT("s3-credentials-file", USAGE_FILE, s3_credentials_file, "FILE", NULL,

@@ -25,9 +25,9 @@ class Archived(e2e.Cluster):
         for node in self:
             node.write_config()
 
-    def start_service(self, node: e2e.Node) -> None:
+    def start_service(self, node: e2e.Node, program: str = e2e.HOLDFASTCTL) -> None:
         with open(node.log_path, "ab") as log:
-            self.services[node.name] = e2e.start_process([e2e.HOLDFASTCTL, "backup", "run", "-f", node.config_path],
+            self.services[node.name] = e2e.start_process([program, "backup", "run", "-f", node.config_path],
                                                          stdout=log, stderr=log, env=self.environment)
 
     def start_all(self) -> Archived:

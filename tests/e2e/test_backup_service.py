@@ -2,12 +2,14 @@
 """The backup service where it meets other features: new nodes, relays, recovery, compaction, and an archive that fails."""
 import json
 import os
+import tempfile
 import time
 import unittest
 
 import archive
 import cluster as e2e
 import groups
+import s3_server
 import test_backup_calls
 import test_times
 import users
@@ -115,6 +117,41 @@ class Service(unittest.TestCase):
         c.start_service(c["n2"])
         self.put()
         self.assertEqual((c.report().node, c.report().problem), ("n2", ""))
+
+    def test_doctor_names_an_idle_service_that_has_another_archive(self):
+        c = self.begin(2).start()
+        c.start_service(c["n1"])
+        self.put()
+        os.mkdir(f"{c.directory}/unmounted")
+        c.extra = c.extra.replace(str(c.archive), f"{c.directory}/unmounted")
+        c["n2"].write_config()
+        c.start_service(c["n2"])
+        e2e.wait_until(lambda: "sees no file in" in e2e.run([e2e.HOLDFASTCTL, "-e", c.endpoints, "doctor"])[1], "doctor names it")
+        self.assertEqual(os.listdir(f"{c.directory}/unmounted"), [])
+
+    def test_changes_are_archived_while_the_list_hangs(self):
+        s3 = s3_server.S3Server(self.enterContext(tempfile.TemporaryDirectory()))
+        self.addCleanup(s3.start().kill)
+        c = self.begin(1, s3.settings() + " verify_every_s = 0;").start_all()
+        self.put()
+        c.stop_services()
+        asked = len(s3.requests())
+        s3.inject("stall")
+        c.start_service(c["n1"])
+        e2e.wait_until(lambda: s3.requests()[asked:], "the service asks for a list")
+        self.put()
+        self.assertEqual([request.split()[0] for request in s3.requests()[asked:][:2]], ["GET", "PUT"])
+
+    def test_a_revision_that_is_too_large_brings_a_full_copy(self):
+        c = self.begin(1, extra="watch = { response_bytes_max = 4194304; };").start_all()
+        client = c["n1"].client
+        for i in range(6):
+            client.put(f"big/{i}" + "k" * 1000000, "1")
+        good = self.put()
+        client.delete("big/", "big0")
+        self.put("b")
+        empty = c.empty_node()
+        self.assertEqual([c.restored(empty, "--plan", *words)["keys"] for words in (["--rev", str(good)], [])], [7, 2])
 
     def test_a_copy_that_compaction_overtakes_begins_again_at_full_speed(self):
         """At its pace, the copy would take more than two minutes."""

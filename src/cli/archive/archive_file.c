@@ -81,17 +81,25 @@ static int64_t take_number(const char **at)
     return MAX(number, INT64_C(0));
 }
 
+/* Any value if it is no hexadecimal digit. */
+static unsigned digit_value(char digit)
+{
+    return (unsigned)(digit <= '9' ? digit - '0' : digit - 'a' + 10) & 15;
+}
+
 /* Reads the cluster's folder. Returns the rest of the name after the folder below that one, or NULL. */
 static const char *take_folder(const char *name, struct archive_folder *out)
 {
-    char label[ARCHIVE_LABEL_MAX + 1] = "";
     const char *at = strchr(name, '/');
     size_t size = at != NULL ? (size_t)(at - name) : 0;
     if (size <= ID_DIGITS || size > ID_DIGITS + 1 + ARCHIVE_LABEL_MAX || strchr(at + 1, '/') == NULL) {
         return NULL;
     }
-    memcpy(label, name, size - ID_DIGITS - 1);
-    *out = archive_folder_of(label, strtoull(at - ID_DIGITS, NULL, 16));
+    *out = (struct archive_folder){.cluster_id = strtoull(at - ID_DIGITS, NULL, 16)};
+    memcpy(out->label, name, size - ID_DIGITS - 1);
+    if (!text_is_name(out->label) || out->label[0] == '.') {
+        return NULL;
+    }
     return strchr(at + 1, '/') + 1;
 }
 
@@ -135,7 +143,7 @@ bool archive_file_parse(const char *name, struct archive_file *out)
         f.until.stamp = take_number(&at);
     }
     for (size_t i = 0; i < SHA256_BYTES && at[0] != '\0' && at[1] != '\0'; i++, at += 2) {
-        f.sha256[i] = (uint8_t)strtoul((const char[]){at[0], at[1], '\0'}, NULL, 16);
+        f.sha256[i] = (uint8_t)(digit_value(at[0]) << 4 | digit_value(at[1]));
     }
     f.last = full && strstr(at, ".last") != NULL;
     f.encrypted = strstr(at, ".age") != NULL;
@@ -276,7 +284,7 @@ static enum err decrypt(const struct config_backup *settings, const struct archi
                         struct problem *problem)
 {
     struct buffer plain = {0};
-    struct problem why = {"set backup.identity_file to the file with the private key"};
+    struct problem why = {"give the private key with --identity-file, or set backup.identity_file"};
     enum err error = settings->identity_file[0] == '\0'
                          ? ERR_CONFIG
                          : age_decrypt(settings->identity_file, all_of(bytes), &plain, &why);

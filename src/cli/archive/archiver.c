@@ -46,16 +46,24 @@ static void set_end(struct archiver *a, struct point end, int64_t through)
     a->has_chain = true;
     a->chain_number++;
     a->end = end;
-    a->marked_revision = end.revision;
+    a->followed = (struct followed){.marked_revision = end.revision};
     change_feed_reset(&a->feed, through);
 }
 
 void archiver_resume(struct archiver *a, struct point end, int64_t through, uint64_t digest)
 {
     set_end(a, end, through);
-    a->anchored = true;
+    a->anchored = a->followed.resumed = true;
     a->state.digest = digest;
     archiver_check(a);
+}
+
+static enum clock_jump jump_of(int64_t jumped_ms)
+{
+    if (jumped_ms > STAMP_TOLERANCE_MS) {
+        return JUMP_FORWARD;
+    }
+    return jumped_ms < -STAMP_TOLERANCE_MS ? JUMP_BACK : JUMP_NONE;
 }
 
 /* Holdfast 0.3 knows no eras. So until the upgrade is finished, a clock that goes back gives steps of a millisecond. */
@@ -74,7 +82,7 @@ static void take_state(struct archiver *a, struct side_state *now)
 
 static void begin_chain(struct archiver *a, int64_t revision, struct side_state *now)
 {
-    int64_t stamp = next_stamp(a, MAX(a->end.stamp, a->floor_stamp), a->cluster_ms, JUMP_NONE);
+    int64_t stamp = next_stamp(a, MAX(a->end.stamp, a->floor_stamp), a->cluster_ms, jump_of(a->followed.jumped_ms));
     set_end(a, (struct point){revision, stamp}, revision);
     take_state(a, now);
 }
@@ -104,12 +112,17 @@ struct ending {
 
 static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__TimeMark *mark)
 {
-    if (mark->jump == JUMP_FORWARD || mark->jump == JUMP_BACK) {
+    struct followed *followed = &a->next.followed;
+    if ((mark->jump == JUMP_FORWARD || mark->jump == JUMP_BACK) && mark->jump != followed->own_jump) {
         e->jump = (enum clock_jump)mark->jump;
     }
     if (mark->revision <= a->end.revision) { /* it came after the last file was made */
-        a->next.marked_revision = mark->revision;
+        followed->marked_revision = mark->revision;
         return;
+    }
+    if (e->jump == JUMP_NONE &&
+        mark->time_ms > followed->jump_after_ms) { /* the marks have not seen the jump before it */
+        e->jump = jump_of(followed->jumped_ms);
     }
     int64_t stamp = next_stamp(a, e->reached.stamp, mark->time_ms, e->jump);
     bool jumps = stamp_era(stamp) != stamp_era(e->reached.stamp);
@@ -123,11 +136,32 @@ static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__
         return;
     }
     record_append(&a->next.records, &(struct record){.kind = RECORD_MARK, .numbers = {mark->revision, stamp}});
-    a->next.marked_revision = MIN(mark->revision, e->revision);
-    e->reached = (struct point){a->next.marked_revision, stamp};
-    e->jump = JUMP_NONE;
+    followed->marked_revision = MIN(mark->revision, e->revision);
+    e->reached = (struct point){followed->marked_revision, stamp};
+    e->jump = followed->own_jump = JUMP_NONE;
+    followed->jumped_ms = jumps ? 0 : followed->jumped_ms;
     e->closed = jumps || (is_last && !e->present);
     e->done = e->closed || is_last;
+}
+
+/* No mark has closed the file. So it ends with the present time, unless the clock may have jumped since its last mark. */
+static void take_present(struct archiver *a, struct ending *e)
+{
+    struct followed *followed = &a->next.followed;
+    enum clock_jump jump = e->jump != JUMP_NONE ? e->jump : jump_of(followed->jumped_ms);
+    int64_t previous = MAX(e->reached.stamp, a->floor_stamp);
+    int64_t stamp = next_stamp(a, previous, a->cluster_ms, jump);
+    bool may_have_jumped = a->followed.resumed || stamp_era(stamp) != stamp_era(e->reached.stamp);
+    e->closed = may_have_jumped && !point_equal(e->reached, a->end);
+    if (e->closed) {
+        followed->jump_after_ms = 0; /* all further marks are later than the present */
+        return;
+    }
+    e->reached = (struct point){e->revision, stamp};
+    if (stamp_jump(previous, stamp) != JUMP_NONE) {
+        followed->own_jump = stamp_jump(previous, stamp);
+        followed->jumped_ms = 0;
+    }
 }
 
 /* The cluster keeps a limited number of marks. The time of the revisions that have lost theirs is as doubtful as after a jump. */
@@ -141,12 +175,13 @@ static bool marks_are_lost(const struct archiver *a, const Holdfast__V1__TimeMar
 static enum err find_end(struct archiver *a, struct ending *e, struct problem *problem)
 {
     Holdfast__V1__GetTimesRequest request = HOLDFAST__V1__GET_TIMES_REQUEST__INIT;
-    a->next.marked_revision = a->marked_revision;
+    a->next.followed = a->followed;
+    a->next.followed.resumed = false;
     e->reached = a->end;
     e->done = e->revision == a->end.revision;
     while (!e->done) {
         Holdfast__V1__GetTimesResponse *response = NULL;
-        request.after_revision = a->next.marked_revision;
+        request.after_revision = a->next.followed.marked_revision;
         enum err error = cli_call_silently(a->session, METHOD_GET_TIMES, &request.base, &response, problem);
         if (error != OK) {
             return error;
@@ -157,12 +192,11 @@ static enum err find_end(struct archiver *a, struct ending *e, struct problem *p
         for (size_t i = 0; i < response->n_marks && !e->done; i++) {
             take_mark(a, e, response->marks[i]);
         }
-        e->done = e->done || !response->more || a->next.marked_revision == request.after_revision;
+        e->done = e->done || !response->more || a->next.followed.marked_revision == request.after_revision;
         cli_free(response);
     }
     if (!e->closed) {
-        int64_t previous = MAX(e->reached.stamp, a->floor_stamp);
-        e->reached = (struct point){e->revision, next_stamp(a, previous, a->cluster_ms, e->jump)};
+        take_present(a, e);
     }
     return OK;
 }
@@ -217,10 +251,27 @@ static enum err extend_chain(struct archiver *a, int64_t revision, struct side_s
     return lost ? OK : lag;
 }
 
+/* The cluster has read its clock at some time during each call. So only a step beyond the durations of two calls is a jump. */
+static void take_clock(struct archiver *a, int64_t cluster_ms, uint64_t asked_ms)
+{
+    uint64_t answered_ms = grpc_channel_clock_ms();
+    int64_t passed_ms = cluster_ms - a->cluster_ms;
+    int64_t least_ms = (int64_t)(asked_ms - a->answered_ms), most_ms = (int64_t)(answered_ms - a->asked_ms);
+    if (a->cluster_ms != 0 && passed_ms > most_ms + STAMP_TOLERANCE_MS) {
+        a->followed.jumped_ms += passed_ms - most_ms;
+        a->followed.jump_after_ms = a->cluster_ms + most_ms;
+    } else if (a->cluster_ms != 0 && passed_ms < least_ms - STAMP_TOLERANCE_MS) {
+        a->followed.jumped_ms += passed_ms - least_ms;
+        a->followed.jump_after_ms = INT64_MAX; /* a mark from before may have any time */
+    }
+    a->cluster_ms = cluster_ms;
+    a->asked_ms = asked_ms;
+    a->answered_ms = answered_ms;
+}
+
 static void take_facts(struct archiver *a, const Holdfast__V1__GetBackupStateResponse *cluster)
 {
     const Holdfast__V1__Origin *origin = cluster->origin;
-    a->cluster_ms = cluster->now_ms;
     a->has_eras = cluster->feature_level >= FEATURE_LEVEL_0_4;
     a->origin = (struct archive_origin){0};
     if (origin != NULL) {
@@ -258,10 +309,12 @@ enum err archiver_prepare(struct archiver *a, struct problem *problem)
     ASSERT(!a->next.ready);
     a->behind = false;
     request.known_digest = a->state_known ? a->state.digest : 0;
+    uint64_t asked_ms = grpc_channel_clock_ms();
     enum err error = cli_call_silently(a->session, METHOD_GET_BACKUP_STATE, &request.base, &cluster, problem);
     if (error != OK) {
         return error;
     }
+    take_clock(a, cluster->now_ms, asked_ms);
     error = take_answer(a, cluster, problem);
     cli_free(cluster);
     archiver_check(a);
@@ -274,7 +327,7 @@ void archiver_uploaded(struct archiver *a, bool stored)
     ASSERT(next->ready);
     if (stored) {
         a->end = next->file.until;
-        a->marked_revision = next->marked_revision;
+        a->followed = next->followed;
         a->behind = next->behind;
         change_feed_take(&a->feed, a->end.revision);
         if (next->state.digest != 0) {

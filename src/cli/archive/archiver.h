@@ -20,6 +20,18 @@
 
 #define ARCHIVER_FILE_EVERY_MS 5000 /* at most one file in this time, unless files are full */
 
+/*
+ * How far the chain has followed the cluster's clock. A mark tells of a jump, but only with the next write. A file may end with the present
+ * time before that. So the archiver also compares the cluster's clock with its own steady one.
+ */
+struct followed {
+    int64_t marked_revision;  /* the marks up to here are in the chain */
+    int64_t jumped_ms;        /* the sum of the jumps that it has seen since the chain's end */
+    int64_t jump_after_ms;    /* a mark with a later time was made after these jumps */
+    enum clock_jump own_jump; /* the chain has this jump, and no mark has told of it yet */
+    bool resumed;             /* and has made no file since. So the clock may have jumped before it looked */
+};
+
 /* A file of changes that waits for its upload. */
 struct next_file {
     bool ready;
@@ -28,7 +40,7 @@ struct next_file {
 
     /* private to archiver.c: what the archiver has once the file is stored */
     struct side_state state; /* digest 0: the file leaves it as it is */
-    int64_t marked_revision;
+    struct followed followed;
     bool behind;
 };
 
@@ -55,8 +67,9 @@ struct archiver {
 
     /* private to archiver.c */
     struct change_feed feed;
-    int64_t marked_revision; /* the marks up to here are in the chain */
-    uint64_t prepared_ms;    /* when the last file was made, by grpc_channel_clock_ms */
+    struct followed followed;
+    uint64_t asked_ms, answered_ms; /* of the call that has brought cluster_ms, by grpc_channel_clock_ms */
+    uint64_t prepared_ms;           /* when the last file was made, by grpc_channel_clock_ms */
 };
 
 /*

@@ -146,8 +146,10 @@ static enum cli_exit verify(struct setup *s)
         return v.unreachable ? CLI_UNREACHABLE : code;
     }
     if (!v.restored) {
-        problem_set(&s->problem, "the files of %s are whole, but encrypted; to restore them, set backup.identity_file",
-                    point_text(v.point).text);
+        problem_set(
+            &s->problem,
+            "the files of %s are whole, but encrypted; to restore them, use --identity-file, or set backup.identity_file",
+            point_text(v.point).text);
         return failed(s);
     }
     if (s->arguments.output != OUTPUT_JSON) {
@@ -197,7 +199,7 @@ struct restoring {
     struct setup *setup;
     struct relative *head; /* the cluster that the new one replaces */
     struct choice choice;
-    struct wish wish;
+    struct restore_request request;
 };
 
 /* The greatest revision in the files of a cluster. */
@@ -226,7 +228,7 @@ static int64_t greatest_revision(const struct restoring *r)
 static int64_t revisions_to_skip(const struct restoring *r)
 {
     const struct catalog *newest = r->head->catalog.count > 0 ? &r->head->catalog : &r->choice.cluster->catalog;
-    int64_t silent_ms = r->wish.now_ms - stamp_time_ms(catalog_end(newest).stamp);
+    int64_t silent_ms = r->request.now_ms - stamp_time_ms(catalog_end(newest).stamp);
     int64_t skip = MIN(MAX(silent_ms * SKIP_PER_MS, FAMILY_SKIP_MIN), FAMILY_SKIP_MAX);
     /* A cluster that was lost before its first backup has used revisions, too. */
     return r->head->catalog.count > 0 ? skip : skip + FAMILY_SKIP_MAX;
@@ -254,7 +256,7 @@ static enum cli_exit choose(struct restoring *r)
     }
     r->head = family_member(&s->family, s->cluster_id);
     if ((r->head == NULL && family_head(&s->family, &r->head, &s->problem) != OK) ||
-        family_choose(&s->family, r->head, r->wish, &r->choice, &s->problem) != OK) {
+        family_choose(&s->family, r->head, r->request, &r->choice, &s->problem) != OK) {
         return failed(s);
     }
     if (r->choice.ends_earlier) {
@@ -320,11 +322,11 @@ static enum cli_exit restore(struct setup *s)
 {
     const struct cli_arguments *a = &s->arguments;
     struct restoring r = {.setup = s,
-                          .wish = {.revision = a->revision, .now_ms = wall_time_now_ms(), .may_be_earlier = true}};
+                          .request = {.revision = a->revision, .now_ms = wall_time_now_ms(), .may_be_earlier = true}};
     if (a->at != NULL && a->revision != 0) {
         return cli_misuse(a, "--at and --rev do not go together");
     }
-    if (a->at != NULL && !wall_time_parse(a->at, r.wish.now_ms, &r.wish.time_ms, &s->problem)) {
+    if (a->at != NULL && !wall_time_parse(a->at, r.request.now_ms, &r.request.time_ms, &s->problem)) {
         return cli_misuse(a, s->problem.text);
     }
     return a->drill_dir != NULL ? restore_drill(&r) : restore_into(&r, &s->config);

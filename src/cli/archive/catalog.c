@@ -165,22 +165,30 @@ bool catalog_target_at(const struct catalog *c, int64_t time_ms, int64_t now_ms,
                        struct problem *problem)
 {
     ASSERT(c->count > 0 && time_ms > 0);
-    int64_t *stamps = mem_alloc(c->count * sizeof(*stamps));
-    for (size_t i = 0; i < c->count; i++) {
-        stamps[i] = c->entries[i].file.until.stamp;
+    struct point *points = mem_alloc(2 * c->count * sizeof(*points));
+    int64_t *stamps = mem_alloc(2 * c->count * sizeof(*stamps));
+    size_t count = 0;
+    for (const struct listed *e = c->entries; e < c->entries + c->count; e++) {
+        if (count == 0 || e->file.from.stamp > points[count - 1].stamp) { /* no file ends there */
+            points[count++] = e->file.from;
+        }
+        points[count++] = e->file.until;
     }
-    const struct stamp_place place = stamp_find(stamps, c->count, time_ms, now_ms);
-    mem_free(stamps);
+    for (size_t i = 0; i < count; i++) {
+        stamps[i] = points[i].stamp;
+    }
+    const struct stamp_place place = stamp_find(stamps, count, time_ms, now_ms);
     if (place.answer == STAMP_DOUBTFUL) {
         problem_set(problem,
                     "a clock was wrong or has jumped, so it is not known which revision the cluster had at %s. "
                     "The nearest points are %s and %s; choose a revision with --rev",
-                    wall_time_text(time_ms).text, point_text(c->entries[place.before].file.until).text,
-                    point_text(c->entries[place.after].file.until).text);
-        return false;
+                    wall_time_text(time_ms).text, point_text(points[place.before]).text,
+                    point_text(points[place.after]).text);
     }
     *out = (struct target){.stamp = place.answer == STAMP_FOUND ? place.stamp : time_ms};
-    return true;
+    mem_free(stamps);
+    mem_free(points);
+    return place.answer != STAMP_DOUBTFUL;
 }
 
 /* Says why `e`, the first entry after `end`, does not follow it. */

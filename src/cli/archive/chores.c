@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#define LONG_MS             UINT64_C(60000)
 #define RETRY_MS_MIN        UINT64_C(2000)
 #define RETRY_MS_MAX        UINT64_C(3600000)
 #define RETRY_URGENT_MS_MAX UINT64_C(60000) /* while the archive cannot be restored */
@@ -54,6 +55,12 @@ void chores_note_verification(struct chores *c, bool sound)
 bool chores_are_busy(const struct chores *c)
 {
     return c->job.pid != 0;
+}
+
+bool chores_are_pending(const struct chores *c)
+{
+    bool is_long = chores_are_busy(c) && grpc_channel_clock_ms() - c->started_ms >= LONG_MS;
+    return is_long || c->pause_ms[CHORE_SURVEY] != 0 || c->pause_ms[CHORE_COPY] != 0;
 }
 
 int64_t chores_needed_revision(const struct chores *c)
@@ -137,6 +144,7 @@ static void end_survey(struct chores *c, bool same_chain)
     problem_set(&warning, "%s", c->survey.warning);
     troubles_note(c->troubles, TROUBLE_RIVAL, warning.text[0] != '\0' ? ERR_CLUSTER_MISMATCH : OK, &warning);
     a->floor_stamp = c->survey.floor_stamp;
+    c->has_surveyed = true;
     if (!same_chain || !a->anchored) {
         return;
     }
@@ -223,6 +231,9 @@ static bool is_wanted(const struct chores *c, enum chore kind)
     case CHORE_SURVEY:
         return due;
     case CHORE_COPY:
+        if (!a->anchored && a->origin.cluster_id != 0 && !c->has_surveyed) {
+            return false; /* a survey records the origin. Without that, a restore could not choose this cluster */
+        }
         return a->state_known && (!a->anchored || c->wants_copy || (due && !point_equal(c->copy, a->end)));
     case CHORE_PRUNE:
         return a->anchored && c->wants_prune;

@@ -40,7 +40,7 @@ struct chores {
     struct copy_order copy_order;
     struct point resumed, copy; /* see struct survey_order; the point of the newest full copy, if it is known */
     bool copy_is_planned;       /* due_ms has the age of copy_ms */
-    bool wants_copy, wants_prune;
+    bool has_surveyed, wants_copy, wants_prune;
     bool copies_hurry; /* compaction has overtaken a copy. Kubernetes compacts every five minutes, and does not wait */
     uint64_t due_ms[CHORE_KINDS];
     uint64_t ended_ms[CHORE_KINDS],
@@ -56,6 +56,8 @@ bool chores_collect(struct chores *c);
 /* Starts the next chore that is due, if none runs. The cluster must know the chain's end if that is anchored. */
 void chores_start(struct chores *c);
 bool chores_are_busy(const struct chores *c);
+/* A chore has run for a minute, or waits for another try. */
+bool chores_are_pending(const struct chores *c);
 /* The revision that must stay readable. The archiver must have a chain. */
 int64_t chores_needed_revision(const struct chores *c);
 /* Cancels the job. */

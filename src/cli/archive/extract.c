@@ -321,8 +321,8 @@ enum err extract(const struct extract_order *order, struct extracted *out, struc
     return error;
 }
 
-static enum err choose_in_line(struct bucket *bucket, uint64_t cluster_id, struct wish wish, struct family *family,
-                               struct choice *out, struct problem *problem)
+static enum err choose_in_line(struct bucket *bucket, uint64_t cluster_id, struct restore_request request,
+                               struct family *family, struct choice *out, struct problem *problem)
 {
     enum err error = family_read(bucket, "", family, problem);
     if (error != OK) {
@@ -333,11 +333,11 @@ static enum err choose_in_line(struct bucket *bucket, uint64_t cluster_id, struc
         problem_set(problem, "the archive has no backup of this cluster, which has the id %016" PRIx64, cluster_id);
         return ERR_NOT_FOUND;
     }
-    return family_choose(family, cluster, wish, out, problem);
+    return family_choose(family, cluster, request, out, problem);
 }
 
-enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_id, struct wish wish, struct view prefix,
-                        struct extracted *out, struct problem *problem)
+enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_id, struct restore_request request,
+                        struct view prefix, struct extracted *out, struct problem *problem)
 {
     struct extract_order order = {.settings = settings, .prefix = prefix};
     struct family family = {0};
@@ -345,7 +345,7 @@ enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_i
     *out = (struct extracted){0};
     enum err error = bucket_open(settings, &order.bucket, problem);
     if (error == OK) {
-        error = choose_in_line(order.bucket, cluster_id, wish, &family, &choice, problem);
+        error = choose_in_line(order.bucket, cluster_id, request, &family, &choice, problem);
     }
     if (error == OK) {
         order.catalog = &choice.cluster->catalog;

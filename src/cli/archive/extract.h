@@ -51,8 +51,9 @@ MUST_USE enum err extract(const struct extract_order *order, struct extracted *o
  * The same for the keys below a prefix, from the archive of one cluster and of those that it has replaced.
  * The errors are also those of family_choose.
  */
-MUST_USE enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_id, struct wish wish,
-                                 struct view prefix, struct extracted *out, struct problem *problem);
+MUST_USE enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_id,
+                                 struct restore_request request, struct view prefix, struct extracted *out,
+                                 struct problem *problem);
 /* Removes the file. Harmless on a zeroed struct. */
 void extracted_free(struct extracted *x);
 

@@ -222,23 +222,33 @@ static bool is_before(const struct relative *r, struct target target)
 }
 
 /* Makes this cluster the choice. It has files. Errors are those of family_choose. */
-static enum err choose_in(struct relative *r, struct wish wish, struct choice *out, struct problem *problem)
+static enum err choose_in(struct relative *r, struct restore_request request, struct choice *out,
+                          struct problem *problem)
 {
-    *out = (struct choice){.cluster = r, .target.revision = wish.revision};
-    if (wish.revision != 0 || wish.time_ms == 0) {
+    *out = (struct choice){.cluster = r, .target.revision = request.revision};
+    if (request.revision != 0 || request.time_ms == 0) {
         return OK;
     }
-    if (!catalog_target_at(&r->catalog, wish.time_ms, wish.now_ms, &out->target, problem)) {
+    if (!catalog_target_at(&r->catalog, request.time_ms, request.now_ms, &out->target, problem)) {
         return ERR_NOT_FOUND;
     }
-    out->ends_earlier = wish.may_be_earlier && out->target.stamp > catalog_end(&r->catalog).stamp;
+    int64_t origin_end_ms = stamp_time_ms(r->origin.end_stamp);
+    if (request.time_ms < origin_end_ms && origin_end_ms <= request.now_ms && !is_before(r, out->target)) {
+        problem_set(problem,
+                    "a clock was wrong, so both the cluster %016" PRIx64
+                    " and the one that it has replaced claim that time. "
+                    "Choose a revision with --rev, or the older cluster with --cluster-id %016" PRIx64,
+                    r->folder.cluster_id, r->origin.cluster_id);
+        return ERR_NOT_FOUND;
+    }
+    out->ends_earlier = request.may_be_earlier && out->target.stamp > catalog_end(&r->catalog).stamp;
     if (out->ends_earlier) {
         out->target.stamp = 0;
     }
     return OK;
 }
 
-/* What an origin has written after the restore is not the past of its successor. */
+/* The writes of an origin after the restore are not the past of its successor. */
 static bool is_after_restore(const struct choice *c, const struct relative *successor)
 {
     int64_t stamp = c->target.stamp != 0 ? c->target.stamp : catalog_end(&c->cluster->catalog).stamp;
@@ -246,13 +256,13 @@ static bool is_after_restore(const struct choice *c, const struct relative *succ
     return c->target.revision == 0 && went_on && stamp > successor->origin.end_stamp;
 }
 
-enum err family_choose(const struct family *f, struct relative *head, struct wish wish, struct choice *out,
-                       struct problem *problem)
+enum err family_choose(const struct family *f, struct relative *head, struct restore_request request,
+                       struct choice *out, struct problem *problem)
 {
     const struct relative *successor = NULL;
-    *out = (struct choice){.target.revision = wish.revision};
+    *out = (struct choice){.target.revision = request.revision};
     for (struct relative *r = head; r != NULL; successor = r, r = origin_of(f, r)) {
-        if (r->catalog.count > 0 && choose_in(r, wish, out, problem) != OK) {
+        if (r->catalog.count > 0 && choose_in(r, request, out, problem) != OK) {
             return ERR_NOT_FOUND;
         }
         if (successor != NULL && out->cluster == r && is_after_restore(out, successor)) {
@@ -265,7 +275,7 @@ enum err family_choose(const struct family *f, struct relative *head, struct wis
         if (!is_before(r, out->target)) {
             break;
         }
-        wish.may_be_earlier = wish.may_be_earlier && r->catalog.count == 0;
+        request.may_be_earlier = request.may_be_earlier && r->catalog.count == 0;
     }
     if (out->cluster == NULL) {
         problem_set(problem, "the cluster %016" PRIx64 " has no backup yet", head->folder.cluster_id);

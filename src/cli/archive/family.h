@@ -42,8 +42,8 @@ bool family_is_head(const struct family *f, const struct relative *r);
 /* ERR_NOT_FOUND: the family is empty. ERR_CLUSTER_MISMATCH: there are several heads, and `problem` has a line for each. */
 MUST_USE enum err family_head(const struct family *f, struct relative **out, struct problem *problem);
 
-/* What an operator asks for: a revision, or else a time of day. Both 0: the newest point. */
-struct wish {
+/* An operator asks for a revision, or else a time of day. Both 0: the newest point. */
+struct restore_request {
     int64_t revision, time_ms;
     int64_t now_ms;
     bool may_be_earlier; /* a time after the end of the archive means the newest point */
@@ -52,14 +52,14 @@ struct wish {
 struct choice {
     struct relative *cluster;
     struct target target; /* for its catalog */
-    bool ends_earlier;    /* than the time of the wish */
+    bool ends_earlier;    /* than the time of the request */
 };
 
 /*
  * Finds the cluster that had the data at that revision or time: `head`, or one that it has replaced. catalog_find may still refuse
  * the target. ERR_NOT_FOUND: the time is doubtful, or no cluster of the line has a file.
  */
-MUST_USE enum err family_choose(const struct family *f, struct relative *head, struct wish wish, struct choice *out,
-                                struct problem *problem);
+MUST_USE enum err family_choose(const struct family *f, struct relative *head, struct restore_request request,
+                                struct choice *out, struct problem *problem);
 
 #endif

@@ -8,7 +8,7 @@
  * The active service makes files of changes in this loop (archiver.h), and has chores beside it (chores.h). Only jobs touch the storage,
  * so the service goes on reporting while that is slow.
  *
- * A service that archives nothing resigns, because the fault may be that of its machine. After errors it does so soon. While an upload or
+ * A service that archives nothing, or cannot reach the archive, resigns, because the fault may be that of its machine. After errors it does so soon. While an upload or
  * the watch is only slow, it waits longer each time: the next service would probably be as slow.
  */
 #include "service.h"
@@ -19,10 +19,10 @@
 #include <string.h>
 
 #define TURN_MS         1000
-#define REPORT_EVERY_MS 2500  /* the place is vacant after 10 seconds without a report */
-#define STAND_BACK_MS   3000  /* the others have this time to take the place of a service that has resigned */
-#define CHECK_EVERY_MS  60000 /* by a service that is not active. It is also the time that a check may take */
-#define STOP_WAIT_MS    20000 /* for the last upload */
+#define REPORT_EVERY_MS 2500            /* the place is vacant after 10 seconds without a report */
+#define STAND_BACK_MS   3000            /* the others have this time to take the place of a service that has resigned */
+#define CHECK_EVERY_MS  UINT64_C(60000) /* it is also the least time that a check may take */
+#define STOP_WAIT_MS    20000           /* for the last upload */
 #define PATIENCE_MS_MIN UINT64_C(15000)
 #define PATIENCE_MS_MAX UINT64_C(900000)
 #define PATIENCE_TIMES  3   /* it waits so many times as long as the slowest recent wait took */
@@ -38,6 +38,10 @@ struct service {
     uint64_t patience_ms;
     bool active;
 
+    /* The check whether this machine can use the archive. */
+    struct job check;
+    uint64_t check_ms; /* when the last one began, or an upload has shown the same; 0: never */
+
     /* While it is active. */
     Holdfast__V1__BackupReport report; /* without its texts */
     uint64_t reported_ms;              /* 0: the cluster lacks some news */
@@ -48,8 +52,6 @@ struct service {
 
     /* While it is not. */
     uint64_t claim_ms; /* it claims the place from this time on */
-    struct job check;
-    uint64_t check_ms; /* when the last check began; 0: none has */
     uint64_t told_ms;  /* when it last told its node whether it could take over; 0: it has news */
     bool has_copy;     /* by the report of the active service */
 };
@@ -84,6 +86,8 @@ static void step_up(struct service *s, const Holdfast__V1__BackupReport *last, u
     job_cancel(&s->check);
     troubles_forget(&s->troubles, TROUBLE_ACCESS, TROUBLE_KINDS);
     s->active = true;
+    s->has_copy = false; /* a survey looks for the copies */
+    s->check_ms = grpc_channel_clock_ms();
     s->worked_ms = grpc_channel_clock_ms();
     s->fails = false;
     s->reported_ms = 0;
@@ -108,6 +112,7 @@ static void step_down(struct service *s)
 {
     log_event(LOG_NOTICE, "backup service is not active", "node=%s", s->config->node);
     job_cancel(&s->upload);
+    job_cancel(&s->check);
     chores_end(&s->chores);
     archiver_stop(&s->archiver);
     troubles_forget(&s->troubles, TROUBLE_CHANGES, TROUBLE_CLUSTER);
@@ -130,7 +135,7 @@ static enum err claim(struct service *s, uint64_t verified_ago_ms, struct proble
     return error;
 }
 
-/* ---- while it is not active ---------------------------------------------------------------------- */
+/* ---- access to the archive ----------------------------------------------------------------------- */
 
 /* Runs in the child. */
 static enum err check_access(void *context, struct problem *problem)
@@ -145,29 +150,43 @@ static enum err check_access(void *context, struct problem *problem)
     return error;
 }
 
-/* Starts a check when one is due, and takes its result. */
-static void check_archive(struct service *s)
+static void note_check(struct service *s, enum err error, const struct problem *problem)
+{
+    troubles_note(&s->troubles, TROUBLE_ACCESS, error, problem);
+    s->told_ms = 0;
+}
+
+static void start_check_if_due(struct service *s)
+{
+    struct problem problem = {""};
+    uint64_t now_ms = grpc_channel_clock_ms();
+    if (s->check.pid != 0 || (s->check_ms != 0 && now_ms - s->check_ms < CHECK_EVERY_MS)) {
+        return;
+    }
+    s->check_ms = now_ms;
+    enum err error = job_start(&s->check, check_access, s, &problem);
+    if (error != OK) {
+        note_check(s, error, &problem);
+    }
+}
+
+static void collect_check(struct service *s)
 {
     struct problem problem = {""};
     enum err error = OK;
-    uint64_t now_ms = grpc_channel_clock_ms();
-    bool due = s->check_ms == 0 || now_ms - s->check_ms >= CHECK_EVERY_MS;
-    bool ended = job_ended(&s->check, 0, &error, &problem);
-    if (ended && error == OK) {
-        learn_patience(s, now_ms - s->check_ms);
-    } else if (s->check.pid != 0 && due) {
+    uint64_t waited_ms = grpc_channel_clock_ms() - s->check_ms;
+    if (job_ended(&s->check, 0, &error, &problem)) {
+        learn_patience(s, error == OK ? waited_ms : 0);
+        note_check(s, error, &problem);
+    } else if (s->check.pid != 0 && waited_ms >= MAX(CHECK_EVERY_MS, s->active ? s->patience_ms : 0)) {
         job_cancel(&s->check);
-        problem_set(&problem, "%s has not answered in %d s", s->config->backup.to, CHECK_EVERY_MS / 1000);
-        error = ERR_TIMEOUT;
-    } else if (!ended && due) {
-        s->check_ms = now_ms;
-        error = job_start(&s->check, check_access, s, &problem);
-    }
-    if (ended || error != OK) {
-        troubles_note(&s->troubles, TROUBLE_ACCESS, error, &problem);
-        s->told_ms = 0;
+        learn_patience(s, s->active ? waited_ms : 0);
+        problem_set(&problem, "%s does not answer", s->config->backup.to);
+        note_check(s, ERR_TIMEOUT, &problem);
     }
 }
+
+/* ---- while it is not active ---------------------------------------------------------------------- */
 
 /* A node with holdfast 0.3 refuses this call, and so does a node that does not know the user. The second one remembers that. */
 static void tell_node(struct service *s)
@@ -199,7 +218,8 @@ static enum err watch_place(struct service *s, struct problem *problem)
     s->archiver.folder = archive_folder_of(cluster->cluster, cluster->header->cluster_id);
     s->has_copy = backup != NULL && backup->report != NULL && backup->report->archived_ms != 0;
     if (backup != NULL && !backup->vacant) {
-        check_archive(s);
+        collect_check(s);
+        start_check_if_due(s);
         if (troubles_have(&s->troubles, TROUBLE_ACCESS)) { /* a sound service gets the place first */
             s->claim_ms = grpc_channel_clock_ms() + STAND_BACK_MS;
         }
@@ -315,6 +335,16 @@ static enum err start_upload(struct service *s, uint64_t due_ms)
     return error;
 }
 
+static void note_stored(struct service *s)
+{
+    uint64_t now_ms = grpc_channel_clock_ms();
+    if (!s->fails) { /* the usual pause between two files is no waiting */
+        learn_patience(s, MAX(now_ms - s->worked_ms, (uint64_t)ARCHIVER_FILE_EVERY_MS) - ARCHIVER_FILE_EVERY_MS);
+    }
+    job_cancel(&s->check);
+    s->check_ms = now_ms;
+}
+
 static void wait_for_upload(struct service *s)
 {
     struct problem problem = {""};
@@ -326,9 +356,8 @@ static void wait_for_upload(struct service *s)
         }
         return;
     }
-    if (error == OK && !s->fails) {
-        learn_patience(s, grpc_channel_clock_ms() - s->worked_ms -
-                              MIN(grpc_channel_clock_ms() - s->worked_ms, (uint64_t)ARCHIVER_FILE_EVERY_MS));
+    if (error == OK) {
+        note_stored(s);
     }
     archiver_uploaded(&s->archiver, error == OK);
     note_changes(s, error, &problem);
@@ -338,6 +367,9 @@ static void wait_for_upload(struct service *s)
 static bool gives_up(const struct service *s)
 {
     uint64_t waited_ms = grpc_channel_clock_ms() - s->worked_ms;
+    if (troubles_have(&s->troubles, TROUBLE_ACCESS)) {
+        return true;
+    }
     if (s->fails && s->upload.pid == 0) { /* a full copy may still succeed */
         return waited_ms >= (chores_are_busy(&s->chores) ? PATIENCE_MS_MAX : PATIENCE_MS_MIN);
     }
@@ -356,6 +388,11 @@ static void active_turn(struct service *s, uint64_t due_ms, bool last)
     }
     if (s->upload.pid == 0 && chores_collect(&s->chores)) { /* a result may change the chain, so not during an upload */
         s->reported_ms = 0;
+    }
+    /* While clients write nothing, no upload shows whether a chore hangs or fails because of this machine. */
+    collect_check(s);
+    if (s->upload.pid == 0 && chores_are_pending(&s->chores)) {
+        start_check_if_due(s);
     }
     bool resigns = last || gives_up(s);
     if (resigns && !s->fails) {

@@ -61,7 +61,8 @@ static enum err record_origin(struct bucket *bucket, const struct family *f, con
 {
     const struct relative *own = family_member(f, order->folder.cluster_id);
     const struct relative *old = family_member(f, order->origin.cluster_id);
-    struct archive_origin origin = order->origin;
+    /* A guessed origin is recorded, too: retention removes the files that it was guessed from. */
+    struct archive_origin origin = order->origin.cluster_id == 0 && own != NULL ? own->origin : order->origin;
     *written = origin.cluster_id != 0 && (own == NULL || !own->origin_is_recorded);
     if (!*written) {
         return OK;

@@ -64,6 +64,36 @@ static void a_week_of_seconds_and_four_weekly_copies_stay(void)
     catalog_free(&c);
 }
 
+/* Two services have continued from hour 1, and the full copy is on the dead end. */
+static void changes_keep_the_files_that_lead_to_them(void)
+{
+    const int64_t last = 10 * 24;
+    struct catalog c = {0};
+    add_copy(&c, 0);
+    catalog_add(&c, &(struct archive_file){.from = at_hour(0), .until = at_hour(1)}, 1);
+    catalog_add(&c, &(struct archive_file){.from = at_hour(1), .until = at_hour(last + 1)}, 1);
+    for (int64_t hour = 2; hour <= last; hour++) {
+        add_copy(&c, hour);
+    }
+    catalog_add(&c, &(struct archive_file){.from = at_hour(last), .until = at_hour(last + 2)}, 1);
+    prune(&c);
+    const struct listed *e = catalog_ending_at(&c, at_hour(last + 1));
+    CU_ASSERT(e != NULL && point_equal(listed_base(e)->file.until, at_hour(0)));
+    catalog_free(&c);
+}
+
+static void only_the_last_unfinished_copy_stays(void)
+{
+    struct catalog c = {0};
+    add_copy(&c, 0);
+    for (int64_t hour = 1; hour <= 3; hour++) {
+        catalog_add(&c, &(struct archive_file){.from = at_hour(hour), .until = at_hour(hour), .begun_ms = 1}, 1);
+    }
+    prune(&c);
+    CU_ASSERT(c.count == 3 && point_equal(catalog_end(&c), at_hour(3)));
+    catalog_free(&c);
+}
+
 static void a_name_that_is_cut_is_no_file_of_the_archive(void)
 {
     struct archive_file f = {.folder = archive_folder_of("a b", 7), .from = at_hour(1), .until = at_hour(2)}, read;
@@ -75,5 +105,5 @@ static void a_name_that_is_cut_is_no_file_of_the_archive(void)
     }
 }
 
-SUITE("retention", TEST(a_week_of_seconds_and_four_weekly_copies_stay),
-      TEST(a_name_that_is_cut_is_no_file_of_the_archive))
+SUITE("retention", TEST(a_week_of_seconds_and_four_weekly_copies_stay), TEST(changes_keep_the_files_that_lead_to_them),
+      TEST(only_the_last_unfinished_copy_stays), TEST(a_name_that_is_cut_is_no_file_of_the_archive))

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An archive that holdfast 0.3 has written, with partitions and a restore in it, is continued without a hole and restores whole."""
+import json
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+
+import archive  # noqa: E402
+import cluster as e2e  # noqa: E402
+import groups  # noqa: E402
+import released  # noqa: E402
+
+
+class Continued(unittest.TestCase):
+    def put(self, key):
+        revision = e2e.wait_until(lambda: self.node.client.put(key, "1"), "a put").header.revision
+        self.cluster.wait_archived(revision)
+        return revision
+
+    def test_todays_service_continues_it(self):
+        old = released.programs(released.V0_3, names=("holdfastd", "holdfastctl"))
+        c = self.cluster = archive.Archived(1, extra=groups.listed(["m"]))
+        self.addCleanup(c.close)
+        node = self.node = c["n1"]
+        node.program = str(old / "holdfastd")
+        c.start().start_service(node, str(old / "holdfastctl"))
+        revisions = [self.put("a"), self.put("z")]
+        c.stop_services()
+        node.kill9()
+        node.wipe()
+        self.assertEqual(e2e.run([old / "holdfastctl", "backup", "restore", "-f", node.config_path], env=c.environment)[0], 0)
+        c.start().start_service(node, str(old / "holdfastctl"))
+        revisions.append(self.put("b"))
+
+        # A new sequencer skips revisions. The old service reports them as archived, and writes no file for them.
+        self.assertEqual(node.terminate(), 0)
+        node.program = e2e.HOLDFASTD
+        c.start().wait_archived(revisions[-1] + 1)
+        c.stop_services()
+        self.assertLess(json.loads(c.backup("list", "-o", "json")[1])["restorable"][-1]["until"]["revision"], c.report().archived_revision)
+        c.start_service(node)
+        revisions.append(self.put("y"))
+        e2e.wait_until(lambda: c.backup("verify")[0] == 0, "the archive ends with the last write")
+        self.assertEqual(c.report().problem, "")
+        c.stop_services()
+
+        listed = json.loads(c.backup("list", "-o", "json")[1])
+        self.assertEqual((len(listed["restorable"]), listed["holes"], len(listed["origins"])), (2, [], 1))
+        empty = c.empty_node()
+        self.assertEqual([c.restored(empty, "--plan", "--rev", str(r))["keys"] for r in revisions], [1, 2, 3, 4])
+        self.assertEqual(c.restored(empty)["keys"], 4)
+        c.check_logs()
+
+
+if __name__ == "__main__":
+    e2e.main()
