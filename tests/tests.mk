@@ -98,7 +98,7 @@ unit-programs: $(addprefix $(OUT)/,$(addsuffix /all,$(UNIT_FOLDERS)) $(SINGLE_TE
 stress-programs: $(addprefix $(OUT)/,tests/stress/all $(TSAN_ACTOR))
 thread-programs: $(addprefix $(OUT)/,$(TSAN_NODE))
 both-programs: $(OUT)/holdfastd $(OUT)/holdfastctl $(OUT)/holdfast-etcd
-test-programs: released-programs asan-programs tsan-programs $(SIM)
+test-programs: released-programs asan-programs tsan-programs $(SIM) $(ARCHIVE_SIM)
 asan-programs:
 	@$(MAKE) MODE=asan unit-programs both-programs
 tsan-programs:
@@ -150,7 +150,7 @@ LONG_MUTANTS  = $(call part_and_changed,$(wildcard tests/sim/mutants/*.patch),\
 .PHONY: test-long
 test-long:
 	@.ci/deps build test lint
-	@$(MAKE) -j$(CORES) all asan-programs $(SIM)
+	@$(MAKE) -j$(CORES) all asan-programs $(SIM) $(ARCHIVE_SIM)
 	@tests/run --jobs $$(($(CORES) * 2)) --build "$(MAKE_COMMAND) -j$(CORES) MODE=tsan thread-programs" \
 	    $(call script_items,$(call in_half,$(E2E_LONG))) \
 	    $(call script_items,$(call in_half,tests/e2e/test_log_flips.py tests/e2e/test_crash.py),HOLDFAST_LONG=1) \

@@ -4,7 +4,7 @@
 # Shows that the simulator notices a missing guard. Each patch in mutants/ removes one guard from a copy of the sources.
 # The simulator, built from that copy, must fail within the given number of seeds. A line "Try: ..." in the patch gives
 # other arguments for the simulator: the scenario that shows the fault fastest. The patch's first line names the fault.
-# A scenario gets several seeds, too.
+# A scenario gets several seeds, too. With a line "In: archive" the simulation of the archive must fail instead.
 #
 # A line "Caught by: ..." names the check that must fail, by a part of its text or of an assertion's condition. After any other
 # failure the next seed is tried. A failure counts only if the unchanged sources pass the same run.
@@ -30,7 +30,6 @@ folder=$(cd "$folder" && pwd)
 scenario_seeds=$((seeds < 40 ? seeds : 40))
 workers=${JOBS:-$(nproc)}
 [ "$workers" -le 8 ] || workers=8
-sim=build/release/tests/sim/sim
 linker=$(if command -v ld.gold >/dev/null; then echo -fuse-ld=gold; fi) # it is faster than ld
 parts="Makefile VERSION src include tests/tests.mk tests/sim tests/lib"
 sources=$root
@@ -54,7 +53,11 @@ refresh() { # tree
     done
 }
 
-# A mutant may leave a variable unused, so warnings are no errors here.
+program_for() { # patch
+    if grep -qx 'In: archive' "$1"; then echo build/release/tests/sim/archive/sim; else echo build/release/tests/sim/sim; fi
+}
+
+# Builds $sim. A mutant may leave a variable unused, so warnings are no errors here.
 build() { # tree, log
     make -s -j"$workers" -C "$1" BUILD=build LTO= WERROR= CFLAGS=-g0 LDFLAGS="-s $linker" "$sim" >"$2" 2>&1
 }
@@ -91,6 +94,7 @@ try() { # tree, name
     log=$folder/$2.log
     fits "$patch" || return 0
     patch -s -p1 -d "$1" --backup <"$patch"
+    sim=$(program_for "$patch")
     with=$(sed -n 's/^Try: //p' "$patch")
     check=$(sed -n 's/^Caught by: //p' "$patch")
     case $with in
@@ -134,16 +138,19 @@ if [ ! -d "$unchanged" ] && [ "$sources" = "$root" ] && [ "${OBJECTS:-}" = build
     tar -C "$root" --format=posix -c $parts "$OBJECTS" | tar -C "$unchanged" -x
 fi
 refresh "$unchanged"
-if ! build "$unchanged" "$unchanged.log"; then
-    echo "the unchanged sources do not build, see $unchanged.log"
-    exit 1
-fi
 
 if [ $# -eq 0 ]; then
     for patch in "$here"/mutants/*.patch; do
         set -- "$@" "$(basename "$patch" .patch)"
     done
 fi
+
+for sim in $(for name in "$@"; do program_for "$here/mutants/$name.patch"; done | sort -u); do
+    if ! build "$unchanged" "$unchanged.log"; then
+        echo "the unchanged sources do not build, see $unchanged.log"
+        exit 1
+    fi
+done
 
 rm -rf "$folder/taken" "$folder/results" "$folder"/worker-*
 mkdir "$folder/taken"
