@@ -54,8 +54,8 @@ struct backup_status {
 
 /* The cluster whose data a restore or a recovery has given to another one. See the message Origin of holdfast.proto. */
 struct backup_origin {
-    uint64_t
-        heir_id; /* the cluster that got the data. A restore by holdfast 0.3 copies the row to a cluster with another id */
+    /* The cluster that got the data. A restore by holdfast 0.3 copies the row to a cluster with another id. */
+    uint64_t heir_id;
     uint64_t cluster_id; /* 0: there is no origin */
     int64_t revision, archive_end;
 };

@@ -191,8 +191,8 @@ struct stamp_place stamp_find(const int64_t *stamps, size_t count, int64_t time_
     /* A clock that has gone back below earlier readings may still be wrong. Then it says nothing about its future. */
     bool caught_up = r[count].time_ms + STAMP_TOLERANCE_MS >= latest_ms;
     r[count].time_ms = caught_up ? INT64_MAX : r[count].time_ms + STAMP_TOLERANCE_MS;
-    bool is_in_past =
-        caught_up && time_ms < latest_ms; /* a clock that is still behind would claim it for its last reading */
+    /* A clock that is still behind would claim such a time for its last reading. */
+    bool is_in_past = caught_up && time_ms < latest_ms;
     struct stamp_place shown = {.answer = STAMP_DOUBTFUL};
     size_t times_shown = 0, times_trusted = 0;
     for (size_t i = 0; i < count; i++) {

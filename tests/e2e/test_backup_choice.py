@@ -44,7 +44,8 @@ class Choice(unittest.TestCase):
         return e2e.wait_until(lambda: c["n1"].client.range("owner"), "a read").kvs[0].value
 
     def wait_warning(self, c, about):
-        e2e.wait_until(lambda: about in e2e.run([e2e.HOLDFASTCTL, "-e", c.endpoints, "doctor"])[1], "doctor names the other cluster", 120, 0.5)
+        doctor = [e2e.HOLDFASTCTL, "-e", c.endpoints, "doctor"]
+        e2e.wait_until(lambda: about in e2e.run(doctor)[1], "doctor names the other cluster", 120, 0.5)
 
     def test_two_clusters_of_one_name(self):
         prod = self.begin(1)
@@ -114,7 +115,8 @@ class Choice(unittest.TestCase):
 
         def jump(seconds):
             machine.add(wall_s=seconds)
-            e2e.wait_until(lambda: abs(test_times.times(node.client).now_ms / 1000 - time.time() - machine.values["wall_s"]) < 3600, "the jump")
+            shown_s = time.time() + machine.values["wall_s"]
+            e2e.wait_until(lambda: abs(test_times.times(node.client).now_ms / 1000 - shown_s) < 3600, "the jump")
 
         def next_second():
             second = int(time.time()) + 2

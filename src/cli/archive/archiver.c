@@ -5,8 +5,8 @@
 #include "feature.h"
 
 #define CATCH_UP_MS 3000 /* to wait for the watch; shorter than the time after which another service takes over */
-#define FIRST_MARK_MS \
-    10000 /* the oldest mark of a cluster comes at most so long after the beginning of its first chain */
+/* The oldest mark of a cluster comes at most so long after the beginning of its first chain. */
+#define FIRST_MARK_MS 10000
 
 static void archiver_check(const struct archiver *a)
 {
@@ -120,8 +120,8 @@ static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__
         followed->marked_revision = mark->revision;
         return;
     }
-    if (e->jump == JUMP_NONE &&
-        mark->time_ms > followed->jump_after_ms) { /* the marks have not seen the jump before it */
+    /* Marks tell of no jump that has only undone one which they have not seen. */
+    if (e->jump == JUMP_NONE && mark->time_ms > followed->jump_after_ms) {
         e->jump = jump_of(followed->jumped_ms);
     }
     int64_t stamp = next_stamp(a, e->reached.stamp, mark->time_ms, e->jump);

@@ -48,17 +48,16 @@ struct archiver {
     /* The owner sets these, feed.arguments and feed.cluster_id. */
     struct cli_session *session; /* borrowed */
     struct archive_folder folder;
+    /* The archive has a file that ends here. If that is after `end`, the chain goes beyond it at once. */
+    int64_t floor_stamp;
     bool anchored;
-    int64_t
-        floor_stamp; /* the archive has a file that ends here. If that is after `end`, the chain goes beyond it at once */
 
-    bool has_chain;
+    bool has_chain, state_known;
+    bool behind;             /* the last file was full, or has ended in the past. So more changes wait */
     uint64_t chain_number;   /* counts the chains that it has begun or resumed */
     struct point end;        /* of the chain */
     struct side_state state; /* at `end`; its records are empty if only its digest is known */
-    bool state_known;
     struct next_file next;
-    bool behind; /* the last file was full, or has ended in the past. So more changes wait */
 
     /* From the last answer of the cluster. */
     int64_t cluster_ms; /* its clock; 0: it has not answered yet */

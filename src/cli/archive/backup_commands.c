@@ -266,11 +266,33 @@ static enum cli_exit choose(struct restoring *r)
     return CLI_OK;
 }
 
+static enum cli_exit restore_file(const struct restoring *r, const struct extracted *file, const struct config *node)
+{
+    const struct setup *s = r->setup;
+    char name[PATH_TEXT_MAX + sizeof(struct archive_name)];
+    int64_t time_ms = stamp_time_ms(file->point.stamp);
+    (void)snprintf(name, sizeof(name), "%s at %s", s->config.backup.to, wall_time_text(time_ms).text);
+    const struct backup_origin origin = {.cluster_id = r->head->folder.cluster_id,
+                                         .revision = greatest_revision(r),
+                                         .archive_end = catalog_end(&r->head->catalog).stamp};
+    const struct restore_source source = {.backup = file->backup,
+                                          .name = name,
+                                          .hash = file->hash,
+                                          .time_ms = time_ms,
+                                          .origin = &origin,
+                                          .bump = origin.revision + revisions_to_skip(r) - file->point.revision};
+    ASSERT(source.bump >= FAMILY_SKIP_MIN);
+    return restore_node(&s->arguments, node, &source);
+}
+
 /* node: the configuration of the node that gets the data. */
 static enum cli_exit restore_into(struct restoring *r, const struct config *node)
 {
     struct setup *s = r->setup;
-    enum cli_exit code = restore_look(node->data_dir, &s->problem) == OK ? choose(r) : failed(s);
+    if (restore_look(node->data_dir, &s->problem) != OK) {
+        return failed(s);
+    }
+    enum cli_exit code = choose(r);
     if (code != CLI_OK) {
         return code;
     }
@@ -282,23 +304,8 @@ static enum cli_exit restore_into(struct restoring *r, const struct config *node
                                         .announce = s->arguments.output != OUTPUT_JSON ? announce : NULL,
                                         .context = r};
     struct extracted file = {0};
-    code = extract(&order, &file, &s->problem) == OK ? CLI_OK : failed(s);
-    if (code == CLI_OK) {
-        char name[PATH_TEXT_MAX + sizeof(struct archive_name)];
-        int64_t time_ms = stamp_time_ms(file.point.stamp);
-        (void)snprintf(name, sizeof(name), "%s at %s", s->config.backup.to, wall_time_text(time_ms).text);
-        const struct backup_origin origin = {.cluster_id = r->head->folder.cluster_id,
-                                             .revision = greatest_revision(r),
-                                             .archive_end = catalog_end(&r->head->catalog).stamp};
-        const struct restore_source source = {.backup = file.backup,
-                                              .name = name,
-                                              .hash = file.hash,
-                                              .time_ms = time_ms,
-                                              .origin = &origin,
-                                              .bump = origin.revision + revisions_to_skip(r) - file.point.revision};
-        ASSERT(source.bump >= FAMILY_SKIP_MIN);
-        code = restore_node(&s->arguments, node, &source);
-    }
+    enum err error = extract(&order, &file, &s->problem);
+    code = error == OK ? restore_file(r, &file, node) : failed(s);
     extracted_free(&file);
     return code;
 }
@@ -307,8 +314,8 @@ static enum cli_exit restore_drill(struct restoring *r)
 {
     struct setup *s = r->setup;
     struct drill *drill = mem_zalloc(sizeof(*drill));
-    enum cli_exit code =
-        drill_begin(s->arguments.drill_dir, drill, &s->problem) == OK ? restore_into(r, &drill->config) : failed(s);
+    enum err error = drill_begin(s->arguments.drill_dir, drill, &s->problem);
+    enum cli_exit code = error == OK ? restore_into(r, &drill->config) : failed(s);
     bool restored = code == CLI_OK && !s->arguments.plan;
     if (restored && s->arguments.output != OUTPUT_JSON) {
         drill_print_next(drill);

@@ -260,6 +260,7 @@ enum err family_choose(const struct family *f, struct relative *head, struct res
                        struct choice *out, struct problem *problem)
 {
     const struct relative *successor = NULL;
+    ASSERT(head != NULL);
     *out = (struct choice){.target.revision = request.revision};
     for (struct relative *r = head; r != NULL; successor = r, r = origin_of(f, r)) {
         if (r->catalog.count > 0 && choose_in(r, request, out, problem) != OK) {

@@ -22,7 +22,8 @@
 #define REPORT_EVERY_MS 2500            /* the place is vacant after 10 seconds without a report */
 #define STAND_BACK_MS   3000            /* the others have this time to take the place of a service that has resigned */
 #define CHECK_EVERY_MS  UINT64_C(60000) /* it is also the least time that a check may take */
-#define STOP_WAIT_MS    20000           /* for the last upload */
+#define STOP_WAIT_MS    20000           /* for each of the last uploads */
+#define STOP_FILES_MAX  3
 #define PATIENCE_MS_MIN UINT64_C(15000)
 #define PATIENCE_MS_MAX UINT64_C(900000)
 #define PATIENCE_TIMES  3   /* it waits so many times as long as the slowest recent wait took */
@@ -376,7 +377,7 @@ static bool gives_up(const struct service *s)
     return waited_ms >= s->patience_ms;
 }
 
-static void active_turn(struct service *s, uint64_t due_ms, bool last)
+static void active_turn(struct service *s, uint64_t due_ms)
 {
     struct problem problem = {""};
     if (s->upload.pid == 0 && start_upload(s, due_ms) == ERR_CLUSTER_MISMATCH) {
@@ -394,7 +395,7 @@ static void active_turn(struct service *s, uint64_t due_ms, bool last)
     if (s->upload.pid == 0 && chores_are_pending(&s->chores)) {
         start_check_if_due(s);
     }
-    bool resigns = last || gives_up(s);
+    bool resigns = gives_up(s);
     if (resigns && !s->fails) {
         learn_patience(s, grpc_channel_clock_ms() - s->worked_ms);
     }
@@ -408,6 +409,27 @@ static void active_turn(struct service *s, uint64_t due_ms, bool last)
 }
 
 /* ---- the loop ------------------------------------------------------------------------------------ */
+
+static void store_rest_and_resign(struct service *s)
+{
+    struct problem problem = {""};
+    if (s->upload.pid != 0) {
+        wait_for_upload(s);
+    }
+    for (int files = 0; files < STOP_FILES_MAX && s->upload.pid == 0; files++) {
+        if (start_upload(s, 0) != OK || s->upload.pid == 0) {
+            break;
+        }
+        wait_for_upload(s);
+        if (!s->archiver.behind) {
+            break;
+        }
+    }
+    if (s->upload.pid == 0) {
+        (void)chores_collect(&s->chores);
+    }
+    troubles_note(&s->troubles, TROUBLE_CLUSTER, report(s, true, &problem), &problem);
+}
 
 static bool has_more_to_do(const struct service *s)
 {
@@ -430,7 +452,7 @@ void service_run(const struct cli_arguments *arguments, const struct config *con
     while (!*stopping) {
         uint64_t due_ms = grpc_channel_clock_ms() + TURN_MS;
         if (s->active) {
-            active_turn(s, due_ms, false);
+            active_turn(s, due_ms);
         } else {
             idle_turn(s);
         }
@@ -439,11 +461,8 @@ void service_run(const struct cli_arguments *arguments, const struct config *con
             (void)poll(NULL, 0, (int)(due_ms - now_ms));
         }
     }
-    if (s->upload.pid != 0) {
-        wait_for_upload(s);
-    }
     if (s->active) {
-        active_turn(s, 0, true);
+        store_rest_and_resign(s);
     }
     job_cancel(&s->check);
     job_cancel(&s->upload);

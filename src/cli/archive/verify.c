@@ -124,38 +124,62 @@ static enum err tell_cluster(struct verifying *v, bool sound, struct problem *pr
     return sound ? error : ERR_CORRUPT;
 }
 
+/* Steps 1 and 2. *wanted stays as it is if the files cannot be decrypted. */
+static enum err find_wanted(struct verifying *v, uint32_t *wanted, struct problem *problem)
+{
+    enum err error = ask_report(v, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = catalog_read(v->order.bucket, &v->folder, &v->catalog, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = choose_point(v, problem);
+    if (error != OK || v->order.only_fetch) {
+        return error;
+    }
+    return hash_cluster(v, wanted, problem);
+}
+
+/* Step 3. */
+static enum err compare(struct verifying *v, uint32_t wanted, struct problem *problem)
+{
+    enum err error = extract(&v->order, &v->file, problem);
+    if (error != OK) {
+        return error == ERR_NOT_FOUND ? ERR_CORRUPT : error;
+    }
+    ASSERT(v->file.point.stamp <= v->order.target.stamp);
+    if (v->file.hash != wanted) {
+        problem_set(problem, "the restored %s has the hash %" PRIu32 ", and the cluster has %" PRIu32,
+                    point_text(v->file.point).text, v->file.hash, wanted);
+        return ERR_CORRUPT;
+    }
+    for (const struct listed *e = v->catalog.entries; e < v->catalog.entries + v->catalog.count; e++) {
+        if (e->bad) {
+            problem_set(problem, "%s cannot be used; the restore needed an older full copy",
+                        archive_file_name(&e->file).text);
+            return ERR_CORRUPT;
+        }
+    }
+    return OK;
+}
+
 enum err verify_archive(const struct cli_arguments *arguments, const struct config *config, struct bucket *bucket,
                         struct verified *out, struct problem *problem)
 {
     struct verifying v = {.session.arguments = arguments,
                           .order = {.settings = &config->backup, .bucket = bucket, .paced = true}};
     uint32_t wanted = 0;
-    *out = (struct verified){0};
     v.order.catalog = &v.catalog;
-    enum err error = ask_report(&v, problem);
-    error = error == OK ? catalog_read(bucket, &v.folder, &v.catalog, problem) : error;
-    error = error == OK ? choose_point(&v, problem) : error;
-    error = error == OK && !v.order.only_fetch ? hash_cluster(&v, &wanted, problem) : error;
+    enum err error = find_wanted(&v, &wanted, problem);
     cli_session_close(&v.session);
-    error = error == OK ? extract(&v.order, &v.file, problem) : error;
-    out->hash = v.file.hash;
-    out->point = v.file.point;
-    out->files = v.file.files;
-    out->restored = !v.order.only_fetch;
-    if (error == OK && out->hash != wanted) {
-        problem_set(problem, "the restored %s has the hash %" PRIu32 ", and the cluster has %" PRIu32,
-                    point_text(out->point).text, out->hash, wanted);
-        error = ERR_CORRUPT;
+    if (error == OK) {
+        error = compare(&v, wanted, problem);
     }
-    for (size_t i = 0; error == OK && i < v.catalog.count; i++) {
-        if (v.catalog.entries[i].bad) {
-            problem_set(problem, "%s cannot be used; the restore needed an older full copy",
-                        archive_file_name(&v.catalog.entries[i].file).text);
-            error = ERR_CORRUPT;
-        }
-    }
+    *out = (struct verified){
+        .point = v.file.point, .files = v.file.files, .restored = !v.order.only_fetch, .hash = v.file.hash};
     extracted_free(&v.file);
-    error = error == ERR_NOT_FOUND ? ERR_CORRUPT : error;
     /* Not before the first service: a report ends the way back to holdfast 0.2. An empty place may be the wrong one. */
     if (v.reported.stamp != 0 && v.catalog.count > 0 && (error == ERR_CORRUPT || (error == OK && out->restored))) {
         error = tell_cluster(&v, error == OK, problem);

@@ -21,8 +21,8 @@
 #include <string.h>
 #include <time.h>
 
-#define MARK_LATE_MS \
-    (SECOND_MS + 50) /* a mark comes at most so long after its revision; pushed stamps add some milliseconds */
+/* A mark comes at most so long after its revision. Stamps that must grow add some milliseconds. */
+#define MARK_LATE_MS (SECOND_MS + 50)
 #define RESTORED_MAX 4096
 
 /* What is asked for. Both 0: the newest point. */
