@@ -13,6 +13,9 @@
 #define BACKUP_PROBLEM_MAX 2047
 #define BACKUP_SILENCE_US  UINT64_C(10000000) /* in cluster time; then another service may become the active one */
 
+/* The beginning of a problem in spite of which the service does all its work. */
+#define BACKUP_PROBLEM_SHARED "another cluster shares the archive"
+
 /* holdfast.proto explains the fields. */
 struct backup_report {
     char node[BACKUP_NODE_MAX + 1];
@@ -51,6 +54,9 @@ struct backup_status {
     struct backup_moment uncopied;             /* the first report of a change that no full copy has */
     uint64_t jumped_us; /* the cluster's clock has jumped after the events up to this cluster time; 0: it has not */
 };
+
+/* In place of a cluster's id: the data came from etcd or kine. So the archive need not guess an origin. */
+#define BACKUP_FOREIGN_ORIGIN UINT64_MAX
 
 /* The cluster whose data a restore or a recovery has given to another one. See the message Origin of holdfast.proto. */
 struct backup_origin {

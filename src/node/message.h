@@ -1015,10 +1015,11 @@ struct client_state {
     struct msg base;
     uint64_t cluster_id, member_id, leader_id, term;
     bool voting_suspended;
-    bool disk_hangs;      /* this node's log is not written, so the node cannot catch up */
-    bool low_space;       /* a voter is short of disk space: writes that need room are refused */
-    bool rights_in_doubt; /* the cluster may well have newer users and roles than this node (cluster/duty_rights.c) */
-    bool list_ignored;    /* the configuration lists partitions, but the cluster began without them */
+    bool disk_hangs;       /* this node's log is not written, so the node cannot catch up */
+    bool low_space;        /* a voter is short of disk space: writes that need room are refused */
+    bool rights_in_doubt;  /* the cluster may well have newer users and roles than this node (cluster/duty_rights.c) */
+    bool list_ignored;     /* the configuration lists partitions, but the cluster began without them */
+    bool archive_has_eras; /* stamp.h */
     enum client_port port;
     unsigned feature_level; /* in use (feature.h); features of higher levels must not be used yet */
     struct configuration configuration;

@@ -118,7 +118,8 @@ static void add_origin(const struct backup *b, const struct restore_settings *s,
         origin = *s->origin;
     }
     origin.heir_id = s->cluster_id;
-    if (origin.cluster_id == 0 || feature_level < FEATURE_LEVEL_PARTITIONS) {
+    origin.cluster_id = origin.cluster_id != 0 ? origin.cluster_id : BACKUP_FOREIGN_ORIGIN;
+    if (feature_level < FEATURE_LEVEL_PARTITIONS) {
         return;
     }
     backup_origin_encode(&origin, &row);

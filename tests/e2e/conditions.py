@@ -465,6 +465,7 @@ class Conditions(Examined):
         self.see(meanwhile=serve)
 
         report_backup(n2, idle=True, report={"problem": "it is stopped after this call"})
+        self.see("backup_idle_failing", "stopped after this call", n2, meanwhile=serve)  # the node answers before it notes the time
         self.let_pass(310)
         self.see("backup_idle_missing", "has not heard from a backup service for 5 minutes", severity="NOTE", meanwhile=serve)
         for node in (n2, n3):

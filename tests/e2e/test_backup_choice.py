@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which cluster and which time a restore takes: two clusters of one name, descent, wrong clocks, and drills."""
+import contextlib
 import json
 import os
+import re
+import sqlite3
 import subprocess
 import time
 import unittest
@@ -62,6 +65,7 @@ class Choice(unittest.TestCase):
         prod.wait_archived(last)
         undo = [e2e.HOLDFASTCTL, "-e", prod.endpoints, "undo", "owner", "--rev", str(good), "-f", prod["n1"].config_path]
         self.assertEqual(e2e.run([e2e.HOLDFASTCTL, "-e", prod.endpoints, "compact", str(last)])[0], 0)
+        self.assertIn(f"undo with --rev {good} --cluster-id {ids[1]} --seen-rev", e2e.run([*undo, "--cluster-id", ids[1], "--plan"])[1])
         self.assertEqual((e2e.run([*undo, "--cluster-id", ids[1]])[0], self.owner(prod)), (0, b"staging"))
         code, out, err = e2e.run(undo)
         self.assertEqual((code, self.owner(prod)), (0, b"production"), err)
@@ -98,16 +102,32 @@ class Choice(unittest.TestCase):
     def test_a_copy_with_the_same_name_does_not_replace_an_idle_cluster(self):
         prod = self.begin(1)
         self.put(prod.start_all(), "production")
+        end_ms = prod.report().archived_ms
         copy = self.beside(prod)
         copy.restored(copy["n1"])
         self.put(copy.start_all(), "copy")
-        end_ms = prod.report().archived_ms
         prod.stop_services()  # a service looks at the archive when it starts, and then now and then
         prod.start_service(prod["n1"])
         self.wait_warning(prod, cluster_id(copy["n1"]))
         e2e.wait_until(lambda: prod.report().archived_ms > end_ms, "production gives a sign of life")
         code, _, err = prod.backup("restore", node=prod.empty_node())
         self.assertEqual((code, "several clusters" in err), (1, True), err)
+
+    def test_data_of_another_store_is_not_taken_for_a_restore(self):
+        """Its revisions begin a billion above those of production, as after a restore by holdfast 0.3."""
+        prod = self.begin(1)
+        self.put(prod.start_all(), "production")
+        self.lose(prod)
+        other, path = self.beside(prod), os.path.join(prod.directory, "kine.db")
+        with contextlib.closing(sqlite3.connect(path)) as db, db:
+            db.execute("CREATE TABLE kine(id INTEGER PRIMARY KEY, name, created, deleted, create_revision, prev_revision, lease, "
+                       "value, old_value)")
+            db.execute("INSERT INTO kine VALUES(9, 'owner', 1, 0, 0, 0, 0, x'00', NULL)")
+        code, _, err = e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", path, "-f", other["n1"].config_path, "--bump-revision", str(10**9)])
+        self.assertEqual(code, 0, err)
+        self.put(other.start_all(), "other")
+        code, _, err = prod.backup("restore")
+        self.assertEqual((code, "several clusters" in err, "restored from" in err), (1, True, False), err)
 
     def test_times_follow_the_corrected_clock(self):
         c = self.begin(1)
@@ -166,6 +186,14 @@ class Choice(unittest.TestCase):
         self.addCleanup(node.terminate)
         e2e.wait_until(lambda: e2e.run([e2e.HOLDFASTCTL, "-e", socket, "get", "owner"])[1] == "owner\nproduction\n", "the drill serves")
         self.assertIn("root", e2e.run([e2e.HOLDFASTCTL, "-e", socket, "user", "list"])[1])
+        stranger = self.begin(1, name="drill")["n1"]
+        with open(config) as file, open(stranger.config_path, "w") as own:
+            port = re.search(r"127.0.0.1:\d+", file.read())[0]
+            own.write(f'cluster = "drill"; node = "n1"; data_dir = "{stranger.data_dir}"; join = "{port}"; '
+                      f'listen_client = "{stranger.client_address}"; listen_peer = "127.0.0.1:{e2e.free_port()}";')
+        stranger.start()
+        stranger.wait_log("peer_tls")
+        self.assertNotIn("n1", e2e.run([e2e.HOLDFASTCTL, "-e", socket, "member", "list"])[1])
         self.assertIn("names no archive", e2e.run([e2e.HOLDFASTCTL, "backup", "run", "-f", config])[2])
         self.assertEqual(c.files(), files)
 

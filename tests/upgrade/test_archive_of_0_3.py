@@ -10,6 +10,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 import archive  # noqa: E402
 import cluster as e2e  # noqa: E402
 import groups  # noqa: E402
+import odd_machine  # noqa: E402
 import released  # noqa: E402
 
 
@@ -52,6 +53,24 @@ class Continued(unittest.TestCase):
         self.assertEqual([c.restored(empty, "--plan", "--rev", str(r))["keys"] for r in revisions], [1, 2, 3, 4])
         self.assertEqual(c.restored(empty)["keys"], 4)
         c.check_logs()
+
+    def test_the_old_service_is_kept_from_an_archive_with_eras(self):
+        old = released.programs(released.V0_3, names=("holdfastd", "holdfastctl"))
+        c = self.cluster = archive.Archived(1)
+        self.addCleanup(c.close)
+        node = self.node = c["n1"]
+        machine = odd_machine.Machine(node)
+        c.start_all()
+        self.put("a")
+        machine.add(wall_s=-86400)
+        e2e.wait_until(lambda: self.put("b") and c.report().archived_era, "the archive has an era")
+        c.stop_services()
+        files = c.files()
+        c.start_service(node, str(old / "holdfastctl"))
+        node.client.put("c", "1")
+        node.wait_log("cannot continue the archive")
+        e2e.wait_until(lambda: "restart it with 0.4" in e2e.run([e2e.HOLDFASTCTL, "-e", c.endpoints, "doctor"])[1], "doctor names it")
+        self.assertEqual(c.files(), files)
 
 
 if __name__ == "__main__":

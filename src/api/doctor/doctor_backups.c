@@ -26,22 +26,28 @@ static const Holdfast__V1__ExamineResponse *settings_of(const struct doctor *d, 
     return found;
 }
 
-/* True: there is a finding. */
+/* True: there is a finding that also explains late copies and verifications. */
 static bool check_changes(struct doctor *d, const Holdfast__V1__Backup *b)
 {
+    const char *problem = b->report->problem;
+    bool only_shares = strncmp(problem, BACKUP_PROBLEM_SHARED, strlen(BACKUP_PROBLEM_SHARED)) == 0;
     if (b->silent_ms / 1000 > BACKUP_LATE_S) {
         doctor_report(d, "backup_stopped", WARNING, NULL, start,
                       "No backup service has run for %s. The last one ran on %s.",
                       phrase_of_seconds(b->silent_ms / 1000).text, b->report->node);
-    } else if (b->report->problem[0] != '\0') {
-        doctor_report(d, "backup_failing", WARNING, NULL, read_log, "The backup service on %s has a problem: %s.",
-                      b->report->node, b->report->problem);
-    } else if (b->unarchived_ms / 1000 > BACKUP_LATE_S) {
+        return true;
+    }
+    if (b->unarchived_ms / 1000 > BACKUP_LATE_S && (problem[0] == '\0' || only_shares)) {
         doctor_report(d, "backup_failing", WARNING, NULL, read_log,
                       "The backup service on %s has not archived the changes of the last %s.", b->report->node,
                       phrase_of_seconds(b->unarchived_ms / 1000).text);
+        return true;
     }
-    return doctor_has(d, "backup_stopped") || doctor_has(d, "backup_failing");
+    if (problem[0] != '\0') {
+        doctor_report(d, "backup_failing", WARNING, NULL, read_log, "The backup service on %s has a problem: %s.",
+                      b->report->node, problem);
+    }
+    return problem[0] != '\0' && !only_shares;
 }
 
 static void check_copies(struct doctor *d, const Holdfast__V1__Backup *b, const Holdfast__V1__ExamineResponse *settings)

@@ -109,12 +109,12 @@ static void list_jumps(struct lister *l, const struct relative *r)
 
 static void list_origin(struct lister *l, const struct relative *r)
 {
-    if (r->origin.cluster_id != 0 && l->listing.json) {
+    if (family_has_origin(r) && l->listing.json) {
         listing_object(&l->listing, NULL);
         listing_id(&l->listing, "cluster_id", NULL, r->folder.cluster_id);
         listing_id(&l->listing, "origin_id", NULL, r->origin.cluster_id);
         listing_close(&l->listing);
-    } else if (r->origin.cluster_id != 0) {
+    } else if (family_has_origin(r)) {
         printf("%016" PRIx64 " was restored from %016" PRIx64 "\n", r->folder.cluster_id, r->origin.cluster_id);
     }
 }

@@ -120,7 +120,7 @@ static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__
         followed->marked_revision = mark->revision;
         return;
     }
-    /* Marks tell of no jump that has only undone one which they have not seen. */
+    /* If the clock has jumped and returned between two marks, no mark has a flag. The chain may have the first jump all the same. */
     if (e->jump == JUMP_NONE && mark->time_ms > followed->jump_after_ms) {
         e->jump = jump_of(followed->jumped_ms);
     }

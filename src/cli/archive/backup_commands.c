@@ -14,9 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A restored cluster skips more revisions than the old one can have used since the end of the archive. */
-#define SKIP_PER_MS INT64_C(1000)
-
 struct setup {
     struct cli_arguments arguments; /* with the configuration's endpoint and credentials */
     struct config config;
@@ -229,7 +226,7 @@ static int64_t revisions_to_skip(const struct restoring *r)
 {
     const struct catalog *newest = r->head->catalog.count > 0 ? &r->head->catalog : &r->choice.cluster->catalog;
     int64_t silent_ms = r->request.now_ms - stamp_time_ms(catalog_end(newest).stamp);
-    int64_t skip = MIN(MAX(silent_ms * SKIP_PER_MS, FAMILY_SKIP_MIN), FAMILY_SKIP_MAX);
+    int64_t skip = family_skip(silent_ms);
     /* A cluster that was lost before its first backup has used revisions, too. */
     return r->head->catalog.count > 0 ? skip : skip + FAMILY_SKIP_MAX;
 }
@@ -241,6 +238,9 @@ static void announce(void *context, struct point point)
     printf("takes          the cluster \"%s\" with the id %016" PRIx64 ", as it was at %s, with revision %" PRId64 "\n",
            cluster->folder.label, cluster->folder.cluster_id, wall_time_text(stamp_time_ms(point.stamp)).text,
            point.revision);
+    if (r->request.time_ms / 1000 > stamp_time_ms(point.stamp) / 1000 + 1 && !r->choice.ends_earlier) {
+        printf("               the archive has no later change up to %s\n", wall_time_text(r->request.time_ms).text);
+    }
     if (cluster != r->head) {
         printf("               that cluster was later replaced by %016" PRIx64 "\n", r->head->folder.cluster_id);
     }

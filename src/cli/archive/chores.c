@@ -248,6 +248,8 @@ static bool is_wanted(const struct chores *c, enum chore kind)
 static void make_order(struct chores *c)
 {
     const struct archiver *a = c->archiver;
+    ASSERT(a->has_chain && (a->anchored || c->kind == CHORE_SURVEY || c->kind == CHORE_COPY));
+    ASSERT(c->kind != CHORE_COPY || (a->state_known && c->copy_order.state.size == 0));
     c->job.result = &c->survey;
     c->job.result_size = c->kind == CHORE_SURVEY ? sizeof(c->survey) : 0;
     c->survey_order = (struct survey_order){a->folder, a->origin, a->end, c->resumed};

@@ -2,11 +2,14 @@
 /* family.c: see family.h. */
 #include "family.h"
 
+#include "backup_report.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define HEADS_NAMED_MAX 10
+#define SKIP_PER_MS     INT64_C(1000) /* more revisions than a cluster can use */
 
 /* ---- reading ------------------------------------------------------------------------------------- */
 
@@ -22,13 +25,14 @@ struct relative *family_member(const struct family *f, uint64_t cluster_id)
 
 static struct relative *add_member(struct family *f, const struct archive_folder *folder)
 {
-    struct relative *r = family_member(f, folder->cluster_id);
-    if (r == NULL) {
-        ARRAY_RESERVE(f->clusters, f->capacity, f->count + 1);
-        r = &f->clusters[f->count++];
-        *r = (struct relative){.folder = *folder};
+    for (struct relative *r = f->clusters; r < f->clusters + f->count; r++) {
+        if (r->folder.cluster_id == folder->cluster_id && strcmp(r->folder.label, folder->label) == 0) {
+            return r;
+        }
     }
-    return r;
+    ARRAY_RESERVE(f->clusters, f->capacity, f->count + 1);
+    f->clusters[f->count] = (struct relative){.folder = *folder};
+    return &f->clusters[f->count++];
 }
 
 /* Two services may have recorded an origin. The earlier end is the safe one. */
@@ -60,7 +64,7 @@ static void take_name(void *context, const char *name, uint64_t bytes)
     struct archive_file file = {0};
     struct archive_origin origin = {0};
     bool is_file = archive_file_parse(name, &file);
-    if (!is_file && !archive_origin_parse(name, &file.folder, &origin)) {
+    if ((!is_file && !archive_origin_parse(name, &file.folder, &origin)) || file.folder.cluster_id == 0) {
         add_stranger(reading->family, name);
         return;
     }
@@ -77,6 +81,16 @@ static void take_name(void *context, const char *name, uint64_t bytes)
 
 /* ---- descent ------------------------------------------------------------------------------------- */
 
+int64_t family_skip(int64_t silent_ms)
+{
+    return MIN(MAX(silent_ms * SKIP_PER_MS, FAMILY_SKIP_MIN), FAMILY_SKIP_MAX);
+}
+
+bool family_has_origin(const struct relative *r)
+{
+    return r->origin.cluster_id != 0 && r->origin.cluster_id != BACKUP_FOREIGN_ORIGIN;
+}
+
 /*
  * Holdfast 0.3 has recorded no origin. But its restore shows in the revisions: the new cluster begins far above the end of the old one,
  * and later. `r` gets the nearest such cluster.
@@ -87,8 +101,8 @@ static void guess_origin(const struct family *f, struct relative *r)
     for (const struct relative *old = f->clusters; old < f->clusters + f->count; old++) {
         const struct point end = catalog_end(&old->catalog);
         int64_t skipped = first.revision - end.revision;
-        bool fits = skipped >= FAMILY_SKIP_MIN && skipped < FAMILY_SKIP_MAX + FAMILY_SKIP_MIN &&
-                    stamp_time_ms(end.stamp) < stamp_time_ms(first.stamp);
+        int64_t silent_ms = stamp_time_ms(first.stamp) - stamp_time_ms(end.stamp);
+        bool fits = silent_ms > 0 && skipped >= FAMILY_SKIP_MIN && skipped < family_skip(silent_ms) + FAMILY_SKIP_MIN;
         if (fits && end.revision > r->origin.revision && strcmp(old->folder.label, r->folder.label) == 0) {
             r->origin = (struct archive_origin){old->folder.cluster_id, end.revision, end.stamp};
         }
@@ -118,21 +132,43 @@ static void sort_by_descent(struct family *f)
     }
 }
 
-static int compare_ids(const void *left, const void *right)
+/* By id. Of the folders with one id, that with the latest end comes first. */
+static int compare_folders(const void *left, const void *right)
 {
-    uint64_t a = ((const struct relative *)left)->folder.cluster_id,
-             b = ((const struct relative *)right)->folder.cluster_id;
-    return (a > b) - (a < b);
+    const struct relative *a = left, *b = right;
+    if (a->folder.cluster_id != b->folder.cluster_id) {
+        return a->folder.cluster_id < b->folder.cluster_id ? -1 : 1;
+    }
+    int64_t a_end = catalog_end(&a->catalog).stamp, b_end = catalog_end(&b->catalog).stamp;
+    if (a_end != b_end) {
+        return a_end > b_end ? -1 : 1;
+    }
+    return strcmp(a->folder.label, b->folder.label);
+}
+
+/* An operator may have copied a folder under another name. Only one folder of each cluster counts. */
+static void drop_copies(struct family *f)
+{
+    size_t count = 0;
+    if (f->count > 0) {
+        qsort(f->clusters, f->count, sizeof(*f->clusters), compare_folders);
+    }
+    for (size_t i = 0; i < f->count; i++) {
+        if (count > 0 && f->clusters[count - 1].folder.cluster_id == f->clusters[i].folder.cluster_id) {
+            catalog_free(&f->clusters[i].catalog);
+        } else {
+            f->clusters[count++] = f->clusters[i];
+        }
+    }
+    f->count = count;
 }
 
 static void family_link(struct family *f)
 {
-    if (f->count > 0) { /* a bucket lists in any order */
-        qsort(f->clusters, f->count, sizeof(*f->clusters), compare_ids);
-    }
     for (size_t i = 0; i < f->count; i++) {
         catalog_link(&f->clusters[i].catalog);
     }
+    drop_copies(f);
     for (size_t i = 0; i < f->count; i++) {
         if (!f->clusters[i].origin_is_recorded) {
             guess_origin(f, &f->clusters[i]);
@@ -165,6 +201,14 @@ void family_free(struct family *f)
 
 /* ---- choosing ------------------------------------------------------------------------------------ */
 
+bool family_descends(const struct family *f, const struct relative *r, const struct relative *ancestor)
+{
+    while (r != NULL && r != ancestor) {
+        r = origin_of(f, r);
+    }
+    return r != NULL;
+}
+
 bool family_is_head(const struct family *f, const struct relative *r)
 {
     for (const struct relative *other = f->clusters; other < f->clusters + f->count; other++) {
@@ -179,7 +223,7 @@ static void name_head(const struct relative *r, struct problem *problem)
 {
     const struct problem before = *problem;
     char origin[64] = "";
-    if (r->origin.cluster_id != 0) {
+    if (family_has_origin(r)) {
         (void)snprintf(origin, sizeof(origin), "; it was restored from %016" PRIx64, r->origin.cluster_id);
     }
     problem_set(problem, "%s\n  --cluster-id %016" PRIx64 "  %s%s%s", before.text, r->folder.cluster_id,

@@ -16,6 +16,8 @@
 /* A cluster that is restored from an archive skips so many revisions, at least and at most. */
 #define FAMILY_SKIP_MIN INT64_C(1000000000)
 #define FAMILY_SKIP_MAX INT64_C(100000000000)
+/* More revisions than the old cluster can have used since its archive has ended. */
+int64_t family_skip(int64_t silent_ms);
 
 struct relative {
     struct archive_folder folder;
@@ -38,6 +40,9 @@ void family_free(struct family *f);
 
 /* NULL: the archive has no such cluster. */
 struct relative *family_member(const struct family *f, uint64_t cluster_id);
+/* It has replaced a cluster of holdfast, whose folder may be gone. */
+bool family_has_origin(const struct relative *r);
+bool family_descends(const struct family *f, const struct relative *r, const struct relative *ancestor);
 bool family_is_head(const struct family *f, const struct relative *r);
 /* ERR_NOT_FOUND: the family is empty. ERR_CLUSTER_MISMATCH: there are several heads, and `problem` has a line for each. */
 MUST_USE enum err family_head(const struct family *f, struct relative **out, struct problem *problem);

@@ -12,8 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define RESULT_FD 3
-#define NICENESS  19
+#define RESULT_FD    3
+#define TERM_WAIT_MS 2000
+#define NICENESS     19
 
 struct outcome {
     enum err error;
@@ -96,7 +97,10 @@ bool job_ended(struct job *j, uint32_t wait_ms, enum err *error, struct problem 
 void job_cancel(struct job *j)
 {
     if (j->pid != 0) {
+        /* SIGTERM lets it remove its temporary files. Only SIGKILL ends a wait for a share that hangs. */
         (void)kill(j->pid, SIGTERM);
+        (void)poll(&(struct pollfd){.fd = j->fd, .events = POLLIN}, 1, TERM_WAIT_MS);
+        (void)kill(j->pid, SIGKILL);
         (void)reap(j);
     }
 }

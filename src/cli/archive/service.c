@@ -29,6 +29,7 @@
 #define PATIENCE_TIMES  3   /* it waits so many times as long as the slowest recent wait took */
 #define PATIENCE_FADES  256 /* with each file it loses one part in so many */
 
+/* Invariants: a file is ready exactly while its upload runs. Only an active service has a chain or a chore. */
 struct service {
     const struct config *config;
     const volatile sig_atomic_t *stopping;
@@ -56,6 +57,13 @@ struct service {
     uint64_t told_ms;  /* when it last told its node whether it could take over; 0: it has news */
     bool has_copy;     /* by the report of the active service */
 };
+
+static void service_check(const struct service *s)
+{
+    ASSERT(s->patience_ms >= PATIENCE_MS_MIN && s->patience_ms <= PATIENCE_MS_MAX);
+    ASSERT((s->upload.pid != 0) == s->archiver.next.ready);
+    ASSERT(s->active || (!s->archiver.has_chain && !chores_are_busy(&s->chores)));
+}
 
 static void learn_patience(struct service *s, uint64_t waited_ms)
 {
@@ -456,6 +464,7 @@ void service_run(const struct cli_arguments *arguments, const struct config *con
         } else {
             idle_turn(s);
         }
+        service_check(s);
         uint64_t now_ms = grpc_channel_clock_ms();
         if (now_ms < due_ms && !*stopping && !has_more_to_do(s)) {
             (void)poll(NULL, 0, (int)(due_ms - now_ms));

@@ -41,15 +41,26 @@ static void look_at_successors(const struct family *f, uint64_t cluster_id, stru
     }
 }
 
-static void look_for_rivals(const struct family *f, const struct survey_order *order, struct survey *out)
+static const char *advice_on(const struct family *f, const struct relative *own, const struct relative *rival)
 {
-    const struct relative *own = family_member(f, order->folder.cluster_id);
-    for (const struct relative *r = f->clusters; own != NULL && r < f->clusters + f->count; r++) {
+    if (family_descends(f, own, rival)) {
+        return "This cluster has replaced that one, which has run again. Stop that one. Remove its folder only when you no longer need "
+               "the times before the restore";
+    }
+    if (family_descends(f, rival, own)) {
+        return "That cluster was restored from this one, and both have run. Stop the one that is not in use. If that cluster was only a "
+               "trial, move its folder away";
+    }
+    return "If that cluster runs, give it another backup.to. Then move its folder away";
+}
+
+static void look_for_rivals(const struct family *f, const struct relative *own, struct survey *out)
+{
+    for (const struct relative *r = f->clusters; r < f->clusters + f->count; r++) {
         if (r != own && family_is_head(f, r)) {
             (void)snprintf(out->warning, sizeof(out->warning),
-                           "it also has the folder %s, so a restore of this cluster needs --cluster-id %016" PRIx64
-                           ". If that cluster runs, give it another backup.to. Then move its folder away",
-                           archive_folder_name(&r->folder).text, order->folder.cluster_id);
+                           "%.82s is there too, so a restore of this cluster needs --cluster-id %016" PRIx64 ". %s",
+                           archive_folder_name(&r->folder).text, own->folder.cluster_id, advice_on(f, own, r));
             return;
         }
     }
@@ -88,9 +99,10 @@ enum err survey_archive(struct bucket *bucket, const struct survey_order *order,
         look_at_chain(&own->catalog, order, out);
         look_at_successors(&f, order->folder.cluster_id, out);
     }
-    if (error == OK && !written) {
-        look_for_rivals(&f, order, out);
+    if (error == OK && own != NULL && !written) {
+        look_for_rivals(&f, own, out);
     }
+    ASSERT(out->copy.stamp <= order->end.stamp && (out->copy.stamp == 0 || out->true_end.stamp == 0));
     family_free(&f);
     return error;
 }
@@ -116,6 +128,6 @@ enum err survey_access(struct bucket *bucket, const struct archive_folder *folde
         problem_set(problem, "this machine sees no file in %s; check that all nodes have the same archive", copies);
         return ERR_NOT_FOUND;
     }
-    /* An existing folder has the owner and the rights that a file would meet. */
+    /* The folder of the copies belongs to the user of another service, who may not let this one write. */
     return bucket_check(bucket, has_copy ? copies : "", problem);
 }

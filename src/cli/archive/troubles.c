@@ -2,14 +2,20 @@
 /* troubles.c: see troubles.h. */
 #include "troubles.h"
 
+#include "backup_report.h"
+
 #include <stdio.h>
 #include <string.h>
 
 static const char *const names[TROUBLE_KINDS] = {
-    [TROUBLE_CHANGES] = "changes are not archived",         [TROUBLE_COPY] = "the full copy has failed",
-    [TROUBLE_VERIFY] = "the verification has failed",       [TROUBLE_SURVEY] = "the archive is not checked",
-    [TROUBLE_RIVAL] = "another cluster shares the archive", [TROUBLE_PRUNE] = "old backups are not removed",
-    [TROUBLE_CLUSTER] = "the service cannot use its node",  [TROUBLE_ACCESS] = "the service cannot use the archive",
+    [TROUBLE_CHANGES] = "changes are not archived",
+    [TROUBLE_COPY] = "the full copy has failed",
+    [TROUBLE_VERIFY] = "the verification has failed",
+    [TROUBLE_SURVEY] = "the archive is not checked",
+    [TROUBLE_RIVAL] = BACKUP_PROBLEM_SHARED,
+    [TROUBLE_PRUNE] = "old backups are not removed",
+    [TROUBLE_CLUSTER] = "the service cannot use its node",
+    [TROUBLE_ACCESS] = "the service cannot use the archive",
 };
 
 bool troubles_have(const struct troubles *t, enum trouble kind)

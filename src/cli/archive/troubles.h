@@ -13,8 +13,8 @@ enum trouble {
     TROUBLE_COPY,
     TROUBLE_VERIFY,
     TROUBLE_SURVEY,
-    TROUBLE_RIVAL,
     TROUBLE_PRUNE,
+    TROUBLE_RIVAL,
     TROUBLE_CLUSTER, /* from here on, they are not those of an active service */
     TROUBLE_ACCESS,
     TROUBLE_KINDS,

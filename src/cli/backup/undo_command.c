@@ -119,6 +119,21 @@ static void print_start(struct undo *u)
     (void)fflush(stdout);
 }
 
+struct source_options {
+    char text[64];
+};
+
+/* The options that name the source again. A revision alone would mean one of the running cluster. */
+static struct source_options source_options_of(const struct undo *u)
+{
+    struct source_options out;
+    int size = snprintf(out.text, sizeof(out.text), "--rev %" PRId64, u->past.revision);
+    if (u->source_id != u->cluster_id) {
+        (void)snprintf(out.text + size, sizeof(out.text) - (size_t)size, " --cluster-id %016" PRIx64, u->source_id);
+    }
+    return out;
+}
+
 static void print_outcome(struct undo *u)
 {
     const struct restore_job *job = &u->job;
@@ -141,9 +156,9 @@ static void print_outcome(struct undo *u)
                job->granted, ttl);
     }
     if (u->arguments->plan) {
-        printf("next           nothing was changed; undo with --rev %" PRId64 " --seen-rev %" PRId64
+        printf("next           nothing was changed; undo with %s --seen-rev %" PRId64
                " does this, and leaves alone what clients change from now on\n",
-               u->past.revision, job->seen_revision);
+               source_options_of(u).text, job->seen_revision);
     } else {
         printf("done           %" PRIu64 " keys are written, %" PRIu64 " were changed by clients meanwhile\n",
                job->written, job->kept);
@@ -165,14 +180,14 @@ static enum cli_exit run(struct undo *u)
     }
     if (!job->finished && job->written > 0) {
         fprintf(stderr,
-                "holdfastctl: %" PRIu64 " keys were written before that; undo with --rev %" PRId64
-                " --seen-rev %" PRId64 " writes the others\n",
-                job->written, u->past.revision, job->seen_revision);
+                "holdfastctl: %" PRIu64 " keys were written before that; undo with %s --seen-rev %" PRId64
+                " writes the others\n",
+                job->written, source_options_of(u).text, job->seen_revision);
     } else if (job->finished && job->kept > 0) {
         fprintf(stderr,
-                "holdfastctl: %" PRIu64 " keys stay as clients have changed them; undo with only --rev %" PRId64
-                " overwrites them too\n",
-                job->kept, u->past.revision);
+                "holdfastctl: %" PRIu64
+                " keys stay as clients have changed them; undo with only %s overwrites them too\n",
+                job->kept, source_options_of(u).text);
         code = CLI_FAILED;
     }
     return code;

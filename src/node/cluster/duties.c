@@ -173,7 +173,7 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         break;
     case RAFT_TIMES:
         duty_times_take(a, (const struct raft_times *)m);
-        d->backups.status = ((const struct raft_times *)m)->backup;
+        duty_backups_take(a, &((const struct raft_times *)m)->backup);
         break;
     case RAFT_BACKUP_WORD:
         duty_backups_take_word(a, (const struct raft_backup_word *)m);

@@ -241,10 +241,17 @@ void duty_times_note_jump(struct raft_actor *a, int64_t jump_ms);
 /* On the leader: appends a mark if one is due. */
 void duty_times_flush(struct raft_actor *a, uint64_t now_us);
 
+/* ---- duty_status.c ------------------------------------------------------------------------------------- */
+
+/* Sends struct client_state to all that use it. */
+void duty_status_tell(const struct raft_actor *a);
+
 /* ---- duty_backups.c ------------------------------------------------------------------------------------ */
 
 /* The cluster's clock has just jumped. */
 void duty_backups_note_jump(struct raft_actor *a);
+/* The status as it is applied; borrowed. */
+void duty_backups_take(struct raft_actor *a, const struct backup_status *status);
 /* RAFT_BACKUP_WORD; borrowed. */
 void duty_backups_take_word(struct raft_actor *a, const struct raft_backup_word *word);
 void duty_backups_view(const struct raft_actor *a, struct backup_view *out);

@@ -17,6 +17,16 @@ void duty_backups_note_jump(struct raft_actor *a)
     a->duties->backups.jumped_us = status.cluster_time_us + JUMP_MARGIN_US;
 }
 
+void duty_backups_take(struct raft_actor *a, const struct backup_status *status)
+{
+    struct backup_status *own = &a->duties->backups.status;
+    bool era_changes = stamp_era(own->last.report.archived_ms) != stamp_era(status->last.report.archived_ms);
+    *own = *status;
+    if (era_changes) {
+        duty_status_tell(a);
+    }
+}
+
 void duty_backups_take_word(struct raft_actor *a, const struct raft_backup_word *word)
 {
     struct duty_backups *b = &a->duties->backups;

@@ -19,6 +19,7 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     state->port = a->duties->port;
     state->rights_in_doubt = a->duties->rights.in_doubt;
     state->list_ignored = a->duties->list_ignored;
+    state->archive_has_eras = stamp_era(a->duties->backups.status.last.report.archived_ms) != 0;
     state->feature_level = a->seen.feature_level;
     state->configuration = *raft_configuration(a->core);
     state->rooms = a->duties->rooms;
@@ -29,7 +30,7 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     ACTOR_SEND(to, state);
 }
 
-static void tell_state(const struct raft_actor *a)
+void duty_status_tell(const struct raft_actor *a)
 {
     for (size_t i = 0; i < a->to.client_count; i++) {
         if (a->duties->groups.count > 1 || !node_client_is_for_partitions(&a->to, i)) {
@@ -86,5 +87,5 @@ void duty_status_changed(struct raft_actor *a, const struct raft_status *status)
             duty_identity_announce(a);
         }
     }
-    tell_state(a);
+    duty_status_tell(a);
 }

@@ -163,6 +163,18 @@ static void restores_of_holdfast_0_3_show_in_the_revisions(void)
     end();
 }
 
+static void a_copy_of_a_folder_does_no_harm(void)
+{
+    begin();
+    add_cluster(1, at(1, 10), at(5, 20));
+    CU_ASSERT(shell("cp -r prod-0000000000000001 old-0000000000000001"));
+    add_changes(1, at(5, 20), at(7, 30));
+    family_free(&family);
+    CU_ASSERT_EQUAL(family_read(bucket, "", &family, &problem), OK);
+    CU_ASSERT(family.count == 1 && family.clusters[0].catalog.count == 3);
+    end();
+}
+
 static void origins_in_a_circle_do_not_hang(void)
 {
     begin();
@@ -227,6 +239,7 @@ static void a_standby_notices_another_archive(void)
 SUITE("family", TEST(a_successor_wins_whatever_the_clocks_say),
       TEST(unrelated_clusters_are_named_and_their_services_warn), TEST(an_origin_that_goes_on_is_a_head_again),
       TEST(a_recovered_cluster_records_where_the_old_archive_ends),
-      TEST(restores_of_holdfast_0_3_show_in_the_revisions), TEST(origins_in_a_circle_do_not_hang),
-      TEST(a_time_near_a_jump_is_refused_with_revisions), TEST(a_full_copy_is_never_taken_for_an_earlier_time),
-      TEST(a_survey_finds_the_true_end_of_a_report_of_0_3), TEST(a_standby_notices_another_archive))
+      TEST(restores_of_holdfast_0_3_show_in_the_revisions), TEST(a_copy_of_a_folder_does_no_harm),
+      TEST(origins_in_a_circle_do_not_hang), TEST(a_time_near_a_jump_is_refused_with_revisions),
+      TEST(a_full_copy_is_never_taken_for_an_earlier_time), TEST(a_survey_finds_the_true_end_of_a_report_of_0_3),
+      TEST(a_standby_notices_another_archive))

@@ -151,7 +151,8 @@ static void a_time_near_a_jump_is_doubtful(void)
         CU_ASSERT_STRING_EQUAL(at(&f, 15000, 70000, text), "2@10000 2@10000 ");
         CU_ASSERT_STRING_EQUAL(at(&f, 35000, 70000, text), "2@10000 3@20000 <6@50000 doubtful");
         CU_ASSERT_STRING_EQUAL(at(&f, 55000, 70000, text), "2@10000 <6@50000 ");
-        CU_ASSERT_STRING_EQUAL(at(&f, 935000, 1000000, text), "2@10000 7@60000 ");
+        CU_ASSERT_STRING_EQUAL(at(&f, 935000, 1000000, text), "2@10000 7@60000 7@60000 doubtful"); /* shown twice */
+        CU_ASSERT_STRING_EQUAL(at(&f, 945000, 1000000, text), "2@10000 7@60000 ");
         restart(&f);
     }
     fixture_end(&f);

@@ -16,6 +16,9 @@ static const struct rpc_error era_too_early = {
     GRPC_FAILED_PRECONDITION, "holdfast: archived_era must be 0 until the cluster uses the features of holdfast 0.4"};
 static const struct rpc_error clock_unknown = {GRPC_UNAVAILABLE,
                                                "holdfast: this node has not compared its clock with the others yet"};
+static const struct rpc_error service_too_old = {
+    GRPC_FAILED_PRECONDITION,
+    "holdfast: a clock has jumped, so a backup service of holdfast 0.3 cannot continue the archive; restart it with 0.4"};
 static const struct rpc_error other_cluster = {GRPC_FAILED_PRECONDITION,
                                                "holdfast: the report is about another cluster"};
 static const struct rpc_error bad_report = {
@@ -144,6 +147,12 @@ static void report_message(struct client_actor *a, struct client_call *call, str
     if (request.idle) {
         tell_word(a, request.call.report.problem, false);
         report_reply(a, call, &(struct result){.succeeded = false});
+        return;
+    }
+    /* Only a service of 0.3 asks for the place without naming the cluster. It would take the stamps of an era for times. */
+    if (request.cluster_id == 0 && !request.call.has_report && a->state.archive_has_eras) {
+        tell_word(a, "it is of holdfast 0.3, and a clock has jumped; restart it with 0.4", true);
+        call_fail(a, call, service_too_old);
         return;
     }
     if (stamp_era(request.call.report.archived_ms) != 0 && a->state.feature_level < FEATURE_LEVEL_0_4) {
