@@ -277,7 +277,8 @@ static enum err choose_in(struct relative *r, struct restore_request request, st
         return ERR_NOT_FOUND;
     }
     int64_t origin_end_ms = stamp_time_ms(r->origin.end_stamp);
-    if (request.time_ms < origin_end_ms && origin_end_ms <= request.now_ms && !is_before(r, out->target)) {
+    int64_t shown_ms = MIN(request.time_ms, stamp_time_ms(catalog_end(&r->catalog).stamp));
+    if (shown_ms < origin_end_ms && origin_end_ms <= request.now_ms && !is_before(r, out->target)) {
         problem_set(problem,
                     "a clock was wrong, so both the cluster %016" PRIx64
                     " and the one that it has replaced claim that time. "

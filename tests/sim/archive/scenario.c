@@ -289,6 +289,9 @@ static void wrong_clocks(void)
     c->clock_was_wrong = true;
     c->stays_doubtful = c->stays_doubtful || by_restart || follows_error;
     c->wrong_since_ms = c->wrong_since_ms != 0 ? c->wrong_since_ms : world.now_ms;
+    if (model_report(c)->archived_ms == 0) { /* the archive may have no reading of the right clock */
+        c->wrong_since_ms = c->born_ms - MINUTE_MS;
+    }
     c->right_revision = 0;
     int64_t begun_ms = world.now_ms;
     set_clocks(c, error_ms, by_restart);
