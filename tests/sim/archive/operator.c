@@ -199,7 +199,7 @@ static void check_time(const struct model *c, struct question q, const struct ou
 /* Nothing tells a rival from production while the archive has no later sign of production. */
 static bool rival_may_win(struct question q)
 {
-    return !q.undo && !q.by_id && world.rival != NULL && world.production->stored_ms <= world.rival_since_ms;
+    return !q.undo && !q.by_id && world.rival != NULL && world.production->changes_stored_ms <= world.rival_since_ms;
 }
 
 static void check_result(struct question q, const struct outcome *o)
@@ -226,7 +226,10 @@ static void check_result(struct question q, const struct outcome *o)
         fail("rule 1: the result is not the revision asked for");
     }
     if (q.time_ms != 0 && clock_could_be_known(q.time_ms)) {
-        check_time(c, q, o);
+        /* The first revision of a recovered cluster is also one of the old cluster. */
+        const struct model *then = production_at(q.time_ms);
+        bool is_shared = then != NULL && then->replaced == c && then->first_revision == image->revision;
+        check_time(is_shared && !o->has_users ? then : c, q, o);
     }
     bool is_newest = q.revision == 0 && q.time_ms == 0;
     int64_t reported = model_report(world.production)->archived_revision;

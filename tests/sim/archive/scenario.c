@@ -291,6 +291,7 @@ static void wrong_clocks(void)
     c->wrong_since_ms = c->wrong_since_ms != 0 ? c->wrong_since_ms : world.now_ms;
     if (model_report(c)->archived_ms == 0) { /* the archive may have no reading of the right clock */
         c->wrong_since_ms = c->born_ms - MINUTE_MS;
+        c->stays_doubtful = true;
     }
     c->right_revision = 0;
     int64_t begun_ms = world.now_ms;

@@ -84,6 +84,7 @@ static void note_file(const struct archive_file *f)
     struct model *c = process_machine()->cluster;
     c->stored_first_ms = c->stored_first_ms > world.rival_since_ms ? c->stored_first_ms : world.now_ms;
     c->stored_ms = world.now_ms;
+    c->changes_stored_ms = f->begun_ms == 0 ? world.now_ms : c->changes_stored_ms;
     if (f->last) {
         c->copy_stored_ms = world.now_ms;
         c->copied_revision = f->until.revision;

@@ -97,10 +97,11 @@ struct model {
         int64_t from_ms, until_ms;
     } shown[ERRORS_MAX]; /* the times that its clock has shown or skipped while it was wrong */
     size_t error_count;
-    int64_t stored_first_ms; /* when its first file since world.rival_since_ms was stored */
-    int64_t stored_ms;       /* when the last one was stored; 0: the archive has none */
-    int64_t copy_stored_ms;  /* likewise for the last part of a full copy */
-    int64_t copied_revision; /* of that copy */
+    int64_t stored_first_ms;   /* when its first file since world.rival_since_ms was stored */
+    int64_t stored_ms;         /* when the last one was stored; 0: the archive has none */
+    int64_t changes_stored_ms; /* likewise for a file of changes */
+    int64_t copy_stored_ms;    /* likewise for the last part of a full copy */
+    int64_t copied_revision;   /* of that copy */
     int64_t verified_ms;
     int64_t unmarked_until_ms; /* before the upgrade, a compaction may remove marks that the archive lacks */
     bool lost_files;
