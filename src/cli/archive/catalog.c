@@ -237,7 +237,9 @@ static bool has_target(const struct listed *e, struct target t)
     if (t.revision != 0) {
         return t.revision == f->until.revision || (t.revision > f->from.revision && t.revision < f->until.revision);
     }
-    return t.stamp == f->until.stamp || (t.stamp > f->from.stamp && t.stamp < f->until.stamp);
+    /* A file across a jump has no time inside. The file of another service may have that time. */
+    bool is_steady = stamp_jump(f->from.stamp, f->until.stamp) == JUMP_NONE;
+    return t.stamp == f->until.stamp || (is_steady && t.stamp > f->from.stamp && t.stamp < f->until.stamp);
 }
 
 static const struct listed *search(const struct catalog *c, struct target t)

@@ -204,6 +204,19 @@ static void a_time_near_a_jump_is_refused_with_revisions(void)
     end();
 }
 
+/* A service has died before it could report its file. The next one has continued from the same point. */
+static void a_file_across_a_jump_has_no_time_inside(void)
+{
+    begin();
+    add_cluster(1, at(1, 10), at(5, 20));
+    add_changes(1, at(5, 20), at(8, 30));
+    add_changes(1, at(5, 20), (struct point){9, stamp_next(at(5, 20).stamp, at(0, 90).stamp, JUMP_FORWARD)});
+    const struct listed *e =
+        catalog_find(&family.clusters[0].catalog, (struct target){.stamp = at(0, 25).stamp}, &problem);
+    CU_ASSERT(e != NULL && point_equal(e->file.until, at(8, 30)));
+    end();
+}
+
 static void a_full_copy_is_never_taken_for_an_earlier_time(void)
 {
     const struct point copy = {5, at(0, 10).stamp + 300};
@@ -241,5 +254,5 @@ SUITE("family", TEST(a_successor_wins_whatever_the_clocks_say),
       TEST(a_recovered_cluster_records_where_the_old_archive_ends),
       TEST(restores_of_holdfast_0_3_show_in_the_revisions), TEST(a_copy_of_a_folder_does_no_harm),
       TEST(origins_in_a_circle_do_not_hang), TEST(a_time_near_a_jump_is_refused_with_revisions),
-      TEST(a_full_copy_is_never_taken_for_an_earlier_time), TEST(a_survey_finds_the_true_end_of_a_report_of_0_3),
-      TEST(a_standby_notices_another_archive))
+      TEST(a_file_across_a_jump_has_no_time_inside), TEST(a_full_copy_is_never_taken_for_an_earlier_time),
+      TEST(a_survey_finds_the_true_end_of_a_report_of_0_3), TEST(a_standby_notices_another_archive))
