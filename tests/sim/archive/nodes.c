@@ -216,11 +216,13 @@ struct backup_ages model_ages(const struct model *c)
     return backup_ages_of(kv_backup_status(c->kv), c->cluster_time_us, clock_ms(c));
 }
 
-bool model_warns(const struct model *c)
+bool model_warns(const struct model *c, bool saw_jumps)
 {
     struct rpc_backup room;
     struct diagnosis diagnosis;
-    const struct backup_ages ages = model_ages(c);
+    struct backup_status status = *kv_backup_status(c->kv);
+    status.jumped_us = MAX(status.jumped_us, saw_jumps ? c->jumped_us : 0); /* as duty_backups_view does */
+    const struct backup_ages ages = backup_ages_of(&status, c->cluster_time_us, clock_ms(c));
     Holdfast__V1__Header header = rpc_holdfast_header(&(struct response_header){.cluster_id = c->id, .member_id = 1});
     Holdfast__V1__Member member, *members = &member;
     Holdfast__V1__GetClusterResponse cluster;

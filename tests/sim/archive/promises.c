@@ -149,7 +149,7 @@ static void check_ages(const struct model *c)
 
 static void check_doctor(const struct model *c)
 {
-    bool warns = model_warns(c);
+    bool warns = model_warns(c, false);
     if (!warns && known_waiting_ms(c) > WARNING_MS) {
         fail("rule 8: a change has waited %" PRId64 " ms, and doctor does not warn", waiting_ms(c));
     }
@@ -166,7 +166,8 @@ static void check_doctor(const struct model *c)
         fail("rule 8: a rival shares the archive, and doctor does not warn");
     }
     bool is_sound = world.rival == NULL && world.lock_ms == 0 && !c->lost_files && c->copy_stored_ms > calm_ms;
-    if (lasts(warns && is_sound && has_lasted(calm_ms, RETRY_MS), &quiet_due_ms, 3 * CHORE_MS)) {
+    if (lasts(warns && is_sound && has_lasted(calm_ms, RETRY_MS) && model_warns(c, true), &quiet_due_ms,
+              3 * CHORE_MS)) {
         fail("rule 8: doctor warns without a fault: %s", model_report(c)->problem);
     }
 }

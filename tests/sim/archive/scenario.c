@@ -265,6 +265,7 @@ static void set_clocks(struct model *c, int64_t error_ms, bool by_restart)
     for (size_t i = 0; i < c->machine_count; i++) {
         c->machines[i].clock_error_ms = error_ms;
     }
+    c->jumped_us = c->cluster_time_us;
     say("all clocks are off by %" PRId64 " ms%s", error_ms, by_restart ? ", after a restart" : "");
 }
 

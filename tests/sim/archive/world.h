@@ -79,6 +79,7 @@ struct model {
     struct kv *kv; /* only its marks and its report are used */
     struct buffer report_row;
     uint64_t cluster_time_us;
+    uint64_t jumped_us;                 /* the cluster time of the last jump of its clock */
     int64_t marked_ms, marked_error_ms; /* when the last mark was made, and the error of the clock then */
     struct revision *history;
     size_t revision_count, revision_capacity;
@@ -171,8 +172,8 @@ void model_tick(struct model *c, int64_t passed_ms);
 void model_leap(struct model *c, int64_t passed_ms);
 const struct backup_report *model_report(const struct model *c);
 struct backup_ages model_ages(const struct model *c);
-/* Whether `doctor` has a warning about backups. */
-bool model_warns(const struct model *c);
+/* Whether `doctor` has a warning about backups. saw_jumps: its node has seen the jumps of the clock, also those that no mark has. */
+bool model_warns(const struct model *c, bool saw_jumps);
 uint32_t contents_hash(const struct contents *contents);
 
 /* ---- storage.c ------------------------------------------------------------------------------------- */
