@@ -615,6 +615,8 @@ enum apply_kind {
     APPLY_CONDEMN,
     APPLY_RELOAD,
     APPLY_SCANNED, /* struct raft_scanned; snapshot -> apply: a fast scan is over */
+    /* struct msg; flush -> apply: a full disk or a lock holds up the batch. Sent once. APPLY_FLUSHED follows if the stall ends. */
+    APPLY_FLUSH_STALLED,
 };
 
 /* raft -> apply: a majority has another state than this replica had at this index. Treat kv.db as damaged. */

@@ -259,5 +259,21 @@ class StalledLog(unittest.TestCase):
         cluster.wait_equal_revision()
 
 
+class StalledTable(unittest.TestCase):
+    def test_a_stop_does_not_wait_for_it(self):
+        """A stop waits for kv.db, but not for another process's lock on it. The next start has the write from the log."""
+        cluster = e2e.Cluster(1)
+        self.addCleanup(cluster.close)
+        node, = cluster.start()
+        with contextlib.closing(sqlite3.connect(os.path.join(node.group_dir, "kv.db"), timeout=e2e.LIMIT_S)) as db:
+            db.execute("BEGIN IMMEDIATE")
+            node.client.put("a", "1")
+            node.drop_client()
+            self.assertEqual(node.terminate(), 0)
+            self.assertIn("flush stalled", node.log_text())
+        cluster.start()
+        self.assertEqual(node.client.range("a").kvs[0].value, b"1")
+
+
 if __name__ == "__main__":
     e2e.main()

@@ -266,6 +266,11 @@ bool stage_is_in_phase(const struct cluster *c, size_t phase)
     return c->whole->map.transfer.phase == phase;
 }
 
+bool stage_is_off(const struct cluster *c, size_t node)
+{
+    return c->machines[node].state == MACHINE_OFF;
+}
+
 bool stage_is_gone(const struct cluster *c, size_t node)
 {
     return !members_has(c, node) && !configuration_is_joint(&c->checks.settled);

@@ -106,6 +106,7 @@ bool stage_voters_are(const struct cluster *c, size_t count);
 bool stage_members_are(const struct cluster *c, size_t count);
 /* All members run, and have every committed entry. */
 bool stage_all_caught_up(const struct cluster *c, size_t unused);
+bool stage_is_off(const struct cluster *c, size_t node);
 bool stage_is_gone(const struct cluster *c, size_t node);
 /* With whole nodes: the split or merge of the map is in this enum transfer_phase. */
 bool stage_is_in_phase(const struct cluster *c, size_t phase);

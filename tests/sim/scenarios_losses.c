@@ -2,6 +2,8 @@
 /* scenarios_losses.c: scenarios of nodes that lose files or go back to older ones; see losses.h and scenarios.h. */
 #include "scenarios.h"
 
+#include "node/apply/apply_actor.h"
+
 static bool all_vote(const struct cluster *c, size_t count)
 {
     for (size_t i = 0; i < c->node_count; i++) {
@@ -177,6 +179,28 @@ static void acknowledgement_forgotten(struct cluster *c)
     stage_wait(c, all_vote, 3, 60000, "all vote again");
 }
 
+static uint64_t applied_index_of(const struct cluster *c, size_t node)
+{
+    return kv_applied_index(apply_actor_kv(runner_private_of(c->machines[node].actors->apply)));
+}
+
+/* A node stops in order while a batch is on its way to kv.db. The later entries reach the file, too, so that they do not
+ * depend on raft.db. */
+static void stop_during_a_slow_batch(struct cluster *c)
+{
+    stage_start(c, 0, c->node_count);
+    stage_hold_up(c, FLUSH_BATCH, 1, 3000);
+    for (size_t node = 0; node < c->node_count && !c->failed; node++) {
+        (void)stage_settle(c, c->node_count);
+        stage_pass(c, 2000);
+        uint64_t applied = applied_index_of(c, node);
+        cluster_stop_node(c, node);
+        stage_wait(c, stage_is_off, node, 20000, "the node has stopped");
+        stage_start(c, node, 1);
+        stage_expect(c, applied_index_of(c, node) >= applied, "kv.db has all that the node had applied");
+    }
+}
+
 #define SCENARIO(name, machines, play)                                      \
     {                                                                       \
         name, machines, machines, machines, 3, 200, 3000, false, NULL, play \
@@ -198,5 +222,6 @@ const struct scenario scenarios_losses[] = {
     SCENARIO("acknowledgement_taken_back", 3, acknowledgement_taken_back),
     SCENARIO("acknowledgement_and_witness", 3, acknowledgement_and_witness),
     SCENARIO("acknowledgement_forgotten", 3, acknowledgement_forgotten),
+    SCENARIO("stop_during_a_slow_batch", 3, stop_during_a_slow_batch),
 };
 const size_t scenarios_losses_count = ARRAY_COUNT(scenarios_losses);

@@ -66,11 +66,6 @@ static size_t begin(struct cluster *c)
     return stage_settle(c, NODES);
 }
 
-static bool is_off(const struct cluster *c, size_t node)
-{
-    return c->machines[node].state == MACHINE_OFF;
-}
-
 /* The watchers of the dead leader turn to the other nodes while these elect the next one. A node that has just
  * restarted does not vote, so every other election takes longer than an election timeout. */
 static void leaders_die_under_watches(struct cluster *c)
@@ -110,7 +105,7 @@ static void requests_cross_stops_and_idle_timeouts(struct cluster *c)
     (void)begin(c);
     for (size_t round = 0; round < 2 * NODES && !c->failed; round++) {
         cluster_stop_node(c, round % NODES);
-        stage_wait(c, is_off, round % NODES, WAIT_MS, "the node has stopped");
+        stage_wait(c, stage_is_off, round % NODES, WAIT_MS, "the node has stopped");
         stage_start(c, round % NODES, 1);
         (void)stage_settle(c, NODES);
         stage_pass(c, 3 * TIMEOUT_MS);

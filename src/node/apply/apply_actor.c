@@ -8,6 +8,8 @@
  *     is skipped (trap 19).
  *  2. Changes that kv.db does not hold yet are in the overlay, in memory. While the overlay is full, entries wait here.
  *     The core hands out at most apply_bytes_max of them, so memory is bounded (trap 26).
+ *  3. The actor stops only when kv.db holds all that it has applied. It does not wait for a stalled write or for a
+ *     received snapshot. The next start then applies the rest from the log.
  */
 #include "apply_actor.h"
 
@@ -91,6 +93,8 @@ struct apply_actor {
     uint64_t times_changes;             /* the same for RAFT_TIMES; UINT64_MAX: not sent */
     bool adapts_age, adapts_changes;    /* batch_size.h */
     bool overlay_full_logged;
+    bool flush_stalled; /* APPLY_FLUSH_STALLED has come for the batch that flush has */
+    bool stopping;
 };
 
 struct kv *apply_actor_kv(struct apply_actor *self)
@@ -150,8 +154,8 @@ static void adapt_batches(struct apply_actor *a, uint64_t took_us, uint64_t chan
 
 static void seal_if_due(struct apply_actor *a, uint64_t now_us)
 {
-    bool due =
-        kv_should_seal(a->kv, now_us) || snapshot_waits(a) || kv_committed_revision(a->kv) < a->watchers.seal_through;
+    bool watchers_wait = kv_committed_revision(a->kv) < a->watchers.seal_through;
+    bool due = kv_should_seal(a->kv, now_us) || snapshot_waits(a) || watchers_wait || a->stopping;
     if (a->installing || !due) {
         return;
     }
@@ -532,6 +536,7 @@ static void add_metrics(struct apply_actor *a, struct node_metrics *metrics)
 
 static void take_flushed(struct apply_actor *a, const struct apply_flushed *m, uint64_t now_us)
 {
+    a->flush_stalled = false;
     if (a->installing) {
         return; /* about the old table */
     }
@@ -613,6 +618,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case APPLY_FLUSHED:
         take_flushed(a, (const struct apply_flushed *)m, now_us);
         break;
+    case APPLY_FLUSH_STALLED:
+        a->flush_stalled = true;
+        break;
     case APPLY_SCANNED:
         reads_scanned(&a->reads, ((const struct raft_scanned *)m)->error, now_us);
         break;
@@ -682,6 +690,14 @@ static uint64_t used_bytes_lately(struct apply_actor *a, uint64_t now_us)
     return a->used_bytes;
 }
 
+/* Invariant 3. Flush takes one batch at a time, so a stop may have to wait for the batch under way and for the next one. */
+static bool may_stop(const struct apply_actor *a)
+{
+    ASSERT(a->flushed_index <= a->sealed_index);
+    ASSERT(a->sealed_index <= kv_applied_index(a->kv));
+    return a->flushed_index == kv_applied_index(a->kv) || a->flush_stalled || a->installing;
+}
+
 static void flush(void *self, uint64_t now_us)
 {
     struct apply_actor *a = self;
@@ -719,6 +735,9 @@ static void flush(void *self, uint64_t now_us)
     }
     uint64_t at_us = next_deadline_us(a, now_us);
     actor_set_deadline(actor_self(), MIN(tidy_at_us, at_us));
+    if (a->stopping && may_stop(a)) {
+        actor_stopped(actor_self());
+    }
 }
 
 /* The runner calls flush next, which seals batches by age and continues with reads. */
@@ -734,20 +753,14 @@ static void rest(void *self)
     kv_release_idle(a->kv);
 }
 
+/* The runner calls flush next, which seals the last batches and ends the actor. */
 static void stop(void *self, uint64_t now_us)
 {
     struct apply_actor *a = self;
+    a->stopping = true;
     apply_waiting(a, now_us);
     reads_wake(&a->reads, a->kv, now_us);
     work_on_deletions(a, UINT64_MAX);
-    struct kv_batch *batch = a->installing ? NULL : kv_seal(a->kv); /* the next start replays the rest from the log */
-    if (batch != NULL) {
-        struct flush_batch *last = MSG_NEW(struct flush_batch, FLUSH_BATCH, release_flush_batch);
-        last->group = a->links->group;
-        last->batch = batch;
-        ACTOR_SEND(a->flush, last);
-    }
-    actor_stopped(actor_self());
 }
 
 static void destroy(void *self)

@@ -49,7 +49,7 @@ struct flush_actor {
 
     struct flush_batch **waiting; /* apply hands over one batch at a time */
     size_t waiting_count, waiting_capacity;
-    bool stall_logged, wal_dirty;
+    bool stall_reported, wal_dirty;
     uint64_t retry_at_us, quiet_at_us;
     struct histogram commit_us, changes;
 
@@ -134,6 +134,20 @@ static void report_written(struct flush_actor *a, const struct flush_batch *done
     ACTOR_SEND(a->raft, durable);
 }
 
+/* Tells the operator and the apply actor, once for each stall. */
+static void report_stall(struct flush_actor *a, enum err error)
+{
+    ASSERT(is_stall(error));
+    if (a->stall_reported) {
+        return;
+    }
+    a->stall_reported = true;
+    log_event(LOG_WARNING, "flush stalled", "reason=\"%s\"",
+              error == ERR_DISK_FULL ? "the disk is full" : "another process holds a write lock on kv.db");
+    struct msg *stalled = MSG_NEW(struct msg, APPLY_FLUSH_STALLED, NULL);
+    actor_send_base(a->apply, &stalled);
+}
+
 static void maintain(struct flush_actor *a, bool idle)
 {
     enum err error = kv_writer_maintain(a->writer, idle);
@@ -149,11 +163,7 @@ static void write_waiting(struct flush_actor *a, uint64_t now_us)
         uint64_t begun_us = actor_stopwatch_us();
         enum err error = kv_writer_write(a->writer, a->waiting[written]->batch);
         if (is_stall(error)) {
-            if (!a->stall_logged) {
-                log_event(LOG_WARNING, "flush stalled", "reason=\"%s\"",
-                          error == ERR_DISK_FULL ? "the disk is full" : "another process holds a write lock on kv.db");
-                a->stall_logged = true;
-            }
+            report_stall(a, error);
             if (error == ERR_DISK_FULL) {
                 maintain(a, true); /* the next try can then use the room that the WAL has already */
             }
@@ -163,9 +173,9 @@ static void write_waiting(struct flush_actor *a, uint64_t now_us)
         if (error != OK) {
             fail(a, error, "write");
         }
-        if (a->stall_logged) {
+        if (a->stall_reported) {
             log_event(LOG_NOTICE, "flush continues", "batch=%" PRIu64, a->waiting[written]->batch->number);
-            a->stall_logged = false;
+            a->stall_reported = false;
         }
         histogram_add(&a->commit_us, actor_stopwatch_us() - begun_us, HISTOGRAM_TIMES);
         histogram_add(&a->changes, a->waiting[written]->batch->history_count, HISTOGRAM_COUNTS);

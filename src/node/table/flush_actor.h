@@ -5,7 +5,7 @@
  * In    from apply: FLUSH_BATCH, changes to write in one transaction; FLUSH_HOLD, the revision that reads still need;
  *       FLUSH_INSTALL, a received snapshot that replaces the table (node/install.h)
  *       from space: whether the disk is short of space
- * Out   to apply: APPLY_FLUSHED, APPLY_COMPACTED, APPLY_INSTALLED
+ * Out   to apply: APPLY_FLUSHED, APPLY_FLUSH_STALLED, APPLY_COMPACTED, APPLY_INSTALLED
  *       to raft: RAFT_KV_DURABLE, RAFT_CHECKSUMS, up to which index the log may be trimmed
  */
 #ifndef HOLDFAST_FLUSH_ACTOR_H

@@ -121,7 +121,10 @@ static void flush_waits_for_a_lock(void)
     sqlite3 *person = person_locks(path);
     send_batch(flush, 2);
     harness_round(flush, 2);
-    CU_ASSERT_EQUAL(actors.apply->count, 0);
+    CU_ASSERT_EQUAL(actors.apply->count, 1);
+    m = harness_find(actors.apply, APPLY_FLUSH_STALLED);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(m);
+    msg_free_base(&m);
     (void)follow_deadlines(flush, 2);
     CU_ASSERT_EQUAL(actors.apply->count, 0);
 

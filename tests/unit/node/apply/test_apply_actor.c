@@ -3,7 +3,7 @@
  * test_apply_actor.c: shows that a read is let go once its client has been told: while it waits for an index that is
  * never applied, and while others are worked on before it; and that reads that are in time are answered, at their index
  * and not before (trap 33); what waits for kv.db, until it is there or unwanted; answers in parts; and reads at a
- * revision that this node does not have. Real kv.db. (src/node/apply/apply_actor.c)
+ * revision that this node does not have; and what a stop waits for. Real kv.db. (src/node/apply/apply_actor.c)
  */
 #include "../harness_runner.h"
 #include "kv/state.h"
@@ -694,10 +694,89 @@ static void age_and_size_of_a_batch_follow_the_last_write(void)
     tear_down(&f);
 }
 
+static void ask_to_stop(struct fixture *f)
+{
+    harness_running = f->apply;
+    f->apply->ops->stop(f->apply->self, 2 * SECOND_US);
+    harness_round(f->apply, 2 * SECOND_US);
+}
+
+/* Does what the flush actor does with the next batch. Returns the last index in it. */
+static uint64_t write_batch(struct fixture *f)
+{
+    struct flush_batch *batch = (struct flush_batch *)harness_find(f->actors.flush, FLUSH_BATCH);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(batch);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_write(f->writer, batch->batch), OK);
+    uint64_t index = batch->batch->applied_index;
+    struct apply_flushed *m = MSG_NEW(struct apply_flushed, APPLY_FLUSHED, NULL);
+    m->batch_number = batch->batch->number;
+    MSG_FREE(batch);
+    ACTOR_SEND(f->apply, m);
+    harness_round(f->apply, 2 * SECOND_US);
+    return index;
+}
+
+static void tell_stall(struct fixture *f)
+{
+    struct msg *m = MSG_NEW(struct msg, APPLY_FLUSH_STALLED, NULL);
+    actor_send_base(f->apply, &m);
+    harness_round(f->apply, 2 * SECOND_US);
+}
+
+/* The flush actor has entries 1 to 3. Entries 4 and 5 are in no batch yet. */
+static void set_up_with_a_batch_under_way(struct fixture *f)
+{
+    set_up(f);
+    apply_puts(f, 1, 3);
+    ask_snapshot(f, 1);
+    harness_round(f->apply, 2 * SECOND_US);
+    apply_puts(f, 4, 5);
+    harness_round(f->apply, 2 * SECOND_US);
+}
+
+static void a_stop_waits_until_all_is_written(void)
+{
+    struct fixture f;
+    set_up_with_a_batch_under_way(&f);
+    ask_to_stop(&f);
+    CU_ASSERT_FALSE(f.apply->stopped);
+    CU_ASSERT_EQUAL(write_batch(&f), 3);
+    CU_ASSERT_FALSE(f.apply->stopped);
+    CU_ASSERT_EQUAL(write_batch(&f), 5);
+    CU_ASSERT_TRUE(f.apply->stopped);
+    tear_down(&f);
+}
+
+static void a_stop_does_not_wait_for_a_stalled_batch(void)
+{
+    struct fixture f;
+    set_up_with_a_batch_under_way(&f);
+    tell_stall(&f);
+    CU_ASSERT_FALSE(f.apply->stopped);
+    ask_to_stop(&f);
+    CU_ASSERT_TRUE(f.apply->stopped);
+    tear_down(&f);
+}
+
+static void only_a_stall_that_lasts_ends_the_wait_of_a_stop(void)
+{
+    struct fixture f;
+    set_up_with_a_batch_under_way(&f);
+    tell_stall(&f);
+    CU_ASSERT_EQUAL(write_batch(&f), 3);
+    ask_to_stop(&f);
+    CU_ASSERT_FALSE(f.apply->stopped);
+    tell_stall(&f);
+    CU_ASSERT_TRUE(f.apply->stopped);
+    tear_down(&f);
+}
+
 SUITE("node: apply actor", TEST(a_deletion_that_a_later_entry_completes_is_answered),
       TEST(age_and_size_of_a_batch_follow_the_last_write), TEST(a_status_is_added_up),
       TEST(a_later_revision_is_asked_of_the_cluster), TEST(an_answer_in_parts),
       TEST(a_background_read_gives_way_to_entries), TEST(an_error_of_the_disk_is_the_end),
       TEST(copies_are_cancelled_where_they_are), TEST(physical_compactions_wait),
       TEST(the_sequencer_hears_what_is_applied), TEST(waits_for_its_index_or_its_time), TEST(large_answers_need_credit),
-      TEST(gathered_reads_are_answered_in_their_round), TEST(late_reads_are_not_worked_on))
+      TEST(gathered_reads_are_answered_in_their_round), TEST(late_reads_are_not_worked_on),
+      TEST(a_stop_waits_until_all_is_written), TEST(a_stop_does_not_wait_for_a_stalled_batch),
+      TEST(only_a_stall_that_lasts_ends_the_wait_of_a_stop))
