@@ -29,6 +29,14 @@ static inline int64_t stamp_era(int64_t stamp)
     return stamp / STAMP_ERA_MS;
 }
 
+static inline int64_t stamp_join(int64_t era, int64_t time_ms)
+{
+    return era * STAMP_ERA_MS + time_ms;
+}
+
+/* The jump of a clock that was set by so much. A negative step goes back. */
+enum clock_jump stamp_jump_of_step(int64_t step_ms);
+
 /*
  * The stamp of the reading that follows another one. It is always greater.
  *

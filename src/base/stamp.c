@@ -19,6 +19,14 @@
 #define SURE_ERROR_MS    INT64_C(3600000)  /* a longer era is only suspect */
 #define ERROR_LASTS_SIZE 100               /* in case 2, an error lasts at most so many times its size */
 
+enum clock_jump stamp_jump_of_step(int64_t step_ms)
+{
+    if (step_ms > STAMP_TOLERANCE_MS) {
+        return JUMP_FORWARD;
+    }
+    return step_ms < -STAMP_TOLERANCE_MS ? JUMP_BACK : JUMP_NONE;
+}
+
 int64_t stamp_next(int64_t previous, int64_t time_ms, enum clock_jump jump)
 {
     ASSERT(previous >= 0 && time_ms > 0);
@@ -31,7 +39,7 @@ int64_t stamp_next(int64_t previous, int64_t time_ms, enum clock_jump jump)
         bool next_is_forward = era % 2 == 0;
         era += next_is_forward == (jump == JUMP_FORWARD) ? 1 : 2;
     }
-    return MAX(era * STAMP_ERA_MS + time_ms, previous + 1);
+    return MAX(stamp_join(era, time_ms), previous + 1);
 }
 
 /* The jump with which the era of a stamp has begun. */
@@ -205,7 +213,7 @@ struct stamp_place stamp_find(const int64_t *stamps, size_t count, int64_t time_
     struct stamp_place place = times_trusted > 0 ? shown : doubt(r, count, time_ms);
     if (times_shown == 1 && times_trusted == 1) {
         place.answer = STAMP_FOUND;
-        place.stamp = stamp_era(stamps[place.before]) * STAMP_ERA_MS + MIN(time_ms, STAMP_ERA_MS - 1);
+        place.stamp = stamp_join(stamp_era(stamps[place.before]), MIN(time_ms, STAMP_ERA_MS - 1));
     }
     mem_free(r);
     return place;

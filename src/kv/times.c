@@ -63,7 +63,7 @@ static bool shows_recent_jump(const struct kv *kv, int64_t needed_revision)
         return false;
     }
     int64_t era = stamp_era(mark_at(t, t->count - 1)->stamp);
-    size_t before_era = count_through(t, true, era * STAMP_ERA_MS - 1);
+    size_t before_era = count_through(t, true, stamp_join(era, 0) - 1);
     size_t compacted = count_through(t, false, needed_revision - 1);
     if (before_era == 0) {
         return false;

@@ -54,7 +54,7 @@ static bool copy_report(const Holdfast__V1__BackupReport *in, struct backup_repo
         return false;
     }
     out->archived_revision = in->archived_revision;
-    out->archived_ms = in->archived_era * STAMP_ERA_MS + in->archived_ms;
+    out->archived_ms = stamp_join(in->archived_era, in->archived_ms);
     out->archived_digest = in->archived_digest;
     out->hold_revision = in->hold_revision;
     out->full_copy_ms = in->full_copy_ms;

@@ -58,14 +58,6 @@ void archiver_resume(struct archiver *a, struct point end, int64_t through, uint
     archiver_check(a);
 }
 
-static enum clock_jump jump_of(int64_t jumped_ms)
-{
-    if (jumped_ms > STAMP_TOLERANCE_MS) {
-        return JUMP_FORWARD;
-    }
-    return jumped_ms < -STAMP_TOLERANCE_MS ? JUMP_BACK : JUMP_NONE;
-}
-
 /* Holdfast 0.3 knows no eras. So until the upgrade is finished, a clock that goes back gives steps of a millisecond. */
 static int64_t next_stamp(const struct archiver *a, int64_t previous, int64_t time_ms, enum clock_jump jump)
 {
@@ -82,7 +74,8 @@ static void take_state(struct archiver *a, struct side_state *now)
 
 static void begin_chain(struct archiver *a, int64_t revision, struct side_state *now)
 {
-    int64_t stamp = next_stamp(a, MAX(a->end.stamp, a->floor_stamp), a->cluster_ms, jump_of(a->followed.jumped_ms));
+    int64_t stamp =
+        next_stamp(a, MAX(a->end.stamp, a->floor_stamp), a->cluster_ms, stamp_jump_of_step(a->followed.jumped_ms));
     set_end(a, (struct point){revision, stamp}, revision);
     take_state(a, now);
 }
@@ -122,7 +115,7 @@ static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__
     }
     /* If the clock has jumped and returned between two marks, no mark has a flag. The chain may have the first jump all the same. */
     if (e->jump == JUMP_NONE && mark->time_ms > followed->jump_after_ms) {
-        e->jump = jump_of(followed->jumped_ms);
+        e->jump = stamp_jump_of_step(followed->jumped_ms);
     }
     int64_t stamp = next_stamp(a, e->reached.stamp, mark->time_ms, e->jump);
     bool jumps = stamp_era(stamp) != stamp_era(e->reached.stamp);
@@ -148,7 +141,7 @@ static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__
 static void take_present(struct archiver *a, struct ending *e)
 {
     struct followed *followed = &a->next.followed;
-    enum clock_jump jump = e->jump != JUMP_NONE ? e->jump : jump_of(followed->jumped_ms);
+    enum clock_jump jump = e->jump != JUMP_NONE ? e->jump : stamp_jump_of_step(followed->jumped_ms);
     int64_t previous = MAX(e->reached.stamp, a->floor_stamp);
     int64_t stamp = next_stamp(a, previous, a->cluster_ms, jump);
     bool may_have_jumped = a->followed.resumed || stamp_era(stamp) != stamp_era(e->reached.stamp);

@@ -111,7 +111,7 @@ static void step_up(struct service *s, const Holdfast__V1__BackupReport *last, u
     a->floor_stamp = a->cluster_ms = 0;
     if (s->report.archived_ms != 0) {
         const struct point end = {s->report.archived_revision,
-                                  s->report.archived_era * STAMP_ERA_MS + s->report.archived_ms};
+                                  stamp_join(s->report.archived_era, s->report.archived_ms)};
         archiver_resume(a, end, end.revision, s->report.archived_digest);
     }
     chores_begin(&s->chores, s->report.full_copy_ms, verified_ago_ms);

@@ -47,8 +47,7 @@ static enum err ask_report(struct verifying *v, struct problem *problem)
     }
     if (error == OK && cluster->backup != NULL && cluster->backup->report != NULL) {
         const Holdfast__V1__BackupReport *report = cluster->backup->report;
-        v->reported =
-            (struct point){report->archived_revision, report->archived_era * STAMP_ERA_MS + report->archived_ms};
+        v->reported = (struct point){report->archived_revision, stamp_join(report->archived_era, report->archived_ms)};
     }
     cli_free(cluster);
     return error;

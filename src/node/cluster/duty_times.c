@@ -52,11 +52,8 @@ void duty_times_take(struct raft_actor *a, const struct raft_times *applied)
 
 static uint16_t jump_flag(const struct duty_times *t)
 {
-    int64_t jump_ms = t->jumped_ms - t->appended_jump_ms;
-    if (jump_ms > STAMP_TOLERANCE_MS) {
-        return COMMAND_JUMPED_FORWARD;
-    }
-    return jump_ms < -STAMP_TOLERANCE_MS ? COMMAND_JUMPED_BACK : 0;
+    static const uint16_t flags[] = {[JUMP_FORWARD] = COMMAND_JUMPED_FORWARD, [JUMP_BACK] = COMMAND_JUMPED_BACK};
+    return flags[stamp_jump_of_step(t->jumped_ms - t->appended_jump_ms)];
 }
 
 /* ---- marks ----------------------------------------------------------------------------------------- */
