@@ -37,6 +37,10 @@ void text_name_stray(struct view at, char *out);
 bool text_find_stray(struct view text, char *out);
 /* True if the text consists of letters, digits, '.', '_' and '-'. Names of members and of partitions do. */
 bool text_is_name(const char *text);
+/* The value of a hexadecimal digit in either case; -1: the byte is none. */
+int text_hex_digit(uint8_t byte);
+/* Replaces each byte outside of printable ASCII with '?'. */
+void text_make_printable(char *text);
 /* True if the text begins with a typographic quote. */
 bool text_begins_with_stray_quote(struct view text);
 

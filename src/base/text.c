@@ -155,3 +155,21 @@ bool text_is_name(const char *text)
                                      "0123456789._-";
     return strspn(text, characters) == strlen(text);
 }
+
+int text_hex_digit(uint8_t byte)
+{
+    if (byte >= '0' && byte <= '9') {
+        return byte - '0';
+    }
+    uint8_t lower = byte | 0x20;
+    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
+}
+
+void text_make_printable(char *text)
+{
+    for (char *at = text; *at != '\0'; at++) {
+        if (*at < ' ' || *at > '~') {
+            *at = '?';
+        }
+    }
+}

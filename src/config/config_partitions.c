@@ -5,14 +5,11 @@
  */
 #include "config_internal.h"
 
+#include "text.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-static uint8_t digit_value(char digit)
-{
-    return (uint8_t)(digit <= '9' ? digit - '0' : (digit | 0x20) - 'a' + 10);
-}
 
 /* Only one of the two forms is not empty. */
 static struct bytes bound_of(const char *text, const char *hex)
@@ -22,7 +19,7 @@ static struct bytes bound_of(const char *text, const char *hex)
     }
     struct bytes bound = {.data = mem_alloc(strlen(hex) / 2), .size = strlen(hex) / 2};
     for (size_t i = 0; i < bound.size; i++) {
-        bound.data[i] = (uint8_t)(digit_value(hex[2 * i]) << 4 | digit_value(hex[2 * i + 1]));
+        bound.data[i] = (uint8_t)(text_hex_digit((uint8_t)hex[2 * i]) * 16 + text_hex_digit((uint8_t)hex[2 * i + 1]));
     }
     return bound;
 }

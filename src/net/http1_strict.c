@@ -4,6 +4,8 @@
  */
 #include "http1_strict.h"
 
+#include "text.h"
+
 #define CHUNK_SIZE_MAX (UINT64_MAX >> 8) /* one more digit still fits */
 
 static bool is_blank(uint8_t byte)
@@ -15,15 +17,6 @@ static bool is_blank(uint8_t byte)
 static bool is_text(uint8_t byte)
 {
     return byte == '\t' || (byte >= 0x20 && byte != 0x7f);
-}
-
-static int hex_digit(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9') {
-        return byte - '0';
-    }
-    uint8_t lower = byte | 0x20;
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
 }
 
 static void begin_request(struct http1_strict *s)
@@ -81,7 +74,7 @@ static bool end_line(struct http1_strict *s)
 
 static bool take_chunk_size(struct http1_strict *s, uint8_t byte)
 {
-    int digit = hex_digit(byte);
+    int digit = text_hex_digit(byte);
     if (digit >= 0) {
         if (s->left > CHUNK_SIZE_MAX) {
             return false;

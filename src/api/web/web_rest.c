@@ -114,7 +114,7 @@ static bool parse_lease(struct view text, int64_t *out)
     }
     uint64_t value = 0;
     for (size_t i = 0; i < text.size; i++) {
-        int digit = web_hex_digit(text.data[i]);
+        int digit = text_hex_digit(text.data[i]);
         if (digit < 0) {
             return false;
         }

@@ -4,6 +4,8 @@
  */
 #include "web_target.h"
 
+#include "text.h"
+
 #include <string.h>
 
 bool web_path_take(struct view *path, const char *text)
@@ -54,15 +56,6 @@ bool web_query_next(struct view *query, struct view *name, struct view *value, b
     return false;
 }
 
-int web_hex_digit(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9') {
-        return byte - '0';
-    }
-    byte |= 0x20;
-    return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
-}
-
 enum err web_percent_decode(struct view text, struct buffer *out)
 {
     size_t start = out->size;
@@ -71,8 +64,8 @@ enum err web_percent_decode(struct view text, struct buffer *out)
             buffer_u8(out, text.data[i]);
             continue;
         }
-        int high = text.size - i > 2 ? web_hex_digit(text.data[i + 1]) : -1;
-        int low = high >= 0 ? web_hex_digit(text.data[i + 2]) : -1;
+        int high = text.size - i > 2 ? text_hex_digit(text.data[i + 1]) : -1;
+        int low = high >= 0 ? text_hex_digit(text.data[i + 2]) : -1;
         if (low < 0) {
             out->size = start;
             return ERR_MALFORMED;

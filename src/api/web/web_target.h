@@ -21,8 +21,6 @@ bool web_path_take(struct view *path, const char *text);
 /* The next name=value of a query, as sent. *query advances. False at its end. */
 bool web_query_next(struct view *query, struct view *name, struct view *value, bool *has_value);
 
-/* The value of a hexadecimal digit; -1: not a digit. */
-int web_hex_digit(uint8_t byte);
 /* Append the decoded form of a percent-encoded text. ERR_MALFORMED: a % without two digits. */
 MUST_USE enum err web_percent_decode(struct view text, struct buffer *out);
 

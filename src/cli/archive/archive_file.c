@@ -81,12 +81,6 @@ static int64_t take_number(const char **at)
     return MAX(number, INT64_C(0));
 }
 
-/* Any value if it is no hexadecimal digit. */
-static unsigned digit_value(char digit)
-{
-    return (unsigned)(digit <= '9' ? digit - '0' : digit - 'a' + 10) & 15;
-}
-
 /* Reads the cluster's folder. Returns the rest of the name after the folder below that one, or NULL. */
 static const char *take_folder(const char *name, struct archive_folder *out)
 {
@@ -143,7 +137,8 @@ bool archive_file_parse(const char *name, struct archive_file *out)
         f.until.stamp = take_number(&at);
     }
     for (size_t i = 0; i < SHA256_BYTES && at[0] != '\0' && at[1] != '\0'; i++, at += 2) {
-        f.sha256[i] = (uint8_t)(digit_value(at[0]) << 4 | digit_value(at[1]));
+        /* A name with other characters here fails the comparison below. */
+        f.sha256[i] = (uint8_t)(text_hex_digit((uint8_t)at[0]) * 16 + text_hex_digit((uint8_t)at[1]));
     }
     f.last = full && strstr(at, ".last") != NULL;
     f.encrypted = strstr(at, ".age") != NULL;

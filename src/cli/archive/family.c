@@ -3,6 +3,7 @@
 #include "family.h"
 
 #include "backup_report.h"
+#include "text.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,9 +49,7 @@ static void add_stranger(struct family *f, const char *name)
 {
     f->stranger_count++;
     (void)snprintf(f->stranger.text, sizeof(f->stranger.text), "%s", name);
-    for (char *at = f->stranger.text; *at != '\0'; at++) {
-        *at = *at >= ' ' && *at <= '~' ? *at : '?';
-    }
+    text_make_printable(f->stranger.text);
 }
 
 struct reading {

@@ -3,6 +3,7 @@
 #include "troubles.h"
 
 #include "backup_report.h"
+#include "text.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -55,8 +56,6 @@ struct trouble_text troubles_text(const struct troubles *t, enum trouble first, 
             (void)snprintf(out.text, sizeof(out.text), "%s: %.450s", names[kind], t->of[kind].text);
         }
     }
-    for (char *at = out.text; *at != '\0'; at++) { /* the cut may have split a character */
-        *at = *at >= ' ' && *at <= '~' ? *at : '?';
-    }
+    text_make_printable(out.text); /* the cut may have split a character */
     return out;
 }

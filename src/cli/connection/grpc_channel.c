@@ -8,13 +8,13 @@
 #include "grpc_channel.h"
 
 #include "cli/output/escape.h"
-#include "api/web/web_target.h"
 
 #include "config.h"
 #include "credentials.h"
 #include "net/grpc.h"
 #include "net/socket.h"
 #include "net/tls.h"
+#include "text.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -125,9 +125,9 @@ static void decode_text(struct view in, char out[GRPC_ANSWER_TEXT_MAX + 1])
     size_t used = 0;
     for (size_t i = 0; i < in.size && used < GRPC_ANSWER_TEXT_MAX; i++) {
         uint8_t byte = in.data[i];
-        if (byte == '%' && i + 2 < in.size && web_hex_digit(in.data[i + 1]) >= 0 &&
-            web_hex_digit(in.data[i + 2]) >= 0) {
-            byte = (uint8_t)(web_hex_digit(in.data[i + 1]) * 16 + web_hex_digit(in.data[i + 2]));
+        if (byte == '%' && i + 2 < in.size && text_hex_digit(in.data[i + 1]) >= 0 &&
+            text_hex_digit(in.data[i + 2]) >= 0) {
+            byte = (uint8_t)(text_hex_digit(in.data[i + 1]) * 16 + text_hex_digit(in.data[i + 2]));
             i += 2;
         }
         out[used++] = (char)(byte == 0 ? '?' : byte);

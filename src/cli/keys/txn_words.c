@@ -26,12 +26,7 @@ void txn_skip_blanks(struct view *in)
 
 static int digit_of(uint8_t byte, uint32_t base)
 {
-    int value = -1;
-    if (byte >= '0' && byte <= '9') {
-        value = byte - '0';
-    } else if ((byte | 0x20) >= 'a' && (byte | 0x20) <= 'f') {
-        value = (byte | 0x20) - 'a' + 10;
-    }
+    int value = text_hex_digit(byte);
     return value < (int)base ? value : -1;
 }
 
