@@ -304,18 +304,29 @@ static enum cli_exit restore_into(struct restoring *r, const struct config *node
                                         .announce = s->arguments.output != OUTPUT_JSON ? announce : NULL,
                                         .context = r};
     struct extracted file = {0};
-    enum err error = extract(&order, &file, &s->problem);
-    code = error == OK ? restore_file(r, &file, node) : failed(s);
+    if (extract(&order, &file, &s->problem) == OK) {
+        code = restore_file(r, &file, node);
+    } else {
+        code = failed(s);
+    }
     extracted_free(&file);
     return code;
+}
+
+static enum cli_exit restore_into_drill(struct restoring *r, struct drill *drill)
+{
+    struct setup *s = r->setup;
+    if (drill_begin(s->arguments.drill_dir, drill, &s->problem) != OK) {
+        return failed(s);
+    }
+    return restore_into(r, &drill->config);
 }
 
 static enum cli_exit restore_drill(struct restoring *r)
 {
     struct setup *s = r->setup;
     struct drill *drill = mem_zalloc(sizeof(*drill));
-    enum err error = drill_begin(s->arguments.drill_dir, drill, &s->problem);
-    enum cli_exit code = error == OK ? restore_into(r, &drill->config) : failed(s);
+    enum cli_exit code = restore_into_drill(r, drill);
     bool restored = code == CLI_OK && !s->arguments.plan;
     if (restored && s->arguments.output != OUTPUT_JSON) {
         drill_print_next(drill);

@@ -47,18 +47,6 @@ static void find_name_and_time(struct cli_session *session, struct undo *u)
     cli_free(times);
 }
 
-static enum cli_exit read_past(struct undo *u)
-{
-    const struct cli_arguments *a = u->arguments;
-    struct problem problem = {"--at and --rev exclude each other"};
-    u->past = (struct past){.revision = a->revision};
-    if (a->at != NULL &&
-        (a->revision != 0 || !wall_time_parse(a->at, wall_time_now_ms(), &u->past.time_ms, &problem))) {
-        return cli_misuse(a, problem.text);
-    }
-    return CLI_OK;
-}
-
 /*
  * Ask the cluster for the past and the present revision. All reads are of the prefix, so the user needs no other rights.
  * only_archive: the past is that of --cluster-id, so this cluster's history and times say nothing about it.
@@ -74,7 +62,8 @@ static enum cli_exit find_revisions(struct undo *u, bool only_archive)
     request.key = cli_binary(first);
     request.range_end = cli_binary(bytes_view(&end));
     request.count_only = true;
-    enum cli_exit code = only_archive ? read_past(u) : past_find(&session, first, bytes_view(&end), &u->past);
+    enum cli_exit code = only_archive ? past_parse(u->arguments, wall_time_now_ms(), &u->past)
+                                      : past_find(&session, first, bytes_view(&end), &u->past);
     code = code == CLI_OK ? restore_call(&session, METHOD_RANGE, &request.base, &present) : code;
     if (code == CLI_OK && present->header == NULL) {
         code = cli_unreadable();

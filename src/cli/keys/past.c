@@ -108,15 +108,12 @@ static void print_doubt(int64_t time_ms, const struct node_times *node)
     fprintf(stderr, "  these are the nearest; choose a revision with --rev\n");
 }
 
-enum cli_exit past_find(struct cli_session *session, struct view key, struct view end, struct past *out)
+enum cli_exit past_parse(const struct cli_arguments *arguments, int64_t now_ms, struct past *out)
 {
-    const struct cli_arguments *arguments = session->arguments;
     struct problem problem = {""};
-    int64_t now_ms = wall_time_now_ms();
-    struct node_times node;
     *out = (struct past){.revision = arguments->revision};
     if (arguments->at == NULL) {
-        return ask_kept(session, key, end, out);
+        return CLI_OK;
     }
     if (arguments->revision != 0) {
         return cli_misuse(arguments, "--at and --rev exclude each other");
@@ -124,7 +121,21 @@ enum cli_exit past_find(struct cli_session *session, struct view key, struct vie
     if (!wall_time_parse(arguments->at, now_ms, &out->time_ms, &problem)) {
         return cli_misuse(arguments, problem.text);
     }
-    enum cli_exit code = ask_revision(session, out, &node);
+    return CLI_OK;
+}
+
+enum cli_exit past_find(struct cli_session *session, struct view key, struct view end, struct past *out)
+{
+    int64_t now_ms = wall_time_now_ms();
+    struct node_times node;
+    enum cli_exit code = past_parse(session->arguments, now_ms, out);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (session->arguments->at == NULL) {
+        return ask_kept(session, key, end, out);
+    }
+    code = ask_revision(session, out, &node);
     if (code != CLI_OK) {
         return code;
     }

@@ -12,6 +12,9 @@ struct past {
     bool kept;         /* the keys can be read at that revision */
 };
 
+/* Reads --at or --rev without asking the cluster. Any result but CLI_OK has been explained on stderr. */
+enum cli_exit past_parse(const struct cli_arguments *arguments, int64_t now_ms, struct past *out);
+
 /*
  * The command line must have --at or --rev. Any result but CLI_OK has been explained on stderr. A time near a jump of the
  * cluster's clock gives CLI_FAILED.
