@@ -753,14 +753,12 @@ static void rest(void *self)
     kv_release_idle(a->kv);
 }
 
-/* The runner calls flush next, which seals the last batches and ends the actor. */
+/* The runner calls flush next, which completes deletions, seals the last batches and ends the actor. */
 static void stop(void *self, uint64_t now_us)
 {
     struct apply_actor *a = self;
+    UNUSED(now_us);
     a->stopping = true;
-    apply_waiting(a, now_us);
-    reads_wake(&a->reads, a->kv, now_us);
-    work_on_deletions(a, UINT64_MAX);
 }
 
 static void destroy(void *self)

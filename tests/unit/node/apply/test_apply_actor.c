@@ -300,6 +300,20 @@ static void expect_copy(struct fixture *f, uint32_t kind, uint64_t number)
     msg_free_base(&m);
 }
 
+/* Does what the flush actor does with the next batch. Returns the last index in it. */
+static uint64_t write_batch(struct fixture *f)
+{
+    struct flush_batch *batch = (struct flush_batch *)harness_find(f->actors.flush, FLUSH_BATCH);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(batch);
+    CU_ASSERT_EQUAL_FATAL(kv_writer_write(f->writer, batch->batch), OK);
+    uint64_t index = batch->batch->applied_index;
+    struct apply_flushed *m = MSG_NEW(struct apply_flushed, APPLY_FLUSHED, NULL);
+    m->batch_number = batch->batch->number;
+    MSG_FREE(batch);
+    ACTOR_SEND(f->apply, m);
+    return index;
+}
+
 /* Requests for snapshots wait for kv.db. If the client leaves while its request waits, apply drops it. Later apply
  * sends the cancel on to the snapshot actor, so it never arrives before the request. */
 static void copies_are_cancelled_where_they_are(void)
@@ -313,13 +327,7 @@ static void copies_are_cancelled_where_they_are(void)
     cancel_snapshot(&f, 2);
     harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_PTR_NULL(harness_take(f.actors.snapshot));
-    struct flush_batch *batch = (struct flush_batch *)harness_find(f.actors.flush, FLUSH_BATCH);
-    CU_ASSERT_PTR_NOT_NULL_FATAL(batch);
-    struct apply_flushed *m = MSG_NEW(struct apply_flushed, APPLY_FLUSHED, NULL);
-    m->batch_number = batch->batch->number;
-    CU_ASSERT_EQUAL_FATAL(kv_writer_write(f.writer, batch->batch), OK);
-    MSG_FREE(batch);
-    ACTOR_SEND(f.apply, m);
+    CU_ASSERT_EQUAL(write_batch(&f), 3);
     cancel_snapshot(&f, 3);
     ask_snapshot(&f, 4);
     cancel_snapshot(&f, 4);
@@ -701,21 +709,6 @@ static void ask_to_stop(struct fixture *f)
     harness_round(f->apply, 2 * SECOND_US);
 }
 
-/* Does what the flush actor does with the next batch. Returns the last index in it. */
-static uint64_t write_batch(struct fixture *f)
-{
-    struct flush_batch *batch = (struct flush_batch *)harness_find(f->actors.flush, FLUSH_BATCH);
-    CU_ASSERT_PTR_NOT_NULL_FATAL(batch);
-    CU_ASSERT_EQUAL_FATAL(kv_writer_write(f->writer, batch->batch), OK);
-    uint64_t index = batch->batch->applied_index;
-    struct apply_flushed *m = MSG_NEW(struct apply_flushed, APPLY_FLUSHED, NULL);
-    m->batch_number = batch->batch->number;
-    MSG_FREE(batch);
-    ACTOR_SEND(f->apply, m);
-    harness_round(f->apply, 2 * SECOND_US);
-    return index;
-}
-
 static void tell_stall(struct fixture *f)
 {
     struct msg *m = MSG_NEW(struct msg, APPLY_FLUSH_STALLED, NULL);
@@ -741,8 +734,10 @@ static void a_stop_waits_until_all_is_written(void)
     ask_to_stop(&f);
     CU_ASSERT_FALSE(f.apply->stopped);
     CU_ASSERT_EQUAL(write_batch(&f), 3);
+    harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_FALSE(f.apply->stopped);
     CU_ASSERT_EQUAL(write_batch(&f), 5);
+    harness_round(f.apply, 2 * SECOND_US);
     CU_ASSERT_TRUE(f.apply->stopped);
     tear_down(&f);
 }
@@ -764,6 +759,7 @@ static void only_a_stall_that_lasts_ends_the_wait_of_a_stop(void)
     set_up_with_a_batch_under_way(&f);
     tell_stall(&f);
     CU_ASSERT_EQUAL(write_batch(&f), 3);
+    harness_round(f.apply, 2 * SECOND_US);
     ask_to_stop(&f);
     CU_ASSERT_FALSE(f.apply->stopped);
     tell_stall(&f);
