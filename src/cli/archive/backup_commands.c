@@ -3,7 +3,7 @@
 #include "archive_config.h"
 #include "archive_list.h"
 #include "backup_report.h"
-#include "cli/backup/restore_command.h"
+#include "cli/snapshot/restore_command.h"
 #include "cli/connection/credentials.h"
 #include "cli/output/wall_time.h"
 #include "drill.h"

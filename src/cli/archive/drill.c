@@ -2,7 +2,7 @@
 /* drill.c: see drill.h. */
 #include "drill.h"
 
-#include "cli/security/certs_issue.h"
+#include "cli/certs/certs_issue.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -13,7 +13,7 @@
 #include "cli/connection/ask.h"
 #include "api/plan/cluster_plan.h"
 #include "cli/output/listing.h"
-#include "partition_commands.h"
+#include "cli/partition/partition_commands.h"
 
 #include "feature.h"
 

@@ -3,7 +3,7 @@
 #ifndef HOLDFAST_CLI_ASK_LOAD_H
 #define HOLDFAST_CLI_ASK_LOAD_H
 
-#include "cli/cluster/each_member.h"
+#include "cli/connection/each_member.h"
 #include "cli/output/listing.h"
 
 /* Says on stderr why this member gave no response. Returns the exit code for that. */

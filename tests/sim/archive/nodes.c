@@ -7,7 +7,7 @@
 
 #include "api/doctor/doctor.h"
 #include "api/rpc/rpc_backup.h"
-#include "cli/backup/restore_batch.h"
+#include "cli/restore/restore_batch.h"
 #include "feature.h"
 #include "kv/state.h"
 #include "net/grpc.h"

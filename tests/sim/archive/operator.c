@@ -11,8 +11,8 @@
 #include "world.h"
 
 #include "cli/archive/archive_config.h"
-#include "cli/backup/restore_command.h"
-#include "cli/backup/restore_keys.h"
+#include "cli/snapshot/restore_command.h"
+#include "cli/restore/restore_keys.h"
 #include "cli/connection/credentials.h"
 #include "feature.h"
 

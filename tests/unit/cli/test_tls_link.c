@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Shows that src/net/tls.c keeps its promises for every way in which a network can cut and delay bytes. The certificates
- * come from src/cli/security/certs_issue.c. The test carries the encrypted bytes between two pairs of sockets.
+ * come from src/cli/certs/certs_issue.c. The test carries the encrypted bytes between two pairs of sockets.
  */
 #include "suite.h"
 
-#include "cli/security/certs_issue.h"
+#include "cli/certs/certs_issue.h"
 #include "net/socket.h"
 #include "net/tls.h"
 

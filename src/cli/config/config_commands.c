@@ -13,8 +13,8 @@
  * A bundle is a shell script that has its files in it. So one command both copies and runs it: ssh HOST sh <BUNDLE. Its work is
  * in a function that the last line calls, so a bundle that was cut off on its way does nothing.
  */
-#include "certs_commands.h"
-#include "certs_files.h"
+#include "cli/certs/certs_commands.h"
+#include "cli/certs/certs_files.h"
 #include "dropin/dropin.h"
 #include "holdfast.pb-c.h"
 #include "net/tls_context.h"

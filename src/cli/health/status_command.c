@@ -3,7 +3,7 @@
  * status_command.c: `holdfastctl status` asks all members at the same time and prints a line for each. Members that take longer
  * than STATUS_PATIENCE_MS are printed below the others after they have answered or failed.
  */
-#include "backup_status.h"
+#include "cli/cluster/backup_status.h"
 #include "cli/connection/ask.h"
 #include "certificate_facts.h"
 #include "feature.h"

@@ -14,7 +14,7 @@
 
 #include "certs_issue.h"
 #include "config.h"
-#include "file_set.h"
+#include "cli/output/file_set.h"
 
 #define CERTS_FOLDER_SIZE (PATH_TEXT_MAX + 512)
 #define CERTS_PATH_SIZE   (CERTS_FOLDER_SIZE + 16)

@@ -20,7 +20,7 @@
 #ifndef HOLDFAST_CLI_HOLDER_H
 #define HOLDFAST_CLI_HOLDER_H
 
-#include "lease_keeper.h"
+#include "cli/lease/lease_keeper.h"
 #include "cli/keys/watch_stream.h"
 
 enum holder_state { HOLDER_GRANT, HOLDER_ACQUIRE, HOLDER_READ, HOLDER_HELD, HOLDER_OVER };

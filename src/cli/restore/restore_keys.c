@@ -20,7 +20,7 @@
 #include "restore_keys.h"
 
 #include "restore_batch.h"
-#include "restore_command.h"
+#include "cli/snapshot/restore_command.h"
 #include "cli/output/progress.h"
 
 #include <string.h>

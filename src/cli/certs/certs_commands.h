@@ -4,7 +4,7 @@
 #define HOLDFAST_CLI_CERTS_COMMANDS_H
 
 #include "cli/cli.h"
-#include "file_set.h"
+#include "cli/output/file_set.h"
 
 /* The folder in nodes/ and the common name of the certificate with peer_tls.shared_name. */
 #define CERTS_SHARED "shared"

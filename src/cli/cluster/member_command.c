@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* members.c: gets the list of members from any endpoint. */
-#include "ask.h"
+#include "cli/connection/ask.h"
 #include "cli/output/listing.h"
 
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #include "api/doctor/doctor.h"
 #include "cli/output/listing.h"
 #include "cli/output/wall_time.h"
-#include "each_member.h"
+#include "cli/connection/each_member.h"
 #include "net/grpc.h"
 
 /* The list of members, Examine, and GetLoad or Status. They share --timeout, because a monitor ends a slow check. */
