@@ -15,7 +15,7 @@ PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libsystemd l
 PKG_CONFIG ?= pkg-config
 PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lhttp_parser
-# Only holdfastctl has these. It loads libcurl when it needs it (src/cli/archive/s3_http.c), so the build takes only its headers.
+# Only holdfastctl has these. It loads libcurl when it needs it (src/cli/backup/storage/s3_http.c), so the build takes only its headers.
 CTL_PKGS     := libzstd expat libedit
 PKG_CFLAGS   += $(shell $(PKG_CONFIG) --cflags $(CTL_PKGS) libcurl 2>/dev/null)
 CTL_PKG_LIBS := $(shell $(PKG_CONFIG) --libs $(CTL_PKGS) 2>/dev/null)

@@ -311,7 +311,7 @@ static bool is_endpoint(const char *text)
     return scheme > 0 && host > 0 && (rest[0] == '\0' || strcmp(rest, "/") == 0);
 }
 
-/* Checks only the form. src/cli/archive/age.c checks the checksum. */
+/* Checks only the form. src/cli/backup/storage/age.c checks the checksum. */
 static bool are_age_recipients(const char *at)
 {
     const size_t recipient_size = 62;

@@ -113,11 +113,11 @@ sim-mutants:
 	JOBS=$(JOBS) OBJECTS=$(OUT) tests/sim/mutants.sh $(BUILD)/mutants $(MUTANT_SEEDS) $(MUTANTS)
 
 # ---- the simulation of an archive: `make sim-archive`, with SEED=7 or SEEDS=1-1000 ------------------
-# Its own files come first and replace the functions of the same names. src/cli/archive is compiled again, for small files.
+# Its own files come first and replace the functions of the same names. src/cli/backup is compiled again, for small files.
 ARCHIVE_SIM   := $(OUT)/tests/sim/archive/sim
 ARCHIVE_SIM_O := $(patsubst tests/%.c,$(OUT)/tests/%.o,$(wildcard tests/sim/archive/*.c)) \
-	$(patsubst src/%.c,$(OUT)/small/%.o,$(wildcard src/cli/archive/*.c))
-$(ARCHIVE_SIM): $(ARCHIVE_SIM_O) $(filter-out $(OUT)/src/cli/archive/%,$(CLI_TEST_O)) $(filter-out %/libnode.a,$(LIBRARY_FILES))
+	$(patsubst src/%.c,$(OUT)/small/%.o,$(wildcard src/cli/backup/*.c src/cli/backup/*/*.c))
+$(ARCHIVE_SIM): $(ARCHIVE_SIM_O) $(filter-out $(OUT)/src/cli/backup/%,$(CLI_TEST_O)) $(filter-out %/libnode.a,$(LIBRARY_FILES))
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS_ALL) -fno-lto -Wl,--allow-multiple-definition -o $@ $^ $(PKG_LIBS) $(CTL_PKG_LIBS)
 

@@ -3,7 +3,7 @@
 #include "import.h"
 
 #include "api/rpc/rpc_lease.h"
-#include "cli/archive/scratch.h"
+#include "cli/backup/scratch.h"
 #include "config/config_table.h"
 #include "fields.h"
 #include "kv/lease/lease_table.h"

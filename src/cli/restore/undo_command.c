@@ -5,8 +5,8 @@
  */
 #include "restore_batch.h"
 #include "restore_keys.h"
-#include "cli/archive/archive_config.h"
-#include "cli/archive/extract.h"
+#include "cli/backup/archive_config.h"
+#include "cli/backup/extract.h"
 #include "cli/keys/past.h"
 #include "cli/output/wall_time.h"
 #include "holdfast.pb-c.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* export_command.c: snapshot export --etcd FILE. It converts a backup: the file of --from, or a temporary one of the running cluster. */
 #include "backup_file.h"
-#include "cli/archive/scratch.h"
+#include "cli/backup/scratch.h"
 #include "cli/foreign/etcd_file.h"
 #include "cli/output/progress.h"
 #include "live_history.h"

@@ -2,7 +2,7 @@
 /* live_history.c: see live_history.h. */
 #include "live_history.h"
 
-#include "cli/archive/change_feed.h"
+#include "cli/backup/change_feed.h"
 #include "cli/compare/key_scan.h"
 #include "cli/output/progress.h"
 #include "holdfast.pb-c.h"

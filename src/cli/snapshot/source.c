@@ -3,7 +3,7 @@
 #include "source.h"
 
 #include "base/sha256.h"
-#include "cli/archive/scratch.h"
+#include "cli/backup/scratch.h"
 #include "cli/foreign/bolt.h"
 #include "cli/foreign/etcd_file.h"
 #include "cli/foreign/etcd_log.h"

@@ -3,7 +3,7 @@
 #include "world.h"
 
 #include "backup_writer.h"
-#include "cli/archive/scratch.h"
+#include "cli/backup/scratch.h"
 #include "kv_snapshot.h"
 #include "restore.h"
 

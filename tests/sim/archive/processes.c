@@ -5,8 +5,8 @@
  */
 #include "world.h"
 
-#include "cli/archive/job.h"
-#include "cli/archive/service.h"
+#include "cli/backup/job.h"
+#include "cli/backup/service.h"
 
 #include <poll.h>
 #include <sys/random.h>

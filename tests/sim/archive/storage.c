@@ -2,8 +2,8 @@
 /* storage.c: the bucket of the simulation, in memory. It takes the place of bucket_directory.c. */
 #include "world.h"
 
-#include "cli/archive/archive_file.h"
-#include "cli/archive/bucket_kind.h"
+#include "cli/backup/archive_file.h"
+#include "cli/backup/storage/bucket_kind.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 /* Shows that age.h and the program age read each other's files, and that damage is refused. */
 #include "scratch.h"
 
-#include "cli/archive/age.h"
+#include "cli/backup/storage/age.h"
 
 #define CHUNK 65536
 

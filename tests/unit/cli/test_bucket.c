@@ -3,7 +3,7 @@
 #include "long_run.h"
 #include "scratch.h"
 
-#include "cli/archive/bucket.h"
+#include "cli/backup/storage/bucket.h"
 
 #include <signal.h>
 #include <sys/prctl.h>

@@ -2,7 +2,7 @@
 /* Shows which cluster and which point a restore takes, and what a service finds, from the names in an archive. family.h, survey.h. */
 #include "scratch.h"
 
-#include "cli/archive/survey.h"
+#include "cli/backup/survey.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 /* Shows what an archive can still restore after weeks of copies and removals, and that its names are read strictly. retention.h. */
 #include "suite.h"
 
-#include "cli/archive/retention.h"
+#include "cli/backup/retention.h"
 
 #define HOUR_MS  INT64_C(3600000)
 #define START_MS (INT64_C(2900) * 7 * 24 * HOUR_MS)

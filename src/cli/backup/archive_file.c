@@ -2,7 +2,7 @@
 /* archive_file.c: see archive_file.h. */
 #include "archive_file.h"
 
-#include "age.h"
+#include "cli/backup/storage/age.h"
 #include "text.h"
 
 #include <stdio.h>

@@ -15,7 +15,7 @@
 #ifndef HOLDFAST_CLI_ARCHIVE_FILE_H
 #define HOLDFAST_CLI_ARCHIVE_FILE_H
 
-#include "bucket.h"
+#include "cli/backup/storage/bucket.h"
 
 #include "base/sha256.h"
 #include "stamp.h"

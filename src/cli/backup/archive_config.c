@@ -2,7 +2,7 @@
 /* archive_config.c: see archive_config.h. */
 #include "archive_config.h"
 
-#include "secret_file.h"
+#include "cli/backup/storage/secret_file.h"
 #include "text.h"
 
 #include <stdlib.h>
