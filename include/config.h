@@ -106,7 +106,7 @@ struct config {
     const struct partition_map *partitions;
 
     bool bootstrap;  /* an empty node creates a cluster alone */
-    bool joins_only; /* no key: an archive may have backups, so the node creates no cluster (node/archive_check.h) */
+    bool joins_only; /* no key: an archive may have backups, so the node creates no cluster (node/process/archive_check.h) */
     bool unlisted;   /* no key: the file has no `members`, and the only entry is made from the machine */
     char join_words[CONFIG_WORDS_MAX + 1];    /* addresses of members, as in the file ... */
     size_t join_count;                        /* ... and as a count */

@@ -5,7 +5,7 @@
  */
 #include "message.h"
 
-#include "install.h"
+#include "node/table/install.h"
 
 #include <unistd.h>
 

@@ -53,7 +53,7 @@ struct group_actors {
 };
 
 /* groups -> the actors that all groups share (LOG_GROUP, SPACE_GROUP, RAFT_GROUP and from there PEER_GROUP): this node runs a replica of the group,
- * by these actors. They keep it in a table, node/group_links.h. Without actors: the replica has ended. */
+ * by these actors. They keep it in a table, node/groups/group_links.h. Without actors: the replica has ended. */
 struct group_told {
     struct msg base;
     struct group_actors actors;

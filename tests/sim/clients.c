@@ -3,7 +3,7 @@
  * until its deadline. The last slot belongs to the keeper of the lease. */
 #include "clients_parts.h"
 
-#include "node/group_links.h"
+#include "node/groups/group_links.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -11,7 +11,7 @@
 
 #include "checkers.h"
 #include "clients.h"
-#include "node/group_links.h"
+#include "node/groups/group_links.h"
 #include "node/groups/retired.h"
 #include "placements.h"
 

@@ -8,7 +8,7 @@
 
 #include "net.h"
 
-#include "node/group_links.h"
+#include "node/groups/group_links.h"
 
 #include "net/peer_handshake.h"
 

@@ -27,7 +27,7 @@ SIM      := $(OUT)/tests/sim/sim
 SIM_CORE := $(filter-out src/base/stopwatch.c,\
 	$(wildcard $(addprefix src/,$(addsuffix /*.c,base command config auth pilot partition raft kv kv/* store)))) \
 	src/net/peer_handshake.c src/net/peer_wire.c \
-	$(addprefix src/node/,answers.c damaged_table.c group_links.c node.c message.c node_metrics.c service/timer_actor.c) \
+	$(addprefix src/node/,node.c message.c node_metrics.c service/timer_actor.c) \
 	src/actor/limits.c src/node/client/client_watch.c \
 	$(wildcard $(addprefix src/node/,consensus/*.c cluster/*.c groups/*.c relay/*.c log/*.c apply/*.c multi/*.c request/*.c table/*.c watch/*.c))
 SIM_CORE_O := $(patsubst src/%.c,$(OUT)/small/%.o,$(SIM_CORE))

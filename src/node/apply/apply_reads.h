@@ -18,7 +18,7 @@
 
 #include "kv.h"
 #include "node/message.h"
-#include "node/answers.h"
+#include "node/request/answers.h"
 
 /* While entries arrive, a background read rests before each part, for as long as the last one has taken. */
 struct read_pace {

@@ -24,7 +24,7 @@
 #include "expiring_clients.h"
 #include "forward/forward.h"
 #include "http/client_web.h"
-#include "node/exposure.h"
+#include "node/process/exposure.h"
 #include "node/pool_share.h"
 
 #include <stddef.h>

@@ -18,8 +18,8 @@
 #include "client_actor.h"
 
 #include "access/access.h"
-#include "node/answers.h"
-#include "node/group_links.h"
+#include "node/request/answers.h"
+#include "node/groups/group_links.h"
 #include "node/request/read_cursor.h"
 
 struct view call_step_key(const struct client_call *call)

@@ -12,7 +12,7 @@
 #define HOLDFAST_DUTY_PEERS_H
 
 #include "node/consensus/raft_peers.h"
-#include "node/group_links.h"
+#include "node/groups/group_links.h"
 #include "peer_slots.h"
 
 #define SEEDS_ELECTION_TIMEOUTS 2

@@ -2,7 +2,7 @@
 /* raft_state.c: small functions that the raft actor's files share: give the core an event, send a message to a member,
  * refuse a request. */
 #include "raft_state.h"
-#include "node/answers.h"
+#include "node/request/answers.h"
 
 #include <stdio.h>
 

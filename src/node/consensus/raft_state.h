@@ -26,7 +26,7 @@
 #ifndef HOLDFAST_RAFT_STATE_H
 #define HOLDFAST_RAFT_STATE_H
 
-#include "node/group_links.h"
+#include "node/groups/group_links.h"
 #include "proposal_queue.h"
 #include "raft_actor.h"
 #include "raft_checks.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* raft_status.c: answers requests for the status of a group, and logs changes of its leader. */
 #include "raft_state.h"
-#include "node/answers.h"
+#include "node/request/answers.h"
 #include "node/cluster/duties.h"
 
 void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id)

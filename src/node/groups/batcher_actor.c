@@ -7,7 +7,7 @@
  */
 #include "batcher_actor.h"
 
-#include "node/group_links.h"
+#include "group_links.h"
 #include "partition/write_turns.h"
 
 #include <string.h>

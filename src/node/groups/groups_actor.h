@@ -21,7 +21,7 @@
 #include "actor/limits.h"
 #include "config.h"
 #include "file_budget.h"
-#include "node/group_links.h"
+#include "group_links.h"
 #include "retired.h"
 
 struct groups_actor_settings {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* retired.c: see retired.h. */
 #include "retired.h"
-#include "node/answers.h"
+#include "node/request/answers.h"
 
 struct retired_actor {
     const struct node_actors *links;

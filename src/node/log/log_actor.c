@@ -23,7 +23,7 @@
 #include "log_actor.h"
 
 #include "recent_count.h"
-#include "node/group_links.h"
+#include "node/groups/group_links.h"
 
 #include <stdio.h>
 #include <string.h>

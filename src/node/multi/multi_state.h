@@ -15,7 +15,7 @@
 #define HOLDFAST_MULTI_STATE_H
 
 #include "multi_actor.h"
-#include "node/answers.h"
+#include "node/request/answers.h"
 
 #include "node/apply/auto_compact.h"
 #include "node/request/request.h"

@@ -40,7 +40,7 @@
 #include "peer_actor.h"
 #include "peer_certificate.h"
 
-#include "node/group_links.h"
+#include "node/groups/group_links.h"
 
 #include "config.h"
 #include "histogram.h"

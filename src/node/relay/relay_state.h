@@ -25,7 +25,7 @@
 #ifndef HOLDFAST_RELAY_STATE_H
 #define HOLDFAST_RELAY_STATE_H
 
-#include "node/group_links.h"
+#include "node/groups/group_links.h"
 #include "node/request/request.h"
 #include "relay_actor.h"
 #include "relay_stream.h"

@@ -2,7 +2,7 @@
 /* routes.c: see routes.h. */
 #include "routes.h"
 
-#include "node/group_links.h"
+#include "node/groups/group_links.h"
 
 uint32_t route_of_range(const struct partition_map *map, struct view key, struct view range_end)
 {

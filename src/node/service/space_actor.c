@@ -5,7 +5,7 @@
  */
 #include "space_actor.h"
 
-#include "node/group_links.h"
+#include "node/groups/group_links.h"
 
 #define SPACE_LOOK_US     UINT64_C(1000000) /* in this time uncommitted_bytes_max may be written */
 #define SPACE_LOW_LOOK_US UINT64_C(200000)  /* while there is little room */

@@ -3,7 +3,7 @@
  * flush_actor.h: the flush actor owns the only connection that writes to kv.db.
  *
  * In    from apply: FLUSH_BATCH, changes to write in one transaction; FLUSH_HOLD, the revision that reads still need;
- *       FLUSH_INSTALL, a received snapshot that replaces the table (node/install.h)
+ *       FLUSH_INSTALL, a received snapshot that replaces the table (node/table/install.h)
  *       from space: whether the disk is short of space
  * Out   to apply: APPLY_FLUSHED, APPLY_FLUSH_STALLED, APPLY_COMPACTED, APPLY_INSTALLED
  *       to raft: RAFT_KV_DURABLE, RAFT_CHECKSUMS, up to which index the log may be trimmed

@@ -20,7 +20,7 @@
  *     hash or copy begins, because the first map of partitions may be applied while a request waits.
  */
 #include "snapshot_actor.h"
-#include "node/answers.h"
+#include "node/request/answers.h"
 
 #include "config.h"
 #include "snapshot_incoming.h"

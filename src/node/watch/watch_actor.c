@@ -18,8 +18,8 @@
  */
 #include "watch_actor.h"
 
-#include "node/damaged_table.h"
-#include "node/install.h"
+#include "node/table/damaged_table.h"
+#include "node/table/install.h"
 #include "watch_state.h"
 
 void watch_fail(const struct watch_actor *a, enum err error, const char *what)

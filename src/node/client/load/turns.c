@@ -2,7 +2,7 @@
 /* turns.c: see turns.h. */
 #include "node/client/client_actor.h"
 
-#include "node/answers.h"
+#include "node/request/answers.h"
 
 /* Of each lane of reads, for all client actors together. It allows about 7,000 small gets, or 32 to 500 lists. */
 #define LANE_BUDGET        (UINT64_C(16) << 20)

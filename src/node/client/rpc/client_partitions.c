@@ -13,7 +13,7 @@
 #include "node/client/client_methods.h"
 
 #include "api/rpc/rpc_partitions.h"
-#include "node/group_links.h"
+#include "node/groups/group_links.h"
 #include "node/multi/key_sizes.h"
 
 #include <stdio.h>

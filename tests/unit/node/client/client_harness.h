@@ -10,7 +10,7 @@
 #include "../harness_runner.h"
 #include "http2_client.h"
 
-#include "node/answers.h"
+#include "node/request/answers.h"
 #include "node/message.h"
 #include "node/node.h"
 

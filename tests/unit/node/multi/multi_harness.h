@@ -11,7 +11,7 @@
 
 #include "../harness_runner.h"
 
-#include "node/answers.h"
+#include "node/request/answers.h"
 #include "node/apply/apply_actor.h"
 #include "node/multi/multi_actor.h"
 #include "../harness_snapshot.h"

@@ -6,7 +6,7 @@
 #ifndef HOLDFAST_GROUP_LINKS_H
 #define HOLDFAST_GROUP_LINKS_H
 
-#include "node_actors.h"
+#include "node/node_actors.h"
 
 struct group_links {
     size_t count, capacity;

@@ -20,7 +20,7 @@
 #ifndef HOLDFAST_NODE_INSTALL_H
 #define HOLDFAST_NODE_INSTALL_H
 
-#include "message.h"
+#include "node/message.h"
 
 struct install {
     struct msg base;

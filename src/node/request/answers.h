@@ -6,7 +6,7 @@
 #ifndef HOLDFAST_NODE_ANSWERS_H
 #define HOLDFAST_NODE_ANSWERS_H
 
-#include "node_actors.h"
+#include "node/node_actors.h"
 
 /* id: of the request, or the number of a call. The message moves. */
 void answer_send(const struct node_actors *links, uint64_t id, struct msg *m);

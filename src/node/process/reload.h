@@ -12,7 +12,7 @@
 #ifndef HOLDFAST_NODE_RELOAD_H
 #define HOLDFAST_NODE_RELOAD_H
 
-#include "node_actors.h"
+#include "node/node_actors.h"
 
 /* `holdfastd --reload` gets the number from the running node, which may be older. */
 enum reload_result { RELOAD_DONE, RELOAD_NEEDS_RESTART, RELOAD_REFUSED, RELOAD_NEEDS_APPLY, RELOAD_NEEDS_BOTH };

@@ -2,8 +2,8 @@
 /* reload.c: see reload.h. */
 #include "reload.h"
 
-#include "group_links.h"
-#include "service/audit_actor.h"
+#include "node/groups/group_links.h"
+#include "node/service/audit_actor.h"
 
 #include <string.h>
 
