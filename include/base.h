@@ -16,6 +16,7 @@
 #define HOLDFAST_BASE_H
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -292,6 +293,9 @@ void buffer_append(struct buffer *b, const void *data, size_t size);
 uint8_t *buffer_extend(struct buffer *b, size_t size); /* uninitialised room at the end; included in the size */
 void buffer_consume(struct buffer *b, size_t size);    /* removes bytes from the front */
 void buffer_free(struct buffer *b);
+/* Append formatted text of any length, without a NUL at its end. No argument may point into the buffer. */
+void buffer_printf(struct buffer *b, const char *format, ...) PRINTF_LIKE(2, 3);
+void buffer_vprintf(struct buffer *b, const char *format, va_list arguments) PRINTF_LIKE(2, 0);
 /* Replaces the contents by the least key after this one: the key and a zero byte. The key must not lie in the buffer. */
 void buffer_key_after(struct buffer *b, struct view key);
 /* Appends the range_end of all keys with this prefix, as etcd writes it. */

@@ -8,34 +8,19 @@
 #include "version.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-
-static void print(struct buffer *out, const char *format, ...) PRINTF_LIKE(2, 3);
-
-static void print(struct buffer *out, const char *format, ...)
-{
-    char text[512];
-    va_list arguments;
-    va_start(arguments, format);
-    int size = vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    ASSERT(size >= 0);
-    ASSERT((size_t)size < sizeof text);
-    buffer_append(out, text, (size_t)size);
-}
 
 /* The head of a metric. Prometheus wants all samples of a name together, with the type before them. */
 static void head(struct buffer *out, const char *name, const char *type, const char *help)
 {
-    print(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
+    buffer_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
 static void one_u64(struct buffer *out, const char *name, const char *type, const char *help, uint64_t value)
 {
     head(out, name, type, help);
-    print(out, "%s %" PRIu64 "\n", name, value);
+    buffer_printf(out, "%s %" PRIu64 "\n", name, value);
 }
 
 static void gauge(struct buffer *out, const char *name, const char *help, uint64_t value)
@@ -69,9 +54,9 @@ static void quoted(struct buffer *out, const char *text)
 static void put_label(struct buffer *out, const char *label, const char *value, const char *before, const char *after)
 {
     if (label != NULL) {
-        print(out, "%s%s=", before, label);
+        buffer_printf(out, "%s%s=", before, label);
         quoted(out, value);
-        print(out, "%s", after);
+        buffer_printf(out, "%s", after);
     }
 }
 
@@ -79,11 +64,11 @@ static void put_label(struct buffer *out, const char *label, const char *value, 
 static void sample(struct buffer *out, const char *name, const char *suffix, struct view labels, const char *more)
 {
     bool any = labels.size > 0 || more[0] != 0;
-    print(out, "%s%s%s", name, suffix, any ? "{" : "");
+    buffer_printf(out, "%s%s%s", name, suffix, any ? "{" : "");
     if (labels.size > 0) {
         buffer_append(out, labels.data, labels.size);
     }
-    print(out, "%s%s%s", labels.size > 0 && more[0] != 0 ? "," : "", more, any ? "}" : "");
+    buffer_printf(out, "%s%s%s", labels.size > 0 && more[0] != 0 ? "," : "", more, any ? "}" : "");
 }
 
 /* labels: the text between the braces; empty: none. */
@@ -97,14 +82,14 @@ static void buckets_with(struct buffer *out, const char *name, struct view label
         sum += h->buckets[i];
         (void)snprintf(bound, sizeof bound, "le=\"%.9g\"", (double)histogram_bound(i, scale) * unit);
         sample(out, name, "_bucket", labels, bound);
-        print(out, " %" PRIu64 "\n", sum);
+        buffer_printf(out, " %" PRIu64 "\n", sum);
     }
     sample(out, name, "_bucket", labels, "le=\"+Inf\"");
-    print(out, " %" PRIu64 "\n", h->count);
+    buffer_printf(out, " %" PRIu64 "\n", h->count);
     sample(out, name, "_sum", labels, "");
-    print(out, " %.9g\n", (double)h->sum * unit);
+    buffer_printf(out, " %.9g\n", (double)h->sum * unit);
     sample(out, name, "_count", labels, "");
-    print(out, " %" PRIu64 "\n", h->count);
+    buffer_printf(out, " %" PRIu64 "\n", h->count);
 }
 
 /* label: the one that all samples have, with its value; NULL: none. */
@@ -157,11 +142,11 @@ static void write_server(const struct node_metrics *f, uint64_t member_id, struc
     counter(out, "etcd_server_health_success", "Answers of /health that said healthy.", f->clients.healthy);
     counter(out, "etcd_server_health_failures", "Answers of /health that did not.", f->clients.unhealthy);
     head(out, "etcd_server_id", "gauge", "This member's id.");
-    print(out, "etcd_server_id{server_id=\"%" PRIx64 "\"} 1\n", member_id);
+    buffer_printf(out, "etcd_server_id{server_id=\"%" PRIx64 "\"} 1\n", member_id);
     head(out, "etcd_server_version", "gauge", "The version of etcd whose interface this member serves.");
-    print(out, "etcd_server_version{server_version=\"" API_VERSION_SERVER "\"} 1\n");
+    buffer_printf(out, "etcd_server_version{server_version=\"" API_VERSION_SERVER "\"} 1\n");
     head(out, "etcd_cluster_version", "gauge", "The version of etcd whose interface the cluster serves.");
-    print(out, "etcd_cluster_version{cluster_version=\"%s\"} 1\n", API_VERSION_CLUSTER_SHORT);
+    buffer_printf(out, "etcd_cluster_version{cluster_version=\"%s\"} 1\n", API_VERSION_CLUSTER_SHORT);
 }
 
 static void write_store(const struct node_metrics *f, const struct metrics_keys *keys, struct buffer *out)
@@ -201,7 +186,7 @@ static void per_peer(const struct node_metrics *f, struct buffer *out, const cha
     for (size_t i = 0; i < f->peer_count; i++) {
         uint64_t value = 0;
         memcpy(&value, (const uint8_t *)&f->peers[i] + at, sizeof value);
-        print(out, "%s{%s=\"%" PRIx64 "\"} %" PRIu64 "\n", name, label, f->peers[i].member_id, value);
+        buffer_printf(out, "%s{%s=\"%" PRIx64 "\"} %" PRIu64 "\n", name, label, f->peers[i].member_id, value);
     }
 }
 #define PEER_NUMBER(field) offsetof(struct metrics_peer, field)
@@ -212,11 +197,11 @@ static void per_pair(const struct node_metrics *f, uint64_t member_id, struct bu
 {
     head(out, name, "gauge", help);
     if (all) {
-        print(out, "%s{Local=\"%" PRIx64 "\",Remote=\"%" PRIx64 "\"} 1\n", name, member_id, member_id);
+        buffer_printf(out, "%s{Local=\"%" PRIx64 "\",Remote=\"%" PRIx64 "\"} 1\n", name, member_id, member_id);
     }
     for (size_t i = 0; i < f->peer_count; i++) {
-        print(out, "%s{Local=\"%" PRIx64 "\",Remote=\"%" PRIx64 "\"} %d\n", name, member_id, f->peers[i].member_id,
-              all || f->peers[i].connected ? 1 : 0);
+        buffer_printf(out, "%s{Local=\"%" PRIx64 "\",Remote=\"%" PRIx64 "\"} %d\n", name, member_id,
+                      f->peers[i].member_id, all || f->peers[i].connected ? 1 : 0);
     }
 }
 
@@ -270,7 +255,7 @@ static void per_method(struct buffer *out, const char *name, const char *help, c
     head(out, name, "counter", help);
     for (size_t i = 0; i < METHOD_COUNT; i++) {
         method_labels(method_of_kind((enum method_kind)i), labels);
-        print(out, "%s{%s} %" PRIu64 "\n", name, labels, values[i]);
+        buffer_printf(out, "%s{%s} %" PRIu64 "\n", name, labels, values[i]);
     }
 }
 
@@ -303,10 +288,11 @@ static void write_versions(const struct metrics_clients *c, struct buffer *out)
     for (size_t i = 0; i < METRICS_VERSIONS; i++) {
         const struct metrics_version *v = &c->versions[i];
         if (v->unary > 0) {
-            print(out, "%s{client_api_version=\"%s\",type=\"unary\"} %" PRIu64 "\n", name, v->name, v->unary);
+            buffer_printf(out, "%s{client_api_version=\"%s\",type=\"unary\"} %" PRIu64 "\n", name, v->name, v->unary);
         }
         if (v->streams > 0) {
-            print(out, "%s{client_api_version=\"%s\",type=\"stream\"} %" PRIu64 "\n", name, v->name, v->streams);
+            buffer_printf(out, "%s{client_api_version=\"%s\",type=\"stream\"} %" PRIu64 "\n", name, v->name,
+                          v->streams);
         }
     }
 }
@@ -326,8 +312,8 @@ static void write_grpc(const struct metrics_clients *c, struct buffer *out)
         for (size_t k = 0; k < METRICS_CODES; k++) {
             if (k == 0 || c->handled[i][k] > 0) {
                 method_labels(m, labels);
-                print(out, "grpc_server_handled_total{%s,grpc_code=\"%s\"} %" PRIu64 "\n", labels, code_names[k],
-                      c->handled[i][k]);
+                buffer_printf(out, "grpc_server_handled_total{%s,grpc_code=\"%s\"} %" PRIu64 "\n", labels,
+                              code_names[k], c->handled[i][k]);
             }
         }
     }
@@ -352,12 +338,12 @@ static void write_actors(const struct node_metrics *f, struct buffer *out)
         for (size_t i = 0; i < f->actor_count; i++) {
             const struct actor_figures *a = &f->actors[i];
             const uint64_t values[] = {a->messages, a->rounds, a->busy_us, a->queued};
-            print(out, "%s", heads[h].name);
+            buffer_printf(out, "%s", heads[h].name);
             put_label(out, "actor", a->name, "{", "}");
             if (h == 2) {
-                print(out, " %.9g\n", (double)values[h] * 1e-6);
+                buffer_printf(out, " %.9g\n", (double)values[h] * 1e-6);
             } else {
-                print(out, " %" PRIu64 "\n", values[h]);
+                buffer_printf(out, " %" PRIu64 "\n", values[h]);
             }
         }
     }
@@ -398,7 +384,7 @@ static void write_checks(const struct node_metrics *f, struct buffer *out)
     gauge(out, "holdfast_repair_completed_timestamp_seconds", "The end of the last repair; 0: none since the start.",
           timestamp_s(f, repaired_us));
     head(out, progress, "gauge", "How much the scans for damage have read; 1 between two scans.");
-    print(out, "%s %.3f\n", progress, (double)permille / 1000 / (double)MAX(f->check_count, (size_t)1));
+    buffer_printf(out, "%s %.3f\n", progress, (double)permille / 1000 / (double)MAX(f->check_count, (size_t)1));
     gauge(out, "holdfast_scan_completed_timestamp_seconds",
           "Since then a scan of each replica has ended; 0: not since the start.", timestamp_s(f, scanned_us));
     if (compared_us != UINT64_MAX) {
@@ -420,9 +406,9 @@ static void write_backup(const struct node_metrics *f, struct buffer *out)
           ages.unarchived_ms / 1000);
     head(out, verified, "gauge", "Time since a restore of the archive last had the cluster's hash; +Inf: never.");
     if (ages.verified_ago_ms == 0) {
-        print(out, "%s +Inf\n", verified);
+        buffer_printf(out, "%s +Inf\n", verified);
     } else {
-        print(out, "%s %" PRIu64 "\n", verified, ages.verified_ago_ms / 1000);
+        buffer_printf(out, "%s %" PRIu64 "\n", verified, ages.verified_ago_ms / 1000);
     }
     gauge(out, "holdfast_backup_silent_seconds", "Time since the last call of the active backup service.",
           ages.silent_ms / 1000);
@@ -461,7 +447,7 @@ static void write_groups(const struct node_metrics *f, struct buffer *out)
             const uint64_t values[ARRAY_COUNT(heads)] = {g->has_leader,         g->leads,        g->term,
                                                          g->leader_changes,     g->commit_index, g->applied_index,
                                                          (uint64_t)g->revision, g->writes,       g->file_bytes};
-            print(out, "%s{group=\"%" PRIu32 "\"} %" PRIu64 "\n", heads[h].name, g->group, values[h]);
+            buffer_printf(out, "%s{group=\"%" PRIu32 "\"} %" PRIu64 "\n", heads[h].name, g->group, values[h]);
         }
     }
 }
@@ -478,7 +464,7 @@ uint64_t metrics_wanted_bytes(const struct node_metrics *metrics)
 static void write_own(const struct node_metrics *f, struct buffer *out)
 {
     head(out, "holdfast_build_info", "gauge", "The version of holdfast that this member runs, as a label.");
-    print(out, "holdfast_build_info{version=\"" HOLDFAST_VERSION "\"} 1\n");
+    buffer_printf(out, "holdfast_build_info{version=\"" HOLDFAST_VERSION "\"} 1\n");
     head(out, "holdfast_member_info", "gauge", "The names of the cluster and of this member, as labels.");
     put_label(out, "cluster_name", f->cluster, "holdfast_member_info{", ",");
     put_label(out, "member", f->node, "", "} 1\n");
@@ -489,7 +475,7 @@ static void write_own(const struct node_metrics *f, struct buffer *out)
     gauge(out, "holdfast_backup_idle_failing", "Whether the idle backup service of this member could not take over.",
           f->backup_service.problem[0] != '\0');
     head(out, "holdfast_clock_seconds", "gauge", "The time since 1970 by this member's clock.");
-    print(out, "holdfast_clock_seconds %.3f\n", (double)(f->now_us + f->wall_offset_us) * 1e-6);
+    buffer_printf(out, "holdfast_clock_seconds %.3f\n", (double)(f->now_us + f->wall_offset_us) * 1e-6);
     gauge(out, "holdfast_feature_level", "The feature level that the cluster uses. All members understand it.",
           f->raft.feature_level);
     gauge(out, "holdfast_feature_level_understood", "The newest feature level that this member understands.",
@@ -514,8 +500,8 @@ static void write_own(const struct node_metrics *f, struct buffer *out)
           f->raft.cluster_low_space);
     gauge(out, "holdfast_disk_hangs", "Whether a disk write is older than raft.disk_stall_ms.", f->disk_hangs);
     head(out, "holdfast_disk_oldest_write_seconds", "gauge", "Age of the oldest write of the log that is not durable.");
-    print(out, "holdfast_disk_oldest_write_seconds %" PRIu64 ".%06" PRIu64 "\n", f->raft.disk_age_us / 1000000,
-          f->raft.disk_age_us % 1000000);
+    buffer_printf(out, "holdfast_disk_oldest_write_seconds %" PRIu64 ".%06" PRIu64 "\n", f->raft.disk_age_us / 1000000,
+                  f->raft.disk_age_us % 1000000);
     gauge(out, "holdfast_overlay_bytes", "Changes that kv.db does not have yet, and cached values.", f->overlay_bytes);
     gauge(out, "holdfast_key_cache_bytes", "Cached keys; kv.key_cache_bytes_max limits them in each group.",
           f->key_cache_bytes);
@@ -552,21 +538,22 @@ static void write_files(const struct node_metrics *f, struct buffer *out)
     } files[] = {{"raft.db", &f->log_db}, {"kv.db", &f->kv_db}};
     head(out, "holdfast_wal_bytes", "gauge", "Size of the part of a file's WAL that is in use.");
     for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
-        print(out, "holdfast_wal_bytes{file=\"%s\"} %" PRIu64 "\n", files[i].name, files[i].db->wal_bytes);
+        buffer_printf(out, "holdfast_wal_bytes{file=\"%s\"} %" PRIu64 "\n", files[i].name, files[i].db->wal_bytes);
     }
     head(out, "holdfast_wal_pinned_seconds", "gauge",
          "How long the oldest reader has kept a WAL from being emptied; 0 if none does.");
     for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
-        print(out, "holdfast_wal_pinned_seconds{file=\"%s\"} %.9g\n", files[i].name,
-              (double)files[i].db->pinned_us * 1e-6);
+        buffer_printf(out, "holdfast_wal_pinned_seconds{file=\"%s\"} %.9g\n", files[i].name,
+                      (double)files[i].db->pinned_us * 1e-6);
     }
     head(out, "holdfast_checkpoints_total", "counter", "Checkpoints of a file's WAL.");
     for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
-        print(out, "holdfast_checkpoints_total{file=\"%s\"} %" PRIu64 "\n", files[i].name, files[i].db->checkpoints);
+        buffer_printf(out, "holdfast_checkpoints_total{file=\"%s\"} %" PRIu64 "\n", files[i].name,
+                      files[i].db->checkpoints);
     }
     head(out, "holdfast_db_bytes", "gauge", "Size of a file.");
     for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
-        print(out, "holdfast_db_bytes{file=\"%s\"} %" PRIu64 "\n", files[i].name, files[i].db->file_bytes);
+        buffer_printf(out, "holdfast_db_bytes{file=\"%s\"} %" PRIu64 "\n", files[i].name, files[i].db->file_bytes);
     }
 }
 
@@ -579,9 +566,9 @@ static void write_silence(const struct node_metrics *f, struct buffer *out)
         const struct pilot_member *seen = &f->report.members[i].seen;
         int at = configuration_find(&f->configuration, seen->id);
         if (at >= 0) {
-            print(out, "%s", name);
+            buffer_printf(out, "%s", name);
             put_label(out, "member", f->configuration.members[at].name, "{", "}");
-            print(out, " %.3f\n", (double)seen->silent_us * 1e-6);
+            buffer_printf(out, " %.3f\n", (double)seen->silent_us * 1e-6);
         }
     }
 }
@@ -608,11 +595,11 @@ static void write_process(const struct process_metrics *p, struct buffer *out)
     }
     if (p->cpu_s >= 0) {
         head(out, "process_cpu_seconds_total", "counter", "Processor time, user and system.");
-        print(out, "process_cpu_seconds_total %.9g\n", p->cpu_s);
+        buffer_printf(out, "process_cpu_seconds_total %.9g\n", p->cpu_s);
     }
     if (p->start_s >= 0) {
         head(out, "process_start_time_seconds", "gauge", "Start, in seconds since 1970.");
-        print(out, "process_start_time_seconds %.3f\n", p->start_s);
+        buffer_printf(out, "process_start_time_seconds %.3f\n", p->start_s);
     }
 }
 
@@ -621,9 +608,9 @@ static void write_expiring_clients(const struct expiring_clients *clients, struc
     static const char name[] = "holdfast_tls_client_certificate_remaining_seconds";
     head(out, name, "gauge", "Time until the certificate of a connected client expires, if it is less than 14 days.");
     for (size_t i = 0; i < clients->count; i++) {
-        print(out, "%s", name);
+        buffer_printf(out, "%s", name);
         put_label(out, "client", clients->items[i].name, "{", "}");
-        print(out, " %" PRId64 "\n", clients->items[i].remaining_s);
+        buffer_printf(out, " %" PRId64 "\n", clients->items[i].remaining_s);
     }
 }
 
@@ -634,15 +621,15 @@ static void write_tls(const struct metrics_tls *tls, struct buffer *out)
     head(out, remaining, "gauge", "Time until a certificate in use expires.");
     for (size_t i = 0; i < tls->certificates.count; i++) {
         const struct certificate_fact *fact = &tls->certificates.items[i];
-        print(out, "%s{certificate=\"%s\"} %" PRId64 "\n", remaining, fact->name, fact->remaining_s);
+        buffer_printf(out, "%s{certificate=\"%s\"} %" PRId64 "\n", remaining, fact->name, fact->remaining_s);
     }
     write_expiring_clients(&tls->expiring_clients, out);
     gauge(out, "holdfast_tls_files_invalid", "1 if changed certificate files cannot be used.",
           tls->certificates.files_invalid);
     head(out, handshakes, "counter", "TLS handshakes at the client port.");
-    print(out, "%s{result=\"full\"} %" PRIu64 "\n", handshakes, tls->full_handshakes);
-    print(out, "%s{result=\"resumed\"} %" PRIu64 "\n", handshakes, tls->resumed_handshakes);
-    print(out, "%s{result=\"failed\"} %" PRIu64 "\n", handshakes, tls->failed_handshakes);
+    buffer_printf(out, "%s{result=\"full\"} %" PRIu64 "\n", handshakes, tls->full_handshakes);
+    buffer_printf(out, "%s{result=\"resumed\"} %" PRIu64 "\n", handshakes, tls->resumed_handshakes);
+    buffer_printf(out, "%s{result=\"failed\"} %" PRIu64 "\n", handshakes, tls->failed_handshakes);
     gauge(out, "holdfast_tls_plain_connections", "Open connections of clients without TLS.", tls->plain_connections);
 }
 
@@ -653,9 +640,9 @@ static void write_zones(const struct outlook *outlook, struct buffer *out)
         head(out, name, "gauge", "1 if every group keeps a majority of working voters without this zone.");
     }
     for (size_t i = 0; i < outlook->zone_count; i++) {
-        print(out, "%s", name);
+        buffer_printf(out, "%s", name);
         put_label(out, "zone", outlook->zones[i].name, "{", "}");
-        print(out, " %d\n", outlook->zones[i].needed_by[0] == '\0');
+        buffer_printf(out, " %d\n", outlook->zones[i].needed_by[0] == '\0');
     }
 }
 

@@ -12,9 +12,11 @@
 #include "base.h"
 
 #include <endian.h>
+#include <stdio.h>
 #include <string.h>
 
 #define BUFFER_CAPACITY_MIN 64
+#define SHORT_TEXT_BYTES    256 /* buffer_vprintf formats a longer text twice */
 
 struct view view_put(uint8_t **to, struct view from)
 {
@@ -96,6 +98,31 @@ void buffer_append(struct buffer *b, const void *data, size_t size)
         return;
     }
     memcpy(buffer_extend(b, size), data, size);
+}
+
+void buffer_vprintf(struct buffer *b, const char *format, va_list arguments)
+{
+    char text[SHORT_TEXT_BYTES];
+    va_list again;
+    va_copy(again, arguments);
+    int length = vsnprintf(text, sizeof(text), format, arguments);
+    ASSERT(length >= 0);
+    if ((size_t)length < sizeof(text)) {
+        buffer_append(b, text, (size_t)length);
+    } else {
+        size_t with_nul = (size_t)length + 1;
+        (void)vsnprintf((char *)buffer_extend(b, with_nul), with_nul, format, again);
+        b->size--;
+    }
+    va_end(again);
+}
+
+void buffer_printf(struct buffer *b, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    buffer_vprintf(b, format, arguments);
+    va_end(arguments);
 }
 
 void buffer_consume(struct buffer *b, size_t size)

@@ -707,22 +707,6 @@ void config_free(struct config *c)
 
 /* ---- printing ----------------------------------------------------------------------------------- */
 
-static void print(struct buffer *out, const char *format, ...) PRINTF_LIKE(2, 3);
-
-#define PRINT_MAX 128 /* for names, numbers and punctuation; print_text writes texts */
-
-static void print(struct buffer *out, const char *format, ...)
-{
-    char text[PRINT_MAX];
-    va_list arguments;
-    va_start(arguments, format);
-    int length = vsnprintf(text, sizeof(text), format, arguments);
-    va_end(arguments);
-    ASSERT(length >= 0);
-    ASSERT((size_t)length < sizeof(text));
-    buffer_append(out, text, (size_t)length);
-}
-
 static void print_text(struct buffer *out, const char *text)
 {
     buffer_u8(out, '"');
@@ -749,7 +733,7 @@ static void print_value(struct buffer *out, const struct config_key *key, const 
         return;
     }
     if (key->type == CONFIG_FLAG) {
-        print(out, "%s", value != 0 ? "true" : "false");
+        buffer_printf(out, "%s", value != 0 ? "true" : "false");
         return;
     }
     if (key->type == CONFIG_VOTERS && (value == CONFIG_VOTERS_LISTED || value == POLICY_VOTERS_AUTO)) {
@@ -757,25 +741,25 @@ static void print_value(struct buffer *out, const struct config_key *key, const 
         return;
     }
     /* With the L, libconfig's own tools can read the number as well. */
-    print(out, "%" PRIu64 "%s", value, value > INT_MAX ? "L" : "");
+    buffer_printf(out, "%" PRIu64 "%s", value, value > INT_MAX ? "L" : "");
 }
 
 static void print_members(struct buffer *out, const struct config *c)
 {
     const char *comment = c->unlisted ? "# " : ""; /* an entry in the file would fix the address */
-    print(out, "\n%s" CONFIG_MEMBERS " = (\n", comment);
+    buffer_printf(out, "\n%s" CONFIG_MEMBERS " = (\n", comment);
     for (size_t i = 0; i < c->member_count; i++) {
-        print(out, "%s    {", comment);
+        buffer_printf(out, "%s    {", comment);
         for (size_t k = 0; k < config_key_count; k++) {
             if (strcmp(config_keys[k].group, CONFIG_MEMBERS) == 0) {
-                print(out, " %s = ", config_keys[k].key);
+                buffer_printf(out, " %s = ", config_keys[k].key);
                 print_value(out, &config_keys[k], &c->members[i]);
-                print(out, ";");
+                buffer_printf(out, ";");
             }
         }
-        print(out, " }%s\n", i + 1 < c->member_count ? "," : "");
+        buffer_printf(out, " }%s\n", i + 1 < c->member_count ? "," : "");
     }
-    print(out, "%s);\n", comment);
+    buffer_printf(out, "%s);\n", comment);
 }
 
 static void print_bound(struct buffer *out, const char *key, const struct bytes *bound)
@@ -784,32 +768,33 @@ static void print_bound(struct buffer *out, const char *key, const struct bytes 
         return;
     }
     bool text = partition_bound_is_text(bytes_view(bound));
-    print(out, " %s%s = \"", key, text ? "" : "_hex");
+    buffer_printf(out, " %s%s = \"", key, text ? "" : "_hex");
     for (size_t i = 0; i < bound->size; i++) {
-        print(out, text ? "%c" : "%02x", bound->data[i]);
+        buffer_printf(out, text ? "%c" : "%02x", bound->data[i]);
     }
-    print(out, "\";");
+    buffer_printf(out, "\";");
 }
 
 /* Only the keys that say something: each of the others would have to be empty. */
 static void print_partitions(struct buffer *out, const struct partition_map *partitions)
 {
     size_t count = partitions != NULL ? partitions->count : 0;
-    print(out, "\n" CONFIG_PARTITIONS " = (\n");
+    buffer_printf(out, "\n" CONFIG_PARTITIONS " = (\n");
     for (size_t i = 0; i < count; i++) {
         const struct partition *p = &partitions->items[i];
-        print(out, "    { name = \"%s\";", p->name);
+        buffer_printf(out, "    { name = \"%s\";", p->name);
         print_bound(out, "from", &p->from);
         print_bound(out, "to", &p->to);
         if (p->voters != 0) {
-            print(out, " %s = %" PRIu32 ";", p->automatic ? "replicas" : "voters", p->voters);
+            buffer_printf(out, " %s = %" PRIu32 ";", p->automatic ? "replicas" : "voters", p->voters);
         }
         for (size_t k = 0; !p->automatic && k < p->node_count; k++) {
-            print(out, "%s\"%s\"%s", k == 0 ? " nodes = (" : ", ", p->nodes[k], k + 1 == p->node_count ? ");" : "");
+            buffer_printf(out, "%s\"%s\"%s", k == 0 ? " nodes = (" : ", ", p->nodes[k],
+                          k + 1 == p->node_count ? ");" : "");
         }
-        print(out, " }%s\n", i + 1 < count ? "," : "");
+        buffer_printf(out, " }%s\n", i + 1 < count ? "," : "");
     }
-    print(out, ");\n");
+    buffer_printf(out, ");\n");
 }
 
 void config_print_value(const struct config_key *key, const struct config *c, struct buffer *out)
@@ -828,9 +813,9 @@ void config_print(const struct config *c, struct buffer *out)
     const char *open_group = "";
     const char *last_list = "";
     if (c->restart_keys[0] != '\0') {
-        print(out, "# These keys have other values in the file, and need a restart: ");
+        buffer_printf(out, "# These keys have other values in the file, and need a restart: ");
         buffer_append(out, c->restart_keys, strlen(c->restart_keys));
-        print(out, "\n");
+        buffer_printf(out, "\n");
     }
     for (size_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];
@@ -842,12 +827,12 @@ void config_print(const struct config *c, struct buffer *out)
             continue;
         }
         if (strcmp(key->group, open_group) != 0) {
-            print(out, "%s\n%s = {\n", open_group[0] != '\0' ? "};\n" : "", key->group);
+            buffer_printf(out, "%s\n%s = {\n", open_group[0] != '\0' ? "};\n" : "", key->group);
             open_group = key->group;
         }
-        print(out, "%s%s = ", open_group[0] != '\0' ? "    " : "", key->key);
+        buffer_printf(out, "%s%s = ", open_group[0] != '\0' ? "    " : "", key->key);
         print_value(out, key, c);
-        print(out, ";\n");
+        buffer_printf(out, ";\n");
     }
-    print(out, "%s", open_group[0] != '\0' ? "};\n" : "");
+    buffer_printf(out, "%s", open_group[0] != '\0' ? "};\n" : "");
 }

@@ -49,17 +49,12 @@ static char *keep(struct dropin *d, struct buffer *text)
 
 char *dropin_format(struct dropin *d, const char *format, ...)
 {
+    struct buffer text = {0};
     va_list arguments;
     va_start(arguments, format);
-    int length = vsnprintf(NULL, 0, format, arguments);
+    buffer_vprintf(&text, format, arguments);
     va_end(arguments);
-    ASSERT(length >= 0);
-    char *text = mem_alloc((size_t)length + 1);
-    va_start(arguments, format);
-    (void)vsnprintf(text, (size_t)length + 1, format, arguments);
-    va_end(arguments);
-    texts_add(&d->owned, text);
-    return text;
+    return keep(d, &text);
 }
 
 void texts_add(struct texts *list, const char *text)

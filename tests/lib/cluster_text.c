@@ -6,28 +6,6 @@
 
 #include <stdarg.h>
 
-#define LINE_MAX_BYTES 256
-
-static void print(struct buffer *out, const char *format, ...) PRINTF_LIKE(2, 3);
-static void print_list(struct buffer *out, const char *format, va_list list) PRINTF_LIKE(2, 0);
-
-static void print_list(struct buffer *out, const char *format, va_list list)
-{
-    char line[LINE_MAX_BYTES];
-    int size = vsnprintf(line, sizeof(line), format, list);
-    ASSERT(size >= 0);
-    ASSERT((size_t)size < sizeof(line));
-    buffer_append(out, line, (size_t)size);
-}
-
-static void print(struct buffer *out, const char *format, ...)
-{
-    va_list list;
-    va_start(list, format);
-    print_list(out, format, list);
-    va_end(list);
-}
-
 void cluster_trace(struct cluster *c, const char *format, ...)
 {
     if (c->trace == NULL) {
@@ -35,7 +13,7 @@ void cluster_trace(struct cluster *c, const char *format, ...)
     }
     va_list list;
     va_start(list, format);
-    print_list(c->trace, format, list);
+    buffer_vprintf(c->trace, format, list);
     va_end(list);
 }
 
@@ -43,15 +21,15 @@ void cluster_trace(struct cluster *c, const char *format, ...)
 static void print_entries(struct buffer *out, const struct entries *block)
 {
     if (block->count == 1) {
-        print(out, " entry %" PRIu64 " [", block->first_index);
+        buffer_printf(out, " entry %" PRIu64 " [", block->first_index);
     } else {
-        print(out, " entries %" PRIu64 "..%" PRIu64 " [", block->first_index, entries_last_index(block));
+        buffer_printf(out, " entries %" PRIu64 "..%" PRIu64 " [", block->first_index, entries_last_index(block));
     }
     for (size_t i = 0; i < block->count; i++) {
-        print(out, "%s%" PRIu64 "%s", i == 0 ? "" : " ", block->items[i].term,
-              block->items[i].type == ENTRY_CONFIG ? "c" : "");
+        buffer_printf(out, "%s%" PRIu64 "%s", i == 0 ? "" : " ", block->items[i].term,
+                      block->items[i].type == ENTRY_CONFIG ? "c" : "");
     }
-    print(out, "]");
+    buffer_printf(out, "]");
 }
 
 static const char *type_text(enum raft_message_type type)
@@ -107,22 +85,22 @@ static const char *type_text(enum raft_message_type type)
 
 void cluster_print_message(struct buffer *out, const struct raft_message *m)
 {
-    print(out, "%" PRIu64 " -> %" PRIu64 " %s term=%" PRIu64, m->from, m->to, type_text(m->type), m->term);
+    buffer_printf(out, "%" PRIu64 " -> %" PRIu64 " %s term=%" PRIu64, m->from, m->to, type_text(m->type), m->term);
     switch (m->type) {
     case RAFT_REQUEST_PRE_VOTE:
     case RAFT_REQUEST_VOTE:
-        print(out, " last=%" PRIu64 "/%" PRIu64 "%s", m->last_log_index, m->last_log_term,
-              m->flag_transfer ? " transfer" : "");
+        buffer_printf(out, " last=%" PRIu64 "/%" PRIu64 "%s", m->last_log_index, m->last_log_term,
+                      m->flag_transfer ? " transfer" : "");
         break;
     case RAFT_PRE_VOTE_REPLY:
     case RAFT_VOTE_REPLY:
-        print(out, " %s", m->granted ? "granted" : m->flag_removed ? "removed" : "refused");
+        buffer_printf(out, " %s", m->granted ? "granted" : m->flag_removed ? "removed" : "refused");
         break;
     case RAFT_APPEND_ENTRIES:
-        print(out, " prev=%" PRIu64 "/%" PRIu64 " commit=%" PRIu64, m->prev_log_index, m->prev_log_term,
-              m->leader_commit);
+        buffer_printf(out, " prev=%" PRIu64 "/%" PRIu64 " commit=%" PRIu64, m->prev_log_index, m->prev_log_term,
+                      m->leader_commit);
         if (m->read_round != 0) {
-            print(out, " round=%" PRIu64, m->read_round);
+            buffer_printf(out, " round=%" PRIu64, m->read_round);
         }
         if (m->entries != NULL) {
             print_entries(out, m->entries);
@@ -130,37 +108,37 @@ void cluster_print_message(struct buffer *out, const struct raft_message *m)
         break;
     case RAFT_APPEND_REPLY:
         if (m->granted) {
-            print(out, " match=%" PRIu64, m->match_index);
+            buffer_printf(out, " match=%" PRIu64, m->match_index);
         } else {
-            print(out, " refused conflict=%" PRIu64 "/%" PRIu64, m->conflict_index, m->conflict_term);
+            buffer_printf(out, " refused conflict=%" PRIu64 "/%" PRIu64, m->conflict_index, m->conflict_term);
         }
         if (m->read_round != 0) {
-            print(out, " round=%" PRIu64, m->read_round);
+            buffer_printf(out, " round=%" PRIu64, m->read_round);
         }
         if (m->voting_suspended) {
-            print(out, " voting_suspended");
+            buffer_printf(out, " voting_suspended");
         }
         break;
     case RAFT_READ_INDEX:
         break; /* the id is random */
     case RAFT_READ_INDEX_REPLY:
         if (m->granted) {
-            print(out, " index=%" PRIu64, m->read_index);
+            buffer_printf(out, " index=%" PRIu64, m->read_index);
         } else {
-            print(out, " refused");
+            buffer_printf(out, " refused");
         }
         break;
     case RAFT_INSTALL_SNAPSHOT:
-        print(out, " last_included=%" PRIu64 "/%" PRIu64, m->last_included_index, m->last_included_term);
+        buffer_printf(out, " last_included=%" PRIu64 "/%" PRIu64, m->last_included_index, m->last_included_term);
         break;
     case RAFT_INSTALL_SNAPSHOT_REPLY:
-        print(out, " last_included=%" PRIu64 "/%" PRIu64 " %s", m->last_included_index, m->last_included_term,
-              m->done      ? "done"
-              : m->granted ? "granted"
-                           : "refused");
+        buffer_printf(out, " last_included=%" PRIu64 "/%" PRIu64 " %s", m->last_included_index, m->last_included_term,
+                      m->done      ? "done"
+                      : m->granted ? "granted"
+                                   : "refused");
         break;
     case RAFT_TIMEOUT_NOW:
-        print(out, " last=%" PRIu64, m->last_log_index);
+        buffer_printf(out, " last=%" PRIu64, m->last_log_index);
         break;
     case RAFT_FORWARD:
     case RAFT_FORWARD_REFUSED:
@@ -185,18 +163,18 @@ void cluster_print_persist(struct cluster *c, uint64_t id, const struct raft_per
     if (c->trace == NULL) {
         return;
     }
-    print(c->trace, "%" PRIu64 " persist %" PRIu64 ": term %" PRIu64 " vote %" PRIu64, id, p->sequence, p->current_term,
-          p->voted_for);
+    buffer_printf(c->trace, "%" PRIu64 " persist %" PRIu64 ": term %" PRIu64 " vote %" PRIu64, id, p->sequence,
+                  p->current_term, p->voted_for);
     if (p->reset_index != 0) {
-        print(c->trace, " reset %" PRIu64 "/%" PRIu64, p->reset_index, p->reset_term);
+        buffer_printf(c->trace, " reset %" PRIu64 "/%" PRIu64, p->reset_index, p->reset_term);
     }
     if (p->truncate_from != 0) {
-        print(c->trace, " truncate %" PRIu64, p->truncate_from);
+        buffer_printf(c->trace, " truncate %" PRIu64, p->truncate_from);
     }
     if (p->entries != NULL) {
         print_entries(c->trace, p->entries);
     }
-    print(c->trace, "%s\n", p->voting_suspended ? " voting suspended" : "");
+    buffer_printf(c->trace, "%s\n", p->voting_suspended ? " voting suspended" : "");
 }
 
 const char *cluster_log_text(struct cluster *c, uint64_t id)
@@ -205,7 +183,7 @@ const char *cluster_log_text(struct cluster *c, uint64_t id)
     text->size = 0;
     const struct raft_log *log = &cluster_node(c, id)->raft->log;
     for (uint64_t i = log->trimmed_index + 1; i <= log->last_index; i++) {
-        print(text, "%s%" PRIu64, i == log->trimmed_index + 1 ? "" : " ", raft_log_term_at(log, i));
+        buffer_printf(text, "%s%" PRIu64, i == log->trimmed_index + 1 ? "" : " ", raft_log_term_at(log, i));
     }
     buffer_u8(text, 0);
     return (const char *)text->data;
@@ -218,7 +196,7 @@ static void print_half(struct buffer *out, const struct configuration *c, bool i
         int at = configuration_find(c, id);
         const struct member *m = at < 0 ? NULL : &c->members[at];
         if (m != NULL && (incoming ? m->voter_incoming : m->voter_outgoing)) {
-            print(out, "%s%" PRIu64, space, id);
+            buffer_printf(out, "%s%" PRIu64, space, id);
             space = " ";
         }
     }
@@ -228,40 +206,40 @@ void cluster_print_configuration(struct buffer *out, const struct configuration 
 {
     print_half(out, configuration, false);
     if (configuration_is_joint(configuration)) {
-        print(out, " -> ");
+        buffer_printf(out, " -> ");
         print_half(out, configuration, true);
     }
     const char *word = " learners";
     for (size_t i = 0; i < configuration->count; i++) {
         const struct member *m = &configuration->members[i];
         if (!m->voter_incoming && !m->voter_outgoing) {
-            print(out, "%s %" PRIu64, word, m->id);
+            buffer_printf(out, "%s %" PRIu64, word, m->id);
             word = "";
         }
     }
     word = " removed";
     for (size_t i = 0; i < configuration->removed_count; i++) {
-        print(out, "%s %" PRIu64, word, configuration->removed[i]);
+        buffer_printf(out, "%s %" PRIu64, word, configuration->removed[i]);
         word = "";
     }
-    print(out, "\n");
+    buffer_printf(out, "\n");
 }
 
 void cluster_print_state(struct cluster *c, struct buffer *out)
 {
     for (uint64_t id = 1; id <= c->count; id++) {
         if (!cluster_node(c, id)->up) {
-            print(out, "%" PRIu64 " is down\n", id);
+            buffer_printf(out, "%" PRIu64 " is down\n", id);
             continue;
         }
         struct raft_status s = cluster_status(c, id);
-        print(out,
-              "%" PRIu64 " %s term=%" PRIu64 " vote=%" PRIu64 " leader=%" PRIu64 " commit=%" PRIu64 " applied=%" PRIu64
-              " durable=%" PRIu64 " log=[",
-              id, raft_role_text(s.role), s.current_term, s.voted_for, s.leader, s.commit_index, s.last_applied,
-              s.durable_index);
+        buffer_printf(out,
+                      "%" PRIu64 " %s term=%" PRIu64 " vote=%" PRIu64 " leader=%" PRIu64 " commit=%" PRIu64
+                      " applied=%" PRIu64 " durable=%" PRIu64 " log=[",
+                      id, raft_role_text(s.role), s.current_term, s.voted_for, s.leader, s.commit_index, s.last_applied,
+                      s.durable_index);
         const char *log = cluster_log_text(c, id);
         buffer_append(out, log, strlen(log));
-        print(out, "]%s%s\n", s.voting_suspended ? " voting suspended" : "", s.removed ? " removed" : "");
+        buffer_printf(out, "]%s%s\n", s.voting_suspended ? " voting suspended" : "", s.removed ? " removed" : "");
     }
 }

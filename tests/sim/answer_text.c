@@ -4,53 +4,39 @@
 
 #include "model.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-static void add(struct buffer *out, const char *format, ...) PRINTF_LIKE(2, 3);
-
-static void add(struct buffer *out, const char *format, ...)
-{
-    char text[160];
-    va_list arguments;
-    va_start(arguments, format);
-    int size = vsnprintf(text, sizeof(text), format, arguments);
-    va_end(arguments);
-    ASSERT(size >= 0 && (size_t)size < sizeof(text));
-    buffer_append(out, text, (size_t)size);
-}
-
 void answer_text_head(struct buffer *out, int64_t revision, int64_t count, bool more, bool succeeded)
 {
-    add(out, "r%" PRId64 " n%" PRId64 "%s%s", revision, count, more ? " more" : "", succeeded ? " yes" : "");
+    buffer_printf(out, "r%" PRId64 " n%" PRId64 "%s%s", revision, count, more ? " more" : "", succeeded ? " yes" : "");
 }
 
 void answer_text_error(struct buffer *out, int64_t revision, enum err error)
 {
-    add(out, "r%" PRId64 " error %s", revision, err_text(error));
+    buffer_printf(out, "r%" PRId64 " error %s", revision, err_text(error));
 }
 
 void answer_text_pair(struct buffer *out, const struct key_value *pair, uint64_t value, size_t value_size)
 {
-    add(out, " {%.*s %" PRIu64 "+%zu c%" PRId64 " m%" PRId64 " v%" PRId64 " l%" PRIx64 "}", (int)pair->key.size,
-        (const char *)pair->key.data, value, value_size, pair->create_revision, pair->mod_revision, pair->version,
-        (uint64_t)pair->lease);
+    buffer_printf(out, " {%.*s %" PRIu64 "+%zu c%" PRId64 " m%" PRId64 " v%" PRId64 " l%" PRIx64 "}",
+                  (int)pair->key.size, (const char *)pair->key.data, value, value_size, pair->create_revision,
+                  pair->mod_revision, pair->version, (uint64_t)pair->lease);
 }
 
 void answer_text_lease(struct buffer *out, int64_t id, int64_t ttl_s)
 {
-    add(out, " <%" PRIx64 " %" PRId64 ">", (uint64_t)id, ttl_s);
+    buffer_printf(out, " <%" PRIx64 " %" PRId64 ">", (uint64_t)id, ttl_s);
 }
 
 void answer_text_open(struct buffer *out, enum txn_op_kind kind)
 {
-    add(out, " [%d ", (int)kind);
+    buffer_printf(out, " [%d ", (int)kind);
 }
 
 void answer_text_close(struct buffer *out)
 {
-    add(out, "]");
+    buffer_printf(out, "]");
 }
 
 const char *answer_text_done(struct buffer *out)

@@ -14,8 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FOLDER_MODE     0755
-#define REPORT_LINE_MAX (PATH_MAX + 256)
+#define FOLDER_MODE 0755
 
 struct planned_file {
     char *path;
@@ -56,12 +55,10 @@ void file_set_add(struct file_set *set, const char *path, struct view content, m
 
 void file_set_report(struct file_set *set, const char *format, ...)
 {
-    char line[REPORT_LINE_MAX];
     va_list values;
     va_start(values, format);
-    (void)vsnprintf(line, sizeof(line), format, values);
+    buffer_vprintf(&set->report, format, values);
     va_end(values);
-    buffer_append(&set->report, line, strlen(line));
     buffer_u8(&set->report, '\n');
 }
 

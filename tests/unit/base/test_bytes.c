@@ -173,7 +173,22 @@ static void empty_view_at_the_end_is_fine(void)
     buffer_free(&b);
 }
 
-SUITE("base bytes", TEST(views_order_as_memcmp_then_by_length), TEST(bytes_are_a_copy_of_their_own),
-      TEST(buffer_grows_and_keeps_its_bytes), TEST(extend_of_nothing_gives_a_pointer),
-      TEST(consume_drops_from_the_front), TEST(numbers_are_little_endian), TEST(short_input_fails_and_stays_failed),
-      TEST(view_longer_than_the_input_fails), TEST(empty_view_at_the_end_is_fine))
+static void formatted_text_of_any_length_is_appended_whole(void)
+{
+    for (int width = 1; width < 1000; width++) {
+        struct buffer b = {0};
+        buffer_printf(&b, "%s", "");
+        buffer_printf(&b, "<%*d", width, 7);
+        buffer_printf(&b, ">");
+        CU_ASSERT_EQUAL_FATAL(b.size, (size_t)width + 2);
+        CU_ASSERT_EQUAL(b.data[0], '<');
+        CU_ASSERT_TRUE(view_equal(view_of(b.data + width, 2), view_of_text("7>")));
+        buffer_free(&b);
+    }
+}
+
+SUITE("base bytes", TEST(formatted_text_of_any_length_is_appended_whole), TEST(views_order_as_memcmp_then_by_length),
+      TEST(bytes_are_a_copy_of_their_own), TEST(buffer_grows_and_keeps_its_bytes),
+      TEST(extend_of_nothing_gives_a_pointer), TEST(consume_drops_from_the_front), TEST(numbers_are_little_endian),
+      TEST(short_input_fails_and_stays_failed), TEST(view_longer_than_the_input_fails),
+      TEST(empty_view_at_the_end_is_fine))

@@ -7,23 +7,12 @@
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #define HEX_SIZE       (2 * SHA256_BYTES + 1)
 #define MD5_OF_NOTHING "1B2M2Y8AsgTpgAmY7PhCfg=="
-
-static PRINTF_LIKE(2, 3) void print(struct buffer *out, const char *format, ...)
-{
-    char text[2 * S3_CREDENTIAL_SIZE];
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(text, sizeof(text), format, arguments);
-    va_end(arguments);
-    buffer_append(out, text, strlen(text));
-}
 
 static void to_hex(const uint8_t *digest, char out[HEX_SIZE])
 {
@@ -100,22 +89,22 @@ enum err s3_sign(const struct config_backup *settings, const struct s3_request *
         {"x-amz-server-side-encryption", is_put ? settings->s3_server_side_encryption : ""},
         {"x-amz-server-side-encryption-aws-kms-key-id", is_put ? settings->s3_kms_key_id : ""}};
     struct buffer canonical = {0}, names = {0};
-    print(&canonical, "%s\n%s\n%s\n", request->method, request->path, request->query);
+    buffer_printf(&canonical, "%s\n%s\n%s\n", request->method, request->path, request->query);
     for (size_t i = 0; i < ARRAY_COUNT(fields); i++) {
         if (fields[i][1][0] != '\0') {
-            print(headers, "%s: %s\n", fields[i][0], fields[i][1]);
-            print(&canonical, "%s:%s\n", fields[i][0], fields[i][1]);
-            print(&names, "%s%s", names.size > 0 ? ";" : "", fields[i][0]);
+            buffer_printf(headers, "%s: %s\n", fields[i][0], fields[i][1]);
+            buffer_printf(&canonical, "%s:%s\n", fields[i][0], fields[i][1]);
+            buffer_printf(&names, "%s%s", names.size > 0 ? ";" : "", fields[i][0]);
         }
     }
     buffer_u8(&names, 0);
-    print(&canonical, "\n%s\n%s", (const char *)names.data, payload);
+    buffer_printf(&canonical, "\n%s\n%s", (const char *)names.data, payload);
     hash_to_hex(view_of(canonical.data, canonical.size), digest);
     (void)snprintf(summary, sizeof(summary), "AWS4-HMAC-SHA256\n%s\n%s\n%s", moment, scope, digest);
     const char *const chain[] = {day, region, "s3", "aws4_request", summary};
     sign_chain(credentials.values[S3_SECRET], chain, ARRAY_COUNT(chain), signature);
-    print(headers, "Authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s\n",
-          credentials.values[S3_KEY_ID], scope, (const char *)names.data, signature);
+    buffer_printf(headers, "Authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s\n",
+                  credentials.values[S3_KEY_ID], scope, (const char *)names.data, signature);
     buffer_free(&canonical);
     buffer_free(&names);
     OPENSSL_cleanse(&credentials, sizeof(credentials));
