@@ -2,6 +2,8 @@
 /* group_report.c: decisions that need the reports of all groups; see placement.h. */
 #include "placement.h"
 
+#include "margin.h"
+
 const struct group_report *group_reports_find(const struct group_report *reports, size_t count, uint32_t group)
 {
     for (size_t i = 0; i < count; i++) {
@@ -24,14 +26,14 @@ int group_report_flags(const struct group_report *report, uint64_t id)
 
 static bool majority_stays(const struct group_report *report, const struct configuration *cluster, unsigned set)
 {
-    size_t voters = 0, left = 0;
+    struct margin left = {0};
     for (size_t i = 0; i < report->count; i++) {
         if ((report->flags[i] & set) != 0) {
-            voters++;
-            left += (report->flags[i] & REPLICA_READY) != 0 && configuration_find(cluster, report->ids[i]) >= 0;
+            bool is_member = configuration_find(cluster, report->ids[i]) >= 0;
+            margin_add_voter(&left, is_member && (report->flags[i] & REPLICA_READY) != 0);
         }
     }
-    return 2 * left > voters;
+    return margin_has_majority(left);
 }
 
 bool group_report_survives(const struct group_report *report, const struct configuration *cluster)

@@ -2,10 +2,13 @@
 /* outlook.c: see outlook.h. */
 #include "outlook.h"
 
+#include "margin.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+/* The cluster as this node sees it: the arguments of outlook_make. */
 struct seen {
     const struct configuration *cluster;
     const bool *connected;
@@ -20,6 +23,21 @@ static const struct member *working(const struct seen *seen, const struct group_
     return works ? &seen->cluster->members[at] : NULL;
 }
 
+/* The margin of the voters with the flag `set`. The members in `lost_zone` count as failed; NULL: no zone is lost. */
+static struct margin margin_of(const struct seen *seen, const struct group_report *report, unsigned set,
+                               const char *lost_zone)
+{
+    struct margin margin = {0};
+    for (size_t i = 0; i < report->count; i++) {
+        if ((report->flags[i] & set) != 0) {
+            const struct member *m = working(seen, report, i);
+            margin_add_voter(&margin, m != NULL && (lost_zone == NULL || strcmp(m->zone, lost_zone) != 0));
+        }
+    }
+    return margin;
+}
+
+/* Group 0 sends no report, so this makes one from the members of the cluster. Each of them counts as caught up. */
 static void report_group_0(const struct configuration *cluster, struct group_report *out)
 {
     *out = (struct group_report){.count = (uint32_t)cluster->count};
@@ -55,43 +73,21 @@ static void list_zones(const struct configuration *cluster, struct outlook *out)
     qsort(out->zones, out->zone_count, sizeof(out->zones[0]), compare_zones);
 }
 
-static bool has_majority_without(const struct seen *seen, const struct group_report *report, unsigned set,
-                                 const char *zone)
+static bool survives_zone(const struct seen *seen, const struct group_report *report, const char *zone)
 {
-    size_t voters = 0, left = 0;
-    for (size_t i = 0; report != NULL && i < report->count; i++) {
-        if ((report->flags[i] & set) != 0) {
-            const struct member *m = working(seen, report, i);
-            voters++;
-            left += m != NULL && strcmp(m->zone, zone) != 0;
-        }
-    }
-    return 2 * left > voters;
+    /* While the voters change, the group needs a majority of the new ones and a majority of the old ones. */
+    return report != NULL && margin_has_majority(margin_of(seen, report, REPLICA_VOTES, zone)) &&
+           margin_has_majority(margin_of(seen, report, REPLICA_VOTED, zone));
 }
 
 static void judge_zones(const struct seen *seen, const struct partition *p, const struct group_report *report,
                         struct outlook *out)
 {
     for (struct outlook_zone *zone = out->zones; zone < out->zones + out->zone_count; zone++) {
-        if (zone->needed_by[0] == '\0' && !(has_majority_without(seen, report, REPLICA_VOTES, zone->name) &&
-                                            has_majority_without(seen, report, REPLICA_VOTED, zone->name))) {
+        if (zone->needed_by[0] == '\0' && !survives_zone(seen, report, zone->name)) {
             memcpy(zone->needed_by, p->name, sizeof(zone->needed_by));
         }
     }
-}
-
-/* ---- one more member --------------------------------------------------------------------------------- */
-
-static bool can_spare_a_voter(const struct seen *seen, const struct group_report *report)
-{
-    size_t voters = 0, left = 0;
-    for (size_t i = 0; i < report->count; i++) {
-        if ((report->flags[i] & REPLICA_VOTES) != 0) {
-            voters++;
-            left += working(seen, report, i) != NULL;
-        }
-    }
-    return 2 * left > voters + 2;
 }
 
 /* ---- the next machine -------------------------------------------------------------------------------- */
@@ -147,7 +143,7 @@ static void judge(const struct seen *seen, const struct partition *p, const stru
     if (lack != NULL) {
         (void)snprintf(out->unsettled, sizeof(out->unsettled), "%s: %s%s", p->name, who, lack);
     }
-    if (report != NULL && !can_spare_a_voter(seen, report)) {
+    if (report != NULL && !margin_survives_a_failure(margin_of(seen, report, REPLICA_VOTES, NULL))) {
         if (out->at_risk_count++ == 0) {
             memcpy(out->first_at_risk, p->name, sizeof(out->first_at_risk));
         }

@@ -4,6 +4,8 @@
  * whether a zone has too many. */
 #include "pilot.h"
 
+#include "margin.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -77,26 +79,26 @@ static size_t voters_of(const struct table *t)
 
 static bool majority_alive(const struct table *t)
 {
-    size_t alive = 0;
+    struct margin alive = {0};
     for (size_t i = 0; i < t->count; i++) {
-        alive += is_voter(&t->items[i]) && t->items[i].seen->alive;
+        if (is_voter(&t->items[i])) {
+            margin_add_voter(&alive, t->items[i].seen->alive);
+        }
     }
-    return 2 * alive > voters_of(t);
+    return margin_has_majority(alive);
 }
 
 static bool target_is_sound(const struct table *t, const struct configuration *target)
 {
-    size_t voters = 0;
-    size_t sound = 0;
+    struct margin sound = {0};
     for (size_t i = 0; i < t->count; i++) {
         int at = configuration_find(target, t->items[i].member->id);
         ASSERT(at >= 0);
         if (target->members[at].voter_incoming) {
-            voters++;
-            sound += is_sound(&t->items[i]);
+            margin_add_voter(&sound, is_sound(&t->items[i]));
         }
     }
-    return voters > 0 && 2 * sound > voters;
+    return margin_has_majority(sound);
 }
 
 /* ---- choosing ---------------------------------------------------------------------------------------- */

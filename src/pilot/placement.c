@@ -2,6 +2,8 @@
 /* placement.c: the replicas and voters of one group; see placement.h. */
 #include "placement.h"
 
+#include "margin.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -212,12 +214,13 @@ static void choose(const struct pilot_view *view, const struct partition *p, con
 
 static bool has_sound_majority(const struct pilot_view *view, const struct configuration *cluster, const bool *votes)
 {
-    size_t voters = 0, sound = 0;
+    struct margin sound = {0};
     for (size_t i = 0; i < cluster->count; i++) {
-        voters += votes[i];
-        sound += votes[i] && is_sound(view, cluster->members[i].id);
+        if (votes[i]) {
+            margin_add_voter(&sound, is_sound(view, cluster->members[i].id));
+        }
     }
-    return 2 * sound > voters;
+    return margin_has_majority(sound);
 }
 
 /* Of the present voters that stay and may lead, the first with the highest leader priority; NULL: there is none. */

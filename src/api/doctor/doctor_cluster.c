@@ -3,6 +3,7 @@
 #include "doctor_internal.h"
 
 #include "damage.h"
+#include "margin.h"
 
 #include <string.h>
 
@@ -73,12 +74,13 @@ static struct phrase missing_members(const struct doctor *d)
 static struct phrase at_risk(const struct doctor *d)
 {
     struct phrase p = {0};
-    size_t voters = 0, working = 0;
+    struct margin cluster = {0};
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
-        voters += doctor_votes(m->seen);
-        working += doctor_votes(m->seen) && !m->down;
+        if (doctor_votes(m->seen)) {
+            margin_add_voter(&cluster, !m->down);
+        }
     }
-    if (2 * working <= voters + 2 || strcmp(d->view->first_at_risk, "group 0") == 0) {
+    if (!margin_survives_a_failure(cluster) || strcmp(d->view->first_at_risk, "group 0") == 0) {
         phrase_add(&p, "the cluster");
     } else if (d->view->groups_at_risk > 0) {
         phrase_add(&p, "partition %s", d->view->first_at_risk);

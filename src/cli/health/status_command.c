@@ -10,6 +10,7 @@
 #include "holdfast.pb-c.h"
 #include "cli/output/listing.h"
 #include "damage.h"
+#include "margin.h"
 #include "net/grpc.h"
 #include "partition.h"
 
@@ -151,15 +152,11 @@ static const struct member_status *best_informed(const struct status *s)
 
 /* ---- how many failures the cluster survives ------------------------------------------------------------------ */
 
-struct margin {
-    size_t voters, answering;
+/* The group that survives the fewest failures. A voter works if it has answered this command. */
+struct weakest {
+    struct margin margin;
     char partition[PARTITION_NAME_MAX + 1]; /* "": these are the voters of the cluster */
 };
-
-static int failures_of(const struct margin *m)
-{
-    return (int)m->answering - (int)(m->voters / 2 + 1);
-}
 
 static bool answers(const struct status *s, const char *name)
 {
@@ -177,8 +174,8 @@ static struct cli_question question_for(const struct status *s, const struct mem
         .address = of->address, .entry = s->entry, .member_id = of->member->id, .method = method};
 }
 
-/* Replaces *least if a partition survives fewer failures. */
-static void look_at_partitions(const struct status *s, const struct member_status *informed, struct margin *least)
+/* Replaces *weakest if a partition survives fewer failures. */
+static void look_at_partitions(const struct status *s, const struct member_status *informed, struct weakest *weakest)
 {
     struct cli_question q = question_for(s, informed, METHOD_GET_PARTITIONS);
     struct cli_asking asking;
@@ -191,12 +188,14 @@ static void look_at_partitions(const struct status *s, const struct member_statu
     }
     for (size_t i = 0; i < response->n_partitions; i++) {
         const Holdfast__V1__Partition *p = response->partitions[i];
-        struct margin m = {.voters = p->n_voting};
+        struct margin margin = {0};
         for (size_t k = 0; k < p->n_voting; k++) {
-            m.answering += answers(s, p->voting[k]) ? 1 : 0;
+            margin_add_voter(&margin, answers(s, p->voting[k]));
         }
-        (void)snprintf(m.partition, sizeof(m.partition), "%s", p->name);
-        *least = m.voters > 0 && failures_of(&m) < failures_of(least) ? m : *least;
+        if (margin.voters > 0 && margin_failures(margin) < margin_failures(weakest->margin)) {
+            weakest->margin = margin;
+            (void)snprintf(weakest->partition, sizeof(weakest->partition), "%s", p->name);
+        }
     }
     cli_free(response);
 }
@@ -204,19 +203,20 @@ static void look_at_partitions(const struct status *s, const struct member_statu
 /* In JSON only a warning is printed, to stderr. */
 static void print_margin(const struct status *s, const struct member_status *informed, bool json)
 {
-    struct margin m = {0};
+    struct weakest w = {0};
     for (size_t i = 0; i < s->members->n_members; i++) {
-        m.voters += s->all[i].member->islearner ? 0 : 1;
-        m.answering += !s->all[i].member->islearner && s->all[i].status != NULL ? 1 : 0;
+        if (!s->all[i].member->islearner) {
+            margin_add_voter(&w.margin, s->all[i].status != NULL);
+        }
     }
-    bool could_vote = m.voters < 3 && s->members->n_members >= 3;
+    bool could_vote = w.margin.voters < 3 && s->members->n_members >= 3;
     if (informed->may_have_partitions) {
-        look_at_partitions(s, informed, &m);
+        look_at_partitions(s, informed, &w);
     }
-    int failures = failures_of(&m);
-    if (failures <= 0) {
+    int failures = margin_failures(w.margin);
+    if (!margin_survives_a_failure(w.margin)) {
         fprintf(json ? stderr : stdout, "warning: %s%s survives no failure: %zu of %zu voters answer%s\n",
-                m.partition[0] != '\0' ? "partition " : "the cluster", m.partition, m.answering, m.voters,
+                w.partition[0] != '\0' ? "partition " : "the cluster", w.partition, w.margin.working, w.margin.voters,
                 could_vote ? "; 'holdfastctl cluster scale auto' lets more members vote" : "");
     } else if (!json) {
         printf("the cluster survives %d failure%s\n", failures, failures > 1 ? "s" : "");

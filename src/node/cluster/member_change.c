@@ -4,6 +4,7 @@
 
 #include "feature.h"
 #include "text.h"
+#include "margin.h"
 
 #include <string.h>
 
@@ -53,24 +54,24 @@ static bool peer_in_use(const struct configuration *c, const char *peer, uint64_
 
 static enum err may_vote_so(const struct pilot_view *view, const struct configuration *target)
 {
-    size_t voters = 0;
-    size_t good = 0;
+    struct margin now = {0};
     for (size_t i = 0; i < view->configuration->count; i++) {
         const struct member *m = &view->configuration->members[i];
-        voters += m->voter_incoming ? 1 : 0;
-        good += m->voter_incoming && is_alive(view, m->id) ? 1 : 0;
+        if (m->voter_incoming) {
+            margin_add_voter(&now, is_alive(view, m->id));
+        }
     }
-    if (2 * good <= voters) {
+    if (!margin_has_majority(now)) {
         return ERR_UNHEALTHY;
     }
-    voters = 0;
-    good = 0;
+    struct margin afterwards = {0};
     for (size_t i = 0; i < target->count; i++) {
         const struct member *m = &target->members[i];
-        voters += m->voter_incoming ? 1 : 0;
-        good += m->voter_incoming && is_sound(view, m->id) ? 1 : 0;
+        if (m->voter_incoming) {
+            margin_add_voter(&afterwards, is_sound(view, m->id));
+        }
     }
-    return 2 * good > voters ? OK : ERR_NOT_ENOUGH_STARTED;
+    return margin_has_majority(afterwards) ? OK : ERR_NOT_ENOUGH_STARTED;
 }
 
 /* ---- steps -------------------------------------------------------------------------------------------------- */
