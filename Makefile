@@ -49,7 +49,7 @@ LDFLAGS_NODE := $(LDFLAGS_ALL) $(or $(LTO),$(NO_LTO))
 LDFLAGS_ALL += $(NO_LTO)
 
 # The folders of src/ that become libraries. A library uses only those to its right; the linker checks that (`layers`).
-LIBRARIES := dropin node api net pilot kv store auth raft config partition command actor usage base
+LIBRARIES := dropin node files api net pilot kv store auth raft config partition command actor usage base
 LIBRARY_FILES := $(foreach name,$(LIBRARIES),$(OUT)/lib$(name).a)
 
 PROTOS    := $(wildcard src/api/proto/*.proto)
@@ -93,8 +93,14 @@ $(OUT)/layers/$(firstword $(1)): $(patsubst %,$(OUT)/lib%.a,$(1))
 $(if $(word 2,$(1)),$$(eval $$(call layer_rule,$(wordlist 2,$(words $(1)),$(1)))))
 endef
 $(eval $(call layer_rule,$(LIBRARIES)))
+
+# src/store/log and src/store/kv do not use each other: each links without the other.
+$(OUT)/layers/store-without-%: $(call folder_objects,store) $(filter-out %/libstore.a,$(LIBRARY_FILES))
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(LDFLAGS_ALL) -s -nostartfiles -Wl,--entry=0 -o $@ $(filter-out $(OUT)/src/store/$*/%,$^) $(PKG_LIBS)
+
 .PHONY: layers
-layers: $(addprefix $(OUT)/layers/,$(LIBRARIES))
+layers: $(addprefix $(OUT)/layers/,$(LIBRARIES) store-without-log store-without-kv)
 
 $(OUT)/holdfastd: $(OUT)/src/main.o $(LIBRARY_FILES)
 	$(call say,LD,$@)

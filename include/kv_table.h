@@ -166,7 +166,7 @@ void kv_writer_release_idle(struct kv_writer *w);
  * it. */
 MUST_USE enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch);
 /* Removes rows that no client may read any more, as of the compact_revision that was written last
- * (src/store/kv_compact.h). Runs one slice of some milliseconds; call it between batches. ERR_BUSY_FILE as
+ * (src/store/kv/kv_compact.h). Runs one slice of some milliseconds; call it between batches. ERR_BUSY_FILE as
  * kv_writer_write. */
 MUST_USE enum err kv_writer_compact_slice(struct kv_writer *w);
 /* All rows have a checksum. */

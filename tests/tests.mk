@@ -236,7 +236,6 @@ FUZZ_SEED    ?= 1
 $(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(LIBRARY_FILES)
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS_ALL) -fsanitize=fuzzer -o $@ $(filter %.o,$^) $(LIBRARY_FILES) $(PKG_LIBS)
-$(OUT)/tests/fuzz/fuzz_etcd_file: $(filter-out %/import.o,$(call folder_objects,cli/foreign))
 
 fuzz-programs: $(addprefix $(OUT)/tests/,$(FUZZ_SOURCES))
 

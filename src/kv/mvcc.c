@@ -195,7 +195,7 @@ static enum err delete_range(struct kv *kv, const struct command *c, struct resu
     return error;
 }
 
-/* From now on no client reads below the revision. Each node removes the rows at its own pace (store/kv_compact.h). A
+/* From now on no client reads below the revision. Each node removes the rows at its own pace (store/kv/kv_compact.h). A
  * compaction is not a change, so it gets no revision. The revision may be one that another group has made. */
 static void compact(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
 {

@@ -646,6 +646,17 @@ static enum err check_structure_once(struct db *db, const char *sql)
     return error;
 }
 
+#define HEADER_WRITE_VERSION 18 /* the offset of this byte; 1 or 2 */
+
+enum err db_check_header(struct db *db)
+{
+    sqlite3_file *file = NULL;
+    uint8_t version = 0;
+    int rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    rc = rc == SQLITE_OK ? file->pMethods->xRead(file, &version, 1, HEADER_WRITE_VERSION) : rc;
+    return rc == SQLITE_OK && version > 2 ? db_damaged(db, "its header says that SQLite must not write it") : OK;
+}
+
 enum err db_check_structure(struct db *db, const char *table)
 {
     char sql[64] = "PRAGMA quick_check(1)";

@@ -214,6 +214,8 @@ MUST_USE enum err db_check_names(struct db *db);
 MUST_USE enum err db_remember_names(struct db *db);
 /* db_commit calls this after each commit. */
 void db_count_commit(struct db *db, uint64_t took_us);
+/* Checks a byte of the header that SQLite accepts until the first write. ERR_CORRUPT. */
+MUST_USE enum err db_check_header(struct db *db);
 /* Lets SQLite check the structure of one table with its indexes, or of the whole file (NULL). ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err db_check_structure(struct db *db, const char *table);
 void db_figures(struct db *db, struct db_figures *out);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""bolt.py: makes databases of etcd that a running etcd does not make on demand. src/cli/foreign describes the format."""
+"""bolt.py: makes databases of etcd that a running etcd does not make on demand. src/files/foreign describes the format."""
 from __future__ import annotations
 
 import struct

@@ -282,7 +282,7 @@ class OwnNode(unittest.TestCase):
                          [("yes",), ("no: this node has no log of the group",)])
 
     def test_every_operation_has_its_name(self):
-        """A new operation needs a line in src/store/log_schema.h."""
+        """A new operation needs a line in src/store/log/log_schema.h."""
         header = pathlib.Path(e2e.ROOT, "include", "command.h").read_text(encoding="utf-8")
         body = header.partition("enum command_op {")[2].partition("};")[0]
         operations = [(int(number), name.lower()) for name, number in re.findall(r"^ +COMMAND_(\w+)[ =]*(\d*)", body, re.M)]

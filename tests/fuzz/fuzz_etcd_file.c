@@ -4,9 +4,9 @@
  * file. A node must be able to load the rows of users, and no message may have a control character.
  */
 #include "auth.h"
-#include "cli/foreign/bolt.h"
-#include "cli/foreign/etcd_file.h"
-#include "cli/foreign/etcd_log.h"
+#include "files/foreign/bolt.h"
+#include "files/foreign/etcd_file.h"
+#include "files/foreign/etcd_log.h"
 
 #include <endian.h>
 #include <string.h>

@@ -25,7 +25,8 @@ $(OUT)/tests/unit/sim/test_runner: $(OUT)/tests/unit/sim/test_runner.o $(OUT)/te
 # minute of a small cluster reaches them all.
 SIM      := $(OUT)/tests/sim/sim
 SIM_CORE := $(filter-out src/base/stopwatch.c,\
-	$(wildcard $(addprefix src/,$(addsuffix /*.c,base command config auth pilot partition raft kv kv/* store)))) \
+	$(wildcard $(addprefix src/,$(addsuffix /*.c,base command config auth pilot partition raft kv kv/* store store/*)))) \
+	$(wildcard $(addprefix src/files/,backup/*.c restore/*.c salvage/*.c)) \
 	src/net/peer_handshake.c src/net/peer_wire.c \
 	$(addprefix src/node/,node.c message.c node_metrics.c service/timer_actor.c) \
 	src/actor/limits.c src/node/client/client_watch.c \
@@ -40,7 +41,7 @@ $(OUT)/small/%.o: src/%.c | $(PROTO_H)
 	$(Q)$(CC) $(CPPFLAGS_ALL) -DHOLDFAST_CHECK_SLOW -DHOLDFAST_SMALL_BOUNDS $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
 
 # The libraries add the client actor, for ports.c. SQLite is faster as a static library.
-$(SIM): $(SIM_O) $(OUT)/tests/lib/http2_client.o $(SIM_CORE_O) $(OUT)/libnode.a $(OUT)/libapi.a $(OUT)/libnet.a $(OUT)/libstore.a
+$(SIM): $(SIM_O) $(OUT)/tests/lib/http2_client.o $(SIM_CORE_O) $(OUT)/libnode.a $(OUT)/libfiles.a $(OUT)/libapi.a $(OUT)/libnet.a
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(patsubst -lsqlite3,-l:libsqlite3.a -lm,$(PKG_LIBS))
 
 # Tables of variables cost a fifth of the compiler's time. For gdb use MODE=debug.

@@ -6,7 +6,7 @@
 #include "scenarios.h"
 
 #include "node/apply/apply_actor.h"
-#include "store/kv_batch.h"
+#include "store/kv/kv_batch.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,10 +4,10 @@
 
 #include "base/sha256.h"
 #include "cli/backup/scratch.h"
-#include "cli/foreign/bolt.h"
-#include "cli/foreign/etcd_file.h"
-#include "cli/foreign/etcd_log.h"
-#include "cli/foreign/import.h"
+#include "files/foreign/bolt.h"
+#include "files/foreign/etcd_file.h"
+#include "files/foreign/etcd_log.h"
+#include "import.h"
 #include "kine.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
 /* archive_check.c: see archive_check.h. */
 #include "archive_check.h"
 
-#include "store/restore_folder.h"
+#include "files/restore/restore_folder.h"
 
 #include <errno.h>
 #include <fcntl.h>

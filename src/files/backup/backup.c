@@ -1,0 +1,506 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * backup.c: opens, checks and reads a backup file (restore.h). The cheap checks come first. Each check has its own
+ * error message:
+ *
+ *   1. the first 100 bytes: file type, format, expected length
+ *   2. the length, and the SHA-256 that `snapshot save` writes at the end
+ *   3. SQLite's integrity_check, then a scan of all rows with their checksums (kv_check.h)
+ *
+ * SQLite opens the file as immutable: it takes no locks, looks for no journal and writes nothing. So a backup may lie
+ * on a read-only file system.
+ */
+#include "backup.h"
+
+#include "store/kv/kv_scan.h"
+#include "kv_table.h"
+#include "store/vfs_file.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define HEADER_BYTES       100 /* SQLite's file format, "The Database Header" */
+#define HEADER_PAGE_SIZE   16
+#define HEADER_WRITE_MODE  18 /* 2: write-ahead log */
+#define HEADER_PAGES       28
+#define HEADER_FORMAT      60
+#define HEADER_APPLICATION 68
+#define HEADER_MODE_WAL    2
+#define BOLT_MAGIC_AT      16 /* bbolt's first page, which begins every etcd snapshot */
+#define BACKUP_READ_BYTES  ((size_t)1 << 20)
+#define BACKUP_CACHE_KIB   65536 /* integrity_check looks at indexes in their own order */
+
+static uint32_t big_endian(const uint8_t *at)
+{
+    return (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3];
+}
+
+/* ---- 1. whose file it is ------------------------------------------------------------------------- */
+
+static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES], uint64_t size, struct problem *problem)
+{
+    static const char sqlite_magic[] = "SQLite format 3"; /* with its NUL */
+    static const uint8_t bolt_magic[] = {0xed, 0xda, 0x0c, 0xed};
+    if (memcmp(header + BOLT_MAGIC_AT, bolt_magic, sizeof(bolt_magic)) == 0) {
+        problem_set(problem, "%s is a snapshot of etcd; expected one of holdfast", b->path);
+        return ERR_INVALID;
+    }
+    if (size < HEADER_BYTES || memcmp(header, sqlite_magic, sizeof(sqlite_magic)) != 0) {
+        problem_set(problem, "%s is not a backup: it is %s", b->path, size == 0 ? "empty" : "no SQLite database");
+        return ERR_INVALID;
+    }
+    uint32_t application = big_endian(header + HEADER_APPLICATION);
+    if (application != DB_APPLICATION_KV) {
+        problem_set(problem, "%s is not a backup: it is %s", b->path,
+                    application == DB_APPLICATION_RAFT ? "raft.db, the log of a node; the keys are in group-0/kv.db"
+                                                       : "a database of another program");
+        return ERR_INVALID;
+    }
+    uint32_t format = big_endian(header + HEADER_FORMAT);
+    if (format > KV_DB_FORMAT) {
+        problem_set(problem,
+                    "%s was written by a newer holdfast: it has format %" PRIu32
+                    ", this one knows formats up to %d; restore it with the newer version",
+                    b->path, format, KV_DB_FORMAT);
+        return ERR_NEWER_FORMAT;
+    }
+    uint32_t page = (uint32_t)header[HEADER_PAGE_SIZE] << 8 | header[HEADER_PAGE_SIZE + 1];
+    if (page != DB_PAGE_BYTES) {
+        problem_set(problem,
+                    "%s has pages of %" PRIu32 " bytes, holdfast uses %d; make the copy again without PRAGMA page_size",
+                    b->path, page, DB_PAGE_BYTES);
+        return ERR_INVALID;
+    }
+    b->db.format = (int)format;
+    b->db.settings = (struct db_settings){.name = "backup", .application_id = DB_APPLICATION_KV};
+    b->facts.plain_copy = header[HEADER_WRITE_MODE] == HEADER_MODE_WAL;
+    b->facts.bytes = (uint64_t)big_endian(header + HEADER_PAGES) * DB_PAGE_BYTES;
+    return OK;
+}
+
+/* A plain copy of a table that was in use is incomplete without its write-ahead log. */
+static enum err check_no_wal(const struct backup *b, struct problem *problem)
+{
+    char *wal = db_path_with(b->path, "-wal");
+    bool there = false;
+    enum err error = vfs_file_exists(wal, &there);
+    mem_free(wal);
+    if (error == OK && there) {
+        problem_set(problem,
+                    "%s has a write-ahead log beside it, so it is no complete copy; make one with: sqlite3 -readonly "
+                    "%s \"VACUUM INTO 'copy.db'\"",
+                    b->path, b->path);
+        return ERR_INVALID;
+    }
+    return error;
+}
+
+/* ---- 2. length and digest ------------------------------------------------------------------------ */
+
+static enum err check_length(struct backup *b, uint64_t size, struct problem *problem)
+{
+    uint64_t wanted = b->facts.bytes;
+    if (size < wanted || wanted == 0) {
+        problem_set(problem, "%s is cut off: it has %" PRIu64 " of %" PRIu64 " bytes", b->path, size, wanted);
+        return ERR_TRUNCATED;
+    }
+    b->facts.has_digest = size == wanted + SHA256_BYTES;
+    if (size != wanted && !b->facts.has_digest) {
+        problem_set(problem,
+                    "%s is damaged: behind the database of %" PRIu64 " bytes are %" PRIu64
+                    " more, where a snapshot has %d or none",
+                    b->path, wanted, size - wanted, SHA256_BYTES);
+        return size - wanted < SHA256_BYTES ? ERR_TRUNCATED : ERR_CORRUPT;
+    }
+    return OK;
+}
+
+enum err backup_read_all(const struct backup *b, backup_piece_fn *piece, void *context, uint8_t sha256[SHA256_BYTES])
+{
+    struct sha256 sum;
+    uint8_t *bytes = mem_alloc(BACKUP_READ_BYTES);
+    enum err error = OK;
+    sha256_start(&sum);
+    for (uint64_t at = 0; error == OK && at < b->facts.bytes;) {
+        uint64_t left = b->facts.bytes - at;
+        size_t size = left < BACKUP_READ_BYTES ? (size_t)left : BACKUP_READ_BYTES;
+        error = vfs_file_read(b->file, at, bytes, size);
+        if (error == OK && !b->facts.own) {
+            sha256_add(&sum, view_of(bytes, size));
+        }
+        error = error == OK && piece != NULL ? piece(context, at, view_of(bytes, size)) : error;
+        at += size;
+    }
+    sha256_finish(&sum, sha256);
+    mem_free(bytes);
+    return error;
+}
+
+static enum err check_digest(struct backup *b, struct problem *problem)
+{
+    uint8_t told[SHA256_BYTES];
+    enum err error = backup_read_all(b, NULL, NULL, b->sha256);
+    if (error == OK && b->facts.has_digest) {
+        error = vfs_file_read(b->file, b->facts.bytes, told, sizeof(told));
+    }
+    if (error != OK) {
+        problem_set(problem, "%s cannot be read to its end: %s", b->path, err_text(error));
+    } else if (b->facts.has_digest && memcmp(told, b->sha256, sizeof(told)) != 0) {
+        problem_set(problem, "%s is damaged: its SHA-256 is not the one at its end", b->path);
+        error = ERR_CHECKSUM;
+    }
+    return error;
+}
+
+/* ---- 3. what is in it ---------------------------------------------------------------------------- */
+
+static enum err error_of(int rc)
+{
+    switch (rc & 0xff) {
+    case SQLITE_OK:
+    case SQLITE_ROW:
+    case SQLITE_DONE:
+        return OK;
+    case SQLITE_IOERR:
+    case SQLITE_CANTOPEN:
+    case SQLITE_PERM:
+        return ERR_IO;
+    default:
+        return ERR_CORRUPT;
+    }
+}
+
+/* Reads the first column of the only row. */
+static enum err number_of(struct backup *b, const char *sql, uint64_t *out)
+{
+    sqlite3_stmt *s = NULL;
+    int rc = sqlite3_prepare_v2(b->db.handle, sql, -1, &s, NULL);
+    rc = rc == SQLITE_OK ? sqlite3_step(s) : rc;
+    enum err error = rc == SQLITE_DONE ? ERR_CORRUPT : error_of(rc);
+    if (error == OK) {
+        *out = db_column_u64(s, 0);
+    }
+    (void)sqlite3_finalize(s);
+    return error;
+}
+
+static enum err text_of(struct backup *b, const char *sql, char *out, size_t out_size)
+{
+    sqlite3_stmt *s = NULL;
+    int rc = sqlite3_prepare_v2(b->db.handle, sql, -1, &s, NULL);
+    rc = rc == SQLITE_OK ? sqlite3_step(s) : rc;
+    enum err error = rc == SQLITE_DONE ? ERR_CORRUPT : error_of(rc);
+    if (error == OK) {
+        const char *text = (const char *)sqlite3_column_text(s, 0);
+        (void)snprintf(out, out_size, "%s", text != NULL ? text : "");
+    }
+    (void)sqlite3_finalize(s);
+    return error;
+}
+
+/* holdfast 0.2 restores the file without partitions, and leaves the row in it. So it counts only until the first write. */
+static enum err read_partitions(struct backup *b)
+{
+    sqlite3_stmt *s = NULL;
+    int rc = sqlite3_prepare_v2(
+        b->db.handle,
+        "SELECT m.value FROM system m, system e, meta WHERE m.name = CAST('" KV_SAVED_MAP_ROW "' AS BLOB)"
+        " AND e.name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB) AND CAST(e.value AS INTEGER) = meta.revision + 1",
+        -1, &s, NULL);
+    rc = rc == SQLITE_OK ? sqlite3_step(s) : rc;
+    enum err error = error_of(rc);
+    if (rc == SQLITE_ROW && partition_map_decode(db_column_view(s, 0), &b->facts.partitions) != OK) {
+        error = ERR_CORRUPT;
+    }
+    (void)sqlite3_finalize(s);
+    return error;
+}
+
+static enum err read_facts(struct backup *b)
+{
+    struct backup_facts *f = &b->facts;
+    uint64_t revision = 0;
+    uint64_t compacted = 0;
+    uint64_t has_leases = 0; /* tables since format 2 */
+    uint64_t has_system = 0; /* since format 4 */
+    enum err error = number_of(b, "SELECT revision FROM meta", &revision);
+    if (error == OK) {
+        error = number_of(b, "SELECT compact_revision FROM meta", &compacted);
+    }
+    if (error == OK) {
+        error = number_of(b, "SELECT cluster_id FROM meta", &f->cluster_id);
+    }
+    if (error == OK) {
+        error = number_of(b, "SELECT count(*) FROM current WHERE deleted = 0", &f->key_count);
+    }
+    if (error == OK) {
+        error =
+            number_of(b, "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'leases'", &has_leases);
+    }
+    if (error == OK && has_leases != 0) {
+        error = number_of(b, "SELECT count(*) FROM leases", &f->lease_count);
+    }
+    if (error == OK) {
+        error = text_of(b, "SELECT group_concat(name, ', ') FROM (SELECT name FROM members ORDER BY name)", f->members,
+                        sizeof(f->members));
+    }
+    if (error == OK) {
+        error =
+            number_of(b, "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'system'", &has_system);
+    }
+    if (error == OK && has_system != 0) {
+        error = read_partitions(b);
+    }
+    if (error == OK && has_system != 0) {
+        error =
+            number_of(b, "SELECT count(*) FROM system WHERE CAST(name AS TEXT) IN ('ranges', 'bound')", &has_system);
+    }
+    f->partial = has_system != 0;
+    f->revision = (int64_t)revision;
+    f->compact_revision = (int64_t)compacted;
+    return error;
+}
+
+static enum err scan_rows(struct backup *b, struct problem *problem)
+{
+    struct kv_scan *scan = kv_scan_on(&b->db, 0);
+    enum err error = OK;
+    uint64_t bytes = 0;
+    for (bool done = false; error == OK && !done;) {
+        error = kv_scan_step(scan, &bytes, &done);
+    }
+    b->facts.has_checksums = kv_scan_had_checksums(scan);
+    if (error != OK) {
+        problem_set(problem, "%s is damaged: %s", b->path,
+                    error == ERR_CORRUPT ? kv_scan_damage(scan) : err_text(error));
+    }
+    kv_scan_close(&scan);
+    return error;
+}
+
+static enum err check_content(struct backup *b, struct problem *problem)
+{
+    static const struct {
+        const char *sql, *words;
+    } checks[] = {
+        {"SELECT count(*) FROM sqlite_master WHERE type = 'trigger'", "triggers, which holdfast never makes"},
+        {"SELECT count(*) FROM current c LEFT JOIN history h ON h.change = c.change"
+         " WHERE c.deleted = 0 AND (h.change IS NULL OR h.key <> c.key OR h.deleted <> 0)",
+         "keys without a value"},
+        {"SELECT count(*) FROM history WHERE change >> 20 > (SELECT revision FROM meta)",
+         "changes newer than its revision"},
+    };
+    char found[256] = "";
+    enum err error = text_of(b, "PRAGMA integrity_check(1)", found, sizeof(found));
+    if (error == OK && strcmp(found, "ok") != 0) {
+        error = ERR_CORRUPT;
+    }
+    for (size_t i = 0; error == OK && i < ARRAY_COUNT(checks); i++) {
+        uint64_t count = 0;
+        error = number_of(b, checks[i].sql, &count);
+        if (error == OK && count > 0) {
+            problem_set(problem, "%s is damaged: it has %s (%" PRIu64 ")", b->path, checks[i].words, count);
+            return ERR_CORRUPT;
+        }
+    }
+    if (error != OK) {
+        problem_set(problem, "%s is damaged: %s", b->path,
+                    found[0] != '\0' && strcmp(found, "ok") != 0 ? found : sqlite3_errmsg(b->db.handle));
+    }
+    return error;
+}
+
+static enum err open_database(struct backup *b, struct problem *problem)
+{
+    char pragmas[128];
+    int rc = db_open_immutable(b->path, &b->db.handle);
+    if (rc == SQLITE_OK) { /* the schema of a foreign file must not run our functions */
+        (void)snprintf(pragmas, sizeof(pragmas),
+                       "PRAGMA trusted_schema=OFF; PRAGMA cell_size_check=ON; PRAGMA cache_size=-%d", BACKUP_CACHE_KIB);
+        rc = sqlite3_exec(b->db.handle, pragmas, NULL, NULL, NULL);
+    }
+    enum err error = error_of(rc);
+    if (error != OK) {
+        problem_set(problem, "%s cannot be opened: %s", b->path, sqlite3_errmsg(b->db.handle));
+    }
+    return error;
+}
+
+/* ---- the whole ----------------------------------------------------------------------------------- */
+
+static enum err open_file(struct backup *b, const char *path, struct problem *problem)
+{
+    uint8_t header[HEADER_BYTES] = {0};
+    uint64_t size = 0;
+    char *full = realpath(path, NULL); /* resolve links: the -wal file has the name of the real file */
+    if (full == NULL) {
+        problem_set(problem, "%s cannot be opened: %s", path, strerrordesc_np(errno));
+        return errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
+    }
+    b->path = mem_strdup(full);
+    free(full);
+    enum err error = vfs_file_open_read(b->path, &b->file);
+    if (error == OK) {
+        error = vfs_file_size(b->file, &size);
+    }
+    if (error == OK && size > 0) {
+        error = vfs_file_read(b->file, 0, header, size < HEADER_BYTES ? (size_t)size : HEADER_BYTES);
+    }
+    if (error != OK && error != ERR_NOT_FOUND) { /* the VFS reports an empty file as missing */
+        problem_set(problem, "%s cannot be read: %s", b->path, err_text(error));
+        return error;
+    }
+    error = check_kind(b, header, size, problem);
+    if (error == OK) {
+        error = check_no_wal(b, problem);
+    }
+    return error == OK ? check_length(b, size, problem) : error;
+}
+
+static enum err open_backup(const char *path, bool own, struct backup **out, struct problem *problem)
+{
+    struct backup *b = mem_zalloc(sizeof(*b));
+    problem->text[0] = '\0';
+    enum err error = open_file(b, path, problem);
+    b->facts.own = own;
+    if (error == OK && !own) {
+        error = check_digest(b, problem);
+    }
+    if (error == OK) {
+        error = open_database(b, problem);
+    }
+    if (error == OK && !own) {
+        error = check_content(b, problem);
+    }
+    if (error == OK && (error = read_facts(b)) != OK) {
+        problem_set(problem, "%s is damaged: %s", b->path, sqlite3_errmsg(b->db.handle));
+    }
+    if (error == OK && !own && b->db.format >= DB_FORMAT_0_1) {
+        error = scan_rows(b, problem);
+    }
+    if (error != OK) {
+        backup_close(&b);
+        return error;
+    }
+    *out = b;
+    return OK;
+}
+
+enum err backup_open(const char *path, struct backup **out, struct problem *problem)
+{
+    return open_backup(path, false, out, problem);
+}
+
+enum err backup_open_own(const char *path, struct backup **out, struct problem *problem)
+{
+    return open_backup(path, true, out, problem);
+}
+
+void backup_close(struct backup **b)
+{
+    struct backup *freed = *b;
+    *b = NULL;
+    if (freed == NULL) {
+        return;
+    }
+    (void)sqlite3_finalize(freed->scan);
+    (void)sqlite3_finalize(freed->lease);
+    (void)sqlite3_finalize(freed->first);
+    (void)sqlite3_finalize(freed->add);
+    db_close(&freed->db);
+    vfs_file_close(&freed->file);
+    partition_map_free(&freed->facts.partitions);
+    mem_free(freed->path);
+    mem_free(freed);
+}
+
+const struct backup_facts *backup_facts(const struct backup *b)
+{
+    return &b->facts;
+}
+
+/* A store with a range of keys is one group of a cluster with partitions. Alone it lacks the keys of the others, and it would
+ * give out their revisions again. */
+enum err backup_check_whole(const struct backup *b, struct problem *problem)
+{
+    if (!backup_facts(b)->partial) {
+        return OK;
+    }
+    problem_set(problem,
+                "%s has one group of a cluster with partitions; it lacks the keys of the others. "
+                "Expected a file of holdfastctl snapshot save",
+                b->path);
+    return ERR_INVALID;
+}
+
+/* ---- its keys ------------------------------------------------------------------------------------ */
+
+enum err backup_scan_start(struct backup *b, struct view prefix)
+{
+    (void)sqlite3_finalize(b->scan);
+    b->scan = NULL;
+    b->prefix = prefix;
+    int rc = sqlite3_prepare_v2(b->db.handle,
+                                "SELECT c.key, h.value, c.lease FROM current c JOIN history h ON h.change = c.change"
+                                " WHERE c.key >= ?1 AND c.deleted = 0 ORDER BY c.key",
+                                -1, &b->scan, NULL);
+    if (rc == SQLITE_OK) {
+        db_bind_blob(b->scan, 1, prefix);
+    }
+    return error_of(rc);
+}
+
+enum err backup_scan_next(struct backup *b, struct backup_key *out)
+{
+    int rc = sqlite3_step(b->scan);
+    if (rc != SQLITE_ROW) {
+        return rc == SQLITE_DONE ? ERR_NOT_FOUND : error_of(rc);
+    }
+    out->key = db_column_view(b->scan, 0);
+    out->value = db_column_view(b->scan, 1);
+    out->lease = sqlite3_column_int64(b->scan, 2);
+    bool below = out->key.size >= b->prefix.size &&
+                 (b->prefix.size == 0 || memcmp(out->key.data, b->prefix.data, b->prefix.size) == 0);
+    return below ? OK : ERR_NOT_FOUND;
+}
+
+enum err backup_first_key(struct backup *b, struct view from, struct key_value *out)
+{
+    static const char sql[] =
+        "SELECT c.key, h.value, c.create_revision, c.change >> 20, c.version, c.lease"
+        " FROM current c JOIN history h USING (change) WHERE c.key >= ?1 AND c.deleted = 0 ORDER BY c.key";
+    int rc = b->first == NULL ? sqlite3_prepare_v2(b->db.handle, sql, -1, &b->first, NULL) : sqlite3_reset(b->first);
+    if (rc == SQLITE_OK) {
+        db_bind_blob(b->first, 1, from);
+        rc = sqlite3_step(b->first);
+    }
+    if (rc == SQLITE_ROW) {
+        *out = (struct key_value){.key = db_column_view(b->first, 0),
+                                  .value = db_column_view(b->first, 1),
+                                  .create_revision = sqlite3_column_int64(b->first, 2),
+                                  .mod_revision = sqlite3_column_int64(b->first, 3),
+                                  .version = sqlite3_column_int64(b->first, 4),
+                                  .lease = sqlite3_column_int64(b->first, 5)};
+    }
+    return rc == SQLITE_DONE ? ERR_NOT_FOUND : error_of(rc);
+}
+
+enum err backup_lease_ttl(struct backup *b, int64_t lease, int64_t *ttl_s)
+{
+    int rc = SQLITE_OK;
+    if (b->lease == NULL) {
+        rc = sqlite3_prepare_v2(b->db.handle, "SELECT ttl_s FROM leases WHERE lease_id = ?1", -1, &b->lease, NULL);
+    }
+    if (rc != SQLITE_OK) {
+        return error_of(rc);
+    }
+    db_bind_i64(b->lease, 1, lease);
+    rc = sqlite3_step(b->lease);
+    if (rc == SQLITE_ROW) {
+        *ttl_s = sqlite3_column_int64(b->lease, 0);
+    }
+    (void)sqlite3_reset(b->lease);
+    return rc == SQLITE_DONE ? ERR_NOT_FOUND : error_of(rc);
+}

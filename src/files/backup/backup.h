@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* backup.h: the raw bytes and rows of a backup. The rest is in restore.h. */
+#ifndef HOLDFAST_FILES_BACKUP_H
+#define HOLDFAST_FILES_BACKUP_H
+
+#include "restore.h"
+
+#include "base/sha256.h"
+
+#include "store/db.h"
+
+struct backup {
+    char *path; /* in full, links resolved */
+    struct vfs_file *file;
+    struct db db; /* not from db_open */
+    sqlite3_stmt *scan, *lease, *first, *add;
+    bool has_added;               /* the table of backup_history.c replaces the history of the file */
+    struct view prefix;           /* of the scan */
+    uint8_t sha256[SHA256_BYTES]; /* of the database, as computed when the backup was checked */
+    struct backup_facts facts;
+};
+
+typedef enum err backup_piece_fn(void *context, uint64_t offset, struct view bytes);
+
+/* Reads the database in pieces, without the digest at the file's end. sha256 receives the digest of what was read,
+ * unless the file is from backup_open_own. piece may be NULL; an error that it returns ends the reading. */
+MUST_USE enum err backup_read_all(const struct backup *b, backup_piece_fn *piece, void *context,
+                                  uint8_t sha256[SHA256_BYTES]);
+
+/* ERR_INVALID: it is one group of a cluster with partitions. */
+MUST_USE enum err backup_check_whole(const struct backup *b, struct problem *problem);
+
+typedef enum err backup_row_fn(sqlite3_stmt *row, struct backup_sink *sink);
+/* Calls `take` for each row, and returns its error. ?1 is the sink's compact_revision. ERR_CORRUPT: the connection has the reason. */
+MUST_USE enum err backup_each_row(sqlite3 *db, const char *sql, backup_row_fn *take, struct backup_sink *sink);
+
+#endif

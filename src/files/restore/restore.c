@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * restore.c: see restore.h. The table is a copy of the backup with the new cluster's membership in it. raft.db looks as
+ * it does after a node has installed a snapshot: an empty log that starts after the table. The same code as in the
+ * daemon makes both files.
+ *
+ * Keys, values, revisions, versions, and history down to the last compaction carry over. A lease starts again with its
+ * whole time to live, because its owner could not renew it while the cluster was down. Terms and log indexes continue
+ * from those in the backup.
+ *
+ * Steps, each durable before the next:
+ *   1. the file `restoring` is made: from here on holdfastd refuses the directory
+ *   2. the tables and raft.db are made: after a crash the next restore removes them and starts again
+ *   3. `restoring` is removed: from here on it is the data directory of the restored node
+ */
+#include "restore.h"
+
+#include "feature.h"
+#include "files/backup/backup.h"
+#include "store/host_files.h"
+#include "store/kv/kv_schema.h"
+#include "recover.h"
+#include "restore_folder.h"
+#include "restore_groups.h"
+#include "store/vfs_file.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define RESTORE_GROUP      0
+#define RESTORE_ROOM_BYTES (UINT64_C(64) << 20) /* to stay free: for raft.db, and for what the node needs to start */
+#define REVISION_MAX       ((INT64_C(1) << (63 - CHANGE_SUB_BITS)) - 1)
+
+/* ---- the table ----------------------------------------------------------------------------------- */
+
+static enum err write_piece(void *context, uint64_t offset, struct view bytes)
+{
+    return vfs_file_write(context, offset, bytes.data, bytes.size);
+}
+
+static enum err copy_table(const struct backup *b, const char *data_dir)
+{
+    uint8_t sha256[SHA256_BYTES];
+    struct vfs_file *file = NULL;
+    char *path = NULL;
+    char *folder = NULL;
+    enum err error = vfs_path(data_dir, "group-0", &folder);
+    if (error == OK) {
+        error = host_folder_make(folder);
+    }
+    if (error == OK) {
+        error = kv_path(data_dir, RESTORE_GROUP, 0, &path);
+    }
+    if (error == OK) {
+        error = vfs_file_open_write(path, &file);
+    }
+    if (error == OK) {
+        error = backup_read_all(b, write_piece, file, sha256);
+    }
+    if (error == OK) {
+        error = b->facts.own || memcmp(sha256, b->sha256, sizeof(sha256)) == 0 ? vfs_file_sync(file) : ERR_CHECKSUM;
+    }
+    vfs_file_close(&file); /* before SQLite opens it (trap 57) */
+    mem_free(path);
+    mem_free(folder);
+    return error;
+}
+
+/* Marks would say that the new cluster had the backup's revision until the restore, and no service archives that cluster yet. */
+static enum err remove_old_rows(struct kv_reader *reader, struct kv_batch *batch)
+{
+    const struct view times = view_of_text(KV_TIME_ROW_PREFIX);
+    struct buffer rows = {0};
+    enum err error = kv_reader_system(reader, &rows);
+    struct reader in = {.data = rows.data, .size = rows.size};
+    while (error == OK && in.size > 0 && !in.failed) {
+        struct view name = reader_view(&in);
+        (void)reader_view(&in);
+        if (view_shared(name, times) == times.size || view_equal(name, view_of_text(KV_BACKUP_ROW)) ||
+            view_equal(name, view_of_text(KV_ORIGIN_ROW))) {
+            kv_batch_add_system(batch, name, view_of(NULL, 0), true);
+        }
+    }
+    buffer_free(&rows);
+    return error;
+}
+
+/* Starts each lease again at the cluster time of the backup, and removes the rows about the old cluster. */
+static enum err renew_rows(const char *data_dir, const struct kv_meta *kv, struct kv_batch *batch,
+                           struct problem *problem)
+{
+    struct kv_reader *reader = NULL;
+    struct kv_lease *leases = NULL;
+    size_t count = 0;
+    enum err error = kv_reader_open(data_dir, RESTORE_GROUP, 0, &reader, problem);
+    if (error == OK) {
+        error = remove_old_rows(reader, batch);
+    }
+    if (error == OK) {
+        error = kv_reader_leases(reader, &leases, &count);
+    }
+    for (size_t i = 0; error == OK && i < count; i++) {
+        leases[i].deadline_us = kv->cluster_time_us + (uint64_t)leases[i].ttl_s * 1000000;
+        kv_batch_add_lease(batch, &leases[i], false);
+    }
+    mem_free(leases);
+    kv_reader_close(&reader);
+    return error;
+}
+
+/* Data of etcd has no cluster id, and the tables of holdfast 0.1 have no system rows. */
+static void add_origin(const struct backup *b, const struct restore_settings *s, unsigned feature_level,
+                       struct kv_batch *batch)
+{
+    struct backup_origin origin = {.cluster_id = b->facts.cluster_id, .revision = b->facts.revision};
+    struct buffer row = {0};
+    if (s->origin != NULL) {
+        origin = *s->origin;
+    }
+    origin.heir_id = s->cluster_id;
+    origin.cluster_id = origin.cluster_id != 0 ? origin.cluster_id : BACKUP_FOREIGN_ORIGIN;
+    if (feature_level < FEATURE_LEVEL_PARTITIONS) {
+        return;
+    }
+    backup_origin_encode(&origin, &row);
+    kv_batch_add_system(batch, view_of_text(KV_ORIGIN_ROW), view_of(row.data, row.size), false);
+    buffer_free(&row);
+}
+
+/* The members change. The feature level stays, because the tables have the format of that level (feature.h). */
+static void describe_cluster(const struct restore_settings *s, uint64_t member_id, struct configuration *out)
+{
+    unsigned feature_level = out->feature_level;
+    memset(out, 0, sizeof(*out));
+    out->feature_level = feature_level;
+    out->cluster_id = s->cluster_id;
+    out->policy = s->policy;
+    out->count = 1;
+    out->members[0] = *s->own;
+    out->members[0].id = member_id;
+    out->members[0].voter_incoming = out->members[0].voter_outgoing = true;
+    out->members[0].leaving = false;
+    out->members[0].added_as = 0;
+    if (feature_level < FEATURE_LEVEL_0_3) {
+        out->policy.remove_after_s = POLICY_REMOVE_IF_FULL;
+    }
+}
+
+/* Writes the new membership and the revision. The membership counts as one more log entry, of a later term. */
+static enum err adapt_table(const struct backup *b, const struct restore_settings *s, uint64_t member_id,
+                            struct kv_meta *kv, struct problem *problem)
+{
+    struct kv_writer *writer = NULL;
+    struct kv_batch *batch = mem_zalloc(sizeof(*batch));
+    enum err error = kv_writer_open(s->data_dir, RESTORE_GROUP, 0, &writer, kv, problem);
+    if (error == OK) {
+        error = renew_rows(s->data_dir, kv, batch, problem);
+    }
+    if (error == OK) {
+        add_origin(b, s, kv->configuration.feature_level, batch);
+        describe_cluster(s, member_id, &kv->configuration);
+        kv->applied_index++;
+        kv->applied_term++;
+        if (s->bump_revision > 0) {
+            kv->revision += s->bump_revision;
+            kv->compact_revision = kv->revision;
+        }
+        batch->number = 1;
+        batch->applied_index = kv->applied_index;
+        batch->applied_term = kv->applied_term;
+        batch->revision = kv->revision;
+        batch->compact_revision = kv->compact_revision;
+        batch->cluster_time_us = kv->cluster_time_us;
+        batch->digest = kv->digest;
+        batch->members = mem_dup(&kv->configuration, sizeof(kv->configuration));
+    }
+    if (error == OK && b->facts.partitions.count > 0) {
+        struct kv_meta *same = mem_alloc(sizeof(*same));
+        kv_writer_close(&writer);
+        error = restore_groups(s->data_dir, &b->facts.partitions, &kv->configuration, batch, problem);
+        error = error == OK ? kv_writer_open(s->data_dir, RESTORE_GROUP, 0, &writer, same, problem) : error;
+        mem_free(same);
+    }
+    if (error == OK) {
+        error = kv_writer_write(writer, batch);
+    }
+    kv_batch_free(&batch);
+    kv_writer_close(&writer);
+    return error;
+}
+
+/* ---- the log ------------------------------------------------------------------------------------- */
+
+static enum err open_log(const struct restore_settings *s, struct log_db **out, struct log_recovered *found,
+                         struct problem *problem)
+{
+    static const struct kv_meta none = {.revision = 1};
+    enum err error = log_db_open(s->data_dir, s->cluster, s->own->name, s->seed, out, problem);
+    return error == OK ? log_db_recover(*out, RESTORE_GROUP, &none, found) : error;
+}
+
+/* Makes the log as it is after the installation of a snapshot: no entry, and the next one follows the table. */
+static enum err begin_log(struct log_db *log, const struct log_recovered *found, uint64_t cluster_id,
+                          const struct kv_meta *kv)
+{
+    const struct raft_persist persist = {
+        .sequence = found->persist_sequence + 1,
+        .current_term = kv->applied_term,
+        .reset_index = kv->applied_index,
+        .reset_term = kv->applied_term,
+        .feature_level = kv->configuration.feature_level,
+    };
+    enum err error = log_db_begin(log);
+    if (error == OK) {
+        error = log_db_set_cluster_id(log, cluster_id);
+    }
+    if (error == OK) {
+        error = log_db_set_generation(log, RESTORE_GROUP, 0);
+    }
+    if (error == OK) {
+        error = log_db_persist(log, RESTORE_GROUP, &persist);
+    }
+    return error == OK ? log_db_commit(log) : error;
+}
+
+/* ---- the whole ----------------------------------------------------------------------------------- */
+
+enum err restore_check_bump(const struct backup *b, int64_t bump_revision, struct problem *problem)
+{
+    int64_t room = REVISION_MAX - backup_facts(b)->revision;
+    if (bump_revision >= 0 && bump_revision < room / 2) {
+        return OK;
+    }
+    problem_set(problem,
+                "the revision cannot be raised by %" PRId64 ": a store has %" PRId64
+                " revisions, and half of those that are left must remain",
+                bump_revision, REVISION_MAX);
+    return ERR_INVALID;
+}
+
+static enum err check_room(const struct backup *b, const char *data_dir, struct problem *problem)
+{
+    uint64_t free_bytes = 0;
+    uint64_t copies = b->facts.partitions.count > 1 ? 2 : 1; /* while the keys of a partition move to its table */
+    uint64_t needed = copies * b->facts.bytes + RESTORE_ROOM_BYTES;
+    enum err error = host_free_bytes(data_dir, &free_bytes);
+    if (error == OK && free_bytes < needed) {
+        problem_set(problem, "data_dir %s has %" PRIu64 " bytes free, the restore needs %" PRIu64, data_dir, free_bytes,
+                    needed);
+        error = ERR_DISK_FULL;
+    }
+    return error;
+}
+
+static enum err make_all(struct backup *b, const struct restore_settings *s, struct restored *out,
+                         struct problem *problem)
+{
+    struct log_db *log = NULL;
+    struct log_recovered found = {0};
+    enum err error = restore_folder_begin(s->data_dir);
+    if (error == OK) {
+        error = copy_table(b, s->data_dir);
+    }
+    if (error == OK) {
+        error = open_log(s, &log, &found, problem);
+    }
+    if (error == OK) {
+        log_db_identity(log, &out->identity);
+        error = adapt_table(b, s, out->identity.member_id, &out->kv, problem);
+    }
+    if (error == OK) {
+        error = begin_log(log, &found, s->cluster_id, &out->kv);
+        out->identity.cluster_id = s->cluster_id;
+    }
+    log_recovered_free(&found);
+    log_db_close(&log);
+    if (error == OK) {
+        error = restore_folder_give_to_owner(s->data_dir);
+    }
+    return error == OK ? restore_folder_end(s->data_dir) : error;
+}
+
+enum err restore_run(struct backup *b, const struct restore_settings *settings, struct restored *out,
+                     struct problem *problem)
+{
+    const char *data_dir = settings->data_dir;
+    ASSERT(settings->cluster_id != 0);
+    memset(out, 0, sizeof(*out));
+    problem->text[0] = '\0';
+    enum err error = restore_check_bump(b, settings->bump_revision, problem);
+    if (error == OK) {
+        error = backup_check_whole(b, problem);
+    }
+    if (error == OK) {
+        error = restore_look(data_dir, problem);
+    }
+    if (error == OK) {
+        error = data_dir_take(data_dir, true, problem);
+    }
+    if (error == OK) { /* check again, now that the lock keeps other processes out */
+        error = restore_folder_check_empty(data_dir, problem);
+    }
+    if (error == OK) {
+        error = check_room(b, data_dir, problem);
+    }
+    if (error != OK) {
+        return error;
+    }
+    error = restore_folder_begin(data_dir); /* so that the next restore accepts what a crash leaves of the old files */
+    error = error == OK ? restore_folder_clear(data_dir) : error;
+    if (error == OK) {
+        error = make_all(b, settings, out, problem);
+    }
+    if (error == OK) {
+        return OK;
+    }
+    if (problem->text[0] == '\0') {
+        problem_set(problem, "%s cannot be restored to %s: %s", b->path, data_dir,
+                    error == ERR_CHECKSUM ? "the file changed while it was copied" : err_text(error));
+    }
+    if (restore_folder_clear(data_dir) != OK) {
+        log_event(LOG_WARNING, "an interrupted restore is left", "data_dir=\"%s\"", data_dir);
+    }
+    return error;
+}

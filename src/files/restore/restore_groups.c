@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* restore_groups.c: see restore_groups.h. src/kv/group/ranges.h and group_lease.h describe the system rows. */
+#include "restore_groups.h"
+
+#include "feature.h"
+#include "store/kv/kv_rows.h"
+#include "store/kv/kv_schema.h"
+#include "store/vfs_file.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+/* The first map of the new cluster. Its groups are numbered as those of a configuration file. */
+static void first_map(const struct partition_map *saved, const struct member *founder, struct partition_map *out)
+{
+    *out = (struct partition_map){.version = 1, .next_group = 1};
+    for (size_t i = 0; i < saved->count; i++) {
+        struct partition p = saved->items[i];
+        p.group = p.group == 0 ? 0 : out->next_group++;
+        p.origin = PARTITION_BEGAN_SO;
+        p.first_from = p.first_to = (struct bytes){0};
+        p.founder_count = p.group == 0 ? 0 : 1;
+        p.founders[0] = founder->id;
+        if (p.automatic) {
+            p.node_count = 1;
+            memcpy(p.nodes[0], founder->name, sizeof(p.nodes[0]));
+        }
+        partition_map_add(out, &p);
+    }
+}
+
+static void add_range(struct kv_batch *batch, const struct partition *p)
+{
+    struct buffer name = {0};
+    buffer_append(&name, "range/", strlen("range/"));
+    buffer_append(&name, p->from.data, p->from.size);
+    kv_batch_add_system(batch, view_of(name.data, name.size), bytes_view(&p->to), false);
+    buffer_free(&name);
+}
+
+/* A table without keys, as if entry 1 of term 1 had been applied. */
+static enum err begin_table(const char *data_dir, const struct partition *p, const struct configuration *cluster,
+                            const struct kv_batch *first, struct problem *problem)
+{
+    struct kv_writer *writer = NULL;
+    struct kv_meta *meta = mem_zalloc(sizeof(*meta));
+    struct kv_batch *batch = mem_zalloc(sizeof(*batch));
+    batch->applied_index = batch->applied_term = 1;
+    batch->revision = first->revision;
+    batch->compact_revision = first->compact_revision;
+    batch->members = mem_zalloc(sizeof(*batch->members));
+    batch->members->cluster_id = cluster->cluster_id;
+    batch->members->feature_level = cluster->feature_level; /* the rows move between tables of one format */
+    batch->members->members[batch->members->count++] = cluster->members[0];
+    kv_batch_add_system(batch, view_of_text("ranges"), view_of_text("1"), false);
+    add_range(batch, p);
+    enum err error = kv_writer_open(data_dir, p->group, 0, &writer, meta, problem);
+    error = error == OK ? kv_writer_write(writer, batch) : error;
+    kv_writer_close(&writer);
+    kv_batch_free(&batch);
+    mem_free(meta);
+    return error;
+}
+
+/* ?1 and ?2 are the bounds, ?3 is the group as a u32, ?4 the path of its table. An interrupted restore begins again, so there
+ * are no journals. A backup has one row of history for each key, and no tails. %s is the table of these rows. */
+static const char *const moves[] = {
+    "ATTACH ?4 AS other",
+    "PRAGMA main.journal_mode=OFF",
+    "PRAGMA other.journal_mode=OFF",
+    "BEGIN",
+    "INSERT INTO other.current SELECT * FROM main.current WHERE key >= ?1 AND key < ?2",
+    "INSERT INTO other.current SELECT * FROM main.current WHERE key >= ?1 AND length(?2) = 0",
+    "INSERT INTO other.%s SELECT * FROM main.%s WHERE change IN (SELECT change FROM other.current)",
+    ("INSERT INTO other.leases(lease_id, ttl_s, deadline_us, granted_us) "
+     "SELECT DISTINCT lease, 1, 1 << 62, 0 FROM other.current WHERE lease <> 0"),
+    ("INSERT INTO other.system SELECT * FROM main.system WHERE name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"),
+    ("INSERT INTO main.system(name, value) SELECT CAST(printf('lease/%%u', lease_id) AS BLOB), ?3 FROM other.leases "
+     "WHERE true ON CONFLICT(name) DO UPDATE SET value = CAST(value || ?3 AS BLOB)"),
+    "DELETE FROM main.%s WHERE change IN (SELECT change FROM other.current)",
+    "DELETE FROM main.current WHERE key IN (SELECT key FROM other.current)",
+    "COMMIT",
+    "PRAGMA main.incremental_vacuum",
+};
+
+static int run_move(sqlite3 *db, const char *sql, const struct partition *p, const char *path)
+{
+    const uint8_t group[] = {(uint8_t)p->group, (uint8_t)(p->group >> 8), 0, 0};
+    const struct view blobs[] = {bytes_view(&p->from), bytes_view(&p->to), view_of(group, sizeof(group))};
+    sqlite3_stmt *s = NULL;
+    int rc = sqlite3_prepare_v2(db, sql, -1, &s, NULL);
+    for (int i = 1; rc == SQLITE_OK && i <= sqlite3_bind_parameter_count(s); i++) {
+        if (i <= (int)ARRAY_COUNT(blobs)) {
+            db_bind_blob(s, i, blobs[i - 1]);
+        } else {
+            db_bind_text(s, i, path);
+        }
+    }
+    while (rc == SQLITE_OK || rc == SQLITE_ROW) {
+        rc = sqlite3_step(s);
+    }
+    (void)sqlite3_finalize(s);
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+static enum err move_keys(const char *data_dir, const struct partition *p, const char *history)
+{
+    char *from = NULL, *to = NULL;
+    sqlite3 *db = NULL;
+    enum err error = kv_path(data_dir, 0, 0, &from);
+    error = error == OK ? kv_path(data_dir, p->group, 0, &to) : error;
+    if (error == OK) {
+        errno = 0;
+        int rc = sqlite3_open_v2(from, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+        rc = rc == SQLITE_OK ? sqlite3_exec(db, "PRAGMA trusted_schema=OFF", NULL, NULL, NULL) : rc;
+        for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(moves); i++) {
+            char *sql = sqlite3_mprintf(moves[i], history, history);
+            rc = sql == NULL ? SQLITE_NOMEM : run_move(db, sql, p, to);
+            sqlite3_free(sql);
+        }
+        error = vfs_error(rc);
+    }
+    (void)sqlite3_close(db);
+    mem_free(from);
+    mem_free(to);
+    return error;
+}
+
+/* The moves have changed the small tables. New rows have no checksum, also if they were changed again. */
+static enum err renew_checksums(const char *data_dir, uint32_t group)
+{
+    char *path = NULL;
+    sqlite3 *db = NULL;
+    enum err error = kv_path(data_dir, group, 0, &path);
+    if (error == OK) {
+        errno = 0;
+        int rc = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+        rc = rc == SQLITE_OK ? kv_rows_add_function(db) : rc;
+        rc = rc == SQLITE_OK ? sqlite3_exec(db, "PRAGMA trusted_schema=OFF;" KV_RENEW_CHECKSUMS, NULL, NULL, NULL) : rc;
+        error = vfs_error(rc);
+    }
+    (void)sqlite3_close(db);
+    mem_free(path);
+    return error;
+}
+
+enum err restore_groups(const char *data_dir, const struct partition_map *saved, const struct configuration *cluster,
+                        struct kv_batch *first, struct problem *problem)
+{
+    struct partition_map map;
+    struct buffer encoded = {0};
+    enum err error = OK;
+    first_map(saved, &cluster->members[0], &map);
+    kv_batch_add_system(first, view_of_text("ranges"), view_of_text("1"), false);
+    for (const struct partition *p = map.items; error == OK && p < map.items + map.count; p++) {
+        if (p->group == 0) {
+            add_range(first, p);
+        } else {
+            error = begin_table(data_dir, p, cluster, first, problem);
+            error = error == OK ? move_keys(data_dir, p, kv_history_table(cluster->feature_level >= FEATURE_LEVEL_0_3))
+                                : error;
+        }
+    }
+    for (size_t i = 0;
+         error == OK && cluster->feature_level >= FEATURE_LEVEL_0_3 && i < partition_map_group_count(&map); i++) {
+        error = renew_checksums(data_dir, partition_map_group_at(&map, i)->group);
+    }
+    partition_map_encode(&map, &encoded);
+    kv_batch_add_system(first, view_of_text("map"), view_of(encoded.data, encoded.size), false);
+    kv_batch_add_system(first, view_of_text(KV_SAVED_MAP_ROW), view_of(NULL, 0), true);
+    buffer_free(&encoded);
+    partition_map_free(&map);
+    return error;
+}

@@ -1,0 +1,378 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* salvage.c: see salvage.h. src/kv/group/ranges.h describes the system rows that say which keys a table has. */
+#include "salvage.h"
+
+#include "command.h"
+#include "kv_check.h"
+#include "store/kv/kv_schema.h"
+#include "salvage_rows.h"
+#include "store/vfs_file.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define PART_BYTES   ((size_t)1 << 20)
+#define COPY_PAGES   256
+#define RANGE_PREFIX "range/"
+
+struct table {
+    struct salvage_range range; /* missing: the group has no table here, or one that never had a state */
+    bool serves;                /* the keys of `range` */
+    uint64_t map_version;       /* with which they have changed last */
+    uint64_t cluster_id;        /* 0: not known */
+    bool has_state;
+};
+
+struct tables {
+    struct partition_map map;
+    size_t count;
+    struct table items[PARTITIONS_MAX + 2];
+};
+
+/* ---- reading the tables ------------------------------------------------------------------------------ */
+
+static enum err take_row(struct tables *all, struct table *t, struct view name, struct view value)
+{
+    const size_t prefix = strlen(RANGE_PREFIX);
+    if (view_equal(name, view_of_text("map")) && t->range.group == 0) {
+        return partition_map_decode(value, &all->map);
+    }
+    if (view_equal(name, view_of_text("ranges"))) {
+        t->range.missing = false;
+        for (size_t i = 0; i < value.size; i++) {
+            t->map_version = 10 * t->map_version + (uint64_t)(value.data[i] - '0');
+        }
+    } else if (!t->serves && name.size >= prefix && memcmp(name.data, RANGE_PREFIX, prefix) == 0) {
+        t->serves = true;
+        t->range.from = bytes_copy(view_of(name.data + prefix, name.size - prefix));
+        t->range.to = bytes_copy(value);
+    }
+    return OK;
+}
+
+/* ERR_NOT_FOUND: the file has no such table. */
+static enum err seek_system(struct sound_rows *rows)
+{
+    bool there = rows->db.format >= DB_FORMAT_0_1 + FEATURE_LEVEL_PARTITIONS;
+    return there ? sound_rows_seek(rows, TABLE_SYSTEM, view_of(NULL, 0)) : ERR_NOT_FOUND;
+}
+
+static enum err read_table(const char *data_dir, struct tables *all, struct table *t, struct problem *problem)
+{
+    struct sound_rows rows;
+    struct kv_meta meta = {0};
+    struct kv_state state;
+    enum err error = sound_rows_open(&rows, data_dir, t->range.group, t->range.generation, problem);
+    error = error == OK ? sound_rows_meta(&rows, &meta, &state) : error;
+    error = error == OK ? seek_system(&rows) : error;
+    while (error == OK && (error = sound_rows_next(&rows)) == OK) {
+        error = take_row(all, t, rows.cursor.cells[0].bytes, rows.cursor.cells[1].bytes);
+    }
+    t->range.revision = meta.revision;
+    t->cluster_id = meta.configuration.cluster_id;
+    t->has_state = meta.applied_index > 0;
+    t->range.missing = t->range.missing || (rows.skipped && !t->serves); /* its range may be among the damaged rows */
+    sound_rows_close(&rows);
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
+static enum err add_table(const char *data_dir, uint32_t group, struct tables *all, struct problem *problem)
+{
+    struct table *t = &all->items[all->count++];
+    char *path = NULL;
+    bool there = false;
+    t->range = (struct salvage_range){.group = group, .missing = true};
+    problem->text[0] = '\0';
+    enum err error = kv_generation_find(data_dir, group, 0, &t->range.generation);
+    error = error == OK ? kv_path(data_dir, group, t->range.generation, &path) : error;
+    error = error == OK ? vfs_file_exists(path, &there) : error;
+    error = error == OK && there ? read_table(data_dir, all, t, problem) : error;
+    bool ids_known = t->cluster_id != 0 && all->items[0].cluster_id != 0;
+    if (error == OK && !t->range.missing && ids_known && t->cluster_id != all->items[0].cluster_id) {
+        problem_set(problem, "%s is from another cluster than group-0", path);
+        error = ERR_CLUSTER_MISMATCH;
+    } else if (error != OK && problem->text[0] == '\0') {
+        problem_set(problem, "%s/group-%" PRIu32 " cannot be read: %s", data_dir, group, err_text(error));
+    }
+    mem_free(path);
+    return error;
+}
+
+/* ---- choosing ---------------------------------------------------------------------------------------- */
+
+static bool is_before(struct view key, struct view end)
+{
+    return end.size == 0 || view_compare(key, end) < 0;
+}
+
+static bool has_key(const struct bytes *from, const struct bytes *to, struct view key)
+{
+    return view_compare(bytes_view(from), key) <= 0 && is_before(key, bytes_view(to));
+}
+
+/* The table that has the key, and *to, where its keys end. NULL: there is none, and *to stays. */
+static const struct table *table_of(const struct tables *all, struct view key, struct view *to)
+{
+    const struct partition_transfer *transfer = &all->map.transfer;
+    const struct table *newest = NULL, *source = NULL;
+    for (const struct table *t = all->items; t < all->items + all->count; t++) {
+        if (t->serves && has_key(&t->range.from, &t->range.to, key) &&
+            (newest == NULL || t->map_version > newest->map_version)) {
+            newest = t;
+            *to = bytes_view(&t->range.to);
+        }
+        source = t->range.group == transfer->source && !t->range.missing ? t : source;
+    }
+    /* The source has given the keys away, and the target has not adopted them. The source still has their rows. */
+    if (newest == NULL && source != NULL && source->map_version > transfer->id &&
+        transfer->phase == TRANSFER_SWITCHING && has_key(&transfer->from, &transfer->to, key)) {
+        *to = bytes_view(&transfer->to);
+        return source;
+    }
+    return newest;
+}
+
+/* Adds the range that begins with this key, and returns its end. */
+static struct view add_range(struct salvage *s, const struct tables *all, struct view from)
+{
+    const struct partition *p = &all->map.items[partition_map_find(&all->map, from)];
+    struct view to = bytes_view(&p->to);
+    const struct table *chosen = table_of(all, from, &to);
+    for (const struct table *t = all->items; t < all->items + all->count; t++) {
+        struct view first = bytes_view(&t->range.from);
+        if (t->serves && view_compare(from, first) < 0 && is_before(first, to)) {
+            to = first; /* that table may be newer */
+        }
+    }
+    ARRAY_RESERVE(s->ranges, s->capacity, s->count + 1);
+    struct salvage_range *range = &s->ranges[s->count++];
+    *range = chosen != NULL ? chosen->range : (struct salvage_range){.group = p->group, .missing = true};
+    range->from = bytes_copy(from);
+    range->to = bytes_copy(to);
+    return to;
+}
+
+/* Without a map, group 0 has all keys. */
+static enum err look_without_map(struct salvage *s, const struct table *t, struct problem *problem)
+{
+    if (!t->has_state) {
+        problem_set(problem, "%s has no keys of a cluster", s->data_dir);
+        return ERR_NOT_FOUND;
+    }
+    if (t->serves || t->map_version != 0) {
+        problem_set(problem,
+                    "the map of partitions in %s/group-0 is damaged; copy that folder from another stopped node",
+                    s->data_dir);
+        return ERR_CORRUPT;
+    }
+    ARRAY_RESERVE(s->ranges, s->capacity, 1);
+    s->ranges[s->count++] = (struct salvage_range){.generation = t->range.generation, .revision = t->range.revision};
+    return OK;
+}
+
+static enum err look_by_map(struct salvage *s, struct tables *all, struct problem *problem)
+{
+    enum err error = OK;
+    for (size_t i = 0; error == OK && i < partition_map_group_count(&all->map); i++) {
+        uint32_t group = partition_map_group_at(&all->map, i)->group;
+        error = group != 0 ? add_table(s->data_dir, group, all, problem) : OK;
+    }
+    if (error == OK && all->count < ARRAY_COUNT(all->items)) { /* group 0 may not have written the last split yet */
+        error = add_table(s->data_dir, all->map.next_group, all, problem);
+    }
+    for (struct view from = {0}; error == OK && (s->count == 0 || from.size > 0);) {
+        from = add_range(s, all, from);
+    }
+    return error;
+}
+
+enum err salvage_look(const char *data_dir, struct salvage *out, struct problem *problem)
+{
+    struct tables *all = mem_zalloc(sizeof(*all));
+    enum err error = add_table(data_dir, 0, all, problem);
+    *out = (struct salvage){.data_dir = data_dir, .generation = all->items[0].range.generation};
+    if (error == OK) {
+        error = all->map.count == 0 ? look_without_map(out, &all->items[0], problem) : look_by_map(out, all, problem);
+    }
+    for (struct table *t = all->items; t < all->items + all->count; t++) {
+        out->revision = MAX(t->range.revision, out->revision);
+        bytes_free(&t->range.from);
+        bytes_free(&t->range.to);
+    }
+    partition_map_free(&all->map);
+    mem_free(all);
+    return error;
+}
+
+static void ranges_free(struct salvage_range *ranges, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        bytes_free(&ranges[i].from);
+        bytes_free(&ranges[i].to);
+    }
+    mem_free(ranges);
+}
+
+void salvage_free(struct salvage *s)
+{
+    ranges_free(s->ranges, s->count);
+    ranges_free(s->gaps, s->gap_count);
+    *s = (struct salvage){0};
+}
+
+/* ---- copying ----------------------------------------------------------------------------------------- */
+
+/* The walk over one range. */
+struct walk {
+    struct salvage *s;
+    const struct salvage_range *range;
+    struct sound_rows rows;
+    struct buffer saved; /* the last key that was */
+};
+
+static void note_gap(struct walk *w, struct view next)
+{
+    struct salvage *s = w->s;
+    if (w->rows.skipped) {
+        ARRAY_RESERVE(s->gaps, s->gap_capacity, s->gap_count + 1);
+        s->gaps[s->gap_count++] = (struct salvage_range){.from = bytes_copy(view_of(w->saved.data, w->saved.size)),
+                                                         .to = bytes_copy(next),
+                                                         .group = w->range->group,
+                                                         .missing = true};
+    }
+    w->rows.skipped = false;
+    w->saved.size = 0;
+    buffer_append(&w->saved, next.data, next.size);
+}
+
+/* Reads the next keys. *done: the range has no more. */
+static enum err read_part(struct walk *w, struct result *part, bool *done)
+{
+    while (part->bytes < PART_BYTES) {
+        struct kv_history row;
+        enum err error = sound_rows_next(&w->rows);
+        const struct kv_current current = kv_cursor_current(&w->rows.cursor);
+        if (error != OK || !is_before(current.key, bytes_view(&w->range->to))) {
+            note_gap(w, bytes_view(&w->range->to));
+            *done = true;
+            return error == ERR_NOT_FOUND ? OK : error;
+        }
+        error = current.deleted ? OK : sound_rows_history(&w->rows, &current, &row);
+        w->rows.skipped = w->rows.skipped || error == ERR_NOT_FOUND;
+        if (error != OK && error != ERR_NOT_FOUND) {
+            return error;
+        }
+        if (error == OK && !current.deleted) {
+            const struct key_value pair = {.key = row.key,
+                                           .value = row.value,
+                                           .create_revision = row.create_revision,
+                                           .mod_revision = change_revision(row.change),
+                                           .version = row.version,
+                                           .lease = row.lease};
+            result_add(part, &pair, false);
+            w->s->key_count++;
+            note_gap(w, row.key);
+        }
+    }
+    return OK;
+}
+
+static enum err copy_range(struct salvage *s, const struct salvage_range *range, struct kv_snapshot *copy,
+                           struct problem *problem)
+{
+    struct walk w = {.s = s, .range = range};
+    enum err error = sound_rows_open(&w.rows, s->data_dir, range->group, range->generation, problem);
+    note_gap(&w, bytes_view(&range->from));
+    error = error == OK ? sound_rows_seek(&w.rows, TABLE_CURRENT, bytes_view(&range->from)) : error;
+    for (bool done = false; error == OK && !done;) {
+        struct result *part = result_create();
+        part->revision = s->revision;
+        part->partial = true;
+        error = read_part(&w, part, &done);
+        error = error == OK ? kv_snapshot_fill(copy, part) : error;
+        result_free(&part);
+    }
+    if (error != OK) {
+        problem_set(problem, "the keys of %s/group-%" PRIu32 " cannot be copied: %s", s->data_dir, range->group,
+                    err_text(error));
+    }
+    sound_rows_close(&w.rows);
+    buffer_free(&w.saved);
+    return error;
+}
+
+/* A lease that is damaged counts as unknown (kv_snapshot_facts). */
+static enum err read_leases(struct sound_rows *rows, struct kv_batch *batch)
+{
+    const union kv_cell *cells = rows->cursor.cells;
+    enum err error = sound_rows_seek(rows, TABLE_LEASES, view_of(NULL, 0));
+    while (error == OK && (error = sound_rows_next(rows)) == OK) {
+        const struct kv_lease lease = {(int64_t)cells[0].number, (int64_t)cells[1].number, cells[2].number,
+                                       cells[3].number};
+        kv_batch_add_lease(batch, &lease, false);
+    }
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
+/* *whole: no row is damaged or missing. */
+static enum err read_system(struct sound_rows *rows, const struct kv_state *state, struct kv_batch *batch, bool *whole)
+{
+    rows->skipped = false;
+    enum err error = seek_system(rows);
+    while (error == OK && (error = sound_rows_next(rows)) == OK) {
+        kv_batch_add_system(batch, rows->cursor.cells[0].bytes, rows->cursor.cells[1].bytes, false);
+    }
+    *whole = !rows->skipped && (!state->has_checksums || batch->system_count == state->system_count);
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
+/* Writes all of group 0 except for the keys into a new table, KV_GENERATION_EMPTY. So the backup has no page of a damaged file. */
+static enum err make_base(struct salvage *s, struct problem *problem)
+{
+    struct sound_rows rows;
+    struct kv_meta meta = {0};
+    struct kv_state state = {0};
+    struct kv_writer *writer = NULL;
+    struct kv_batch *batch = mem_zalloc(sizeof(*batch));
+    bool whole = true;
+    enum err error = sound_rows_open(&rows, s->data_dir, 0, s->generation, problem);
+    error = error == OK ? sound_rows_meta(&rows, &meta, &state) : error;
+    error = error == OK ? read_leases(&rows, batch) : error;
+    s->lacks_leases = rows.skipped || (state.has_checksums && batch->lease_count != state.lease_count);
+    error = error == OK ? read_system(&rows, &state, batch, &whole) : error;
+    if (!whole) { /* a part of the rights could allow too much */
+        s->lacks_users = true;
+        batch->system.size = batch->system_count = 0;
+    }
+    meta.configuration.feature_level = MAX(meta.configuration.feature_level, (unsigned)FEATURE_LEVEL_PARTITIONS);
+    batch->members = mem_dup(&meta.configuration, sizeof(meta.configuration));
+    batch->applied_index = meta.applied_index;
+    batch->applied_term = meta.applied_term;
+    batch->cluster_time_us = meta.cluster_time_us;
+    batch->revision = s->revision;
+    batch->number = 1;
+    error = error == OK ? kv_writer_open(s->data_dir, 0, KV_GENERATION_EMPTY, &writer, &meta, problem) : error;
+    error = error == OK ? kv_writer_write(writer, batch) : error;
+    kv_writer_close(&writer);
+    kv_batch_free(&batch);
+    sound_rows_close(&rows);
+    return error;
+}
+
+enum err salvage_copy(struct salvage *s, struct kv_snapshot **out, struct problem *problem)
+{
+    enum err error = make_base(s, problem);
+    error = error == OK ? kv_snapshot_begin(s->data_dir, 0, KV_GENERATION_EMPTY, 0, out, problem) : error;
+    for (bool done = false; error == OK && !done;) {
+        error = kv_snapshot_step(*out, COPY_PAGES, &done);
+    }
+    error = error == OK ? kv_generation_remove(s->data_dir, 0, KV_GENERATION_EMPTY) : error;
+    for (size_t i = 0; error == OK && i < s->count; i++) {
+        error = s->ranges[i].missing ? OK : copy_range(s, &s->ranges[i], *out, problem);
+    }
+    error = error == OK ? kv_snapshot_fill(*out, &(struct result){.revision = s->revision}) : error;
+    if (error != OK && problem->text[0] == '\0') {
+        problem_set(problem, "the backup cannot be made in %s: %s", s->data_dir, err_text(error));
+    }
+    return error;
+}

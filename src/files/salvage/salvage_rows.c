@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* salvage_rows.c: see salvage_rows.h. */
+#include "salvage_rows.h"
+
+#include "store/kv/kv_schema.h"
+
+#define SALVAGE_CACHE_KIB 8192
+#define SEARCH_BYTES      64 /* of a key, by which the first key after a damaged page is searched */
+
+enum err sound_rows_open(struct sound_rows *r, const char *data_dir, uint32_t group, uint64_t generation,
+                         struct problem *problem)
+{
+    char *path = NULL;
+    *r = (struct sound_rows){.history = {.db = &r->db, .table = TABLE_HISTORY}};
+    enum err error = kv_path(data_dir, group, generation, &path);
+    error = error == OK ? kv_connect(&r->db, path, "kv.db", SALVAGE_CACHE_KIB, problem) : error;
+    mem_free(path);
+    return error;
+}
+
+void sound_rows_close(struct sound_rows *r)
+{
+    db_close(&r->db);
+    kv_cursor_free(&r->cursor);
+    buffer_free(&r->last);
+}
+
+enum err sound_rows_meta(struct sound_rows *r, struct kv_meta *out, struct kv_state *state)
+{
+    int64_t last_change = 0;
+    enum err error = kv_meta_read(&r->db, out, state);
+    if (error != ERR_CORRUPT) {
+        return error;
+    }
+    r->db.failed = false;
+    error = db_number(&r->db, "SELECT coalesce(max(change), 0) FROM history", &last_change);
+    *state = (struct kv_state){0};
+    *out = (struct kv_meta){.applied_index = 1,
+                            .applied_term = 1,
+                            .revision = MAX(change_revision((uint64_t)last_change), 1),
+                            .configuration.feature_level = (unsigned)(r->db.format - DB_FORMAT_0_1)};
+    return error;
+}
+
+enum err sound_rows_seek(struct sound_rows *r, enum kv_table table, struct view start)
+{
+    kv_cursor_end(&r->cursor);
+    kv_cursor_free(&r->cursor);
+    r->cursor = (struct kv_cursor){.db = &r->db, .table = table, .ignores_row_before = true};
+    r->last.size = 0;
+    buffer_append(&r->last, start.data, start.size);
+    const union kv_cell first_lease = {(uint64_t)INT64_MIN}, key = {.bytes = start};
+    return kv_cursor_seek(&r->cursor, table == TABLE_LEASES ? first_lease : key);
+}
+
+/* Passes damaged rows. ERR_CORRUPT: SQLite has met a damaged page. */
+static enum err step(struct sound_rows *r)
+{
+    enum err error = OK;
+    r->db.failed = false;
+    while ((error = kv_cursor_next(&r->cursor)) == ERR_CORRUPT && !r->db.failed) {
+        r->skipped = true;
+    }
+    return error;
+}
+
+/* Searches for r->last with this byte at its end. */
+static enum err step_from(struct sound_rows *r, unsigned byte)
+{
+    r->last.data[r->last.size - 1] = (uint8_t)byte;
+    kv_cursor_end(&r->cursor);
+    enum err error = kv_cursor_seek(&r->cursor, (union kv_cell){.bytes = view_of(r->last.data, r->last.size)});
+    return error == OK ? step(r) : error;
+}
+
+/* The first byte from `first` on for which the search works. UINT8_MAX + 1: none. */
+static unsigned first_working(struct sound_rows *r, unsigned first)
+{
+    while (first <= UINT8_MAX && step_from(r, first) == ERR_CORRUPT) {
+        first++;
+    }
+    return first;
+}
+
+/*
+ * A search fails for all keys that belong into a damaged page. So this looks for the least key after r->last for which it works:
+ * with ever shorter beginnings of r->last until one works, and then byte by byte just before that one.
+ */
+static enum err pass_page(struct sound_rows *r)
+{
+    struct buffer found = {0};
+    unsigned byte = UINT8_MAX + 1;
+    for (r->last.size = MIN(r->last.size, (size_t)SEARCH_BYTES); r->last.size > 0; r->last.size--) {
+        byte = first_working(r, r->last.data[r->last.size - 1] + 1U);
+        if (byte <= UINT8_MAX) {
+            break;
+        }
+    }
+    if (r->last.size == 0) {
+        return ERR_NOT_FOUND;
+    }
+    do {
+        if (byte <= UINT8_MAX) {
+            found.size = 0;
+            buffer_append(&found, r->last.data, r->last.size);
+        }
+        r->last.data[r->last.size - 1] = (uint8_t)(byte - 1);
+        buffer_u8(&r->last, 0);
+        byte = first_working(r, 0);
+    } while (byte > 0 && r->last.size <= SEARCH_BYTES);
+    buffer_free(&r->last);
+    r->last = found;
+    ASSERT(found.data != NULL);
+    return step_from(r, found.data[found.size - 1]);
+}
+
+enum err sound_rows_next(struct sound_rows *r)
+{
+    bool has_keys = r->cursor.table != TABLE_LEASES;
+    enum err error = step(r);
+    if (error == ERR_CORRUPT) {
+        r->skipped = true;
+        buffer_u8(&r->last, 0);
+        error = has_keys ? pass_page(r) : ERR_NOT_FOUND;
+    }
+    if (error == OK && has_keys) {
+        r->last.size = 0;
+        buffer_append(&r->last, r->cursor.cells[0].bytes.data, r->cursor.cells[0].bytes.size);
+    }
+    return error;
+}
+
+enum err sound_rows_history(struct sound_rows *r, const struct kv_current *of, struct kv_history *out)
+{
+    kv_cursor_end(&r->history);
+    enum err error = kv_cursor_find(&r->history, (union kv_cell){of->change});
+    *out = kv_cursor_history(&r->history);
+    return error == ERR_CORRUPT || (error == OK && !view_equal(out->key, of->key)) ? ERR_NOT_FOUND : error;
+}

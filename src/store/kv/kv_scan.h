@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* kv_scan.h: scans of copies and backups, for src/store. The rest is in kv_check.h. */
+#ifndef HOLDFAST_STORE_KV_SCAN_H
+#define HOLDFAST_STORE_KV_SCAN_H
+
+#include "store/db.h"
+#include "kv_check.h"
+
+/* A scan on a connection that the caller keeps open until kv_scan_close. It does not bypass the kernel's cache. */
+struct kv_scan *kv_scan_on(struct db *db, uint64_t structure_bytes_max);
+
+#endif

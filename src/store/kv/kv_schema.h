@@ -1,0 +1,447 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv_schema.h: the tables of kv-<generation>.db, and the path of the file. Operators read these tables and views
+ * (docs/inspect.md), so any change to them is a new format.
+ *
+ *   current     the newest state of each key: small rows in key order. A deleted key stays as a tombstone until
+ *               compaction
+ *   history     every revision, appended in the order of changes. previous_change links a key's revisions, jump_change
+ *               skips several of them (docs/decisions/0010). Since format 5 it is a view of history_rows and history_tails
+ *               (kv_tails.h). Code reads the view, and writes to the table that kv_history_table names
+ *   leases      the existing leases, with times in cluster time. The keys of a lease are found through an index on
+ *               current.lease
+ *   meta        one row: up to which log entry the table is current. Written in the same transaction as the data
+ *               (trap 18). compact_progress: up to this change, history is free of rows that compaction removes.
+ *               Since format 5 it has the digest (digests.h), and what shows damage in the small tables: the numbers of
+ *               leases and system rows, and a checksum of the members. lacks_checksums: see kv_rows.h
+ *   members     the configuration as of meta.applied_index (trap 44). removed_members: ids of former members, which
+ *               never come back (trap 42). declared_members: members that are to be added
+ *   system      what the state machine remembers beside the keys, by name (src/kv/system.h). Only since format 4
+ *   wish        one row: the membership policy: how many members should vote (0: automatic), and after how many seconds
+ *               of silence a voter is replaced
+ *
+ * change is revision << 20 | order within the revision. It is one integer, so that history is a rowid table.
+ *
+ * Format 2 added leases and the compaction of history. Its new parts are macros of their own, so that a new file and an
+ * upgraded one are made from the same text. Format 3 comes with feature level 1 (feature.h), format 4 with level 2,
+ * format 5 with level 3.
+ */
+#ifndef HOLDFAST_STORE_KV_SCHEMA_H
+#define HOLDFAST_STORE_KV_SCHEMA_H
+
+#include "base.h"
+#include "store/db.h"
+#include "kv_table.h"
+#include "store/log/log_schema.h"
+#include "stamp.h"
+
+#define KV_COPY_SYNC_BYTES (8u << 20) /* a growing copy is synced each time this much was written */
+
+/* Absolute path of the group's table in data_dir; free with mem_free. ERR_IO. */
+MUST_USE enum err kv_path(const char *data_dir, uint32_t group, uint64_t generation, char **out);
+/* Path of the file that describes the source of a partly received table. While it exists, the file at kv_path is
+ * incomplete. */
+MUST_USE enum err kv_part_path(const char *data_dir, uint32_t group, uint64_t generation, char **out);
+
+/* Opens the table at `path` for reading. Waits a moment if another process recovers the WAL. name: of the file, for
+ * messages. Errors and problem are those of db_open. */
+MUST_USE enum err kv_connect(struct db *db, const char *path, const char *name, int cache_kib, struct problem *problem);
+
+/* The table with the rows of `history`. has_tails: the file has format 5 or later. */
+static inline const char *kv_history_table(bool has_tails)
+{
+    return has_tails ? "history_rows" : "history";
+}
+
+_Static_assert(CHANGE_SUB_BITS == 20, "the views kv_readable and history_readable contain this number");
+_Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains this number");
+
+/* One clause of SQL per line. */
+/* clang-format off */
+
+#define KV_META_CLUSTER_TIME     "cluster_time_us INTEGER NOT NULL DEFAULT 0"
+#define KV_META_COMPACT_PROGRESS "compact_progress INTEGER NOT NULL DEFAULT 0"
+
+#define KV_LEASES                                                                                \
+    "CREATE TABLE leases("                                                                       \
+    " lease_id INTEGER PRIMARY KEY,"                                                             \
+    " ttl_s INTEGER NOT NULL,"                                                                   \
+    " deadline_us INTEGER NOT NULL,"                                                             \
+    " granted_us INTEGER NOT NULL);"                                                             \
+                                                                                                 \
+    "CREATE INDEX current_lease ON current(lease) WHERE lease <> 0;"                             \
+                                                                                                 \
+    "CREATE VIEW leases_readable AS"                                                             \
+    " SELECT printf('%016x', lease_id) AS lease_hex,"                                            \
+    " ttl_s,"                                                                                    \
+    " (deadline_us - (SELECT cluster_time_us FROM meta)) / 1000000 AS left_s,"                   \
+    " (SELECT count(*) FROM current c WHERE c.lease = l.lease_id AND c.lease <> 0) AS key_count" \
+    " FROM leases l"                                                                             \
+    " ORDER BY deadline_us;"
+
+#define KV_MEMBERS_LEAVING  "leaving INTEGER NOT NULL DEFAULT 0"
+#define KV_MEMBERS_ADDED_AS "added_as INTEGER NOT NULL DEFAULT 0"
+
+#define KV_WISH                                \
+    "CREATE TABLE wish("                       \
+    " one INTEGER PRIMARY KEY CHECK(one = 1)," \
+    " voters INTEGER NOT NULL,"                \
+    " heal_after_s INTEGER NOT NULL,"          \
+    " paused INTEGER NOT NULL);"               \
+                                               \
+    "CREATE TABLE declared_members("           \
+    " position INTEGER PRIMARY KEY,"           \
+    " member_id INTEGER NOT NULL UNIQUE,"      \
+    " peer TEXT NOT NULL,"                     \
+    " learner INTEGER NOT NULL);"
+
+#define KV_REMOVED_MEMBERS           \
+    "CREATE TABLE removed_members("  \
+    " position INTEGER PRIMARY KEY," \
+    " member_id INTEGER NOT NULL UNIQUE);"
+
+#define KV_MEMBERS_READABLE                                \
+    "CREATE VIEW members_readable AS"                      \
+    " SELECT name,"                                        \
+    " printf('%016x', member_id) AS member_id_hex,"        \
+    " peer,"                                               \
+    " client,"                                             \
+    " CASE"                                                \
+    " WHEN leaving THEN 'leaving'"                         \
+    " WHEN voter_incoming AND voter_outgoing THEN 'voter'" \
+    " WHEN voter_incoming THEN 'becoming a voter'"         \
+    " WHEN voter_outgoing THEN 'becoming a learner'"       \
+    " ELSE 'learner' END AS role"                          \
+    " FROM members"                                        \
+    " ORDER BY position;"
+
+/* From format 1 to 2. */
+#define KV_UPGRADE_1                                            \
+    "ALTER TABLE meta ADD COLUMN " KV_META_CLUSTER_TIME ";"     \
+    "ALTER TABLE meta ADD COLUMN " KV_META_COMPACT_PROGRESS ";" \
+    KV_LEASES                                                   \
+    "ALTER TABLE members ADD COLUMN " KV_MEMBERS_LEAVING ";"    \
+    KV_REMOVED_MEMBERS                                          \
+    "ALTER TABLE members ADD COLUMN " KV_MEMBERS_ADDED_AS ";"   \
+    "DROP VIEW members_readable;"                               \
+    KV_MEMBERS_READABLE                                         \
+    KV_WISH                                                     \
+    "INSERT INTO wish SELECT 1, count(*), 60, 0 FROM members WHERE voter_incoming;"
+
+/* From format 2 to 3, once the cluster has agreed on feature level 1. */
+#define KV_UPGRADE_2 "ALTER TABLE members ADD COLUMN draining INTEGER NOT NULL DEFAULT 0;"
+
+#define KV_SYSTEM_READABLE(condition)                                \
+    "CREATE VIEW system_readable AS"                                 \
+    " SELECT " SQL_PRINTABLE("name") " AS name,"                     \
+    " " SQL_PRINTABLE("value") " AS value"                           \
+    " FROM system"                                                   \
+    " WHERE substr(name, 1, 10) <> CAST('auth/user/' AS BLOB)" condition \
+    " ORDER BY 1;"
+
+/* From format 3 to 4, with feature level 2. */
+#define KV_UPGRADE_3                                                       \
+    "CREATE TABLE system("                                                 \
+    " name BLOB PRIMARY KEY,"                                              \
+    " value BLOB NOT NULL) WITHOUT ROWID;"                                 \
+                                                                           \
+    KV_SYSTEM_READABLE("")                                                 \
+                                                                           \
+    "CREATE VIEW users_readable AS"                                        \
+    " SELECT " SQL_PRINTABLE("substr(name, 11)") " AS name,"               \
+    " json_extract(CAST(value AS TEXT), '$.roles') AS roles,"              \
+    " json_extract(CAST(value AS TEXT), '$.hash') <> '' AS has_password"   \
+    " FROM system"                                                         \
+    " WHERE substr(system.name, 1, 10) = CAST('auth/user/' AS BLOB);"      \
+                                                                           \
+    "CREATE VIEW roles_readable AS"                                        \
+    " SELECT " SQL_PRINTABLE("substr(s.name, 11)") " AS name,"             \
+    " CASE json_extract(p.value, '$.access') WHEN 1 THEN 'read'"           \
+    "  WHEN 2 THEN 'write' WHEN 3 THEN 'readwrite' END AS access,"         \
+    " json_quote(json_extract(p.value, '$.key')) AS key,"                  \
+    " json_quote(json_extract(p.value, '$.range_end')) AS range_end"       \
+    " FROM system s"                                                       \
+    " LEFT JOIN json_each(CAST(s.value AS TEXT)) p"                        \
+    " WHERE substr(s.name, 1, 10) = CAST('auth/role/' AS BLOB);"           \
+                                                                           \
+    "CREATE TABLE partitions("                                             \
+    " position INTEGER PRIMARY KEY,"                                       \
+    " name TEXT NOT NULL,"                                                 \
+    " group_id INTEGER NOT NULL,"                                          \
+    " first_key BLOB NOT NULL,"                                            \
+    " end_key BLOB NOT NULL,"                                              \
+    " voters INTEGER NOT NULL,"                                            \
+    " nodes TEXT NOT NULL);"                                               \
+                                                                           \
+    "CREATE VIEW partitions_readable AS"                                   \
+    " SELECT name, group_id, " SQL_PRINTABLE("first_key") " AS first_key," \
+    " " SQL_PRINTABLE("end_key") " AS end_key,"                            \
+    " CASE voters WHEN 0 THEN 'as the cluster' ELSE voters END AS voters," \
+    " CASE nodes WHEN '' THEN 'any' ELSE nodes END AS nodes"               \
+    " FROM partitions"                                                     \
+    " ORDER BY position;"                                                  \
+                                                                           \
+    "CREATE VIEW ranges_readable AS"                                       \
+    " SELECT " SQL_PRINTABLE("substr(name, 7)") " AS first_key,"           \
+    " " SQL_PRINTABLE("value") " AS end_key"                               \
+    " FROM system"                                                         \
+    " WHERE name >= CAST('range/' AS BLOB)"                                \
+    " AND name < CAST('range0' AS BLOB)"                                   \
+    " ORDER BY name;"
+
+/* These need kv_rows_add_function. */
+#define KV_HISTORY_CHECKSUM \
+    "checksum(change, key, create_revision, version, lease, deleted, previous_change, jump_change, value)"
+#define KV_CURRENT_CHECKSUM "checksum(key, change, create_revision, version, lease, depth, deleted)"
+
+/* Two statements that add a key to a table without history. kv_fill_bind binds ?1 to ?5 of each, and ?6 is the value.
+ * The first one follows INSERT INTO and the table. */
+#define KV_FILL_HISTORY          " SELECT next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6"
+#define KV_FILL_HISTORY_CHECKSUM ", checksum(next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6), 0"
+#define KV_FILL_HISTORY_END \
+    " FROM (SELECT coalesce(max(change) + 1, ?1) AS next FROM history WHERE change BETWEEN ?1 AND ?1 + 1048575)"
+#define KV_FILL_CURRENT          "REPLACE INTO current VALUES(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0"
+#define KV_FILL_CURRENT_CHECKSUM ", checksum(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0)"
+struct key_value;
+void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
+
+/* For a file whose tables leases, system and meta were changed by plain SQL. Their rows must be known to be sound. */
+#define KV_RENEW_CHECKSUMS                                                                                  \
+    "UPDATE leases SET checksum = checksum(lease_id, ttl_s, deadline_us, granted_us) WHERE checksum IS NULL;" \
+    "UPDATE system SET checksum = checksum(name, value) WHERE checksum IS NULL;"                            \
+    "UPDATE meta SET lease_count = (SELECT count(*) FROM leases), system_count = (SELECT count(*) FROM system);" \
+    "UPDATE meta SET checksum = checksum(one, applied_index, applied_term, revision, compact_revision, cluster_id," \
+    " cluster_time_us, compact_progress, digest, lease_count, system_count, lacks_checksums, members_checksum);"
+
+/* The marks of src/kv/times.h. They are many, so system_readable leaves them out. */
+#define KV_IS_MARK "name > CAST('time/' AS BLOB) AND name < CAST('time0' AS BLOB)"
+#define KV_MARK_MS_0_3 "CAST(value AS INTEGER)"
+#define KV_MARK_MS     "CAST(value AS INTEGER) % 10000000000000" /* stamp_time_ms */
+#define KV_TIME_TEXT(ms) "strftime('%Y-%m-%d %H:%M:%S', " ms " / 1000, 'unixepoch')"
+#define KV_TIME_OF(revision, ms) \
+    "SELECT " KV_TIME_TEXT(ms) " FROM system" \
+    " WHERE name >= CAST(printf('time/%013d', " revision ") AS BLOB) AND name < CAST('time0' AS BLOB)" \
+    " AND " revision " > (SELECT revision FROM times_readable LIMIT 1)" \
+    " ORDER BY name LIMIT 1"
+#define KV_TIMES(ms) \
+    "CREATE VIEW times_readable AS" \
+    " SELECT CAST(substr(name, 6) AS INTEGER) AS revision," \
+    " " KV_TIME_TEXT(ms) " AS time_utc," \
+    " " ms " AS time_ms" \
+    " FROM system WHERE " KV_IS_MARK " ORDER BY name;" \
+    \
+    "CREATE VIEW history_times AS" \
+    " SELECT (" KV_TIME_OF("h.revision", ms) ") AS time_utc, h.*" \
+    " FROM history_readable h;" \
+    \
+    "DROP VIEW IF EXISTS system_readable;" \
+    KV_SYSTEM_READABLE(" AND NOT (" KV_IS_MARK ")")
+
+/* of_keys, of_history: further conditions. */
+#define KV_KEY_VIEWS(more_columns, of_keys, of_history) \
+    "CREATE VIEW kv_readable AS" \
+    " SELECT " SQL_PRINTABLE("c.key") " AS key," \
+    " " SQL_PRINTABLE("h.value") " AS value," \
+    " c.create_revision," \
+    " c.change >> 20 AS mod_revision," \
+    " c.version," \
+    " printf('%016x', c.lease) AS lease_hex" more_columns \
+    " FROM current c" \
+    " JOIN history h ON h.change = c.change" \
+    " WHERE c.deleted = 0" of_keys \
+    " ORDER BY c.key;" \
+    \
+    "CREATE VIEW history_readable AS" \
+    " SELECT change >> 20 AS revision," \
+    " change & 1048575 AS sub," \
+    " " SQL_PRINTABLE("key") " AS key," \
+    " CASE deleted WHEN 0 THEN 'put' ELSE 'delete' END AS event," \
+    " " SQL_PRINTABLE("value") " AS value," \
+    " create_revision," \
+    " version," \
+    " printf('%016x', lease) AS lease_hex," \
+    " change," \
+    " previous_change" more_columns \
+    " FROM history" of_history \
+    " ORDER BY change;"
+
+#define KV_STATUS(more_columns) \
+    "CREATE VIEW status AS" \
+    " SELECT printf('%016x', cluster_id) AS cluster_id_hex," \
+    " applied_index," \
+    " applied_term," \
+    " revision," \
+    " compact_revision," \
+    " (SELECT count(*) FROM members) AS member_count" more_columns \
+    " FROM meta;"
+
+/* The rows of src/kv/group/ranges.h. During a split or merge a file also has rows of keys that its group does not serve. */
+#define KV_HAS_ROW(name) "EXISTS(SELECT 1 FROM system WHERE name = CAST(" name " AS BLOB))"
+#define KV_IS_RANGE      "name >= CAST('range/' AS BLOB) AND name < CAST('range0' AS BLOB)"
+#define KV_SERVES(key) \
+    "(NOT " KV_HAS_ROW("'ranges'") " OR EXISTS(SELECT 1 FROM system s WHERE " KV_IS_RANGE \
+    " AND " key " >= substr(name, 7) AND (s.value = x'' OR " key " < s.value)))"
+#define KV_NOTE ", CASE WHEN " KV_HAS_ROW("'ranges'") " THEN 'one group only; see holdfastctl sql' END AS note"
+
+/* Only group 0 knows the times of a lease, and its row lease/ID says that other groups may have keys (src/kv/group/group_lease.h).
+ * A row only for the note would count as a key. So `status` has the note, too, for a group without keys. */
+#define KV_VIEWS_OF_A_GROUP \
+    "DROP VIEW IF EXISTS status;" \
+    KV_STATUS(KV_NOTE) \
+    \
+    "DROP VIEW IF EXISTS kv_readable;" \
+    "DROP VIEW IF EXISTS history_readable;" \
+    KV_KEY_VIEWS(KV_NOTE, " AND " KV_SERVES("c.key"), " WHERE " KV_SERVES("history.key")) \
+    \
+    "DROP VIEW IF EXISTS leases_readable;" \
+    "CREATE VIEW leases_readable AS" \
+    " SELECT printf('%016x', lease_id) AS lease_hex," \
+    " CASE WHEN has_times THEN ttl_s END AS ttl_s," \
+    " CASE WHEN has_times THEN max(0, deadline_us - cluster_time_us) / 1000000 END AS left_s," \
+    " CASE WHEN NOT " KV_HAS_ROW("printf('lease/%llu', lease_id)") " THEN (SELECT count(*) FROM current c" \
+    "  WHERE c.lease = lease_id AND c.lease <> 0 AND " KV_SERVES("c.key") ") END AS key_count" \
+    KV_NOTE \
+    " FROM leases, meta, (SELECT " KV_HAS_ROW("'map'") " OR NOT " KV_HAS_ROW("'ranges'") " AS has_times)" \
+    " WHERE has_times OR key_count > 0" \
+    " ORDER BY deadline_us;"
+
+/* The checksum covers the whole value. With legacy_alter_table, other views go on to read `history`. */
+#define KV_TAILS \
+    "PRAGMA legacy_alter_table=ON; ALTER TABLE history RENAME TO history_rows;" \
+    "ALTER TABLE history_rows ADD COLUMN has_tail INTEGER DEFAULT 0;" \
+    "CREATE TABLE history_tails(change INTEGER PRIMARY KEY, tail BLOB NOT NULL);" \
+    "CREATE VIEW history AS" \
+    " SELECT change, key, create_revision, version, lease, deleted, previous_change, jump_change," \
+    " CASE WHEN has_tail THEN CAST(value || (SELECT tail FROM history_tails WHERE change = h.change) AS BLOB) ELSE value END AS value," \
+    " checksum" \
+    " FROM history_rows h;"
+
+/* A row p for each permission of each role s, and one for a role without any. */
+#define KV_FROM_PERMISSIONS \
+    " FROM (SELECT substr(name, 11) AS role, value FROM system" \
+    "  WHERE substr(name, 1, 10) = CAST('auth/role/' AS BLOB)" \
+    "  UNION ALL SELECT substr(name, 11, length(name) - 75), value FROM system" \
+    "  WHERE substr(name, 1, 10) = CAST('auth/rule/' AS BLOB)) s" \
+    " LEFT JOIN json_each(CAST(s.value AS TEXT)) p;"
+
+/* From format 4 to 5, with feature level 3: rows have checksums, values have tails, members have zones, revisions have times,
+ * and a permission of a large role has a row of its own (auth_rows.c). */
+#define KV_UPGRADE_4 \
+    "ALTER TABLE members ADD COLUMN zone TEXT NOT NULL DEFAULT '';" \
+    "ALTER TABLE members ADD COLUMN leader_priority INTEGER NOT NULL DEFAULT 1;" \
+    "ALTER TABLE members ADD COLUMN joined_as INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE wish ADD COLUMN remove_after_s INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE partitions ADD COLUMN replicas INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE history ADD COLUMN checksum INTEGER;" \
+    KV_TAILS \
+    "ALTER TABLE current ADD COLUMN checksum INTEGER;" \
+    "ALTER TABLE leases ADD COLUMN checksum INTEGER;" \
+    "ALTER TABLE system ADD COLUMN checksum INTEGER;" \
+    "ALTER TABLE meta ADD COLUMN digest INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE meta ADD COLUMN lease_count INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE meta ADD COLUMN system_count INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE meta ADD COLUMN lacks_checksums INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE meta ADD COLUMN members_checksum INTEGER NOT NULL DEFAULT 0;" \
+    "ALTER TABLE meta ADD COLUMN checksum INTEGER;" \
+    "UPDATE meta SET lacks_checksums = EXISTS(SELECT 1 FROM history) OR EXISTS(SELECT 1 FROM current);" \
+    KV_RENEW_CHECKSUMS \
+    KV_VIEWS_OF_A_GROUP \
+    KV_TIMES(KV_MARK_MS_0_3) \
+    "DROP VIEW IF EXISTS roles_readable;" \
+    "CREATE VIEW roles_readable AS" \
+    " SELECT " SQL_PRINTABLE("s.role") " AS name," \
+    " CASE json_extract(p.value, '$.access') WHEN 1 THEN 'read'" \
+    "  WHEN 2 THEN 'write' WHEN 3 THEN 'readwrite' END AS access," \
+    " json_quote(json_extract(p.value, '$.key')) AS key," \
+    " json_quote(json_extract(p.value, '$.range_end')) AS range_end" \
+    KV_FROM_PERMISSIONS
+
+#define KV_OF_USER(field) "(SELECT j.value FROM json_each(CAST(system.value AS TEXT)) j WHERE j.key = '" field "')"
+
+/* A permission is {"access":3,"key":KEY,"range_end":END}, so its access is at 11, and KEY begins at 19. Inside of KEY, each quote has
+ * a backslash before it. So the first match is the end of KEY. */
+#define KV_AFTER_KEY "instr(p.value, ',\"range_end\":')"
+
+/* From format 5 to 6, with feature level 4: the views of users and roles give the same rows, also with trusted_schema=OFF.
+ * Of the JSON functions, SQLite 3.40 then allows only json_each in a view. Marks hold stamps, of which the views show the time. */
+#define KV_UPGRADE_5 \
+    "DROP VIEW IF EXISTS history_times;" \
+    "DROP VIEW IF EXISTS times_readable;" \
+    KV_TIMES(KV_MARK_MS) \
+    \
+    "DROP VIEW IF EXISTS users_readable;" \
+    "CREATE VIEW users_readable AS" \
+    " SELECT " SQL_PRINTABLE("substr(name, 11)") " AS name," \
+    " " KV_OF_USER("roles") " AS roles," \
+    " " KV_OF_USER("hash") " <> '' AS has_password" \
+    " FROM system" \
+    " WHERE substr(system.name, 1, 10) = CAST('auth/user/' AS BLOB);" \
+    \
+    "DROP VIEW IF EXISTS roles_readable;" \
+    "CREATE VIEW roles_readable AS" \
+    " SELECT " SQL_PRINTABLE("s.role") " AS name," \
+    " CASE substr(p.value, 11, 1) WHEN '1' THEN 'read' WHEN '2' THEN 'write' WHEN '3' THEN 'readwrite' END AS access," \
+    " coalesce(substr(p.value, 19, " KV_AFTER_KEY " - 19), 'null') AS key," \
+    " coalesce(rtrim(substr(p.value, " KV_AFTER_KEY " + length(',\"range_end\":')), '}'), 'null') AS range_end" \
+    KV_FROM_PERMISSIONS
+
+#define KV_SCHEMA                                                                                \
+    "CREATE TABLE meta("                                                                         \
+    " one INTEGER PRIMARY KEY CHECK(one = 1),"                                                   \
+    " applied_index INTEGER NOT NULL,"                                                           \
+    " applied_term INTEGER NOT NULL,"                                                            \
+    " revision INTEGER NOT NULL,"                                                                \
+    " compact_revision INTEGER NOT NULL,"                                                        \
+    " cluster_id INTEGER NOT NULL,"                                                              \
+    " " KV_META_CLUSTER_TIME ","                                                                 \
+    " " KV_META_COMPACT_PROGRESS ");"                                                            \
+    "INSERT INTO meta(one, applied_index, applied_term, revision, compact_revision, cluster_id)" \
+    " VALUES(1, 0, 0, 1, 0, 0);"                                                                 \
+                                                                                                 \
+    "CREATE TABLE members("                                                                      \
+    " position INTEGER PRIMARY KEY,"                                                             \
+    " member_id INTEGER NOT NULL UNIQUE,"                                                        \
+    " name TEXT NOT NULL,"                                                                       \
+    " peer TEXT NOT NULL,"                                                                       \
+    " client TEXT NOT NULL,"                                                                     \
+    " voter_incoming INTEGER NOT NULL,"                                                          \
+    " voter_outgoing INTEGER NOT NULL,"                                                          \
+    " " KV_MEMBERS_LEAVING ","                                                                   \
+    " " KV_MEMBERS_ADDED_AS ");"                                                                 \
+                                                                                                 \
+    KV_REMOVED_MEMBERS                                                                           \
+                                                                                                 \
+    KV_WISH                                                                                      \
+    "INSERT INTO wish VALUES(1, 0, 60, 0);"                                                      \
+                                                                                                 \
+    "CREATE TABLE current("                                                                      \
+    " key BLOB PRIMARY KEY,"                                                                     \
+    " change INTEGER NOT NULL,"                                                                  \
+    " create_revision INTEGER NOT NULL,"                                                         \
+    " version INTEGER NOT NULL,"                                                                 \
+    " lease INTEGER NOT NULL,"                                                                   \
+    " depth INTEGER NOT NULL,"                                                                   \
+    " deleted INTEGER NOT NULL) WITHOUT ROWID;"                                                  \
+                                                                                                 \
+    "CREATE TABLE history("                                                                      \
+    " change INTEGER PRIMARY KEY,"                                                               \
+    " key BLOB NOT NULL,"                                                                        \
+    " create_revision INTEGER NOT NULL,"                                                         \
+    " version INTEGER NOT NULL,"                                                                 \
+    " lease INTEGER NOT NULL,"                                                                   \
+    " deleted INTEGER NOT NULL,"                                                                 \
+    " previous_change INTEGER NOT NULL,"                                                         \
+    " jump_change INTEGER NOT NULL,"                                                             \
+    " value BLOB NOT NULL);"                                                                     \
+                                                                                                 \
+    KV_KEY_VIEWS("", "", "")                                                                     \
+                                                                                                 \
+    KV_MEMBERS_READABLE                                                                          \
+                                                                                                 \
+    KV_STATUS("")                                                                                \
+                                                                                                 \
+    KV_LEASES
+
+/* clang-format on */
+
+#endif

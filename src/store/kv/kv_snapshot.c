@@ -1,0 +1,407 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv_snapshot.c: copies a KV table as of one commit, page by page, while the table is being written.
+ *
+ * SQLite's backup interface copies from a connection that holds a read transaction. So commits of the writer neither
+ * change the copy nor make it start again.
+ *
+ * The copy is written without a journal, because it is not used until it is complete and synced. After a crash the next
+ * start removes it. At the end the copy leaves WAL mode. It is then a single file that any sqlite3 can open, also where
+ * it has no write permission.
+ *
+ * The copy is synced in small steps as it grows. On a journaling file system, the sync of any other file, the log's
+ * included, may have to wait for data written here. When the whole copy was synced at the end, a put took 370 ms (p99)
+ * instead of 80 ms.
+ *
+ * A scan checks the finished copy, so that damage does not spread to other members or to a backup.
+ *
+ * File names contain a slot number, not a log index. So the files that a crash left are found without listing a folder,
+ * which an SQLite VFS cannot do.
+ */
+#include "store/host_files.h"
+#include "kv_meta.h"
+#include "kv_scan.h"
+#include "kv_schema.h"
+#include "kv_snapshot.h"
+#include "store/vfs_file.h"
+#include "command.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define KV_SNAPSHOT_CACHE_KIB  1024
+#define KV_SNAPSHOT_SCAN_KIB   16384
+#define KV_SNAPSHOT_NAME_MAX   64
+#define KV_SNAPSHOT_ROOM_BYTES (UINT64_C(16) << 20) /* to stay free besides the copy */
+
+struct kv_snapshot {
+    struct db source; /* the table; the copy while it is scanned */
+    struct kv_scan *scan;
+    bool has_checksums;
+    sqlite3 *copy;
+    sqlite3_backup *backup;
+    char *path;
+    char *folder;
+    struct kv_snapshot_facts facts;
+    uint32_t unsynced_pages;
+    sqlite3_stmt *inserts[3]; /* while it is filled */
+    struct vfs_file *file;    /* opened when the copy is complete */
+};
+
+static enum err slot_path(const char *data_dir, uint32_t group, uint32_t slot, char **out)
+{
+    char name[KV_SNAPSHOT_NAME_MAX];
+    (void)snprintf(name, sizeof(name), "group-%" PRIu32 "/snapshot-%" PRIu32 ".db", group, slot);
+    return vfs_path(data_dir, name, out);
+}
+
+enum err kv_snapshot_remove(const char *data_dir, uint32_t group, uint32_t slot)
+{
+    char *path = NULL;
+    enum err error = slot_path(data_dir, group, slot, &path);
+    if (error == OK) {
+        error = db_files_remove(path);
+    }
+    mem_free(path);
+    return error;
+}
+
+/* errno must have been 0 before the call (vfs_no_room). */
+static enum err copy_error(int rc)
+{
+    if (vfs_no_room(rc)) {
+        return ERR_DISK_FULL;
+    }
+    switch (rc & 0xff) {
+    case SQLITE_OK:
+    case SQLITE_DONE:
+        return OK;
+    case SQLITE_BUSY:
+    case SQLITE_LOCKED:
+        return ERR_BUSY_FILE;
+    case SQLITE_CORRUPT:
+    case SQLITE_NOTADB:
+        return ERR_CORRUPT;
+    default:
+        return ERR_IO;
+    }
+}
+
+static enum err read_facts(struct kv_snapshot *s)
+{
+    struct kv_cursor meta = {.db = &s->source, .table = TABLE_META}, system = {.db = &s->source, .table = TABLE_SYSTEM};
+    struct kv_state state = {0};
+    struct kv_bounds bounds = {0};
+    int64_t pages = 0;
+    enum err error = db_execute(&s->source, "BEGIN");
+    error = error == OK ? kv_state_read(&meta, &state) : error;
+    error = error == OK ? kv_bounds_read(&system, &state, &bounds) : error;
+    error = error == OK ? db_number(&s->source, "PRAGMA page_count", &pages) : error;
+    s->has_checksums = state.has_checksums;
+    s->facts = (struct kv_snapshot_facts){.applied_index = state.applied_index,
+                                          .applied_term = state.applied_term,
+                                          .revision = state.revision,
+                                          .compact_revision = state.compact_revision,
+                                          .bytes = (uint64_t)pages * DB_PAGE_BYTES,
+                                          .partitioned = bounds.partitioned};
+    kv_bounds_free(&bounds);
+    kv_cursor_free(&system);
+    return error;
+}
+
+/* Checks that there is room for the whole copy, before the first page is written. */
+static enum err check_room(const struct kv_snapshot *s)
+{
+    uint64_t free_bytes = 0;
+    enum err error = host_free_bytes(s->folder, &free_bytes);
+    if (error == OK && free_bytes < s->facts.bytes + KV_SNAPSHOT_ROOM_BYTES) {
+        error = ERR_DISK_FULL;
+    }
+    return error;
+}
+
+static int copy_connect(struct kv_snapshot *s)
+{
+    errno = 0;
+    int rc = sqlite3_open_v2(s->path, &s->copy, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
+    if (rc == SQLITE_OK) {
+        (void)sqlite3_extended_result_codes(s->copy, 1);
+        /* an unfinished copy is thrown away, so it needs neither a journal nor SQLite's syncs */
+        rc = sqlite3_exec(s->copy, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF", NULL, NULL, NULL);
+    }
+    return rc;
+}
+
+static enum err copy_open(struct kv_snapshot *s)
+{
+    int rc = copy_connect(s);
+    if (rc != SQLITE_OK) {
+        return copy_error(rc);
+    }
+    s->backup = sqlite3_backup_init(s->copy, "main", s->source.handle, "main");
+    return s->backup != NULL ? OK : copy_error(sqlite3_errcode(s->copy));
+}
+
+enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t generation, uint32_t slot,
+                           struct kv_snapshot **out, struct problem *problem)
+{
+    struct kv_snapshot *s = mem_zalloc(sizeof(*s));
+    char *path = NULL;
+    problem->text[0] = '\0';
+    enum err error = kv_path(data_dir, group, generation, &path);
+    if (error == OK) {
+        error = slot_path(data_dir, group, slot, &s->path);
+    }
+    if (error == OK) {
+        s->folder = mem_strdup(data_dir);
+        error = kv_snapshot_remove(data_dir, group, slot);
+    }
+    if (error == OK) {
+        error = kv_connect(&s->source, path, "kv.db", KV_SNAPSHOT_CACHE_KIB, problem);
+    }
+    if (error == OK) {
+        error = read_facts(s);
+    }
+    if (error == OK) {
+        error = check_room(s);
+    }
+    if (error == OK) {
+        error = copy_open(s);
+    }
+    if (error != OK) {
+        if (problem->text[0] == '\0') {
+            problem_set(problem, "kv.db cannot be copied to snapshot-%" PRIu32 ".db: %s", slot, err_text(error));
+        }
+        kv_snapshot_close(&s);
+    } else {
+        *out = s;
+    }
+    mem_free(path);
+    return error;
+}
+
+static void sources_close(struct kv_snapshot *s)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(s->inserts); i++) {
+        (void)sqlite3_finalize(s->inserts[i]);
+        s->inserts[i] = NULL;
+    }
+    if (s->backup != NULL) {
+        (void)sqlite3_backup_finish(s->backup);
+        s->backup = NULL;
+    }
+    if (s->copy != NULL) {
+        (void)sqlite3_close(s->copy);
+        s->copy = NULL;
+    }
+    kv_scan_close(&s->scan);
+    db_close(&s->source);
+}
+
+/* The copied header still says WAL, like the original's. */
+static enum err leave_wal(const char *path)
+{
+    sqlite3 *copy = NULL;
+    errno = 0;
+    int rc = sqlite3_open_v2(path, &copy, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+    if (rc == SQLITE_OK) {
+        (void)sqlite3_extended_result_codes(copy, 1);
+        rc = sqlite3_exec(copy, "PRAGMA journal_mode=DELETE", NULL, NULL, NULL);
+    }
+    int closed = sqlite3_close(copy);
+    return copy_error(rc != SQLITE_OK ? rc : closed);
+}
+
+static enum err end_writing(struct kv_snapshot *s)
+{
+    int rc = sqlite3_backup_finish(s->backup);
+    s->backup = NULL;
+    enum err error = copy_error(rc);
+    sources_close(s);
+    return error == OK ? leave_wal(s->path) : error;
+}
+
+static enum err complete(struct kv_snapshot *s)
+{
+    sources_close(s);
+    enum err error = vfs_file_open_write(s->path, &s->file);
+    error = error == OK ? vfs_file_sync(s->file) : error;
+    return error == OK ? vfs_file_size(s->file, &s->facts.bytes) : error;
+}
+
+static enum err begin_scan(struct kv_snapshot *s)
+{
+    struct problem problem;
+    enum err error = end_writing(s);
+    error = error == OK ? kv_connect(&s->source, s->path, "copy of kv.db", KV_SNAPSHOT_SCAN_KIB, &problem) : error;
+    s->scan = error == OK ? kv_scan_on(&s->source, KV_STRUCTURE_FAST_BYTES) : NULL;
+    return error;
+}
+
+static enum err scan_some(struct kv_snapshot *s, uint32_t pages, bool *done)
+{
+    enum err error = OK;
+    uint64_t bytes = 0;
+    for (uint64_t all = 0; error == OK && !*done && all < (uint64_t)pages * DB_PAGE_BYTES; all += bytes) {
+        error = kv_scan_step(s->scan, &bytes, done);
+    }
+    error = error == OK && *done ? complete(s) : error;
+    *done = *done && error == OK;
+    return error;
+}
+
+static enum err sync_some(struct kv_snapshot *s, uint32_t pages)
+{
+    sqlite3_file *file = NULL;
+    s->unsynced_pages += pages;
+    if (s->unsynced_pages < KV_COPY_SYNC_BYTES / DB_PAGE_BYTES) {
+        return OK;
+    }
+    s->unsynced_pages = 0;
+    int rc = sqlite3_file_control(s->copy, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    if (rc == SQLITE_OK && file->pMethods != NULL) {
+        rc = file->pMethods->xSync(file, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY);
+    }
+    return copy_error(rc);
+}
+
+enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done)
+{
+    *done = false;
+    if (s->scan != NULL) {
+        return scan_some(s, pages, done);
+    }
+    ASSERT(s->backup != NULL);
+    errno = 0;
+    int rc = sqlite3_backup_step(s->backup, (int)pages);
+    return rc == SQLITE_OK ? sync_some(s, pages) : rc == SQLITE_DONE ? begin_scan(s) : copy_error(rc);
+}
+
+/* ---- the keys of all groups ---------------------------------------------------------------------- */
+
+/* The table counts as compacted at the revision. It lacks the deletions of that revision, so a watch can begin only after it. */
+static int fill_begin(struct kv_snapshot *s, int64_t revision)
+{
+    const struct {
+        const char *begin, *checksum, *end;
+    } inserts[] = {
+        {s->has_checksums ? "INSERT INTO history_rows" KV_FILL_HISTORY : "INSERT INTO history" KV_FILL_HISTORY,
+         KV_FILL_HISTORY_CHECKSUM, KV_FILL_HISTORY_END},
+        {KV_FILL_CURRENT, KV_FILL_CURRENT_CHECKSUM, ")"},
+        /* a lease that has ended since the revision ends again, a second after the restore */
+        {"INSERT OR IGNORE INTO leases SELECT ?5, 1, 0, 0", ", NULL", " WHERE ?5 <> 0"},
+    };
+    s->facts.revision = s->facts.compact_revision = revision;
+    char *sql = sqlite3_mprintf(
+        "PRAGMA cache_size=-16384; BEGIN; %s; DELETE FROM current; "
+        "DELETE FROM system WHERE CAST(name AS TEXT) NOT GLOB 'auth*' AND CAST(name AS TEXT) <> 'map'; "
+        "INSERT INTO system(name, value) SELECT CAST('" KV_SAVED_MAP_ROW "' AS BLOB), value FROM system "
+        "WHERE CAST(name AS TEXT) = 'map'; DELETE FROM system WHERE CAST(name AS TEXT) = 'map'; "
+        "INSERT INTO system(name, value) VALUES(CAST('" KV_EVENTS_FROM_ROW "' AS BLOB), CAST('%lld' AS BLOB)); "
+        "UPDATE meta SET revision = %lld, compact_revision = %lld, compact_progress = 0",
+        s->has_checksums ? "DELETE FROM history_rows; DELETE FROM history_tails" : "DELETE FROM history",
+        (long long)revision + 1, (long long)revision, (long long)revision);
+    vfs_file_close(&s->file);
+    int rc = sql == NULL ? SQLITE_NOMEM : copy_connect(s);
+    rc = rc == SQLITE_OK ? kv_rows_add_function(s->copy) : rc;
+    rc = rc == SQLITE_OK ? sqlite3_exec(s->copy, sql, NULL, NULL, NULL) : rc;
+    sqlite3_free(sql);
+    for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(inserts); i++) {
+        sql = sqlite3_mprintf("%s%s%s", inserts[i].begin, s->has_checksums ? inserts[i].checksum : "", inserts[i].end);
+        rc = sql == NULL ? SQLITE_NOMEM : sqlite3_prepare_v2(s->copy, sql, -1, &s->inserts[i], NULL);
+        sqlite3_free(sql);
+    }
+    return rc;
+}
+
+void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair)
+{
+    db_bind_u64(insert, 1, change_id(pair->mod_revision, 0));
+    db_bind_blob(insert, 2, pair->key);
+    db_bind_i64(insert, 3, pair->create_revision);
+    db_bind_i64(insert, 4, pair->version);
+    db_bind_i64(insert, 5, pair->lease);
+}
+
+static int fill_pair(struct kv_snapshot *s, const struct key_value *pair)
+{
+    int rc = SQLITE_OK;
+    db_bind_blob(s->inserts[0], 6, pair->value);
+    for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(s->inserts); i++) {
+        sqlite3_stmt *insert = s->inserts[i];
+        kv_fill_bind(insert, pair);
+        (void)sqlite3_step(insert);
+        rc = sqlite3_reset(insert);
+    }
+    s->facts.unknown_leases += (uint64_t)sqlite3_changes(s->copy); /* of the last insert */
+    return rc;
+}
+
+enum err kv_snapshot_fill(struct kv_snapshot *s, const struct result *part)
+{
+    s->facts.bytes = part->bytes;
+    enum err error = check_room(s);
+    if (error != OK) {
+        return error;
+    }
+    errno = 0;
+    int rc = s->copy == NULL ? fill_begin(s, part->revision) : SQLITE_OK;
+    for (size_t i = 0; rc == SQLITE_OK && i < part->kv_count; i++) {
+        rc = fill_pair(s, &part->kvs[i]);
+    }
+    if (rc == SQLITE_OK && !part->partial && s->has_checksums) {
+        rc = sqlite3_exec(s->copy, "UPDATE meta SET lacks_checksums = 0;" KV_RENEW_CHECKSUMS, NULL, NULL, NULL);
+    }
+    if (rc == SQLITE_OK && !part->partial) {
+        rc = sqlite3_exec(s->copy, "COMMIT; PRAGMA incremental_vacuum", NULL, NULL, NULL);
+    }
+    if (rc != SQLITE_OK) {
+        return copy_error(rc);
+    }
+    if (part->partial) {
+        return sync_some(s, (uint32_t)(part->bytes / DB_PAGE_BYTES));
+    }
+    error = end_writing(s);
+    return error == OK ? complete(s) : error;
+}
+
+/* ---- the complete copy --------------------------------------------------------------------------- */
+
+void kv_snapshot_facts(const struct kv_snapshot *s, struct kv_snapshot_facts *out)
+{
+    *out = s->facts;
+}
+
+enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, size_t size)
+{
+    ASSERT(s->file != NULL);
+    ASSERT(offset + size <= s->facts.bytes);
+    return vfs_file_read(s->file, offset, out, size);
+}
+
+bool kv_snapshot_shrink(struct kv_snapshot *s)
+{
+    uint64_t bytes = 0;
+    sources_close(s);
+    if (s->file == NULL && vfs_file_open_write(s->path, &s->file) != OK) {
+        return false;
+    }
+    /* The sync is for journaling file systems, which free blocks only at a commit. */
+    return vfs_file_size(s->file, &bytes) == OK && bytes > KV_SNAPSHOT_SHRINK_BYTES &&
+           vfs_file_truncate(s->file, bytes - KV_SNAPSHOT_SHRINK_BYTES) == OK && vfs_file_sync(s->file) == OK;
+}
+
+void kv_snapshot_close(struct kv_snapshot **s)
+{
+    struct kv_snapshot *freed = *s;
+    *s = NULL;
+    if (freed == NULL) {
+        return;
+    }
+    sources_close(freed);
+    vfs_file_close(&freed->file);
+    mem_free(freed->path);
+    mem_free(freed->folder);
+    mem_free(freed);
+}

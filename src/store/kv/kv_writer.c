@@ -1,0 +1,579 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * kv_writer.c: the one connection that writes to a group's KV table and runs its checkpoints. A batch is one
+ * transaction: history in the order of changes, newest states in key order, members, applied_index.
+ *
+ * With synchronous=FULL a committed batch is durable. So its applied_index may be reported, and the log may be trimmed
+ * up to it (traps 18 and 59).
+ */
+#include "store/host_files.h"
+#include "kv_backfill.h"
+#include "kv_batch.h"
+#include "kv_compact.h"
+#include "kv_damage.h"
+#include "kv_partitions.h"
+#include "kv_schema.h"
+#include "store/vfs_file.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define KV_WRITER_CACHE_KIB 8192
+/* Changed pages stay in the cache until the commit, also beyond its limit. Once they fill it, SQLite reads the inner pages of a table
+ * again for each row. So the limit is raised during a batch. */
+#define KV_WRITER_BATCH_CACHE_KIB (256 << 10)
+#define KV_BUSY_TIMEOUT_MS        50
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define KV_WAL_HARD_BYTES (16 << 20) /* checkpoint past this, unless it is postponed; an idle writer always runs one */
+#else                                /* the simulator: checkpoints come within seconds */
+#define KV_WAL_HARD_BYTES (256 << 10)
+#endif
+#define KV_WAL_KEEP_BYTES (128 << 20) /* one batch of 20,000 changes among 1 M keys takes 111 MiB */
+#define KV_WAL_WARN_BYTES (256 << 20)
+_Static_assert(KV_WAL_HARD_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_WAL_WARN_BYTES,
+               "a WAL is copied before it is truncated, and only a pinned one is worth a warning");
+#define KV_NAME_MAX 48
+
+#define DROPPED_ROWS "FROM history WHERE change > ?1 AND change <= ?2 AND key >= ?3 AND (length(?4) = 0 OR key < ?4)"
+
+struct kv_writer {
+    struct db db;
+    uint32_t group;
+    uint64_t postponed_at; /* the number of commits when the checkpoint was postponed; 0: never */
+    struct kv_compact compact;
+    struct kv_backfill backfill;
+    struct kv_meta_row meta;
+    struct kv_cursor meta_reads; /* after an upgrade, which adds columns */
+    struct kv_inserter history, current, leases, system;
+    const struct kv_batch *batch; /* that is being written */
+    sqlite3_stmt *members_clear, *member_insert;
+    sqlite3_stmt *member_drain; /* prepared when it is needed: the column exists since format 3 */
+    sqlite3_stmt *removed_clear, *removed_insert;
+    sqlite3_stmt *removal_write, *zone_write; /* prepared at their first use */
+    sqlite3_stmt *policy_write, *declared_clear, *declared_insert;
+    sqlite3_stmt *lease_delete;
+    /* prepared when they are needed: the tables exist since format 4 */
+    sqlite3_stmt *system_delete, *partition_write;
+    sqlite3_stmt *current_drop;
+    struct kv_deleter history_drop;
+};
+
+/* Makes group-<g>/ and the link kv.db for operators. */
+static enum err folder_make(const char *data_dir, uint32_t group, struct problem *problem)
+{
+    size_t size = strlen(data_dir) + KV_NAME_MAX;
+    char *folder = mem_alloc(size);
+    (void)snprintf(folder, size, "%s/group-%" PRIu32, data_dir, group);
+    enum err error = host_folder_make(folder);
+    if (error != OK) {
+        problem_set(problem, "the folder %s cannot be made: %s", folder, err_text(error));
+    }
+    mem_free(folder);
+    return error;
+}
+
+static void link_make(const char *data_dir, uint32_t group, uint64_t generation)
+{
+    char target[KV_NAME_MAX];
+    size_t size = strlen(data_dir) + KV_NAME_MAX;
+    char *path = mem_alloc(size);
+    (void)snprintf(path, size, "%s/group-%" PRIu32 "/kv.db", data_dir, group);
+    (void)snprintf(target, sizeof(target), "kv-%" PRIu64 ".db", generation);
+    if (host_link_make(path, target) != OK) {
+        /* Only operators use the link, so the node goes on without it. */
+        log_event(LOG_WARNING, "link cannot be made", "path=\"%s\" target=%s", path, target);
+    }
+    mem_free(path);
+}
+
+static enum err prepare_all(struct kv_writer *w)
+{
+    const struct {
+        sqlite3_stmt **out;
+        const char *sql;
+    } list[] = {
+        {&w->members_clear, "DELETE FROM members"},
+        {&w->member_insert, "INSERT INTO members(position, member_id, name, peer, client, "
+                            "voter_incoming, voter_outgoing, leaving, added_as) "
+                            "VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)"},
+        {&w->removed_clear, "DELETE FROM removed_members"},
+        {&w->removed_insert, "INSERT INTO removed_members(position, member_id) VALUES(?1, ?2)"},
+        {&w->policy_write, "UPDATE wish SET voters = ?1, heal_after_s = ?2, paused = ?3"},
+        {&w->declared_clear, "DELETE FROM declared_members"},
+        {&w->declared_insert, "INSERT INTO declared_members(position, member_id, peer, learner) "
+                              "VALUES(?1, ?2, ?3, ?4)"},
+        {&w->lease_delete, "DELETE FROM leases WHERE lease_id = ?1"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(list); i++) {
+        enum err error = db_prepare(&w->db, list[i].sql, list[i].out);
+        if (error != OK) {
+            return error;
+        }
+    }
+    w->history = (struct kv_inserter){.db = &w->db, .table = TABLE_HISTORY};
+    w->current = (struct kv_inserter){.db = &w->db, .table = TABLE_CURRENT};
+    w->leases = (struct kv_inserter){.db = &w->db, .table = TABLE_LEASES};
+    w->system = (struct kv_inserter){.db = &w->db, .table = TABLE_SYSTEM};
+    w->meta.writes = (struct kv_inserter){.db = &w->db, .table = TABLE_META};
+    w->meta_reads = (struct kv_cursor){.db = &w->db, .table = TABLE_META};
+    w->history_drop = (struct kv_deleter){.db = &w->db, .condition = "change IN (SELECT change " DROPPED_ROWS ")"};
+    w->backfill.meta = &w->meta;
+    return db_error(&w->db, kv_rows_add_function(w->db.handle), "open");
+}
+
+/* ---- opening ----------------------------------------------------------------------------------- */
+
+/*
+ * If the last process ended at a failed sync, the WAL may have frames that are only in the kernel's cache, and that no later sync
+ * writes (trap 20). The checkpoint at the start would copy them. After a power cut the frames before them would then hide a part of
+ * the new pages.
+ */
+static enum err wal_rewrite(const char *path)
+{
+    char *wal = db_path_with(path, "-wal");
+    enum err error = vfs_file_rewrite(wal);
+    mem_free(wal);
+    return error == ERR_DISK_FULL ? OK : error; /* a node with a full disk must be able to start */
+}
+
+enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_writer **out,
+                        struct kv_meta *meta, struct problem *problem)
+{
+    struct kv_writer *w = mem_zalloc(sizeof(*w));
+    struct kv_meta found = {0};
+    char *path = NULL;
+    bool created = false;
+    problem->text[0] = '\0';
+    w->group = group;
+    enum err error = folder_make(data_dir, group, problem);
+    if (error != OK) {
+        goto out;
+    }
+    error = kv_generation_remove(data_dir, group, KV_GENERATION_EMPTY);
+    error = error == OK ? kv_path(data_dir, group, generation, &path) : error;
+    error = error == OK ? wal_rewrite(path) : error;
+    if (error != OK) {
+        goto out;
+    }
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Woverlength-strings" /* gcc and clang have no limit of 4095 characters */
+    static const char *const upgrades[] = {KV_UPGRADE_1, KV_UPGRADE_2, KV_UPGRADE_3, KV_UPGRADE_4, KV_UPGRADE_5};
+#pragma GCC diagnostic pop
+    _Static_assert(KV_DB_FORMAT - 1 <= ARRAY_COUNT(upgrades), "there is an upgrade to every format");
+    const struct db_settings settings = {
+        .path = path,
+        .name = "kv.db",
+        .application_id = DB_APPLICATION_KV,
+        .format = KV_DB_FORMAT,
+        .first_format = DB_FORMAT_0_1,
+        .schema = KV_SCHEMA,
+        .upgrades = upgrades,
+        .cache_kib = KV_WRITER_CACHE_KIB,
+        .busy_timeout_ms = KV_BUSY_TIMEOUT_MS,
+        .idle_bytes = 0,
+        .limit_bytes = KV_WAL_HARD_BYTES,
+        .keep_bytes = KV_WAL_KEEP_BYTES,
+        .warn_bytes = KV_WAL_WARN_BYTES,
+    };
+    error = db_open(&w->db, &settings, &created, problem);
+    if (error == OK) {
+        error = prepare_all(w);
+    }
+    if (error == OK) {
+        error = kv_meta_read(&w->db, &found, &w->meta.state);
+        w->db.is_new = found.applied_index == 0;
+    }
+    if (error == OK && !created) {
+        error = kv_damage_check_wal(&w->db, found.applied_index);
+    }
+    if (error == OK) {
+        error = kv_compact_open(&w->compact, &w->meta);
+    }
+    if (error == OK) {
+        error = db_checkpoint_all(&w->db);
+    }
+    if (error == OK) {
+        error = db_remember_names(&w->db);
+    }
+out:
+    if (error != OK) {
+        if (error == ERR_CORRUPT && w->db.damage[0] != '\0') {
+            problem_set(problem, "%s/group-%" PRIu32 KV_IS_DAMAGED "%s", data_dir, group, w->db.damage);
+        } else if (problem->text[0] == '\0') {
+            problem_set(problem, "%s/group-%" PRIu32 "/kv.db cannot be used: %s", data_dir, group, err_text(error));
+        }
+        kv_writer_close(&w);
+    } else {
+        if (generation != KV_GENERATION_EMPTY) {
+            link_make(data_dir, group, generation);
+        }
+        found.generation = generation;
+        *meta = found;
+        *out = w;
+    }
+    mem_free(path);
+    return error;
+}
+
+void kv_writer_leave(struct kv_writer **w)
+{
+    if (*w != NULL) {
+        db_keep_wal(&(*w)->db);
+    }
+    kv_writer_close(w);
+}
+
+void kv_writer_close(struct kv_writer **w)
+{
+    struct kv_writer *writer = *w;
+    *w = NULL;
+    if (writer != NULL) {
+        kv_compact_free(&writer->compact);
+        kv_backfill_free(&writer->backfill);
+        db_close(&writer->db);
+        mem_free(writer);
+    }
+}
+
+/* ---- writing ----------------------------------------------------------------------------------- */
+
+static enum err write_history(struct kv_writer *w, const struct kv_batch *batch)
+{
+    struct kv_batch_cursor at;
+    struct kv_history row;
+    enum err error = OK;
+    kv_batch_history_start(batch, &at);
+    while (error == OK && kv_batch_history_next(&at, &row)) {
+        error = kv_insert_history(&w->history, &row, at.left + 1);
+    }
+    return error;
+}
+
+/* Call before write_current, which updates those of the keys that were written again since the deletion. */
+static enum err write_deleted(struct kv_writer *w, const struct kv_batch *batch)
+{
+    for (const struct kv_deleted_keys *d = batch->deleted; d != NULL; d = d->next) {
+        struct kv_batch_cursor at;
+        struct kv_history row = {.change = d->first_change, .deleted = true};
+        kv_deleted_keys_start(d, &at);
+        for (; kv_deleted_keys_next(&at, &row.key, &row.previous_change); row.change++) {
+            const struct kv_current newest = {.key = row.key, .change = row.change, .depth = 1, .deleted = true};
+            enum err error = kv_insert_history(&w->history, &row, 1);
+            if (error == OK) {
+                error = kv_insert_current(&w->current, &newest);
+            }
+            if (error != OK) {
+                return error;
+            }
+        }
+    }
+    return OK;
+}
+
+static enum err write_current(struct kv_writer *w, const struct kv_batch *batch)
+{
+    struct kv_batch_cursor at;
+    struct kv_current row;
+    enum err error = OK;
+    kv_batch_current_start(batch, &at);
+    while (error == OK && kv_batch_current_next(&at, &row)) {
+        error = kv_insert_current(&w->current, &row);
+    }
+    return error;
+}
+
+static enum err write_draining(struct kv_writer *w, size_t position)
+{
+    enum err error = db_prepare_once(&w->db, "UPDATE members SET draining = 1 WHERE position = ?1", &w->member_drain);
+    if (error == OK) {
+        db_bind_u64(w->member_drain, 1, position);
+        error = db_run(&w->db, w->member_drain);
+    }
+    return error;
+}
+
+/* The columns of format 5. */
+static enum err write_zones(struct kv_writer *w, const struct configuration *c)
+{
+    enum err error = db_prepare_once(&w->db, "UPDATE wish SET remove_after_s = ?1", &w->removal_write);
+    if (error == OK) {
+        db_bind_u64(w->removal_write, 1, c->policy.remove_after_s);
+        error = db_run(&w->db, w->removal_write);
+    }
+    if (error == OK) {
+        error = db_prepare_once(
+            &w->db, "UPDATE members SET zone = ?2, leader_priority = ?3, joined_as = ?4 WHERE position = ?1",
+            &w->zone_write);
+    }
+    for (size_t i = 0; error == OK && i < c->count; i++) {
+        db_bind_u64(w->zone_write, 1, i + 1);
+        db_bind_text(w->zone_write, 2, c->members[i].zone);
+        db_bind_u64(w->zone_write, 3, (uint8_t)(c->members[i].preference + LEADER_PRIORITY_DEFAULT));
+        db_bind_u64(w->zone_write, 4, c->members[i].joined_as);
+        error = db_run(&w->db, w->zone_write);
+    }
+    return error;
+}
+
+static enum err write_members(struct kv_writer *w, const struct configuration *c)
+{
+    w->meta.state.cluster_id = c->cluster_id;
+    w->meta.state.members_checksum = kv_members_checksum(c);
+    enum err error = db_run(&w->db, w->members_clear);
+    for (size_t i = 0; error == OK && i < c->count; i++) {
+        const struct member *m = &c->members[i];
+        sqlite3_stmt *s = w->member_insert;
+        db_bind_u64(s, 1, i + 1);
+        db_bind_u64(s, 2, m->id);
+        db_bind_text(s, 3, m->name);
+        db_bind_text(s, 4, m->peer);
+        db_bind_text(s, 5, m->client);
+        db_bind_u64(s, 6, m->voter_incoming ? 1 : 0);
+        db_bind_u64(s, 7, m->voter_outgoing ? 1 : 0);
+        db_bind_u64(s, 8, m->leaving ? 1 : 0);
+        db_bind_u64(s, 9, m->added_as);
+        error = db_run(&w->db, s);
+        if (error == OK && m->draining) {
+            error = write_draining(w, i + 1);
+        }
+    }
+    if (error == OK) {
+        error = db_run(&w->db, w->removed_clear);
+    }
+    for (size_t i = 0; error == OK && i < c->removed_count; i++) {
+        db_bind_u64(w->removed_insert, 1, i + 1);
+        db_bind_u64(w->removed_insert, 2, c->removed[i]);
+        error = db_run(&w->db, w->removed_insert);
+    }
+    if (error == OK) {
+        db_bind_u64(w->policy_write, 1, c->policy.voters);
+        db_bind_u64(w->policy_write, 2, c->policy.heal_after_s);
+        db_bind_u64(w->policy_write, 3, c->policy.paused ? 1 : 0);
+        error = db_run(&w->db, w->policy_write);
+    }
+    if (error == OK) {
+        error = db_run(&w->db, w->declared_clear);
+    }
+    for (size_t i = 0; error == OK && i < c->declared_count; i++) {
+        db_bind_u64(w->declared_insert, 1, i + 1);
+        db_bind_u64(w->declared_insert, 2, c->declared[i].id);
+        db_bind_text(w->declared_insert, 3, c->declared[i].peer);
+        db_bind_u64(w->declared_insert, 4, c->declared[i].learner ? 1 : 0);
+        error = db_run(&w->db, w->declared_insert);
+    }
+    return error == OK && c->feature_level >= FEATURE_LEVEL_0_3 ? write_zones(w, c) : error;
+}
+
+/* Runs a deletion of one row, and then writes the new row unless `cells` is NULL. *count follows. */
+static enum err replace_counted(struct kv_inserter *in, sqlite3_stmt *deletion, const union kv_cell *cells,
+                                uint64_t *count)
+{
+    enum err error = db_run(in->db, deletion);
+    *count += (uint64_t)(cells != NULL) - (uint64_t)sqlite3_changes(in->db->handle);
+    return error == OK && cells != NULL ? kv_insert(in, cells, 1) : error;
+}
+
+static enum err write_leases(struct kv_writer *w, const struct kv_batch *batch)
+{
+    struct kv_batch_cursor at;
+    struct kv_lease row;
+    bool ended = false;
+    enum err error = OK;
+    kv_batch_lease_start(batch, &at);
+    while (error == OK && kv_batch_lease_next(&at, &row, &ended)) {
+        const union kv_cell cells[] = {{(uint64_t)row.id}, {(uint64_t)row.ttl_s}, {row.deadline_us}, {row.granted_us}};
+        db_bind_i64(w->lease_delete, 1, row.id);
+        error = replace_counted(&w->leases, w->lease_delete, ended ? NULL : cells, &w->meta.state.lease_count);
+    }
+    return error;
+}
+
+static enum err write_system(struct kv_writer *w, const struct kv_batch *batch)
+{
+    struct kv_batch_cursor at;
+    struct view name;
+    struct view value;
+    bool removed = false;
+    enum err error =
+        batch->system_count > 0 ? db_prepare_once(&w->db, "DELETE FROM system WHERE name = ?1", &w->system_delete) : OK;
+    kv_batch_system_start(batch, &at);
+    while (error == OK && kv_batch_system_next(&at, &name, &value, &removed)) {
+        const union kv_cell cells[] = {{.bytes = name}, {.bytes = value}};
+        db_bind_blob(w->system_delete, 1, name);
+        error = replace_counted(&w->system, w->system_delete, removed ? NULL : cells, &w->meta.state.system_count);
+        if (error == OK && !removed && view_equal(name, view_of_text("map"))) {
+            error = kv_partitions_write(&w->db, &w->partition_write, value);
+        }
+    }
+    return error;
+}
+
+static void bind_dropped(sqlite3_stmt *s, const void *context)
+{
+    const struct kv_dropped *d = context;
+    db_bind_u64(s, 1, d->after);
+    db_bind_u64(s, 2, d->through);
+    db_bind_blob(s, 3, bytes_view(&d->from));
+    db_bind_blob(s, 4, bytes_view(&d->to));
+}
+
+static enum err write_dropped(struct kv_writer *w, const struct kv_dropped *d)
+{
+    if (d->through == 0) {
+        return OK;
+    }
+    enum err error =
+        db_prepare_once(&w->db, "DELETE FROM current WHERE key IN (SELECT key " DROPPED_ROWS ")", &w->current_drop);
+    if (error == OK) {
+        bind_dropped(w->current_drop, d);
+        error = db_run(&w->db, w->current_drop);
+    }
+    return error == OK ? kv_delete_history(&w->history_drop, bind_dropped, d) : error;
+}
+
+static enum err raise_format(struct kv_writer *w, unsigned feature_level)
+{
+    int before = w->db.format;
+    enum err error = db_raise_format(&w->db, DB_FORMAT_0_1 + (int)feature_level);
+    return error == OK && w->db.format != before ? kv_state_read(&w->meta_reads, &w->meta.state) : error;
+}
+
+static enum err write_batch(void *context)
+{
+    struct kv_writer *w = context;
+    const struct kv_batch *batch = w->batch;
+    enum err error = batch->members != NULL ? raise_format(w, batch->members->feature_level) : OK;
+    error = error == OK ? write_history(w, batch) : error;
+    error = error == OK ? write_deleted(w, batch) : error;
+    error = error == OK ? write_current(w, batch) : error;
+    error = error == OK ? write_dropped(w, &batch->dropped) : error;
+    error = error == OK ? write_leases(w, batch) : error;
+    error = error == OK && batch->members != NULL ? write_members(w, batch->members) : error;
+    error = error == OK ? write_system(w, batch) : error;
+    w->meta.state.applied_index = batch->applied_index;
+    w->meta.state.applied_term = batch->applied_term;
+    w->meta.state.revision = batch->revision;
+    w->meta.state.compact_revision = batch->compact_revision;
+    w->meta.state.cluster_time_us = batch->cluster_time_us;
+    w->meta.state.digest = batch->digest;
+    return error == OK ? kv_meta_write(&w->meta) : error;
+}
+
+/* If a batch had clearly more keys than pages, the next one may change many of these pages again. Then they stay in the cache.
+ * Only group 0 keeps them, so that this memory does not grow with the number of partitions. */
+static uint64_t cache_after_batch_kib(const struct kv_writer *w, uint64_t keys)
+{
+    uint64_t pages = w->db.commit_pages;
+    uint64_t kib = pages * (DB_PAGE_BYTES / 1024);
+    bool keep = w->group == 0 && keys > pages + pages / 2 && kib * 1024 <= KV_WRITER_KEPT_BYTES_MAX;
+    return keep && kib > KV_WRITER_CACHE_KIB ? kib : KV_WRITER_CACHE_KIB;
+}
+
+/* Whether most pages of the batch are old ones, which the next batch may change again. One checkpoint then copies them for both. */
+static bool may_share_checkpoint(const struct kv_writer *w, const struct kv_batch *batch, uint64_t kept_kib)
+{
+    bool alone_in_wal = w->db.wal_frames <= w->db.commit_pages;
+    return alone_in_wal && kept_kib > KV_WRITER_CACHE_KIB && kept_kib * 1024 > 2 * batch->history_bytes;
+}
+
+enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
+{
+    enum err error = w->db.failed ? db_failure(&w->db) : db_set_cache(&w->db, KV_WRITER_BATCH_CACHE_KIB);
+    if (error == OK) {
+        w->batch = batch;
+        error = kv_meta_transaction(&w->meta, true, write_batch, w);
+    }
+    if (error == OK) {
+        kv_compact_want(&w->compact, batch->compact_revision);
+    }
+    if (w->db.failed) {
+        return error;
+    }
+    uint64_t kept_kib = cache_after_batch_kib(w, error == OK ? batch->current_count : 0);
+    if (may_share_checkpoint(w, batch, kept_kib)) {
+        w->postponed_at = w->db.figures.commits;
+    }
+    enum err lowered = db_set_cache(&w->db, kept_kib);
+    return error != OK ? error : lowered;
+}
+
+bool kv_writer_postpones_checkpoint(const struct kv_writer *w)
+{
+    return w->postponed_at != 0 && w->postponed_at == w->db.figures.commits;
+}
+
+enum err kv_writer_compact_slice(struct kv_writer *w)
+{
+    return kv_compact_slice(&w->compact);
+}
+
+bool kv_writer_has_checksums(const struct kv_writer *w)
+{
+    return w->meta.state.has_checksums && !w->meta.state.lacks_checksums;
+}
+
+bool kv_writer_lacks_checksums(const struct kv_writer *w)
+{
+    return w->meta.state.lacks_checksums;
+}
+
+enum err kv_writer_backfill_slice(struct kv_writer *w)
+{
+    return kv_backfill_slice(&w->backfill);
+}
+
+bool kv_writer_is_damaged(const struct kv_writer *w)
+{
+    return w->db.damage[0] != '\0';
+}
+
+enum err kv_writer_mark_damaged(const struct kv_writer *w, const char **reason)
+{
+    return kv_damage_mark_db(&w->db, reason);
+}
+
+void kv_writer_hold(struct kv_writer *w, int64_t revision)
+{
+    kv_compact_hold(&w->compact, revision);
+}
+
+void kv_writer_set_compact_bounds(struct kv_writer *w, const struct kv_compact_bounds *bounds)
+{
+    w->compact.bounds = *bounds;
+}
+
+bool kv_writer_compacting(const struct kv_writer *w)
+{
+    return w->compact.done < w->compact.wanted;
+}
+
+int64_t kv_writer_compacted(const struct kv_writer *w)
+{
+    return w->compact.done;
+}
+
+enum err kv_writer_maintain(struct kv_writer *w, bool idle)
+{
+    enum err error = !idle && kv_writer_postpones_checkpoint(w) ? OK : db_maintain(&w->db, idle);
+    return error == OK ? db_check_names(&w->db) : error;
+}
+
+enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more)
+{
+    return db_give_back(&w->db, scarce, more);
+}
+
+void kv_writer_release_idle(struct kv_writer *w)
+{
+    db_release_idle(&w->db);
+}
+
+uint64_t kv_writer_commit_pages(const struct kv_writer *w)
+{
+    return w->db.commit_pages;
+}
+
+void kv_writer_figures(struct kv_writer *w, struct db_figures *out)
+{
+    db_figures(&w->db, out);
+}

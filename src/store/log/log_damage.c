@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * log_damage.c: what becomes of a damaged raft.db (docs/decisions/0020-sqlite-files.md). log_db.h has the functions.
+ *
+ *   entries, or the state of a group   the file is copied, and log_recover.c repairs it
+ *   only SQLite's structure            the rows go into a new file, and nothing is lost
+ *   anything else                      the file is set aside, and the node goes on as if it were lost
+ *
+ * All three keep the bad file under one name, so only the newest one stays.
+ */
+#include "log_state.h"
+
+#include "store/host_files.h"
+#include "log_verify.h"
+#include "store/vfs_file.h"
+#include "store/wal_scan.h"
+
+#define COPY_PIECE_BYTES 65536
+#define REBUILT_NAME     "raft-rebuilt.db"
+
+/* ERR_DISK_FULL: the disk has no room for twice that size. Besides a copy, the repair needs room. */
+static enum err check_room(const char *data_dir, uint64_t file_bytes)
+{
+    uint64_t free_bytes = 0;
+    enum err error = host_free_bytes(data_dir, &free_bytes);
+    if (error != OK) {
+        return error;
+    }
+    return free_bytes / 2 < file_bytes ? ERR_DISK_FULL : OK;
+}
+
+/* ---- a copy before a repair ------------------------------------------------------------------------ */
+
+/* Reads through SQLite's own descriptor (trap 57). */
+static enum err copy_file(struct db *db, int pointer, const char *to_path, const char *data_dir)
+{
+    sqlite3_file *from = NULL;
+    struct vfs_file *to = NULL;
+    sqlite3_int64 size = 0;
+    int rc = sqlite3_file_control(db->handle, "main", pointer, &from);
+    if (rc != SQLITE_OK || from == NULL || from->pMethods == NULL) {
+        return ERR_IO;
+    }
+    enum err error = vfs_error(from->pMethods->xFileSize(from, &size));
+    if (error != OK) {
+        return error;
+    }
+    error = check_room(data_dir, (uint64_t)size);
+    if (error != OK) {
+        return error;
+    }
+    uint8_t *piece = mem_alloc(COPY_PIECE_BYTES);
+    error = vfs_file_open_write(to_path, &to);
+    for (sqlite3_int64 at = 0; error == OK && at < size; at += COPY_PIECE_BYTES) {
+        int count = (int)MIN(size - at, COPY_PIECE_BYTES);
+        error = vfs_error(from->pMethods->xRead(from, piece, count, at));
+        error = error == OK ? vfs_file_write(to, (uint64_t)at, piece, (size_t)count) : error;
+    }
+    error = error == OK ? vfs_file_sync(to) : error;
+    vfs_file_close(&to);
+    mem_free(piece);
+    return error;
+}
+
+static enum err copy_with_wal(struct log_db *db, const char *kept)
+{
+    char *kept_wal = db_path_with(kept, "-wal");
+    enum err error = db_files_remove(kept);
+    error = error == OK ? copy_file(&db->db, SQLITE_FCNTL_FILE_POINTER, kept, db->data_dir) : error;
+    error = error == OK ? copy_file(&db->db, SQLITE_FCNTL_JOURNAL_POINTER, kept_wal, db->data_dir) : error;
+    mem_free(kept_wal);
+    if (error != OK && db_files_remove(kept) != OK) {
+        return ERR_IO;
+    }
+    return error;
+}
+
+void log_keep_copy(struct log_db *db)
+{
+    char *kept = NULL;
+    if (db->replaced_or_copied) {
+        return;
+    }
+    db->replaced_or_copied = true;
+    enum err error = vfs_path(db->data_dir, LOG_KEPT_NAME, &kept);
+    error = error == OK ? copy_with_wal(db, kept) : error;
+    if (error == OK) {
+        log_event(LOG_WARNING, "damaged raft.db is kept", "file=\"%s\"", kept);
+    } else {
+        log_event(LOG_WARNING, "damaged raft.db cannot be kept", "error=\"%s\"", err_text(error));
+    }
+    mem_free(kept);
+}
+
+/* ---- a file that cannot be repaired ---------------------------------------------------------------- */
+
+enum err log_db_find_owner(const char *data_dir, const char *cluster, const char *node)
+{
+    struct raft_mark_seal seal = {0};
+    enum err error = raft_mark_read_seal(data_dir, &seal);
+    if (error != OK || seal.member_id == 0) {
+        return error != OK ? error : ERR_NOT_FOUND;
+    }
+    return seal.names == log_seal_names(cluster, node) ? OK : ERR_IDENTITY;
+}
+
+enum err log_db_set_aside(const char *data_dir)
+{
+    char *path = NULL, *kept = NULL;
+    enum err error = vfs_path(data_dir, "raft.db", &path);
+    error = error == OK ? vfs_path(data_dir, LOG_KEPT_NAME, &kept) : error;
+    error = error == OK ? db_files_remove(kept) : error;
+    error = error == OK ? host_database_rename(path, kept) : error;
+    error = error == OK ? db_files_remove(path) : error;
+    mem_free(path);
+    mem_free(kept);
+    return error;
+}
+
+/* ---- a new file with the same rows ----------------------------------------------------------------- */
+
+/* False also if that cannot be found out. */
+static bool has_room_for_copy(struct db *db, const char *data_dir)
+{
+    int64_t pages = 0, page_bytes = 0;
+    if (db_number(db, "PRAGMA page_count", &pages) != OK || db_number(db, "PRAGMA page_size", &page_bytes) != OK) {
+        return false;
+    }
+    return check_room(data_dir, (uint64_t)(pages * page_bytes)) == OK;
+}
+
+/* ERR_CORRUPT: a copy would not help. It would also hide a spoiled WAL from the next start. */
+static enum err copy_rows(const char *data_dir, const char *path, const char *to_path)
+{
+    struct db db = {0};
+    struct problem problem;
+    struct wal_scan scan = {0};
+    char *wal_path = db_path_with(path, "-wal");
+    char *vacuum = sqlite3_mprintf("VACUUM INTO %Q", to_path);
+    ASSERT(vacuum != NULL);
+    enum err error = wal_scan_file(wal_path, &scan);
+    if (error == OK) {
+        error = log_open_read_only(&db, path, &problem);
+    }
+    if (error == OK) {
+        bool broken = db_check_header(&db) == ERR_CORRUPT || db_check_structure(&db, NULL) == ERR_CORRUPT;
+        error = broken && !scan.damaged ? db_execute(&db, vacuum) : ERR_CORRUPT;
+    }
+    if (error == ERR_DISK_FULL && has_room_for_copy(&db, data_dir)) {
+        error = ERR_CORRUPT; /* SQLite also says "full" of some cells that are no rows */
+    }
+    db_close(&db);
+    sqlite3_free(vacuum);
+    mem_free(wal_path);
+    return error;
+}
+
+static enum err sync_file(const char *path)
+{
+    struct vfs_file *file = NULL;
+    enum err error = vfs_file_open_write(path, &file);
+    error = error == OK ? vfs_file_sync(file) : error;
+    vfs_file_close(&file);
+    return error;
+}
+
+/* The damage that the last run has met is found and gone. */
+static enum err clear_damage_note(const char *data_dir)
+{
+    struct raft_mark *mark = NULL;
+    enum raft_mark_note note = RAFT_MARK_NO_NOTE;
+    char *path = NULL;
+    enum err error = vfs_path(data_dir, "raft.mark", &path);
+    error = error == OK ? raft_mark_open(path, true, &mark) : error;
+    error = error == OK ? raft_mark_read_note(mark, &note) : error;
+    error = error == OK && note == RAFT_MARK_DAMAGE_SEEN ? raft_mark_write_note(mark, RAFT_MARK_NO_NOTE) : error;
+    raft_mark_close(&mark);
+    mem_free(path);
+    return error;
+}
+
+/* OK: `rebuilt` is on the disk, has all rows of `path`, and passes each check. */
+static enum err make_sound_copy(const char *data_dir, const char *path, const char *rebuilt)
+{
+    if (!vfs_is_host()) {
+        return ERR_CORRUPT;
+    }
+    enum err error = copy_rows(data_dir, path, rebuilt);
+    if (error != OK) {
+        return error;
+    }
+    struct problem problem = {""};
+    bool sound = sync_file(rebuilt) == OK && log_check_file(data_dir, REBUILT_NAME, &problem) == OK;
+    return sound ? OK : ERR_CORRUPT;
+}
+
+/* After a crash between the two renames, raft.db is lost. */
+static enum err put_in_place(const char *data_dir, const char *path, const char *rebuilt)
+{
+    enum err error = clear_damage_note(data_dir);
+    if (error != OK) {
+        return error;
+    }
+    error = log_db_set_aside(data_dir);
+    if (error != OK) {
+        return error;
+    }
+    return host_database_rename(rebuilt, path);
+}
+
+static enum err rebuild(const char *data_dir, const char *path, const char *rebuilt, bool *done)
+{
+    enum err error = db_files_remove(rebuilt);
+    if (error != OK) {
+        return error;
+    }
+    enum err copied = make_sound_copy(data_dir, path, rebuilt);
+    if (copied == OK) {
+        *done = true;
+        return put_in_place(data_dir, path, rebuilt);
+    }
+    error = db_files_remove(rebuilt);
+    if (error != OK) {
+        return error;
+    }
+    return copied == ERR_DISK_FULL ? ERR_DISK_FULL : OK;
+}
+
+enum err log_db_rebuild(const char *data_dir, bool *done)
+{
+    char *path = NULL, *rebuilt = NULL;
+    *done = false;
+    enum err error = vfs_path(data_dir, "raft.db", &path);
+    if (error == OK) {
+        error = vfs_path(data_dir, REBUILT_NAME, &rebuilt);
+    }
+    if (error == OK) {
+        error = rebuild(data_dir, path, rebuilt, done);
+    }
+    mem_free(path);
+    mem_free(rebuilt);
+    return error;
+}
+
+/* ---- while the node runs --------------------------------------------------------------------------- */
+
+const char *log_db_damage(const struct log_db *db)
+{
+    return db->db.damage_failed ? db->db.damage : NULL;
+}
+
+bool log_db_new_start_has_not_helped(struct log_db *db)
+{
+    const struct log_group *g = log_group_find(db, 0);
+    return db->follows_damage && (!db->replaced_or_copied || (g != NULL && g->may_not_vote));
+}
+
+enum err log_db_note_damage(struct log_db *db)
+{
+    ASSERT(db->db.damage_failed);
+    return raft_mark_write_note(db->mark, RAFT_MARK_DAMAGE_SEEN); /* its sync also covers the newest slots */
+}
