@@ -5,6 +5,8 @@
 #include <string.h>
 
 #define LINE_WIDTH    79
+#define DAILY_COLUMN  18 /* where the texts of commands begin in the overview */
+#define GROUP_COLUMN  34 /* where the commands of a group begin in the overview */
 #define OPTION_COLUMN 28 /* where the texts of options begin */
 
 /* Print text from column `at` on; further lines begin at `indent`. A newline in the text is kept. */
@@ -146,6 +148,73 @@ void usage_print_program(const struct usage_program *program, FILE *out)
     if (program->command_count > 0) {
         fprintf(out, "\n%s COMMAND --help has the command's options and an example.\n", program->name);
     }
+}
+
+/*
+ * Print the heading of the group that begins with commands[first], and the first words of its commands that are not of
+ * daily use. Return the index of the first command of the next group.
+ */
+static size_t print_group_names(const struct usage_program *program, size_t first, FILE *out)
+{
+    const char *group = program->commands[first].group;
+    struct buffer names = {0};
+    struct view last = {0};
+    size_t at = first;
+    for (; at < program->command_count && strcmp(program->commands[at].group, group) == 0; at++) {
+        const struct usage_command *command = &program->commands[at];
+        struct view word = view_of(command->name, strcspn(command->name, " "));
+        if (!command->daily && !view_equal(word, last)) {
+            buffer_printf(&names, "%s%.*s", names.size > 0 ? ", " : "", (int)word.size, command->name);
+            last = word;
+        }
+    }
+    if (names.size > 0) {
+        buffer_u8(&names, '\0');
+        print_term(out, group, (const char *)names.data, GROUP_COLUMN);
+    }
+    buffer_free(&names);
+    return at;
+}
+
+static void print_common_names(const struct usage_program *program, FILE *out)
+{
+    struct buffer names = {0};
+    for (size_t i = 0; i < program->option_count; i++) {
+        if (program->options[i].everywhere) {
+            buffer_printf(&names, "%s--%s", names.size > 0 ? ", " : "", program->options[i].name);
+        }
+    }
+    buffer_u8(&names, '\0');
+    print_wrapped(out, (const char *)names.data, 0, 2);
+    buffer_free(&names);
+}
+
+void usage_print_overview(const struct usage_program *program, FILE *out)
+{
+    usage_print_synopsis(program, NULL, out);
+    fprintf(out, "\n");
+    print_wrapped(out, program->text, 0, 0);
+
+    fprintf(out, "\nCommands of daily use:\n");
+    for (size_t i = 0; i < program->command_count; i++) {
+        if (program->commands[i].daily) {
+            print_term(out, program->commands[i].name, program->commands[i].text, DAILY_COLUMN);
+        }
+    }
+
+    fprintf(out, "\nMore commands, and groups of commands:\n");
+    for (size_t i = 0; i < program->command_count;) {
+        i = print_group_names(program, i, out);
+    }
+
+    fprintf(out, "\nOptions of every command:\n");
+    print_common_names(program, out);
+
+    fprintf(out, "\nMore help:\n");
+    fprintf(out, "  %s help COMMAND   Its arguments and options, and an example\n", program->name);
+    fprintf(out, "  %s help GROUP     The commands of a group\n", program->name);
+    fprintf(out, "  %s help --all     All commands, their common options, the exit codes\n", program->name);
+    fprintf(out, "  man %s            The whole manual\n", program->name);
 }
 
 bool usage_print_family(const struct usage_program *program, const char *first, FILE *out)

@@ -19,6 +19,7 @@ struct parse {
     void *values;
     struct usage_line *line;
     bool help, synopsis, version;
+    bool all; /* --all was given. It is an option only together with help */
     bool given[USAGE_OPTIONS_MAX];
     char problem[USAGE_MESSAGE_MAX + 64]; /* the first mistake; "" if there is none */
     const char *dashed;                   /* an unknown option that may be meant as an argument, or NULL */
@@ -156,6 +157,7 @@ static void read_words(struct parse *p, int argc, char **argv)
                 p->help = true;
                 break;
             }
+            p->all = p->all || strcmp(argv[at], "--all") == 0;
             refuse_option(p, found, argv[at]);
             break;
         case ':':
@@ -276,8 +278,10 @@ static int print_help(const struct parse *p)
     const struct usage_line *line = p->line;
     if (line->command != NULL) {
         usage_print_command(p->program, line->command, stdout);
-    } else if (line->word_count == 0 || p->program->command_count == 0) {
+    } else if (p->program->command_count == 0 || (line->word_count == 0 && p->all)) {
         usage_print_program(p->program, stdout);
+    } else if (line->word_count == 0) {
+        usage_print_overview(p->program, stdout);
     } else if (!usage_print_family(p->program, line->words[0], stdout)) {
         usage_unknown_command(p->program, line->words[0], NULL);
         return EXIT_CODE_USAGE;

@@ -66,6 +66,7 @@ struct usage_command {
     const char *arguments; /* see above */
     int (*run)(const struct cli_arguments *arguments);
     const char *text; /* as an option's */
+    bool daily;       /* the short --help shows it with its text */
     bool offline;     /* contacts no server, so invalid environment variables are ignored */
     /* Names of its own options. "rev=TEXT" replaces the option's text for this command. */
     const char *options[24];
@@ -153,6 +154,8 @@ const struct usage_command *usage_command_find(const struct usage_program *progr
 
 /* ---- texts ----------------------------------------------------------------------------------------------- */
 
+/* The short --help of a program with commands: the commands of daily use, and only the first words of the others. */
+void usage_print_overview(const struct usage_program *program, FILE *out);
 /* Print all commands, one in each line, the common options and the exit codes. */
 void usage_print_program(const struct usage_program *program, FILE *out);
 /* Print one command's arguments, options and example. */

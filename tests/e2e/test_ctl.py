@@ -219,6 +219,20 @@ class Ctl(e2e.ClusterTest):
         code, out, _ = e2e.run([e2e.HOLDFASTCTL, "--version"])
         self.assertEqual((code, out.split()[0]), (OK, "holdfastctl"))
 
+    def test_help_is_short_and_leads_to_every_command(self):
+        short = e2e.run([e2e.HOLDFASTCTL, "--help"])[1]
+        self.assertLessEqual(len(short.splitlines()), 36)
+        self.assertLessEqual(max(len(line) for line in short.splitlines()), 80)
+        self.assertIn("holdfastctl help --all", short)
+        code, whole, _ = e2e.run([e2e.HOLDFASTCTL, "help", "--all"])
+        self.assertEqual(code, OK)
+        first_words = [line.split("\t")[0] for line in e2e.run([e2e.HOLDFASTCTL, "__complete", ""])[1].splitlines()]
+        self.assertIn("partition", first_words)
+        for word in first_words:
+            self.assertRegex(short, rf"(  |, ){word}\b")
+            self.assertRegex(whole, rf"\n  {word}\b")
+            self.assertIn(f"usage: holdfastctl {word} ", e2e.run([e2e.HOLDFASTCTL, "help", word])[1])
+
     def test_endpoints_from_environment(self):
         environment = dict(os.environ, HOLDFASTCTL_ENDPOINTS="http://" + self.cluster["n2"].client_address)
         self.assertEqual(e2e.run([e2e.HOLDFASTCTL, "put", "env", "x"], env=environment)[:2], (OK, "OK\n"))

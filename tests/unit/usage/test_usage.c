@@ -51,6 +51,7 @@ static const struct usage_command commands[] = {
      .name = "put",
      .arguments = "KEY [VALUE]",
      .text = "Write",
+     .daily = true,
      .options = {"flag", "limit"},
      .example = "tool put a"},
     {.group = "Group", .name = "run", .arguments = "NAME [-- COMMAND...]", .text = "Run", .example = "tool run a -- b"},
@@ -241,7 +242,13 @@ static void help_is_about_what_was_asked(void)
     CU_ASSERT_PTR_NOT_NULL(strstr(printed, "set mode fast|slow"));
     CU_ASSERT_PTR_NULL(strstr(printed, "put"));
     CU_ASSERT_EQUAL(parse("--help"), EXIT_CODE_OK);
+    CU_ASSERT_PTR_NOT_NULL(strstr(printed, "Write"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(printed, " run, set\n"));
+    CU_ASSERT_PTR_NULL(strstr(printed, "set mode"));
+    CU_ASSERT_EQUAL(parse("help --all"), EXIT_CODE_OK);
     CU_ASSERT_PTR_NOT_NULL(strstr(printed, "put KEY [VALUE]"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(printed, "set mode fast|slow"));
+    assert_refused("put a --all", "there is no option --all");
     CU_ASSERT_EQUAL(parse("-?"), EXIT_CODE_OK);
     CU_ASSERT_EQUAL(parse("--usage"), EXIT_CODE_OK);
     CU_ASSERT_EQUAL(parse("--version"), EXIT_CODE_OK);
