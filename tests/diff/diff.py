@@ -35,7 +35,7 @@ from run import Failure, Run, replay, save, shrink
 import ops as operations
 
 ROOT = sides.e2e.ROOT
-PAGE = os.path.join(ROOT, "docs", "compatibility.md")
+PAGE = os.path.join(ROOT, "tests", "diff", "README.md")
 BEGIN, END = "<!-- made by make diff-docs: begin -->\n", "<!-- made by make diff-docs: end -->\n"
 
 
@@ -119,7 +119,7 @@ def main() -> int:
     parser.add_argument("--replay", metavar="FILE", help="run the operations in FILE")
     parser.add_argument("--shrink", action="store_true", help="after a difference, look for fewer operations")
     parser.add_argument("--pauses", action="store_true", help="stop nodes for a while during the run, the leader too")
-    parser.add_argument("--docs", action="store_true", help="write the table into docs/compatibility.md")
+    parser.add_argument("--docs", action="store_true", help="write the table into tests/diff/README.md")
     args = parser.parse_args()
     if args.docs:
         page, wanted = page_with_table()

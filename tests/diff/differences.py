@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-differences.py: the one table of differences that are allowed, each with its reason. docs/compatibility.md
+differences.py: the one table of differences that are allowed, each with its reason. tests/diff/README.md
 holds the same table as text (make diff-docs); a difference that is not here fails the run.
 
 An entry's `match` is asked about two answers that are not equal: (op, left, right) where left is etcd. An
@@ -209,7 +209,7 @@ TABLE = [
             "Accepts the transaction, and then fails with an internal error. Not tested."),
     Allowed("busy", "`etcdserver: too many requests` has the code RESOURCE_EXHAUSTED (8), as etcd defines it.",
             "Sends UNKNOWN (2). Not tested."),
-    Allowed("partition-header", "With [partitions](partitions.md#what-clients-notice), revisions have gaps. The header may have an "
+    Allowed("partition-header", "With [partitions](../../docs/partitions.md#what-clients-notice), revisions have gaps. The header may have an "
             "older revision for serializable reads, `LeaseKeepAlive` and `Alarm`, and when a watcher is cancelled or created "
             "with a `start_revision`.", "The newest revision of the node."),
     Allowed("partition-events", "With partitions, the events of one revision come partition by partition.",

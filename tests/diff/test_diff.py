@@ -249,7 +249,7 @@ class OfTheTest(unittest.TestCase):
 class Page(unittest.TestCase):
     def test_the_page_holds_the_table(self):
         page, wanted = diff.page_with_table()
-        self.assertEqual(page, wanted, "docs/compatibility.md is not what make diff-docs writes")
+        self.assertEqual(page, wanted, "tests/diff/README.md is not what make diff-docs writes")
 
     def test_the_page_holds_the_table_of_clients(self):
         script = os.path.join(sides.e2e.ROOT, "tests", "e2e", "client_table.py")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-client_table.py: the table of clients in docs/compatibility.md, made of what the tests say they show
+client_table.py: the table of clients in tests/diff/README.md, made of what the tests say they show
 (clients.py). `make diff-docs` writes it.
 """
 from __future__ import annotations
@@ -13,7 +13,7 @@ import clients
 import cluster as e2e
 import document
 
-PAGE = os.path.join(e2e.ROOT, "docs", "compatibility.md")
+PAGE = os.path.join(e2e.ROOT, "tests", "diff", "README.md")
 BEGIN, END = "<!-- made by make diff-docs: clients -->\n", "<!-- made by make diff-docs: end of clients -->\n"
 
 TESTS = ("test_etcdctl", "test_etcdctl_same", "test_etcdctl_auth", "test_python_etcd3", "test_curl", "test_members", "test_tls")
@@ -31,7 +31,7 @@ def page_with_table() -> tuple[str, str]:
 if __name__ == "__main__":
     was, wanted = page_with_table()
     if "--check" in sys.argv:
-        sys.exit("docs/compatibility.md is not what make diff-docs writes" if was != wanted else 0)
+        sys.exit("tests/diff/README.md is not what make diff-docs writes" if was != wanted else 0)
     if was != wanted:
         with open(PAGE, "w", encoding="utf-8") as page_file:
             page_file.write(wanted)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 clients.py: unmodified clients of etcd against holdfast. Each test says what it shows with @shows; from these
-lines the table in docs/compatibility.md is made (make diff-docs), and a test checks that it is current. So each
+lines the table in tests/diff/README.md is made (make diff-docs), and a test checks that it is current. So each
 command in the table has a test that passes.
 
 HOLDFAST_AGAINST=etcd runs the same tests against a second etcd: a test of the tests.

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-The commands of docs/backups.md, on machines with TLS, users and partitions, with S3 and encryption. service/machines.sh runs them on
-booted machines with the packages, and service/nfs.sh runs those for NFS.
+The commands of docs/backups.md and docs/recovery.md, on machines with TLS, users and partitions, with S3 and encryption.
+service/machines.sh runs them on booted machines with the packages, and service/nfs.sh runs those for NFS.
 """
 import json
 import os
 import pathlib
+import shlex
 import shutil
 import time
 import unittest
@@ -18,6 +19,7 @@ import netns
 import s3_server
 
 PAGE = os.path.join(e2e.ROOT, "docs", "backups.md")
+RECOVERY = os.path.join(e2e.ROOT, "docs", "recovery.md")
 S3_HOST = "s3.example.org"
 ARCHIVE = ("-f", "prod/holdfast.conf", "--s3-credentials-file", "prod/s3", "--identity-file", "prod/backup.key")
 
@@ -25,10 +27,15 @@ ARCHIVE = ("-f", "prod/holdfast.conf", "--s3-credentials-file", "prod/s3", "--id
 @isolation.required
 @unittest.skipIf(netns.why_not(), netns.why_not())
 class Document(unittest.TestCase):
-    def section(self, heading):
-        blocks = document.shell_blocks(PAGE, heading)
+    def section(self, heading, page=PAGE, restore="backup restore"):
+        blocks = document.shell_blocks(page, heading)
         self.done += blocks
-        return self.site.run_at_desk(line.replace("14:05", self.good_time) for _, lines in blocks for line in lines)
+        return self.site.run_at_desk(line.replace("14:05", self.good_time).replace("backup restore", restore)
+                                     for _, lines in blocks for line in lines)
+
+    def on_host(self, host, heading):
+        (_, lines), = document.shell_blocks(RECOVERY, heading)
+        self.site.run_at_desk(f"ssh root@{host} {shlex.quote(line)}" for line in lines)
 
     def ctl(self, *words):
         return e2e.wait_until(lambda: self.site.desk.must("holdfastctl", *words), " ".join(words), every_s=0.2)
@@ -101,25 +108,28 @@ class Document(unittest.TestCase):
 
         e2e.wait_until(has_a_time, "the last put has its time", every_s=0.2)
         self.ctl("del", "shop/", "--prefix")
-        self.assertIn("2 keys to create", self.section("A wrong delete"))
+        self.assertIn("2 keys to create", self.section("A wrong delete", RECOVERY))
         self.assert_whole("apple", "zinc")
 
-        self.section("A lost disk")
+        self.on_host("host2", "Emptying a node")
+        self.on_host("host2", "One node")
         self.assert_whole("apple", "zinc")
 
         self.put_and_archive("shop/b", "bread")
         self.lose("host2", "host3")
-        self.section("A lost majority")
+        self.on_host("host1", "Emptying a node")
+        self.section("Everything, from the archive", RECOVERY)
         self.assert_whole("apple", "bread", "zinc")
         self.assertIn("from the archive", self.ctl("undo", "shop/", "--at", self.good_time, *ARCHIVE))
         self.assert_whole("apple", "zinc")
 
         self.put_and_archive("shop/c", "cheese")
         self.lose("host1", "host2", "host3")
-        self.section("A lost data centre")
+        self.section("Everything, from the archive", RECOVERY, f"backup restore --at {self.good_time}")
         self.assert_whole("apple", "zinc")
         self.put_and_archive("shop/d", "dates")
-        self.assertCountEqual(self.done, [block for block in document.shell_blocks(PAGE) if not block[0]])
+        for page in (PAGE, RECOVERY):
+            self.assertEqual([block for block in document.shell_blocks(page) if not block[0] and block not in self.done], [])
         self.assertEqual({path.suffix for path in server.directory.glob("backups/**/*.zst*")}, {".age"})
         self.assertEqual(e2e.run(["grep", "-rl", "AGE-SECRET-KEY", *(str(machine.root) for machine in self.site)])[1], "")
         self.site.check_logs()

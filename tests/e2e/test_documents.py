@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-The commands of README.md, docs/http.md and docs/clients.md, run as they are written there. test_operations.py does so for
-docs/operations.md, test_inspect.py for docs/inspect.md.
+The commands of README.md, docs/http.md and docs/clients.md, run as they are written there. test_recovery_document.py does so for
+docs/recovery.md, test_inspect.py for docs/inspect.md.
 
 Addresses and folders of the documents are replaced by those of the test. Where a document names revision 41, the key was written
 at that revision before. While a command waits for a change, the test changes the keys.

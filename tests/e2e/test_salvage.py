@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster with partitions has lost its majority for good. The steps of docs/operations.md bring its keys back."""
+"""A cluster with partitions has lost its majority for good. The steps of docs/partitions.md bring its keys back."""
 import json
 import os
 import shutil

@@ -436,8 +436,10 @@ class Health(HttpTest):
     def test_metrics_are_documented(self):
         """docs/monitoring.md lists every name that a node exports, and no other; and names of etcd's that it does not."""
         with open(os.path.join(e2e.ROOT, "docs", "monitoring.md"), encoding="utf-8") as file:
-            section = file.read().split("## Names of the metrics")[1].split("\n## ")[0]
-        etcds, ours, absent = (set(block.split()) for block in re.findall(r"```\n(.*?)```", section, re.S))
+            section = file.read().split("\n## Metrics\n")[1].split("\n## ")[0]
+        etcds, absent = (set(block.split()) for block in re.findall(r"```\n(.*?)```", section, re.S))
+        of_every_node = section.partition("Some nodes also have these")[0]
+        ours = {name for cell in re.findall(r"^\| (`.*?) \|", of_every_node, re.M) for name in re.findall(r"\w+", cell)}
         for address in self.addresses():
             with rpc.Client(address) as client:
                 client.status()

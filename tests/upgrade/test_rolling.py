@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 Three nodes of the released holdfast 0.1.0 are upgraded one after the other while clients write and read through all of them,
-taken back, and upgraded again: what docs/operations.md says under "Upgrading". No acknowledged write is lost (acknowledged.py
+taken back, and upgraded again: what docs/upgrading.md says. No acknowledged write is lost (acknowledged.py
 says what is checked). Once something new is in use, older programs are refused in plain words.
 """
 from __future__ import annotations

@@ -202,14 +202,19 @@ mode_manual() {
 }
 
 page=$source_tree/docs/backups.md
+recovery=$source_tree/docs/recovery.md
 good_time=
-sections=0
+sections=()
 
-# section HEADING: runs the commands of this section of docs/backups.md. Only their time of day is replaced.
+# section HEADING [PAGE [EDIT]]: runs the commands of this section, by default of docs/backups.md. Their time of day is replaced,
+# and EDIT is one more command for sed.
 section() {
-    sections=$((sections + 1))
-    check "$1" inside desk bash -e -o pipefail -c "$(listing "$page" "$1" sh | sed "s/14:05/$good_time/")"
+    sections+=("$1")
+    check "$1" inside desk bash -e -o pipefail -c "$(listing "${2:-$page}" "$1" sh | sed "s/14:05/$good_time/; ${3:-}")"
 }
+
+# on_host NAME HEADING: runs on this machine what the section of docs/recovery.md gives for host2.
+on_host() { check "$2: $1" inside "$1" bash -e -c "$(listing "$recovery" "$2" "sh host2")"; }
 
 mc() { ip netns exec "$net" env -i HOME="$WORK" MC_HOST_s3="https://admin:admin-secret@$name_server" "$MINIO/mc" --insecure "$@"; }
 
@@ -328,11 +333,12 @@ mode_backup() {
 
     eventually "the put has its time" has_a_time
     check "a wrong delete" desk del shop/ --prefix
-    section "A wrong delete"
+    section "A wrong delete" "$recovery"
     is_whole apple
 
     stop_s3
-    section "A lost disk"
+    on_host host2 "Emptying a node"
+    on_host host2 "One node"
     is_whole apple
     check "host2 has joined without S3" not prints 'will not create' inside host2 journalctl -u holdfastd
     start_s3
@@ -348,16 +354,18 @@ mode_backup() {
     check "the service of host1 starts" inside host1 systemctl start holdfast-backup
 
     replace host2 host3
-    section "A lost majority"
+    on_host host1 "Emptying a node"
+    section "Everything, from the archive" "$recovery"
     is_whole "apple bread"
     put_and_archive shop/c cheese
 
     replace "${hosts[@]}"
-    section "A lost data centre"
+    section "Everything, from the archive" "$recovery" "s/backup restore/& --at $good_time/"
     is_whole apple
     check "the package's node still has its data" prints host1 inside host1 holdfastctl sql -f /var/lib/holdfast/n1 'SELECT value FROM keys'
     put_and_archive shop/d dates
-    check "no section with commands was left out" test "$sections" = "$(grep -E '^(## |```sh$)' "$page" | grep -A1 '^## ' | grep -c '^```')"
+    check "no section with commands was left out" test "$(printf '%s\n' "${sections[@]}" | sort -u | wc -l)" = \
+        "$(grep -hE '^(## |```sh$)' "$page" "$recovery" | grep -A1 '^## ' | grep -c '^```')"
 
     has_no_key host2
     has_no_key host3

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-The commands of docs/operations.md for lost disks, run as they stand there on three nodes.
+The commands of docs/recovery.md for lost disks, run as they stand there on three nodes. test_backup_document.py runs those
+that need an archive.
 
 A block that begins with "```sh host1 host2" is run on those hosts, one after the other. Each host is a node on loopback with
 directories of its own in place of PATHS. systemctl is the one command that is not run: there is no systemd, so the test
 starts and stops holdfastd itself.
 """
+import glob
 import os
+import pathlib
 import unittest
 
 import cluster as e2e
@@ -14,7 +17,8 @@ import ctl
 import document
 import isolation
 
-DOCUMENT = os.path.join(e2e.ROOT, "docs", "operations.md")
+RECOVERY = os.path.join(e2e.ROOT, "docs", "recovery.md")
+BACKUPS = os.path.join(e2e.ROOT, "docs", "backups.md")
 
 
 @isolation.required
@@ -49,9 +53,10 @@ class LostDisks(unittest.TestCase):
         code, out, err = e2e.run(["bash", "-c", line], env=env)
         self.assertEqual(code, 0, f"on {node.name}: {line}\n{out}{err}")
 
-    def follow(self, heading):
-        for hosts, lines in document.shell_blocks(DOCUMENT, heading):
-            for host in hosts:
+    def follow(self, heading, page=RECOVERY, on=None):
+        """on: these hosts in place of those that the page names."""
+        for hosts, lines in document.shell_blocks(page, heading):
+            for host in on or hosts:
                 node = self.cluster[host.replace("host", "n")]
                 for line in lines:
                     words = line.split()
@@ -85,7 +90,17 @@ class LostDisks(unittest.TestCase):
 
     def test_one_disk(self):
         self.lose(self.two)
-        self.follow("One disk")
+        self.follow("One node")
+        self.check()
+
+    def test_an_emptied_node_keeps_its_old_files_and_those_of_other_nodes(self):
+        neighbour = pathlib.Path(self.two.data_dir, "n1", "raft.db")
+        neighbour.parent.mkdir()
+        neighbour.write_text("of another node")
+        self.follow("Emptying a node")
+        self.assertEqual(len(glob.glob(f"{self.two.data_dir}.old-*/group-0/kv.db")), 1)
+        self.follow("One node")
+        self.assertEqual(neighbour.read_text(), "of another node")
         self.check()
 
     def test_a_majority(self):
@@ -94,9 +109,10 @@ class LostDisks(unittest.TestCase):
         self.check()
 
     def test_everything(self):
-        self.follow("Backups")
-        self.lose(self.one, self.two, self.three)
-        self.follow("Everything")
+        self.follow("A single file", BACKUPS)
+        self.lose(self.two)
+        self.follow("Emptying a node", on=["host1", "host3"])
+        self.follow("Everything, from a file")
         self.check()
 
 
