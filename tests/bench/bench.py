@@ -32,6 +32,7 @@ VALUE = bytes(ord("a") + i % 26 for i in range(256))
 PUT = "/etcdserverpb.KV/Put"
 RANGE = "/etcdserverpb.KV/Range"
 PAGE = os.path.join(e2e.ROOT, "docs", "benchmarks.md")
+VERDICTS = ("met", "missed", "not measured", "")
 FOREIGN_SHARE_MAX = 0.10  # with more of other work going on, the figures are not worth keeping
 START_S = 900  # limit for a start with many keys
 CLOCK_TICK = os.sysconf("SC_CLK_TCK")
@@ -331,9 +332,29 @@ def our_version() -> str:
 # ---- the page ------------------------------------------------------------------------------------
 
 
+def table_without_targets(table: str) -> str:
+    """Leaves out the column of targets and that of their verdicts, and the padding of the cells."""
+    head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines())
+    if head[0].endswith("beside etcd"):
+        head = ["etcd" if title == "beside" else title for title in head]
+    kept = [i for i, title in enumerate(head) if title != "target" and not all(row[i] in VERDICTS for row in rows)]
+    lines = ["| " + " | ".join(row[i] for i in kept) + " |\n" for row in (head, *rows)]
+    lines.insert(1, "|---|" + "--:|" * (len(kept) - 1) + "\n")
+    return "".join(lines)
+
+
+def for_page(text: str) -> str:
+    """A script's output as the page has it. Targets guard the work on holdfast, and mean nothing to a user."""
+    return re.sub(r"(?:^\|.*\n)+", lambda table: table_without_targets(table.group()), text.strip() + "\n", flags=re.M)
+
+
+def has_block(script: str) -> bool:
+    return f"<!-- {script}.py begins -->" in pathlib.Path(PAGE).read_text(encoding="utf-8")
+
+
 def write(script: str, text: str, foreign_share: float) -> None:
     """Replaces the block of this script in the page. SystemExit: the machine was busy."""
     if foreign_share > FOREIGN_SHARE_MAX:
         raise SystemExit(f"bench: not written: other work took {foreign_share * 100:.0f} % of the processors; repeat on a quiet machine")
-    document.replace_section(PAGE, f"<!-- {script}.py begins -->", f"<!-- {script}.py ends -->", "\n" + text.strip() + "\n")
+    document.replace_section(PAGE, f"<!-- {script}.py begins -->", f"<!-- {script}.py ends -->", "\n" + for_page(text))
     print(f"written: {os.path.relpath(PAGE)}", flush=True)

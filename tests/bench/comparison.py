@@ -91,7 +91,8 @@ class Comparison:
             bench.Etcd.use(self.options.etcd)
         self.etcd = "(not run)" if self.options.alone else bench.Etcd.version()
         is_quick = self.options.quick or any(getattr(self.options, option) <= quick < usual for option, (usual, quick, _) in sizes.items())
-        self.unfit = ("--only and --alone leave figures out" if self.options.only or self.options.alone else
+        self.unfit = ("the page has no tables of this benchmark" if not bench.has_block(name) else
+                      "--only and --alone leave figures out" if self.options.only or self.options.alone else
                       "the sizes are those of --quick" if is_quick else
                       "" if self.etcd.startswith(PAGE_ETCD + ".") else
                       f"the page needs etcd {PAGE_ETCD}, and {bench.Etcd.program} is {self.etcd}; use ETCD=PROGRAM")

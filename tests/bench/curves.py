@@ -64,12 +64,9 @@ def main() -> None:
         series = {f"{kind.name}, {what}": [run.median(kind.name, f"{name} {x}, {what}") for x in xs] for what in whats for kind in SYSTEMS}
         plots[f"growth-{name}.svg"] = plot.lines(label, "per second", xs, series)
         sections.append(table((label, *series), [[f"{x:,}", *map(number, row)] for x, *row in zip(xs, *series.values())]))
-    if run.options.write:
-        sections.append("\n".join(f"![Rates by {curve[1]}](images/growth-{name}.svg)" for name, curve in CURVES.items()))
     run.report(*sections)
-    folder = os.path.join(os.path.dirname(bench.PAGE), "images") if run.options.write else bench.e2e.BIN
     for name, picture in plots.items():
-        with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
+        with open(os.path.join(bench.e2e.BIN, name), "w", encoding="utf-8") as file:
             file.write(picture)
         print(f"written: {os.path.relpath(file.name)}", flush=True)
 
