@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* arguments.c: reads the command line into struct cli_arguments, with the option values that only holdfastctl has. */
-#include "cli.h"
+#include "arguments.h"
+
+#include "cli/commands.h"
 #include "cli/connection/password.h"
 #include "text.h"
 

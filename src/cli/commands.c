@@ -4,7 +4,7 @@
  * completions use it; usage/usage.h explains the columns. To add a command, write its function and its row, and show its example
  * in docs/holdfastctl.md, which the tests compare with this table.
  */
-#include "cli.h"
+#include "commands.h"
 
 #include "api/rpc/rpc_survey.h"
 #include "usage/usage.h"

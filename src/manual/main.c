@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* main.c: writes a manual page during the build; this program is not installed. `manual PAGE [SAMPLE] >FILE` */
+#include "cli/commands.h"
 #include "manual/pages.h"
 
-#include "cli/cli.h"
 #include "dropin/dropin.h"
 #include "usage/holdfastd.h"
 

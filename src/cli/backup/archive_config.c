@@ -3,6 +3,7 @@
 #include "archive_config.h"
 
 #include "cli/backup/storage/secret_file.h"
+#include "cli/cli.h"
 #include "text.h"
 
 #include <stdlib.h>

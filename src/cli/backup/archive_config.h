@@ -3,7 +3,7 @@
 #ifndef HOLDFAST_CLI_ARCHIVE_CONFIG_H
 #define HOLDFAST_CLI_ARCHIVE_CONFIG_H
 
-#include "cli/cli.h"
+#include "cli/arguments.h"
 
 enum archive_machine { ON_NODE, ANYWHERE };
 

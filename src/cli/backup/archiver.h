@@ -17,6 +17,7 @@
 
 #include "change_feed.h"
 #include "side_state.h"
+#include "cli/connection/session.h"
 
 #define ARCHIVER_FILE_EVERY_MS 5000 /* at most one file in this time, unless files are full */
 

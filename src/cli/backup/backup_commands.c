@@ -3,6 +3,7 @@
 #include "archive_config.h"
 #include "archive_list.h"
 #include "backup_report.h"
+#include "cli/commands.h"
 #include "cli/snapshot/restore_command.h"
 #include "cli/connection/credentials.h"
 #include "cli/output/wall_time.h"

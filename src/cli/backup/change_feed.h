@@ -10,7 +10,9 @@
 
 #include "archive_file.h"
 
-#include "cli/cli.h"
+#include "cli/arguments.h"
+#include "cli/connection/grpc_channel.h"
+#include "cli/connection/message.h"
 
 struct change_feed {
     const struct cli_arguments *arguments;

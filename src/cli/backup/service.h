@@ -3,7 +3,7 @@
 #ifndef HOLDFAST_CLI_SERVICE_H
 #define HOLDFAST_CLI_SERVICE_H
 
-#include "cli/cli.h"
+#include "cli/arguments.h"
 #include "config.h"
 
 #include <signal.h>

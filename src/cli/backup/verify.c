@@ -10,6 +10,7 @@
  */
 #include "verify.h"
 
+#include "cli/connection/session.h"
 #include "cli/output/wall_time.h"
 #include "holdfast.pb-c.h"
 

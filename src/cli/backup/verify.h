@@ -5,7 +5,7 @@
 
 #include "extract.h"
 
-#include "cli/cli.h"
+#include "cli/arguments.h"
 
 struct verified {
     struct point point;

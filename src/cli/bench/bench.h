@@ -18,7 +18,8 @@
 #ifndef HOLDFAST_CLI_BENCH_H
 #define HOLDFAST_CLI_BENCH_H
 
-#include "cli/cli.h"
+#include "cli/arguments.h"
+#include "cli/connection/grpc_channel.h"
 
 #include <poll.h>
 

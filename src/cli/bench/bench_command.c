@@ -4,6 +4,7 @@
  * prints the result. bench.h explains the measurement.
  */
 #include "bench.h"
+#include "cli/commands.h"
 
 #include <errno.h>
 #include <signal.h>

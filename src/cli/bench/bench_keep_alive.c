@@ -4,6 +4,7 @@
  * call is a stream of its own that stays open; it has one keepalive under way at a time.
  */
 #include "bench.h"
+#include "cli/connection/message.h"
 
 static void kept(void *context, struct view message)
 {

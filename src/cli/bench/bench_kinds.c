@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bench_kinds.c: the requests of each unary kind of load, and the checks of their answers. */
 #include "bench.h"
+#include "cli/connection/message.h"
 
 #include <string.h>
 

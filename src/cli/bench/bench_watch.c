@@ -12,6 +12,7 @@
 #include "bench.h"
 
 #include "api/rpc/proto.h"
+#include "cli/connection/message.h"
 
 #include <string.h>
 

@@ -9,6 +9,8 @@
 #include "certificate_facts.h"
 #include "certs_files.h"
 #include "certs_revoked.h"
+#include "cli/commands.h"
+#include "cli/output/escape.h"
 #include "cli/output/listing.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #ifndef HOLDFAST_CLI_CERTS_COMMANDS_H
 #define HOLDFAST_CLI_CERTS_COMMANDS_H
 
-#include "cli/cli.h"
+#include "cli/arguments.h"
 #include "cli/output/file_set.h"
 
 /* The folder in nodes/ and the common name of the certificate with peer_tls.shared_name. */

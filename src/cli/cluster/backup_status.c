@@ -2,6 +2,8 @@
 /* backup_status.c: see backup_status.h. */
 #include "backup_status.h"
 
+#include "cli/output/escape.h"
+
 static void print_age(const char *before, uint64_t ms, const char *after)
 {
     static const struct {

@@ -6,6 +6,8 @@
  */
 #include "cluster_manage.h"
 
+#include "cli/cluster/upgrade_warning.h"
+#include "cli/commands.h"
 #include "cli/connection/credentials.h"
 #include "api/plan/cluster_plan.h"
 #include "feature.h"

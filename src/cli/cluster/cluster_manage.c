@@ -10,6 +10,8 @@
 #include "cluster_manage.h"
 
 #include "backup_status.h"
+#include "cli/cluster/upgrade_warning.h"
+#include "cli/commands.h"
 #include "cli/connection/ask.h"
 #include "api/plan/cluster_plan.h"
 #include "cli/output/listing.h"
@@ -98,38 +100,6 @@ enum cli_exit cluster_fetch(struct cli_session *session, Holdfast__V1__GetCluste
     }
     *out = got;
     return CLI_OK;
-}
-
-void cli_warn_of_upgrade(const struct cli_arguments *arguments, unsigned level)
-{
-    cli_warn_of_upgrade_if(arguments, level, "");
-}
-
-void cli_warn_of_upgrade_if(const struct cli_arguments *arguments, unsigned level, const char *condition)
-{
-    struct cli_question *questions = mem_zalloc(arguments->endpoint_count * sizeof(*questions));
-    struct cli_asking asking;
-    for (size_t i = 0; i < arguments->endpoint_count; i++) {
-        questions[i] = (struct cli_question){.address = arguments->endpoints[i], .method = METHOD_GET_CLUSTER};
-    }
-    cli_ask_start(&asking, questions, arguments->endpoint_count, arguments->timeout_ms);
-    (void)cli_ask_wait(&asking, LEADER_TIMEOUT_MS, ASK_ANY);
-    Holdfast__V1__GetClusterResponse *c = cli_ask_response(cli_ask_found(&asking));
-    cli_ask_end(&asking);
-    mem_free(questions);
-    bool raises = c != NULL && c->upgrade != NULL && c->upgrade->feature_level < level &&
-                  strcmp(c->upgrade->release, feature_level_release(level)) != 0;
-    for (size_t i = 0; raises && i < c->n_members;
-         i++) { /* while an old member remains, the request is refused instead */
-        raises = strncmp(c->members[i]->version, c->upgrade->release, strlen(c->upgrade->release)) != 0;
-    }
-    if (raises) {
-        fprintf(
-            stderr,
-            "holdfastctl: %sthis command needs cluster version %s; afterwards no member can go back to holdfast %s\n",
-            condition, feature_level_release(level), c->upgrade->release);
-    }
-    cli_free(c);
 }
 
 static enum cli_exit set_paused(struct cli_session *session, bool paused)

@@ -4,6 +4,7 @@
 #define HOLDFAST_CLI_CLUSTER_MANAGE_H
 
 #include "cli/cli.h"
+#include "cli/connection/session.h"
 #include "holdfast.pb-c.h"
 
 #include <signal.h>

@@ -4,7 +4,7 @@
  * cluster of this node alone (--plan), or creates that cluster (--force). recover.h has the rules. With -o json it prints one
  * object with the same facts.
  */
-#include "cli/cli.h"
+#include "cli/commands.h"
 #include "cli/output/listing.h"
 
 #include "partition.h"

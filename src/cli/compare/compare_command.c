@@ -4,6 +4,7 @@
 #include "key_scan.h"
 
 #include "base/go_quote.h"
+#include "cli/commands.h"
 #include "cli/output/listing.h"
 #include "cli/output/progress.h"
 

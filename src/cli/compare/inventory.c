@@ -3,6 +3,7 @@
 #include "inventory.h"
 
 #include "base/go_quote.h"
+#include "cli/connection/failure.h"
 #include "net/grpc.h"
 
 #include <stdlib.h>

@@ -12,6 +12,7 @@
 #define HOLDFAST_CLI_KEY_SCAN_H
 
 #include "side.h"
+#include "cli/connection/message.h"
 
 struct key_scan {
     bool failed;   /* the reason has been printed */

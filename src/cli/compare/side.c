@@ -3,6 +3,7 @@
 #include "side.h"
 
 #include "cli/connection/credentials.h"
+#include "cli/connection/failure.h"
 #include "net/grpc.h"
 
 #include <string.h>

@@ -4,6 +4,7 @@
 #define HOLDFAST_CLI_SIDE_H
 
 #include "cli/cli.h"
+#include "cli/connection/session.h"
 
 #define SIDES 2
 

@@ -15,6 +15,9 @@
  */
 #include "cli/certs/certs_commands.h"
 #include "cli/certs/certs_files.h"
+#include "cli/commands.h"
+#include "cli/connection/session.h"
+#include "cli/output/kv_output.h"
 #include "dropin/dropin.h"
 #include "holdfast.pb-c.h"
 #include "net/tls_context.h"

@@ -10,7 +10,7 @@
 #ifndef HOLDFAST_CLI_ASK_H
 #define HOLDFAST_CLI_ASK_H
 
-#include "cli/cli.h"
+#include "cli/connection/session.h"
 
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): there are few, and the fields are grouped by their use */
 struct cli_question {
@@ -50,10 +50,6 @@ enum cli_ask_goal {
     ASK_FIRST, /* the first one that has not failed has an answer */
     ASK_ANY,   /* any has an answer */
 };
-
-/* As cli_fetch_members. *entry: the endpoint that has answered; borrowed from the arguments. */
-enum cli_exit cli_ask_members(const struct cli_arguments *arguments, Etcdserverpb__MemberListResponse **out,
-                              const char **entry);
 
 /* Start all questions. They share the time limit timeout_ms. */
 void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, size_t count, uint32_t timeout_ms);

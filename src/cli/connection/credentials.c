@@ -2,6 +2,7 @@
 /* credentials.c: see credentials.h. */
 #include "credentials.h"
 
+#include "cli/connection/message.h"
 #include "net/grpc.h"
 #include "password.h"
 

@@ -6,8 +6,10 @@
 #ifndef HOLDFAST_CLI_CREDENTIALS_H
 #define HOLDFAST_CLI_CREDENTIALS_H
 
+#include "cli/arguments.h"
 #include "cli/cli.h"
 
+#include "cli/connection/grpc_channel.h"
 #include "net/tls_context.h"
 
 #define CREDENTIALS_SETS 2

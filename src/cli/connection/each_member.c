@@ -3,12 +3,13 @@
 #include "each_member.h"
 
 #include "cli/connection/ask.h"
+#include "cli/connection/members.h"
 #include "net/grpc.h"
 
 enum cli_exit each_member_open(const struct cli_arguments *arguments, struct each_member *out)
 {
     *out = (struct each_member){.timeout_ms = arguments->timeout_ms};
-    enum cli_exit code = cli_ask_members(arguments, &out->list, &out->entry);
+    enum cli_exit code = cli_fetch_members(arguments, &out->list, &out->entry);
     if (code != CLI_OK) {
         return code;
     }

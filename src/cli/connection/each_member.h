@@ -12,7 +12,9 @@
 #ifndef HOLDFAST_CLI_EACH_MEMBER_H
 #define HOLDFAST_CLI_EACH_MEMBER_H
 
+#include "cli/arguments.h"
 #include "cli/cli.h"
+#include "cli/connection/message.h"
 
 struct asked_member {
     uint64_t id;

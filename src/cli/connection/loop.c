@@ -2,6 +2,8 @@
 /* loop.c: see loop.h. */
 #include "loop.h"
 
+#include "cli/connection/failure.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <string.h>

@@ -18,7 +18,9 @@
 #ifndef HOLDFAST_CLI_LOOP_H
 #define HOLDFAST_CLI_LOOP_H
 
+#include "cli/arguments.h"
 #include "cli/cli.h"
+#include "cli/connection/grpc_channel.h"
 
 #include <signal.h>
 #include <sys/types.h>

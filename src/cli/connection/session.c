@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* session.c: calls with fail-over between endpoints. cli.h has the rule. */
-#include "cli/cli.h"
+#include "session.h"
 
+#include "cli/connection/failure.h"
 #include "net/grpc.h"
 #include "cli/output/progress.h"
 

@@ -5,6 +5,7 @@
  * A member that finds damage starts again, and forgets the request. It does not answer until group 0 is repaired. So the command waits
  * while the other members report a repair, and then asks again.
  */
+#include "cli/commands.h"
 #include "cli/connection/each_member.h"
 #include "cli/connection/grpc_channel.h"
 #include "cli/output/listing.h"

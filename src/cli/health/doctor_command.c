@@ -4,6 +4,7 @@
  * the first line is a summary, and the exit code is the state.
  */
 #include "api/doctor/doctor.h"
+#include "cli/commands.h"
 #include "cli/output/listing.h"
 #include "cli/output/wall_time.h"
 #include "cli/connection/each_member.h"

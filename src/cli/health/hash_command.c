@@ -6,6 +6,7 @@
  * Members of holdfast 0.1 hash their history too. So different hashes mean nothing if the members have compacted up to
  * different revisions.
  */
+#include "cli/commands.h"
 #include "cli/connection/each_member.h"
 #include "cli/output/listing.h"
 

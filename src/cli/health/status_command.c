@@ -4,10 +4,12 @@
  * than STATUS_PATIENCE_MS are printed below the others after they have answered or failed.
  */
 #include "cli/cluster/backup_status.h"
+#include "cli/commands.h"
 #include "cli/connection/ask.h"
 #include "certificate_facts.h"
 #include "feature.h"
 #include "holdfast.pb-c.h"
+#include "cli/connection/members.h"
 #include "cli/output/listing.h"
 #include "damage.h"
 #include "margin.h"
@@ -383,7 +385,7 @@ static void release(struct status *s)
 int command_status(const struct cli_arguments *arguments)
 {
     struct status s = {.arguments = arguments};
-    enum cli_exit code = cli_ask_members(arguments, &s.members, &s.entry);
+    enum cli_exit code = cli_fetch_members(arguments, &s.members, &s.entry);
     if (code != CLI_OK) {
         return code;
     }

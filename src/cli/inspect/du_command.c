@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* du_command.c: `du` adds up the answers of GetSizes. It keeps only the largest folders and keys, and one sum of the others. */
 #include "base/go_quote.h"
+#include "cli/commands.h"
+#include "cli/connection/session.h"
 #include "cli/output/listing.h"
 #include "cli/output/progress.h"
 

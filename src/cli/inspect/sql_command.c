@@ -2,8 +2,8 @@
 /* sql_command.c: `sql` finds the files of the node on this machine, and runs a query, a script or a dialogue on them (inspect.h). */
 #include "sql_output.h"
 
-#include "cli/cli.h"
 #include "base/go_quote.h"
+#include "cli/commands.h"
 
 #include <editline/readline.h>
 #include <errno.h>

@@ -3,8 +3,8 @@
 #include "sql_output.h"
 
 #include "api/json/base64.h"
-#include "cli/cli.h"
 #include "base/go_quote.h"
+#include "cli/output/kv_output.h"
 #include "text.h"
 
 #include <stdio.h>

@@ -6,7 +6,10 @@
  * Some commands need a single request for everything: a single key, another order than that of the keys, bounds for
  * revisions, and a table, whose column widths depend on all cells.
  */
-#include "cli/cli.h"
+#include "cli/commands.h"
+#include "cli/connection/pager.h"
+#include "cli/keys/key_range.h"
+#include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 #include "cli/output/wall_time.h"
 #include "past.h"

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* kv_commands.c: put, del, compact. */
-#include "cli/cli.h"
+#include "cli/commands.h"
+#include "cli/connection/session.h"
+#include "cli/keys/input.h"
+#include "cli/keys/key_range.h"
+#include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 
 #include <string.h>

@@ -3,6 +3,7 @@
 #ifndef HOLDFAST_CLI_PAST_H
 #define HOLDFAST_CLI_PAST_H
 
+#include "cli/connection/session.h"
 #include "cli/output/listing.h"
 
 struct past {

@@ -3,9 +3,12 @@
  * txn_command.c: reads a transaction from standard input, as text (txn_text.h) or as etcd's JSON of a TxnRequest,
  * sends it and prints the answer. It sends nothing unless the whole input is valid.
  */
-#include "cli/cli.h"
 #include "text.h"
 #include "txn_text.h"
+#include "cli/commands.h"
+#include "cli/connection/session.h"
+#include "cli/keys/input.h"
+#include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 
 #include "api/json/json.h"

@@ -5,7 +5,7 @@
  */
 #include "txn_text.h"
 
-#include "cli/cli.h"
+#include "cli/keys/key_range.h"
 #include "text.h"
 #include "txn_words.h"
 

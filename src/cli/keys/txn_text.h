@@ -30,6 +30,7 @@
 #include "rpc.pb-c.h"
 
 #include "base.h"
+#include "cli/connection/message.h"
 
 #define TXN_LINE_BYTES_MAX (16 * 1024 * 1024)
 #define TXN_WORDS_MAX      32

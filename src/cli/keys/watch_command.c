@@ -6,6 +6,9 @@
  */
 #include "base/go_quote.h"
 #include "watch_stream.h"
+#include "cli/commands.h"
+#include "cli/keys/key_range.h"
+#include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 
 #include <errno.h>

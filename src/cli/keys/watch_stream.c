@@ -3,6 +3,8 @@
 #include "watch_stream.h"
 
 #include "cli/connection/credentials.h"
+#include "cli/connection/failure.h"
+#include "cli/output/escape.h"
 #include "net/grpc.h"
 
 #include <string.h>

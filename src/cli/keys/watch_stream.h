@@ -16,6 +16,7 @@
 #define HOLDFAST_CLI_WATCH_STREAM_H
 
 #include "cli/connection/loop.h"
+#include "cli/connection/message.h"
 
 struct watch_stream;
 

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* lease_commands.c: lease grant, revoke, timetolive, list and keep-alive. Ids are hexadecimal. */
 #include "lease_keeper.h"
+#include "cli/commands.h"
+#include "cli/connection/session.h"
+#include "cli/output/escape.h"
 #include "cli/output/listing.h"
 
 #include "net/grpc.h"

@@ -2,6 +2,8 @@
 /* lease_keeper.c: see lease_keeper.h. */
 #include "lease_keeper.h"
 
+#include "cli/connection/failure.h"
+#include "cli/connection/message.h"
 #include "net/grpc.h"
 
 #define RENEWAL_TTL_MS_UNKNOWN 15000 /* before the first answer has the lease's TTL */

@@ -3,6 +3,7 @@
 #include "ask_load.h"
 
 #include "api/rpc/rpc_survey.h"
+#include "cli/commands.h"
 #include "holdfast.pb-c.h"
 
 #include <errno.h>

@@ -3,6 +3,7 @@
 #include "ask_load.h"
 
 #include "api/load_table.h"
+#include "cli/commands.h"
 #include "cli/output/wall_time.h"
 #include "holdfast.pb-c.h"
 

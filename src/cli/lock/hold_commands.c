@@ -8,6 +8,8 @@
  * (docs/holdfastctl.md).
  */
 #include "holder.h"
+#include "cli/commands.h"
+#include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 
 #include <string.h>

@@ -2,6 +2,8 @@
 /* holder.c: see holder.h. */
 #include "holder.h"
 
+#include "cli/connection/failure.h"
+#include "cli/connection/session.h"
 #include "net/grpc.h"
 
 #include "election.pb-c.h"

@@ -4,7 +4,10 @@
  * leader proclaims. After a broken connection it repeats nothing, and it misses leaders that came and went meanwhile,
  * because the service reports only the present leader.
  */
+#include "cli/commands.h"
+#include "cli/connection/failure.h"
 #include "cli/connection/loop.h"
+#include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 
 #include "election.pb-c.h"

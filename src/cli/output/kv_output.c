@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_output.c: prints keys, values and the answers to operations, in each output format. */
-#include "listing.h"
+/* kv_output.c: see kv_output.h. */
+#include "kv_output.h"
 
 #include "base/go_quote.h"
 

@@ -2,6 +2,8 @@
 /* listing.c: see listing.h. */
 #include "listing.h"
 
+#include "cli/output/escape.h"
+
 #include <stdarg.h>
 
 #define VALUE_TEXT_MAX 64

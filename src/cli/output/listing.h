@@ -17,7 +17,7 @@
 #ifndef HOLDFAST_CLI_LISTING_H
 #define HOLDFAST_CLI_LISTING_H
 
-#include "cli/cli.h"
+#include "cli/output/table.h"
 
 #define LISTING_DEPTH_MAX 256 /* of objects and arrays */
 
@@ -57,11 +57,5 @@ void listing_element(struct listing *l, const char *text);
 
 /* Print the table. In JSON, close all that is open and end the line. */
 void listing_end(struct listing *l);
-
-/* Key-value pairs and answers of the KV service as JSON objects (kv_output.c). name: as for listing_object. */
-void listing_kv(struct listing *l, const char *name, const Mvccpb__KeyValue *kv);
-void listing_range(struct listing *l, const char *name, const Etcdserverpb__RangeResponse *response);
-void listing_put(struct listing *l, const char *name, const Etcdserverpb__PutResponse *response);
-void listing_delete(struct listing *l, const char *name, const Etcdserverpb__DeleteRangeResponse *response);
 
 #endif

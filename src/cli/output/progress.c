@@ -3,6 +3,7 @@
 #include "progress.h"
 
 #include "cli/cli.h"
+#include "cli/connection/grpc_channel.h"
 #include "store/read_hook.h"
 
 #include <poll.h>

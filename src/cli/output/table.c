@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* output.c: tables, and bytes as JSON. */
-#include "cli/cli.h"
+/* table.c: see table.h. */
+#include "table.h"
 
 #include "api/json/base64.h"
+#include "cli/output/escape.h"
 #include "text.h"
 
 #include <locale.h>

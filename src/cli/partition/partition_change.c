@@ -5,6 +5,10 @@
  */
 #include "partition_commands.h"
 #include "api/plan/partition_plan.h"
+#include "cli/cluster/upgrade_warning.h"
+#include "cli/commands.h"
+#include "cli/connection/members.h"
+#include "cli/output/kv_output.h"
 
 #include "feature.h"
 
@@ -307,7 +311,7 @@ int command_partition_cancel(const struct cli_arguments *arguments)
 static enum cli_exit check_nodes(const struct cli_arguments *arguments, const struct partition_map *declared)
 {
     Etcdserverpb__MemberListResponse *members = NULL;
-    enum cli_exit code = cli_fetch_members(arguments, &members);
+    enum cli_exit code = cli_fetch_members(arguments, &members, NULL);
     if (code != CLI_OK) {
         return code;
     }

@@ -2,6 +2,8 @@
 /* partition_commands.c: the commands `partition list` and `leaders`. They read the map of partitions from any node. */
 #include "partition_commands.h"
 
+#include "cli/commands.h"
+
 #include <string.h>
 
 /* ---- list ---------------------------------------------------------------------------------------- */

@@ -4,6 +4,7 @@
 #define HOLDFAST_CLI_PARTITION_COMMANDS_H
 
 #include "api/rpc/rpc_partitions.h"
+#include "cli/connection/session.h"
 #include "cli/output/listing.h"
 #include "config.h"
 

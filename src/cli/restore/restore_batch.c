@@ -5,6 +5,8 @@
 #include "restore_txn.h"
 #include "api/rpc/rpc_error.h"
 #include "base/go_quote.h"
+#include "cli/connection/failure.h"
+#include "cli/output/kv_output.h"
 #include "net/grpc.h"
 
 #include <string.h>

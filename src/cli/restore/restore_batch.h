@@ -17,6 +17,7 @@
 #define HOLDFAST_CLI_RESTORE_BATCH_H
 
 #include "restore_keys.h"
+#include "cli/connection/session.h"
 
 #define RESTORE_BATCH_KEYS   1024
 #define RESTORE_BATCH_BYTES  (512 << 10) /* a third of the default of client.request_bytes_max */

@@ -20,6 +20,9 @@
 #include "restore_keys.h"
 
 #include "restore_batch.h"
+#include "cli/connection/failure.h"
+#include "cli/connection/pager.h"
+#include "cli/keys/key_range.h"
 #include "cli/snapshot/restore_command.h"
 #include "cli/output/progress.h"
 

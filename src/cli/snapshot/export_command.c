@@ -2,6 +2,7 @@
 /* export_command.c: snapshot export --etcd FILE. It converts a backup: the file of --from, or a temporary one of the running cluster. */
 #include "backup_file.h"
 #include "cli/backup/scratch.h"
+#include "cli/commands.h"
 #include "files/foreign/etcd_file.h"
 #include "cli/output/progress.h"
 #include "live_history.h"

@@ -12,7 +12,7 @@
 #ifndef HOLDFAST_CLI_LIVE_HISTORY_H
 #define HOLDFAST_CLI_LIVE_HISTORY_H
 
-#include "cli/cli.h"
+#include "cli/arguments.h"
 #include "restore.h"
 
 /* After an error, only close the backup. ERR_COMPACTED, ERR_CLOSED: a newer backup may succeed. ERR_CLUSTER_MISMATCH, ERR_CORRUPT, ERR_IO. */

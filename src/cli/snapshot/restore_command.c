@@ -5,6 +5,7 @@
  * (restore_keys.c). --plan checks everything and says what would happen.
  */
 #include "restore_command.h"
+#include "cli/commands.h"
 #include "cli/output/listing.h"
 #include "cli/output/progress.h"
 

@@ -3,6 +3,7 @@
 #ifndef HOLDFAST_CLI_RESTORE_COMMAND_H
 #define HOLDFAST_CLI_RESTORE_COMMAND_H
 
+#include "cli/arguments.h"
 #include "cli/cli.h"
 
 #include "source.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* salvage_command.c: snapshot salvage FILE writes a backup from the data directory of a stopped node (salvage.h). */
-#include "cli/cli.h"
+#include "cli/commands.h"
 #include "cli/output/listing.h"
 
 #include "base/sha256.h"

@@ -12,9 +12,13 @@
 #include "snapshot_command.h"
 
 #include "backup_file.h"
+#include "cli/commands.h"
+#include "cli/connection/failure.h"
 #include "cli/connection/loop.h"
 
 #include "base/sha256.h"
+#include "cli/connection/message.h"
+#include "cli/output/table.h"
 #include "net/grpc.h"
 #include "source.h"
 

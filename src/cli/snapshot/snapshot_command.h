@@ -3,6 +3,7 @@
 #ifndef HOLDFAST_CLI_SNAPSHOT_COMMAND_H
 #define HOLDFAST_CLI_SNAPSHOT_COMMAND_H
 
+#include "cli/arguments.h"
 #include "cli/cli.h"
 
 /* Saves a backup of the running cluster. It prints only progress and errors. */

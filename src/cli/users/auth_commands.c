@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* auth_commands.c: `holdfastctl auth`, `user` and `role`: etcd's Auth service, with the commands and texts of etcdctl. */
-#include "cli/cli.h"
 #include "feature.h"
+#include "cli/cluster/upgrade_warning.h"
+#include "cli/commands.h"
+#include "cli/connection/members.h"
 #include "cli/connection/password.h"
+#include "cli/connection/session.h"
+#include "cli/keys/key_range.h"
+#include "cli/output/escape.h"
 #include "cli/output/listing.h"
 
 #include <stdarg.h>
@@ -380,6 +385,24 @@ int command_user_get(const struct cli_arguments *a)
 
 /* ---- auth ------------------------------------------------------------------------------------------------ */
 
+static void warn_of_plain_peers(const struct cli_arguments *arguments)
+{
+    Etcdserverpb__MemberListResponse *members = NULL;
+    if (cli_fetch_members(arguments, &members, NULL) != CLI_OK) {
+        return;
+    }
+    for (size_t i = 0; i < members->n_members; i++) {
+        const Etcdserverpb__Member *m = members->members[i];
+        if (m->n_peerurls > 0 && strncmp(m->peerurls[0], "http://", strlen("http://")) == 0) {
+            fprintf(stderr,
+                    "holdfastctl: warning: the peer port is plain: every program that reaches it can join and read all "
+                    "data, without a user\n  set up peer_tls, or let only members reach the port\n");
+            break;
+        }
+    }
+    cli_free(members);
+}
+
 /* As etcdctl, it first gives the user root the role root. That changes nothing if the user has it. */
 int command_auth_enable(const struct cli_arguments *a)
 {
@@ -395,7 +418,7 @@ int command_auth_enable(const struct cli_arguments *a)
         }
         return code;
     }
-    cli_warn_of_plain_peers(a);
+    warn_of_plain_peers(a);
     return change(a, METHOD_AUTH_ENABLE, NULL, "Authentication Enabled");
 }
 

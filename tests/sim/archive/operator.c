@@ -11,6 +11,7 @@
 #include "world.h"
 
 #include "cli/backup/archive_config.h"
+#include "cli/commands.h"
 #include "cli/snapshot/restore_command.h"
 #include "cli/restore/restore_keys.h"
 #include "cli/connection/credentials.h"

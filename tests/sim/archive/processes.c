@@ -7,6 +7,7 @@
 
 #include "cli/backup/job.h"
 #include "cli/backup/service.h"
+#include "cli/connection/grpc_channel.h"
 
 #include <poll.h>
 #include <sys/random.h>

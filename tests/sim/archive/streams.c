@@ -2,6 +2,8 @@
 /* streams.c: the two streams of the backup service, a watch and a range over all keys. It replaces grpc_channel.c. */
 #include "world.h"
 
+#include "cli/connection/grpc_channel.h"
+#include "cli/connection/message.h"
 #include "kv/state.h"
 #include "net/grpc.h"
 #include "watch.h"

@@ -17,11 +17,11 @@
 #define HOLDFAST_SIM_ARCHIVE_WORLD_H
 
 #include "backup_report.h"
-#include "cli/cli.h"
 #include "config.h"
 #include "holdfast.pb-c.h"
 
 #include <signal.h>
+#include <stdio.h>
 
 #define SECOND_MS INT64_C(1000)
 #define MINUTE_MS (60 * SECOND_MS)

@@ -5,7 +5,7 @@
  */
 #include "suite.h"
 
-#include "cli/cli.h"
+#include "cli/commands.h"
 
 #include <glob.h>
 #include <stdlib.h>
