@@ -11,7 +11,7 @@
 #define HOLDFAST_NODE_H
 
 #include "apply/apply_actor.h"
-#include "client/client_settings.h"
+#include "node/client/client_actor.h"
 #include "config.h"
 #include "consensus/raft_actor.h"
 #include "log/log_actor.h"

@@ -12,7 +12,7 @@
 
 #include "http2_client.h"
 
-#include "node/client/client_actor.h"
+#include "node/client/call/call.h"
 
 /* Zero it, and set `actor` and `ops`. */
 struct grpc_link {

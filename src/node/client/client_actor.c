@@ -15,13 +15,13 @@
  *  2. All answers of a round leave in one write per connection, in the flush.
  *  3. The actor stops when nothing is in progress, and at the latest CLIENT_STOP_US after it was told to.
  */
-#include "client_actor.h"
+#include "node/client/call/call.h"
 
 #include "access/access.h"
 #include "client_grpc.h"
-#include "client_lease.h"
-#include "client_watch.h"
-#include "expiring_clients.h"
+#include "node/client/rpc/client_lease.h"
+#include "node/client/rpc/client_watch.h"
+#include "node/client/connection/expiring_clients.h"
 #include "forward/forward.h"
 #include "http/client_web.h"
 #include "node/process/exposure.h"

@@ -14,7 +14,7 @@
 #include "client_grpc.h"
 
 #include "access/access.h"
-#include "client_actor.h"
+#include "node/client/call/call.h"
 #include "http/client_web.h"
 
 #include "net/grpc_inflate.h"

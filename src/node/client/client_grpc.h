@@ -5,7 +5,7 @@
 #ifndef HOLDFAST_CLIENT_GRPC_H
 #define HOLDFAST_CLIENT_GRPC_H
 
-#include "call_transport.h"
+#include "node/client/call/call_transport.h"
 
 #include "net/http2.h"
 

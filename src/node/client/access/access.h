@@ -30,7 +30,7 @@
 #ifndef HOLDFAST_CLIENT_ACCESS_H
 #define HOLDFAST_CLIENT_ACCESS_H
 
-#include "node/client/client_actor.h"
+#include "node/client/call/call.h"
 
 enum need_kind {
     NEED_USER,    /* any user */

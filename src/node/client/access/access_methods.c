@@ -7,7 +7,7 @@
 
 #include "api/rpc/rpc_lease.h"
 #include "api/rpc/rpc_watch.h"
-#include "node/client/client_methods.h"
+#include "node/client/rpc/client_methods.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -20,7 +20,7 @@
 #ifndef HOLDFAST_CLIENT_FORWARD_H
 #define HOLDFAST_CLIENT_FORWARD_H
 
-#include "node/client/client_actor.h"
+#include "node/client/call/call.h"
 
 #define FORWARD_TEXT_MAX 255 /* of an error */
 

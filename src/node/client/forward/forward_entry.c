@@ -5,7 +5,7 @@
 #include "api/rpc/rpc_figures.h"
 #include "api/rpc/rpc_forward.h"
 #include "node/client/access/access.h"
-#include "node/client/client_methods.h"
+#include "node/client/rpc/client_methods.h"
 
 #include <protobuf-c/protobuf-c.h>
 #include <stdio.h>

@@ -15,7 +15,7 @@
  *     when its bytes have been sent (call_watch_sent).
  */
 #include "node/client/access/access.h"
-#include "node/client/client_watch.h"
+#include "node/client/rpc/client_watch.h"
 #include "client_web.h"
 
 #include "api/rpc/rpc_watch.h"

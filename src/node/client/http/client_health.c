@@ -6,8 +6,8 @@
 #include "client_web.h"
 
 #include "node/client/access/access.h"
-#include "node/client/client_methods.h"
-#include "process_metrics.h"
+#include "node/client/rpc/client_methods.h"
+#include "node/client/rpc/process_metrics.h"
 
 #include "api/web/web_routes.h"
 #include "text.h"

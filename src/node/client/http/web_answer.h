@@ -14,7 +14,7 @@
 #ifndef HOLDFAST_WEB_ANSWER_H
 #define HOLDFAST_WEB_ANSWER_H
 
-#include "node/client/client_actor.h"
+#include "node/client/call/call.h"
 
 #include "api/web/web.h"
 #include "api/web/web_target.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* tally.c: see tally.h. */
-#include "node/client/client_actor.h"
+#include "node/client/call/call.h"
 
 #define WINDOW_US       (TALLY_WINDOW_S * UINT64_C(1000000))
 #define EXACT_REQUESTS  128                  /* so many of each window are all counted ... */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* turns.c: see turns.h. */
-#include "node/client/client_actor.h"
+#include "node/client/call/call.h"
 
 #include "node/request/answers.h"
 

@@ -6,7 +6,7 @@
  * and save a snapshot.
  */
 #include "node/client/access/access.h"
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_auth.h"
 #include "auth/password.h"

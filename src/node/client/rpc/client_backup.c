@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* client_backup.c: GetTimes, GetBackupState and ReportBackup of holdfast.v1.Cluster. Each is one step in group 0, but for the
  * call of an idle service. */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_backup.h"
 #include "stamp.h"

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* client_doctor.c: Examine and Diagnose of holdfast.v1.Cluster. Examine asks for the status, and then for the metrics. */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_doctor.h"
 #include "api/rpc/rpc_figures.h"
-#include "node/client/http/process_metrics.h"
+#include "process_metrics.h"
 
 #include <string.h>
 

@@ -8,10 +8,10 @@
  * credit limits what is queued. So a client that reads slowly gets everything later, and a client that falls behind a
  * compaction continues with the current leader.
  */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 #include "client_lock.h"
 #include "node/client/access/access.h"
-#include "node/client/client_watch.h"
+#include "client_watch.h"
 
 #include "api/rpc/rpc_election.h"
 #include "api/rpc/rpc_lock.h"

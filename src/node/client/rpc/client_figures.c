@@ -3,7 +3,7 @@
  * client_figures.c: WatchStatus of holdfast.v1.Cluster. A round has four parts: ask for the status, ask for the metrics,
  * send both, wait. The wait begins when the message has left, so a client that does not read holds one message.
  */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_figures.h"
 #include "node/client/access/access.h"

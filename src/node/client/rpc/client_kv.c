@@ -6,7 +6,7 @@
  * The answer to a write is sent even without credits, because the write has happened. A long answer to a read is
  * refused without them.
  */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_kv.h"
 #include "api/rpc/rpc_txn.h"

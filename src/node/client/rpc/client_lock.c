@@ -34,9 +34,9 @@
 #include "client_lock.h"
 
 #include "node/client/access/access.h"
-#include "node/client/client_lease.h"
-#include "node/client/client_methods.h"
-#include "node/client/client_watch.h"
+#include "client_lease.h"
+#include "client_methods.h"
+#include "client_watch.h"
 
 #include "api/rpc/rpc_election.h"
 #include "api/rpc/rpc_lock.h"

@@ -2,7 +2,7 @@
 /*
  * client_maintenance.c: Defragment, Downgrade and GetConfig. The answers follow from the request and the node's state.
  */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_cluster.h"
 #include "api/rpc/rpc_admin.h"

@@ -4,7 +4,7 @@
  * holdfast.v1.Cluster. A change is one step: the node sends it to the leader (duty_members.c) and replies with its
  * status when the change is complete.
  */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_admin.h"
 #include "api/rpc/rpc_cluster.h"

@@ -10,7 +10,7 @@
  *  2. The status of the source has its size and its members.
  *  3. If a disk has no room for the whole source, a split measures the keys that it takes.
  */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_partitions.h"
 #include "node/groups/group_links.h"

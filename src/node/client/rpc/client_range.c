@@ -9,7 +9,7 @@
  *
  * RangeStream sends each part as a message, and `count` and `more` with the last one.
  */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_kv.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* client_sizes.c: GetSizes of holdfast.v1.Cluster. It is one read in one group (sizes.h). */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_sizes.h"
 

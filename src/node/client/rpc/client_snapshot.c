@@ -13,7 +13,7 @@
  * In a partitioned cluster the requests go to the multi actor, which asks all groups. If this actor does not know of the partitions
  * yet, group 0 refuses with ERR_MOVED. The request then waits for the map, but no longer than the request timeout.
  */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_maintenance.h"
 

@@ -2,7 +2,7 @@
 /*
  * client_status.c: methods about the node instead of the store: Maintenance.Status and gRPC's health service.
  */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "api/rpc/rpc_node.h"
 

@@ -3,7 +3,7 @@
  * client_survey.c: GetLoad, GetClients, CloseClient and GetEvents (api/rpc/rpc_survey.h). One message visits each client actor,
  * or for events the logger, and then returns to the actor of the call.
  */
-#include "node/client/client_methods.h"
+#include "client_methods.h"
 
 #include "text.h"
 

@@ -2,7 +2,7 @@
 /* test_client_access.c: the checks of rights while time passes, the leader is lost, or rights change between two steps. */
 #include "client_harness.h"
 
-#include "node/client/access/sessions.h"
+#include "auth/sessions.h"
 
 #define PUT   "/etcdserverpb.KV/Put"
 #define RANGE "/etcdserverpb.KV/Range"

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * test_client_routes.c: in a partitioned cluster, each request goes to the group that has its keys, and to the multi
- * actor if several have them. The test plays the groups and the multi actor. (src/node/client/client_steps.c)
+ * actor if several have them. The test plays the groups and the multi actor. (src/node/client/call/call_step.c)
  */
 #include "client_harness.h"
 
 #include "api/rpc/rpc_partitions.h"
-#include "node/client/client_actor.h"
+#include "node/client/call/call.h"
 
 #define PUT    "/etcdserverpb.KV/Put"
 #define RANGE  "/etcdserverpb.KV/Range"

@@ -6,7 +6,7 @@
  */
 #include "../client_harness.h"
 
-#include "node/client/client_watch.h"
+#include "node/client/rpc/client_watch.h"
 
 #define LOCK     "/v3lockpb.Lock/Lock"
 #define CAMPAIGN "/v3electionpb.Election/Campaign"

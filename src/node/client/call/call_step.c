@@ -15,9 +15,9 @@
  *  1. call->command has bytes exactly while step_is_write, and then the step has an id.
  *  2. call->kept exists only while the step is a read of keys.
  */
-#include "client_actor.h"
+#include "call.h"
 
-#include "access/access.h"
+#include "node/client/access/access.h"
 #include "node/request/answers.h"
 #include "node/groups/group_links.h"
 #include "node/request/read_cursor.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* slow_log.c: see slow_log.h. */
-#include "node/client/client_actor.h"
+#include "call.h"
 
 #include "base/go_quote.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* strangers.c: see strangers.h. */
-#include "node/client/client_actor.h"
+#include "node/client/call/call.h"
 
 /* This actor's part of the share of a limit. */
 static uint64_t share_of(const struct client_actor *a, uint64_t limit)

@@ -10,7 +10,7 @@
 #ifndef HOLDFAST_CLIENT_WATCH_H
 #define HOLDFAST_CLIENT_WATCH_H
 
-#include "client_actor.h"
+#include "node/client/call/call.h"
 
 #include "watch.h"
 

@@ -26,9 +26,9 @@
  *  1. A call is answered at most once, and never used after call_close.
  *  2. A long-lived call is in one of a->long_lived until it is answered or closed. So is any call while it waits for a leader.
  */
-#include "client_actor.h"
+#include "call.h"
 
-#include "access/access.h"
+#include "node/client/access/access.h"
 #include "node/pool_share.h"
 
 #include <string.h>

@@ -17,7 +17,7 @@
  */
 #include "client_watch.h"
 
-#include "access/access.h"
+#include "node/client/access/access.h"
 #include "client_methods.h"
 
 #include "api/rpc/rpc_auth.h"

@@ -5,7 +5,7 @@
 #ifndef HOLDFAST_CLIENT_METHODS_H
 #define HOLDFAST_CLIENT_METHODS_H
 
-#include "client_actor.h"
+#include "node/client/call/call.h"
 
 #include "api/metrics.h"
 #include "api/plan/stored_keys.h"

@@ -22,7 +22,7 @@
 
 #include "actor.h"
 #include "base/deadlines.h"
-#include "load/party.h"
+#include "node/client/load/party.h"
 
 #include "net/http1.h"
 #include "net/http2.h"
