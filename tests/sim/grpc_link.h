@@ -12,7 +12,7 @@
 
 #include "http2_client.h"
 
-#include "node/client/call/call.h"
+#include "node/client/call/call_transport.h"
 
 /* Zero it, and set `actor` and `ops`. */
 struct grpc_link {

@@ -9,6 +9,7 @@
 #include "whole.h"
 
 #include "node/client/access/access.h"
+#include "node/client/rpc/client_methods.h"
 #include "node/service/password_actor.h"
 
 #include <string.h>
@@ -314,7 +315,7 @@ static void look_at(struct port *port, const struct msg *m)
     const struct client_actor *a = port->actor;
     for (struct port_slot *slot = port->slots; slot < port->slots + PORT_CALLS_MAX; slot++) {
         if (slot->client != NULL && m->kind == CLIENT_REPLY && m->from == a->links->relay) {
-            slot->client->relayed |= slot->call->step.id == ((const struct client_reply *)m)->request_id;
+            slot->client->relayed |= slot->call->step.request.id == ((const struct client_reply *)m)->request_id;
         } else if (slot->client != NULL && m->kind == CLIENT_PASSWORD &&
                    slot->call->stream_number == ((const struct password_job *)m)->number) {
             slot->client->login_revision = ((const struct password_job *)m)->login.revision;

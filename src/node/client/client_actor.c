@@ -15,15 +15,17 @@
  *  2. All answers of a round leave in one write per connection, in the flush.
  *  3. The actor stops when nothing is in progress, and at the latest CLIENT_STOP_US after it was told to.
  */
-#include "node/client/call/call.h"
+#include "client_actor.h"
 
 #include "access/access.h"
+#include "call/calls.h"
 #include "client_grpc.h"
-#include "node/client/rpc/client_lease.h"
-#include "node/client/rpc/client_watch.h"
-#include "node/client/connection/expiring_clients.h"
+#include "rpc/client_lease.h"
+#include "rpc/client_watch.h"
+#include "connection/expiring_clients.h"
 #include "forward/forward.h"
 #include "http/client_web.h"
+#include "rpc/client_methods.h"
 #include "node/process/exposure.h"
 #include "node/pool_share.h"
 
@@ -56,7 +58,7 @@ static void take_snapshot(struct client_actor *a, const struct client_snapshot *
     if (call != NULL) {
         ASSERT(call->ops->snapshot != NULL);
         if (call->party != NULL) {
-            tally_call(a, call, &(struct load){.bytes_out = m->content.size});
+            call_tally(a, call, &(struct load){.bytes_out = m->content.size});
         }
         call->ops->snapshot(a, call, m);
     }
@@ -165,8 +167,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     a->now_us = now_us;
     switch ((enum client_kind)m->kind) {
     case CLIENT_REPLY:
-        if (a->left_turns.count > 0) {
-            turns_take_late_reply(a, ((const struct client_reply *)m)->request_id);
+        if (a->turns.left.count > 0) {
+            turns_take_late_reply(&a->turns, ((const struct client_reply *)m)->request_id);
         }
         requester_take_reply(&a->requester, (struct client_reply *)m);
         break;
@@ -225,7 +227,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case CLIENT_UNKNOWN:
     case CLIENT_BARRIER:
-        turns_forget_left(a); /* lost writes get no reply */
+        turns_forget_left(&a->turns); /* lost writes get no reply */
         requester_take_barrier(&a->requester, (const struct client_barrier *)m);
         break;
     case CLIENT_READ_IS_LONG:
@@ -287,7 +289,7 @@ static void flush(void *self, uint64_t now_us)
     access_signer_flush(a);
     connections_flush(&a->shared, now_us);
     watches_flush(a);
-    turns_flush(a);
+    calls_send_waiting(a);
     if (a->stopping) {
         if (now_us >= a->stop_at_us) {
             end_now(a);
@@ -336,7 +338,7 @@ static void destroy(void *self)
     /* Normally nothing is left after a stop. After a crash in the simulator or a failed start there may be calls. */
     ASSERT(a->shared.count == 0);
     calls_free(a);
-    turns_forget_left(a);
+    turns_forget_left(&a->turns);
     keepalives_free(a->keepalives);
     watches_free(a);
     for (size_t i = 0; i < a->early_count; i++) {
@@ -406,7 +408,7 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
         .name_is_user = settings->config.client_tls.name_is_user,
     };
     take_config(a, &settings->config);
-    turns_init(a);
+    turns_init(&a->turns, &a->config, &a->shared.parties, &a->deadlines);
     certificates_copy(&a->shared.certificates, &settings->certificates);
     char name[32];
     (void)snprintf(name, sizeof name, "client-%zu", a->index);

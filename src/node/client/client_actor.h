@@ -1,17 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_settings.h: creates a client actor. It serves the connections that the listener gives it, and admits their requests.
+ * client_actor.h: a client actor is one thread of the client port. It serves the connections that the listener gives it.
  *
- * In    from listener: CLIENT_SOCKET
+ * In    from listener: CLIENT_SOCKET; from clients: requests
  *       from apply, raft, watch and snapshot: the answers (CLIENT_... in message.h)
  * Out   to raft: RAFT_PROPOSE, RAFT_READ, RAFT_STATUS, RAFT_CHANGE_MEMBERS
  *       to apply: serializable reads, requests for snapshots
  *       to watch: WATCH_...
  *
- * Read client_actor.h first: it lists the files of this actor and explains calls.
+ * Each part includes only the parts below it, and .ci/lint checks that. Read call/call.h first.
+ *
+ *   client_actor.c  messages, time, start and stop
+ *   client_grpc.c   gRPC over HTTP/2: turns callbacks of the engine into calls, and answers into frames
+ *   http/           the same for plain HTTP: files, JSON, events, health (start with client_web.h)
+ *   forward/        calls a method at another member for a client (forward.h)
+ *   rpc/            what each method does (call/call_ops.h has the rules)
+ *   access/         which user makes a call, and whether the user may (access.h)
+ *   call/           the life of a call: admission, steps, deadlines and the answer (call.h)
+ *   connection/     a socket and its protocol engine
+ *   load/           counts the work of users and addresses, and gives each a fair share (party.h)
  */
-#ifndef HOLDFAST_CLIENT_SETTINGS_H
-#define HOLDFAST_CLIENT_SETTINGS_H
+#ifndef HOLDFAST_CLIENT_ACTOR_H
+#define HOLDFAST_CLIENT_ACTOR_H
 
 #include "auth/token.h"
 #include "config.h"

@@ -14,7 +14,7 @@
 #include "client_grpc.h"
 
 #include "access/access.h"
-#include "node/client/call/call.h"
+#include "rpc/client_methods.h"
 #include "http/client_web.h"
 
 #include "net/grpc_inflate.h"
@@ -57,7 +57,7 @@ static void grpc_begin(struct client_actor *a, struct client_call *call)
         {.name = "content-type", .value = call->content_type, .no_copy = true},
     };
     http2_respond(call->stream, headers, ARRAY_COUNT(headers), false);
-    if (call->in_parts) {
+    if (call_is_in_parts(call)) {
         http2_in_pieces(call->stream);
     }
     connection_touch(call->connection);
@@ -75,7 +75,7 @@ static uint8_t *grpc_reserve(struct client_actor *a, struct client_call *call, s
 {
     UNUSED(a);
     ASSERT(call->chunk == NULL);
-    if (call->in_message) {
+    if (call->output == OUTPUT_IN_MESSAGE) {
         call->chunk = http2_chunk_create(size);
         return call->chunk->data;
     }
@@ -100,7 +100,7 @@ static void grpc_finish(struct client_actor *a, struct client_call *call)
 
 static void grpc_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {
-    if (call->begun) {
+    if (call->output != OUTPUT_NOTHING) {
         char text[GRPC_MESSAGE_MAX];
         size_t size = grpc_message_encode(error.text, text);
         http2_finish(call->stream, grpc_code_text((enum grpc_code)error.code), view_of(text, size));
@@ -291,7 +291,7 @@ static void refuse_message(struct client_actor *a, struct client_call *call, enu
 static void dispatch_compressed(struct client_actor *a, struct client_call *call, struct view compressed)
 {
     struct buffer message = {0};
-    size_t size_max = call->stranger.queue != NULL ? STRANGER_INFLATED_BYTES_MAX : a->message_max;
+    size_t size_max = call_is_stranger(call) ? STRANGER_INFLATED_BYTES_MAX : a->message_max;
     enum err error = grpc_inflate(grpc_encoding_of(call->stream->grpc_encoding), compressed, size_max, &message);
     if (error == ERR_TOO_LARGE) {
         char text[96];
@@ -316,7 +316,7 @@ static void take_data(struct client_actor *a, struct client_call *call, struct v
 {
     struct http2_stream *s = call->stream;
     size_t size = data.size;
-    while (!call->answered && !call->dispatched) {
+    while (!call_has_ended(call) && call->input != INPUT_DISPATCHED) {
         struct view message;
         enum grpc_read got = grpc_reader_next(&call->reader, &data, &message);
         if (got == GRPC_READ_MORE) {
@@ -342,10 +342,10 @@ static void take_data(struct client_actor *a, struct client_call *call, struct v
             refuse_message(a, call, got);
         }
     }
-    if (call->long_lived && !call->answered) {
+    if (call->long_lived && !call_has_ended(call)) {
         call_partial(a, call, !call->paused && !grpc_reader_is_empty(&call->reader));
     }
-    if (call->long_lived && !call->answered && (call->paused || s->queued_bytes > STREAM_QUEUED_BYTES_MAX)) {
+    if (call->long_lived && !call_has_ended(call) && (call->paused || s->queued_bytes > STREAM_QUEUED_BYTES_MAX)) {
         call->unread += size;
         arm_drained(call);
     } else {
@@ -355,14 +355,14 @@ static void take_data(struct client_actor *a, struct client_call *call, struct v
 
 static void take_end(struct client_actor *a, struct client_call *call)
 {
-    if (call->answered) {
+    if (call_has_ended(call)) {
         return;
     }
     if (!grpc_reader_is_empty(&call->reader)) {
         call_fail(a, call, rpc_error_cut_message);
     } else if (call->method->client_streams) {
         call_half_close(a, call);
-    } else if (!call->dispatched) {
+    } else if (call->input != INPUT_DISPATCHED) {
         call_fail(a, call, rpc_error_no_message);
     }
 }
@@ -392,7 +392,7 @@ static void on_data(void *context, struct http2_stream *s, struct view data)
     bool first = call->unchecked.size == 0;
     if (call->transport != &grpc_transport) {
         web_http2_data(c, s, data);
-    } else if (call->answered || call->trusted || call->stranger.queue == NULL || !call->reader.takes_compressed) {
+    } else if (call_has_ended(call) || call->trusted || !call_is_stranger(call) || !call->reader.takes_compressed) {
         take_data(a, call, data);
     } else if (!call_charge(a, call, data.size)) {
         call_fail_with(a, call, ERR_OVERLOAD);

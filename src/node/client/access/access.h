@@ -9,10 +9,8 @@
  *   access_forward.c   tells another member who makes a forwarded call
  *   access_signer.c    announces the key that checks this node's tokens
  *   access_audit.c     lines for the audit log
- *   strangers.c        limits for calls without a proven user
- *   sessions.c         tokens and passwords that were found to be right
  *
- * Every message of an RPC and every step is checked, so most ops need nothing from here. Ops that watch keys must check
+ * Every message of an RPC and every step is checked (call/call_guard.h), so most ops need nothing from here. Ops that watch keys must check
  * them, and again in ops->rights_changed.
  *
  * The copy is as new as this node's store, which may be behind. docs/decisions/0110-rights.md says why that is safe:
@@ -30,7 +28,7 @@
 #ifndef HOLDFAST_CLIENT_ACCESS_H
 #define HOLDFAST_CLIENT_ACCESS_H
 
-#include "node/client/call/call.h"
+#include "node/client/call/call_guard.h"
 
 enum need_kind {
     NEED_USER,    /* any user */
@@ -39,7 +37,7 @@ enum need_kind {
     NEED_BACKUP,  /* the role root or holdfast-backup */
     NEED_KEYS,    /* the right to read key and range_end */
     NEED_LEASE,   /* the right to write the keys of `lease`, to renew it */
-    NEED_COMMAND, /* the rights for call->command */
+    NEED_COMMAND, /* the rights for call->step.command */
     NEED_QUERY,   /* the rights for query */
 };
 
@@ -59,29 +57,18 @@ typedef void access_resume_fn(struct client_actor *a, struct client_call *call);
  * call ends, and must ask for the same need again. */
 MUST_USE bool access_check(struct client_actor *a, struct client_call *call, const struct need *need,
                            access_resume_fn *resume, enum err *error);
-/* The same, but an error fails the call. True: go on. */
+/* As access_check, but an error fails the call. True: go on. */
 MUST_USE bool access_require(struct client_actor *a, struct client_call *call, const struct need *need,
                              access_resume_fn *resume);
 /* Checks again, without waiting, what access_check has allowed before. */
 MUST_USE enum err access_check_again(struct client_actor *a, struct client_call *call, const struct need *need);
-/* The same for ops->rights_changed: a refusal fails the call. */
+/* As access_check_again, for ops->rights_changed: a refusal fails the call. */
 void access_require_still(struct client_actor *a, struct client_call *call, const struct need *need);
-/* Checks the keys that only the answer to an allowed query names: those of a lease. */
-MUST_USE enum err access_check_answer(struct client_actor *a, struct client_call *call, const struct query *query,
-                                      const struct result *result);
-/* call->command was allowed just now. If it changes users or roles, it gets the revision of that check. If it revokes a
- * lease, it gets the keys that its user may delete. */
-void access_stamp(const struct client_actor *a, struct client_call *call);
-/* For a step that was allowed just now: its checked_index, as in struct query. */
-uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call);
-/* The disk has begun to hang. Checks that wait for the node to catch up are made again, because some need not wait now. */
-void access_disk_hangs(struct client_actor *a);
 /* Whether the error says that the user is unknown or lacks a right. */
 bool access_is_refusal(enum err error);
 
 /* The call's user after a successful check while authentication is on. */
 const struct auth_user *access_user(const struct client_actor *a, const struct client_call *call);
-const char *access_user_name(const struct client_call *call);
 /* Whether a new password or `auth enable` has ended the call's log-in, or this node cannot check its token. */
 bool access_login_has_ended(struct client_actor *a, const struct client_call *call);
 /* The internal call acts for the user of `client` from now on. */
@@ -97,7 +84,7 @@ MUST_USE enum err access_take_caller(struct client_actor *a, struct client_call 
 
 /* Sends a job to the password actor, which takes it over; ops->password follows. */
 void access_send_job(struct client_actor *a, struct client_call *call, struct password_job **job);
-/* The same for the job to check a user's password. */
+/* Sends the password actor the job to check a user's password; ops->password follows. */
 void access_check_password(struct client_actor *a, struct client_call *call, struct view name, struct view password,
                            bool want_token);
 /* The job has made a token. This node then accepts it without checking its signature. */
@@ -109,34 +96,15 @@ void access_propose_change(struct client_actor *a, struct client_call *call, con
 bool access_signer_is_missing(const struct client_actor *a);
 void access_signer_propose(struct client_actor *a, struct client_call *call);
 
-#define AUDIT_UNKNOWN "unknown" /* the result of a change whose call has ended before it */
-
 /* Write a line to the audit log, if there is one. key: the first key of the call; may be empty. */
 void access_audit(struct client_actor *a, struct client_call *call, struct view key, const char *result);
-/* The same for the current step, which is a write. ERR_TIMEOUT: its outcome is unknown. */
-void access_audit_write(struct client_actor *a, struct client_call *call, enum err error);
 /* The call carries a request of this method for another member. Its lines name that method from now on. */
 void access_audit_as(const struct client_actor *a, struct client_call *call, const struct method *method);
 /* As access_audit, for a log-in under this name that was refused. */
 void access_audit_login(struct client_actor *a, struct client_call *call, const char *name, enum err error);
 
-/* ---- for client_calls.c and client_actor.c ---------------------------------------------------------- */
+/* ---- for client_actor.c ---------------------------------------------------------------------- */
 
-/* A call was admitted. */
-void access_begin(struct client_actor *a, struct client_call *call, const struct call_request *request);
-/* Whether authentication is on, and the call's user cannot be proven without waiting. */
-bool access_is_stranger(struct client_actor *a, struct client_call *call);
-/* Passes the message to the ops if the user may call the method, now or later. May free the call. */
-void access_dispatch(struct client_actor *a, struct client_call *call, struct view message);
-/* The call is no longer paused. May free it. */
-void access_resume(struct client_actor *a, struct client_call *call);
-/* True: messages are held, and call_half_close is called again after them. */
-bool access_holds_half_close(struct client_call *call);
-/* A check that waits is given up. */
-void access_forget(struct client_actor *a, struct client_call *call);
-/* The call ends with this result, for the audit log. */
-void access_ended(struct client_actor *a, struct client_call *call, const char *result);
-void access_free(struct client_call *call);
 /* At the end of each round. */
 void access_signer_flush(struct client_actor *a);
 

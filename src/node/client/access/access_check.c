@@ -8,6 +8,8 @@
  */
 #include "access_parts.h"
 
+#include "node/client/call/calls.h"
+
 /* ---- helpers -------------------------------------------------------------------------------------- */
 
 static struct check_state *check_of(const struct client_call *helper)
@@ -32,7 +34,7 @@ static void helper_done(struct client_actor *a, struct client_call *helper, enum
 
 static void caught_up(struct client_actor *a, struct client_call *helper, const struct result *result)
 {
-    if (!helper->went_without_leader) {
+    if (helper->catch_up != CATCH_UP_SKIPPED) {
         check_of(helper)->caught_up = true;
         ((struct client_call *)helper->state)->access->has_caught_up = true;
         a->checked_index = MAX(result->applied_index, a->checked_index);
@@ -113,7 +115,7 @@ void access_forget(struct client_actor *a, struct client_call *call)
 struct command access_command(const struct client_call *call)
 {
     struct command command;
-    enum err error = command_decode(bytes_view(&call->command), &command);
+    enum err error = command_decode(bytes_view(&call->step.command), &command);
     ASSERT(error == OK); /* call_propose has encoded it */
     return command;
 }
@@ -139,8 +141,8 @@ static void stamp_revocation(const struct client_actor *a, struct client_call *c
                                    .flags = spans.size > 0 ? COMMAND_FORM_0_3 : 0,
                                    .lease_id = id,
                                    .within = view_of(spans.data, spans.size)};
-    bytes_free(&call->command);
-    call->command = command_bytes(&revoke);
+    bytes_free(&call->step.command);
+    call->step.command = command_bytes(&revoke);
     buffer_free(&spans);
 }
 
@@ -151,7 +153,7 @@ void access_stamp(const struct client_actor *a, struct client_call *call)
     }
     const struct command command = access_command(call);
     if (a->auth->enabled && command.op == COMMAND_AUTH) {
-        auth_change_stamp(&call->command, a->auth->revision);
+        auth_change_stamp(&call->step.command, a->auth->revision);
     } else if (command.op == COMMAND_LEASE_REVOKE && !call->trusted && a->state.feature_level >= FEATURE_LEVEL_0_3) {
         stamp_revocation(a, call, command.lease_id);
     }
@@ -208,7 +210,7 @@ static bool needs_leader(const struct client_call *call, const struct need *need
 uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call)
 {
     bool groups_check = a->routes.partitioned && a->state.feature_level >= FEATURE_LEVEL_0_3;
-    return groups_check && !call->trusted && !call->rights_outdated ? a->checked_index : 0;
+    return groups_check && !call->trusted && !call->step.rights_outdated ? a->checked_index : 0;
 }
 
 /* Whether an old copy could allow the call without any actor noticing (access.h, 4 to 6). */
@@ -328,12 +330,19 @@ bool access_check(struct client_actor *a, struct client_call *call, const struct
         return false;
     }
     *check = (struct check_state){0};
-    if (*error == OK && call->stranger.queue != NULL) {
-        strangers_remove(a, call);
+    if (*error == OK && call_is_stranger(call)) {
         call_set_user(a, call, a->auth->enabled ? access_user_name(call) : NULL);
     }
     audit_refusal(a, call, need, *error);
     return true;
+}
+
+bool access_check_step(struct client_actor *a, struct client_call *call, enum err *error)
+{
+    ASSERT(step_is_read_or_write(&call->step));
+    const struct need need = {.kind = call->step.kind == STEP_WRITE ? NEED_COMMAND : NEED_QUERY,
+                              .query = call->step.query};
+    return access_check(a, call, &need, call_send_again, error);
 }
 
 bool access_require(struct client_actor *a, struct client_call *call, const struct need *need, access_resume_fn *resume)

@@ -7,7 +7,7 @@
 
 #include "api/rpc/rpc_lease.h"
 #include "api/rpc/rpc_watch.h"
-#include "node/client/rpc/client_methods.h"
+#include "node/client/call/calls.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -43,7 +43,7 @@ void access_begin(struct client_actor *a, struct client_call *call, const struct
 static bool need_of(const struct client_actor *a, const struct client_call *call, struct view message, struct need *out)
 {
     struct watch_call request;
-    bool with_leader = call->ops == &client_auth_change_ops || call->ops == &client_auth_question_ops;
+    bool with_leader = call->ops->needs_leader;
     switch (rule_of(a, call)) {
     case RULE_CLUSTER:
         *out = (struct need){.kind = NEED_CLUSTER};
@@ -55,7 +55,7 @@ static bool need_of(const struct client_actor *a, const struct client_call *call
         *out = (struct need){.kind = NEED_ROOT, .with_leader = with_leader};
         return true;
     case RULE_BACKUP: /* the state machine does not check a report, so this node must have the newest rights */
-        *out = (struct need){.kind = NEED_BACKUP, .with_leader = call->ops == &client_report_backup_ops};
+        *out = (struct need){.kind = NEED_BACKUP, .with_leader = with_leader};
         return true;
     case RULE_USER:
     case RULE_STATUS:
@@ -175,9 +175,9 @@ static void check_open_call(struct client_actor *a, struct client_call *call)
 {
     if (call->ops->rights_changed != NULL) {
         call->ops->rights_changed(a, call);
-    } else if (rule_of(a, call) == RULE_ROOT && call->dispatched && !holds(call)) {
+    } else if (rule_of(a, call) == RULE_ROOT && call->input == INPUT_DISPATCHED && !holds(call)) {
         access_require_still(a, call, &(struct need){.kind = NEED_ROOT});
-    } else if (rule_of(a, call) == RULE_BACKUP && call->dispatched && !holds(call)) {
+    } else if (rule_of(a, call) == RULE_BACKUP && call->input == INPUT_DISPATCHED && !holds(call)) {
         access_require_still(a, call, &(struct need){.kind = NEED_BACKUP});
     }
 }

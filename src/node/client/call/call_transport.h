@@ -2,12 +2,12 @@
 /*
  * call_transport.h: how the answer to a call reaches its client. A method's ops (client_kv.c, client_watch.c, ...) deal
  * with protobuf messages and know nothing of frames. A transport knows frames and nothing of methods. The call_*
- * functions of client_calls.c connect the two; only they call a transport.
+ * functions of this folder connect the two; only they call a transport.
  *
  * There are transports for gRPC (client_grpc.c), for each kind of plain HTTP (http/), and for internal calls, which
- * have no client (client_calls.c).
+ * have no client (call_life.c).
  *
- * Invariants, kept by client_calls.c
+ * Invariants, kept by call_answer.c
  *  1. `begin` comes at most once, before the first reserve, commit or finish. `fail` may come with or without it.
  *  2. `reserve` and `commit` alternate.
  *  3. After finish or fail there are no further calls of the transport for this call, except release.
@@ -15,12 +15,9 @@
 #ifndef HOLDFAST_CALL_TRANSPORT_H
 #define HOLDFAST_CALL_TRANSPORT_H
 
-#include "base.h"
+#include "call_ops.h"
 
-#include "api/rpc/rpc_error.h"
-
-struct client_actor;
-struct client_call;
+#define CALL_MESSAGE_US UINT64_C(30000000) /* time for a message to a long-lived call to arrive completely */
 
 struct call_transport {
     /* Start the answer: send its header even if no message follows soon. */
@@ -32,7 +29,7 @@ struct call_transport {
     /* Instead of `begin`: the answer is one message of `size` bytes, and each reserve and commit until finish sends a
      * piece of it. NULL: the transport's calls have no protobuf messages. */
     void (*begin_message)(struct client_actor *a, struct client_call *call, uint64_t size);
-    /* Is there memory for the complete answer? False: client_calls.c fails the call instead. NULL: always true. */
+    /* Is there memory for the complete answer? False: call_finish fails the call instead. NULL: always true. */
     bool (*ready)(struct client_actor *a, struct client_call *call);
     /* Complete the answer. May free the call. */
     void (*finish)(struct client_actor *a, struct client_call *call);
@@ -48,5 +45,39 @@ struct call_transport {
     /* The client ends the call at its deadline by itself. */
     bool client_keeps_deadline;
 };
+
+/* ---- what a transport calls ------------------------------------------------------------------ */
+
+struct call_request {
+    const struct call_transport *transport;
+    const struct call_ops *ops;
+    const struct method *method; /* NULL: not an RPC */
+    uint64_t timeout_us;         /* the client's own timeout; UINT64_MAX: none */
+    bool has_leader, background;
+    uint64_t max_staleness_us;        /* for its reads; 0: they are linearizable */
+    const struct http_fields *fields; /* with its credentials; may be NULL */
+    const char *http_method;          /* if it is no RPC */
+};
+
+/*
+ * Admit a request. NULL: it is refused, *error says why, and nothing was sent. Reasons are that the node stops, that
+ * it has long known no leader but the client requires one, or that there are no credits. On success the transport sets its own
+ * fields of the call.
+ */
+struct client_call *call_admit(struct client_actor *a, struct client_connection *c, const struct call_request *request,
+                               struct rpc_error *error);
+/* Pass a protobuf message to the ops; borrowed. Not allowed after the call has ended. */
+void call_dispatch(struct client_actor *a, struct client_call *call, struct view message);
+/* Start or end the deadline for the rest of a message. partial: a part of the message has arrived. Only for long-lived
+ * calls. */
+void call_partial(struct client_actor *a, struct client_call *call, bool partial);
+/* The client sends no more. */
+void call_half_close(struct client_actor *a, struct client_call *call);
+/* The output has drained to the mark of `want_drained`. */
+void call_drained(struct client_actor *a, struct client_call *call);
+/* Free the call: its client is gone, or its answer has been sent. */
+void call_close(struct client_actor *a, struct client_call *call);
+/* End the call. The transport sends the answer itself, so transport->finish is not called. */
+void call_end(struct client_actor *a, struct client_call *call);
 
 #endif

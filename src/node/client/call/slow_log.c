@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* slow_log.c: see slow_log.h. */
-#include "call.h"
+#include "call_ops.h"
 
 #include "base/go_quote.h"
 
@@ -88,7 +88,7 @@ void slow_log_call(struct client_actor *a, struct client_call *call, const char 
     struct client_call *asking = call_create_internal(a, &stages_ops);
     asking->state = mem_dup(&line, sizeof(line));
     asking->proposed_us = call->proposed_us;
-    if (!call_group_status(a, asking, call->step.group)) {
+    if (!call_group_status(a, asking, call->step.request.group)) {
         call_finish(a, asking);
     }
 }

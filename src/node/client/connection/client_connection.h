@@ -107,7 +107,7 @@ struct client_connection {
     bool draining;  /* no new requests; close when those under way are answered */
     bool lingering; /* all output is sent; input is discarded until the client closes */
     bool input_ended;
-    bool has_free_call[2];  /* an ordinary and a long-lived one that has taken no credits (client_calls.c) */
+    bool has_free_call[2];  /* an ordinary and a long-lived one that has taken no credits (call_admission.c) */
     enum tls_mode tls_mode; /* of the address that it came to */
     bool metrics_port;      /* it came to listen_metrics: plain HTTP/1, and only health, version and metrics */
     bool plain;             /* its first byte has come, and it is served without TLS */

@@ -20,7 +20,7 @@
 #ifndef HOLDFAST_CLIENT_FORWARD_H
 #define HOLDFAST_CLIENT_FORWARD_H
 
-#include "node/client/call/call.h"
+#include "node/client/call/call_ops.h"
 
 #define FORWARD_TEXT_MAX 255 /* of an error */
 

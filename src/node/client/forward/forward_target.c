@@ -4,6 +4,7 @@
 
 #include "api/rpc/rpc_forward.h"
 #include "node/client/access/access.h"
+#include "node/client/rpc/client_methods.h"
 
 #include <string.h>
 

@@ -94,7 +94,7 @@ static void health_of_all_fail(struct client_actor *a, struct client_call *call,
     web_answer_call(a, call, &answer);
 }
 
-/* call->map_version cannot tell this, because it rises when the same question is sent again. */
+/* call->step.map_version cannot tell this, because it rises when the same question is sent again. */
 struct health_probe {
     uint64_t map_version; /* whose partitions the question names */
 };

@@ -13,6 +13,7 @@
  */
 #include "client_web.h"
 
+#include "node/client/rpc/client_methods.h"
 #include "api/web/web_routes.h"
 
 #include <stdio.h>
@@ -91,7 +92,7 @@ static void json_commit(struct client_actor *a, struct client_call *call)
 {
     UNUSED(a);
     struct json_carrier *carrier = call->carrier;
-    if (call->in_message) {
+    if (call->output == OUTPUT_IN_MESSAGE) {
         struct view piece = view_of(carrier->message.data, carrier->message.size);
         enum err written = json_pieces_add(&carrier->pieces, piece, &carrier->text);
         ASSERT(written == OK);
@@ -116,14 +117,14 @@ static void json_commit(struct client_actor *a, struct client_call *call)
 static bool json_ready(struct client_actor *a, struct client_call *call)
 {
     const struct json_carrier *carrier = call->carrier;
-    return is_stream(call) || call->in_message || call_charge_answer(a, call, carrier->text.size) ||
+    return is_stream(call) || call->output == OUTPUT_IN_MESSAGE || call_charge_answer(a, call, carrier->text.size) ||
            !call->may_withhold;
 }
 
 static void json_finish(struct client_actor *a, struct client_call *call)
 {
     struct json_carrier *carrier = call->carrier;
-    if (call->in_message) {
+    if (call->output == OUTPUT_IN_MESSAGE) {
         json_pieces_end(&carrier->pieces, &carrier->text);
         write_text(call);
         web_finish(a, call);
@@ -154,7 +155,7 @@ static void json_fail(struct client_actor *a, struct client_call *call, struct r
 {
     struct json_carrier *carrier = call->carrier;
     carrier->text.size = 0;
-    if (call->in_message) {
+    if (call->output == OUTPUT_IN_MESSAGE) {
         web_break(a, call);
         return;
     }
@@ -253,7 +254,7 @@ static bool dispatch(struct client_actor *a, struct client_call *call, struct vi
     }
     call_dispatch(a, call, view_of(message.data, message.size));
     buffer_free(&message);
-    return (stream != NULL || c->web_call == call) && !call->answered;
+    return (stream != NULL || c->web_call == call) && !call_has_ended(call);
 }
 
 static bool charge(struct client_actor *a, struct client_call *call, uint64_t bytes)

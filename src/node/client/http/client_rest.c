@@ -67,7 +67,7 @@ static void answer_text(struct client_actor *a, struct client_call *call, int st
 
 static void rest_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {
-    if (call->begun) {
+    if (call->output != OUTPUT_NOTHING) {
         web_break(a, call);
         return;
     }
@@ -92,7 +92,7 @@ static int status_of(enum err error)
 
 static void rest_refused(struct client_actor *a, struct client_call *call, enum err error)
 {
-    if (call->begun || rpc_error_names_leader(rpc_error_of(error))) {
+    if (call->output != OUTPUT_NOTHING || rpc_error_names_leader(rpc_error_of(error))) {
         call_fail_with(a, call, error);
         return;
     }
@@ -147,14 +147,14 @@ static void answer_list(struct client_actor *a, struct client_call *call, const 
     const struct rest_carrier *carrier = call->carrier;
     struct numbers numbers = {0};
     struct buffer text = {0};
-    rest_write_list_part(result, carrier->request.keys_only, !call->begun, &text);
+    rest_write_list_part(result, carrier->request.keys_only, call->output == OUTPUT_NOTHING, &text);
     struct view body = view_of(text.data, text.size);
-    if (call->begun) {
+    if (call->output != OUTPUT_NOTHING) {
         answer_list_part(a, call, result, body);
         buffer_free(&text);
         return;
     }
-    if (!call->in_parts && !call_charge_answer(a, call, text.size)) {
+    if (!call_is_in_parts(call) && !call_charge_answer(a, call, text.size)) {
         buffer_free(&text);
         call_fail_with(a, call, ERR_OVERLOAD);
         return;
@@ -166,7 +166,7 @@ static void answer_list(struct client_actor *a, struct client_call *call, const 
         web_add_header(&answer, "x-holdfast-more", view_of_text("true"));
     }
     if (result->partial) {
-        call->begun = true;
+        call->output = OUTPUT_BEGUN;
         web_begin(call, &answer);
         if (carrier->head) {
             call_end(a, call);

@@ -157,7 +157,7 @@ static void on_http1_data(void *context, struct view piece)
 {
     struct client_connection *c = context;
     struct client_call *call = c->web_call;
-    struct web_carrier *carrier = call != NULL && !call->answered ? call->carrier : NULL;
+    struct web_carrier *carrier = call != NULL && !call_has_ended(call) ? call->carrier : NULL;
     if (carrier != NULL && carrier->data != NULL) {
         carrier->data(client_actor_of(c), call, piece);
     }
@@ -167,7 +167,7 @@ static void on_http1_ended(void *context)
 {
     struct client_connection *c = context;
     struct client_call *call = c->web_call;
-    struct web_carrier *carrier = call != NULL && !call->answered ? call->carrier : NULL;
+    struct web_carrier *carrier = call != NULL && !call_has_ended(call) ? call->carrier : NULL;
     if (carrier != NULL && carrier->ended != NULL) {
         carrier->ended(client_actor_of(c), call);
     }
@@ -205,7 +205,7 @@ void web_http2_request(struct client_connection *c, struct http2_stream *s)
 void web_http2_data(struct client_connection *c, struct http2_stream *s, struct view data)
 {
     struct client_call *call = s->owner;
-    struct web_carrier *carrier = !call->answered ? call->carrier : NULL;
+    struct web_carrier *carrier = !call_has_ended(call) ? call->carrier : NULL;
     if (carrier != NULL && carrier->data != NULL) {
         carrier->data(client_actor_of(c), call, data);
     }
@@ -215,7 +215,7 @@ void web_http2_data(struct client_connection *c, struct http2_stream *s, struct 
 void web_http2_ended(struct client_connection *c, struct http2_stream *s)
 {
     struct client_call *call = s->owner;
-    struct web_carrier *carrier = !call->answered ? call->carrier : NULL;
+    struct web_carrier *carrier = !call_has_ended(call) ? call->carrier : NULL;
     if (carrier != NULL && carrier->ended != NULL) {
         carrier->ended(client_actor_of(c), call);
     }

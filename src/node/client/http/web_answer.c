@@ -152,7 +152,7 @@ void web_begin(struct client_call *call, const struct web_answer *given)
     add_common(c, call->stream, &answer);
     if (call->stream != NULL) {
         stream_header(call->stream, &answer, false);
-        if (call->in_parts) {
+        if (call_is_in_parts(call)) {
             http2_in_pieces(call->stream);
         }
     } else {

@@ -14,7 +14,7 @@
 #ifndef HOLDFAST_WEB_ANSWER_H
 #define HOLDFAST_WEB_ANSWER_H
 
-#include "node/client/call/call.h"
+#include "node/client/call/call_transport.h"
 
 #include "api/web/web.h"
 #include "api/web/web_target.h"

@@ -3,10 +3,16 @@
  * party.h: a *party* is a user or a client's address. This folder counts what each party does, and keeps one party from taking
  * what the others need. Each client actor does that for its own connections (docs/decisions/0172-fair-shares.md).
  *
- *   party.c     the parties of one client actor, and what they hold of the node's pools
- *   turns.c     the steps of a party wait while it has more than its share under way
- *   tally.c     counts work by user, address, prefix and key, for `holdfastctl top`
- *   slow_log.c  the log line of a slow call
+ * There is one rule: a party may use what is free, and when something runs short, the party that holds most gives way.
+ * The resources differ in how a party can give way:
+ *
+ *   what runs short                            the party that holds most     where
+ *   connections, calls, watchers and bytes     is refused                    node/pool_share.h
+ *   the same, for calls without a proven user  loses its oldest call         strangers.h
+ *   the time of the raft and apply actors      waits for its turn            turns.h
+ *   the time of the password actor             waits for its turn            service/password_actor.c, in that actor's thread
+ *
+ * tally.h counts the work by user, address, prefix and key, for `holdfastctl top`.
  *
  * The party of a call is its proven user, or else its address. The party of a connection is that of its latest call.
  */

@@ -20,19 +20,15 @@
 /* The most to which a compressed message for a method that needs no user may grow. */
 #define STRANGER_INFLATED_BYTES_MAX 4096
 
-struct client_actor;
-struct client_call;
-struct client_connection;
-
 struct stranger_queue {
-    TAILQ_HEAD(stranger_calls, client_call) calls; /* the oldest first; valid while count > 0 */
+    TAILQ_HEAD(stranger_calls, stranger) calls; /* the oldest first; valid while count > 0 */
     size_t count;
 };
 
 /* In each call. */
 struct stranger {
     struct stranger_queue *queue; /* NULL: the call is not limited here */
-    TAILQ_ENTRY(client_call) link;
+    TAILQ_ENTRY(stranger) link;
     uint64_t bytes; /* its part of strangers.bytes */
 };
 
@@ -43,13 +39,16 @@ struct strangers {
     uint64_t bytes;
 };
 
-/* Adds an admitted call, and may end another one for it. False: there is no room. */
-MUST_USE bool strangers_add(struct client_actor *a, struct client_call *call);
-/* The call has a proven user now, or is freed. Harmless if it was not added. */
-void strangers_remove(struct client_actor *a, struct client_call *call);
-/* Whether the call may hold this many bytes. Always true if it was not added. */
-bool strangers_allow(const struct client_actor *a, const struct client_call *call, uint64_t bytes);
-/* Call it when call->bytes_held has changed. */
-void strangers_count(struct client_actor *a, struct client_call *call);
+/* origin: the checksum of the client's address. */
+void strangers_add(struct strangers *all, struct stranger *s, bool long_lived, uint64_t origin);
+/* The call has a proven user now, or is freed. It must have been added. */
+void strangers_remove(struct strangers *all, struct stranger *s, bool long_lived);
+/* The oldest call of the address that has most of this kind. There must be one. *is_own: that address is `origin`, which also
+ * wins a tie. */
+struct stranger *strangers_oldest_of_most(struct strangers *all, bool long_lived, uint64_t origin, bool *is_own);
+/* Whether the call may hold this many bytes, if all strangers together may hold `share`. */
+bool strangers_allow(const struct strangers *all, const struct stranger *s, uint64_t bytes, uint64_t share);
+/* The call holds this many bytes now. */
+void strangers_set_bytes(struct strangers *all, struct stranger *s, uint64_t bytes);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* tally.c: see tally.h. */
-#include "node/client/call/call.h"
+#include "party.h"
 
 #define WINDOW_US       (TALLY_WINDOW_S * UINT64_C(1000000))
 #define EXACT_REQUESTS  128                  /* so many of each window are all counted ... */
@@ -56,12 +56,12 @@ void tally_next_window(struct parties *all, uint64_t now_us)
     t->seen = t->next_sample = 0;
 }
 
-void tally_report(struct client_actor *a, struct survey *survey)
+void tally_report(struct parties *all, uint64_t now_us, struct survey *survey)
 {
-    const struct tally *t = &a->shared.parties.tally;
-    uint64_t since_us = (a->now_us - MIN(a->now_us, survey->seconds * UINT64_C(1000000))) / WINDOW_US * WINDOW_US;
-    take_parties(&a->shared.parties);
-    survey->span_us = MAX(survey->span_us, a->now_us - MAX(since_us, t->started_us));
+    const struct tally *t = &all->tally;
+    uint64_t since_us = (now_us - MIN(now_us, survey->seconds * UINT64_C(1000000))) / WINDOW_US * WINDOW_US;
+    take_parties(all);
+    survey->span_us = MAX(survey->span_us, now_us - MAX(since_us, t->started_us));
     for (size_t i = 0; i < TALLY_WINDOWS; i++) {
         if (t->windows[i].until_us <= since_us) {
             continue;
@@ -82,8 +82,8 @@ void tally_free(struct tally *t)
 
 /* ---- prefixes and keys ---------------------------------------------------------------------------- */
 
-/* For how many requests this one is counted; 0: it is left out. The distances are random, because clients repeat patterns. */
-static inline unsigned sample(struct tally *t, const struct load *load)
+/* The distances between samples are random, because clients repeat patterns. */
+unsigned tally_sample(struct tally *t, const struct load *load)
 {
     if (load_weight(load) > LIGHT_WEIGHT || ++t->seen <= EXACT_REQUESTS) {
         return 1;
@@ -96,8 +96,7 @@ static inline unsigned sample(struct tally *t, const struct load *load)
     return is_first ? 1 : SAMPLE_EVERY;
 }
 
-/* /a/b/c counts for /a/ and for /a/b/. A key that is in no folder counts for itself. */
-static void count_prefixes(struct tally *t, struct view key, struct load one, unsigned times)
+void tally_count_prefixes(struct tally *t, struct view key, struct load one, unsigned times)
 {
     const struct load load = load_scaled(&one, times);
     size_t levels = 0;
@@ -112,87 +111,8 @@ static void count_prefixes(struct tally *t, struct view key, struct load one, un
     }
 }
 
-static void count_put(struct tally *t, struct view key, struct view value, unsigned times)
+void tally_count_put(struct tally *t, struct view key, struct view value, unsigned times)
 {
     count(t, LOAD_KEYS, key,
           &(struct load){.calls = times, .rows = times, .bytes_in = times * (key.size + value.size)});
-}
-
-/* Leaves out the puts of nested transactions. */
-static void count_puts(struct tally *t, const struct command *command, bool succeeded, unsigned times)
-{
-    struct txn_body *body = NULL;
-    if (command->op == COMMAND_PUT) {
-        count_put(t, command->key, command->value, times);
-    } else if (command->op == COMMAND_TXN && txn_body_decode(command->body, &body) == OK) {
-        const struct txn_op *ops = succeeded ? body->success : body->failure;
-        for (size_t i = 0; i < (succeeded ? body->success_count : body->failure_count); i++) {
-            if (ops[i].kind == TXN_PUT) {
-                count_put(t, ops[i].key, ops[i].value, times);
-            }
-        }
-        mem_free(body);
-    }
-}
-
-static RARE void count_keys(struct tally *t, const struct client_call *call, const struct result *result,
-                            struct load load, unsigned times)
-{
-    struct command command;
-    count_prefixes(t, call_step_key(call), load, times);
-    if (call->step_is_write && result != NULL && command_decode(bytes_view(&call->command), &command) == OK) {
-        count_puts(t, &command, result->succeeded, times);
-    }
-}
-
-/* The keys that the step has read, counted, written or deleted. */
-static uint64_t rows_of(const struct client_call *call, const struct result *result)
-{
-    const struct query *q = call->kept != NULL ? call->kept->query : NULL;
-    unsigned op = call->step_is_write ? call->command.data[1] : 0;
-    bool visits_all = q != NULL && q->kind == QUERY_RANGE && q->range_end.size > 0 && !result->partial &&
-                      (q->count_only || q->sort_target != SORT_KEY || query_has_filter(q));
-    if (visits_all || op == COMMAND_DELETE_RANGE) {
-        return (uint64_t)result->count;
-    }
-    uint64_t rows = op == COMMAND_PUT ? 1 : result->kv_count + result->lease_count;
-    for (size_t i = 0; i < result->response_count; i++) {
-        const struct result_response *r = &result->responses[i];
-        rows += (uint64_t)MAX(r->result->count, 1);
-    }
-    return rows;
-}
-
-uint64_t tally_step(struct client_actor *a, struct client_call *call, const struct result *result)
-{
-    struct tally *t = &a->shared.parties.tally;
-    struct load load = {.bytes_in = call_step_bytes(call)};
-    if (result != NULL && !call->uncounted) {
-        load.rows = rows_of(call, result);
-        load.bytes_out = result->bytes;
-    }
-    tally_call(a, call, &load);
-    call->costs.rows += load.rows;
-    call->costs.bytes_in += load.bytes_in;
-    call->costs.bytes_out += load.bytes_out;
-    load.calls = call->in_parts ? 0 : 1;
-    unsigned times = call->vital || call->uncounted ? 0 : sample(t, &load);
-    if (times > 0) {
-        count_keys(t, call, result, load, times);
-    }
-    /* The answer to GetSizes does not show how many rows it has read. */
-    return call->uncounted ? CALL_PART_BYTES : load.rows * LOAD_ROW_WEIGHT + load.bytes_out;
-}
-
-void tally_events(struct client_actor *a, const struct client_call *call, const struct watch_batch *batch,
-                  const struct watch_response *response)
-{
-    struct tally *t = &a->shared.parties.tally;
-    const struct load load = {.events = response->ref_count, .bytes_out = response->cost};
-    tally_call(a, call, &load);
-    unsigned times = sample(t, &load);
-    if (times > 0) { /* one event stands for all of the response */
-        uint32_t index = batch->refs[response->ref_first + random_below(&t->random, response->ref_count)];
-        count_prefixes(t, event_pair(&batch->events, index).key, load, times);
-    }
 }

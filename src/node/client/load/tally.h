@@ -10,14 +10,11 @@
 #define HOLDFAST_CLIENT_TALLY_H
 
 #include "api/rpc/rpc_survey.h"
-#include "watch.h"
 
 #define TALLY_WINDOW_S 5
 #define TALLY_WINDOWS  (SURVEY_SECONDS_MAX / TALLY_WINDOW_S + 1)
 #define TALLY_BYTES    (sizeof(struct load_row) * LOAD_ROWS_MAX * LOAD_LISTS * TALLY_WINDOWS)
 
-struct client_actor;
-struct client_call;
 struct parties;
 struct party;
 
@@ -39,18 +36,17 @@ struct tally {
     uint64_t random;
 };
 
-/* For tally_call of client_actor.h: the current window has ended. */
+/* The current window has ended. */
 void tally_next_window(struct parties *all, uint64_t now_us);
-/* The read or write of a client's call has ended; also counts it in call->costs. result may be NULL.
- * Returns the weight of the answer. */
-uint64_t tally_step(struct client_actor *a, struct client_call *call, const struct result *result);
-/* A response with events goes to a client's call. */
-void tally_events(struct client_actor *a, const struct client_call *call, const struct watch_batch *batch,
-                  const struct watch_response *response);
+/* For how many requests this one counts in the next two functions; 0: it is left out. */
+unsigned tally_sample(struct tally *t, const struct load *load);
+/* /a/b/c counts for /a/ and for /a/b/. A key that is in no folder counts for itself. */
+void tally_count_prefixes(struct tally *t, struct view key, struct load one, unsigned times);
+void tally_count_put(struct tally *t, struct view key, struct view value, unsigned times);
 /* Moves party->load into the current window. */
 void tally_take_party(struct tally *t, struct party *party);
 /* Adds the windows of the last survey->seconds. */
-void tally_report(struct client_actor *a, struct survey *survey);
+void tally_report(struct parties *all, uint64_t now_us, struct survey *survey);
 void tally_free(struct tally *t);
 
 #endif

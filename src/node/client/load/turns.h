@@ -14,15 +14,17 @@
 #ifndef HOLDFAST_CLIENT_TURNS_H
 #define HOLDFAST_CLIENT_TURNS_H
 
-#include "base.h"
+#include "base/deadlines.h"
+#include "base/id_map.h"
+#include "config.h"
 
 #include <sys/queue.h>
 
-struct client_actor;
-struct client_call;
-struct group_actors;
+struct parties;
+struct party;
 
-#define TURN_LIST_WAIT_US UINT64_C(60000000)
+#define TURN_LIST_WAIT_US      UINT64_C(60000000) /* a list may wait this long for its turn */
+#define TURN_ANSWER_WEIGHT_MAX (UINT64_C(512) << 10)
 
 enum lane_kind {
     LANE_GETS,
@@ -37,7 +39,7 @@ enum lane_kind {
 struct party_lane {
     uint64_t held;
     uint64_t answer_weight;
-    TAILQ_HEAD(waiting_calls, client_call) waiting;
+    TAILQ_HEAD(waiting_turns, turn) waiting;
     TAILQ_ENTRY(party_lane) link;
 };
 
@@ -47,35 +49,43 @@ struct turn {
     enum lane_kind lane;
     enum lane_kind usual; /* the lane of the step while its group has a leader */
     uint64_t cost;
-    TAILQ_ENTRY(client_call) link;
+    TAILQ_ENTRY(turn) link;
 };
 
-/* In each client actor. */
 struct lane {
     uint64_t budget, held;
     size_t holders, waiting_count; /* of parties */
     TAILQ_HEAD(waiting_parties, party_lane) waiting;
 };
 
-void turns_init(struct client_actor *a);
+/* In each client actor. */
+struct turns {
+    struct lane lanes[LANES];
+    struct id_map left; /* the turns that turn_leave has kept, by the id of their step */
+    struct parties *parties;
+    struct deadlines *deadlines;
+};
+
+/* parties and deadlines are borrowed for as long as `turns` is used. */
+void turns_init(struct turns *turns, const struct config *config, struct parties *parties, struct deadlines *deadlines);
 void turns_init_party(struct party_lane lanes[LANES]);
 
-/* Whether the call's read or write may go to this group now. False: it waits, and turns_flush sends it. */
-MUST_USE bool turn_take(struct client_actor *a, struct client_call *call, const struct group_actors *to);
-/* For a further part of an answer. It never waits, so that few answers are begun at a time. */
-void turn_take_now(struct client_actor *a, struct client_call *call);
+/* Asks for a turn for a step of this many bytes. turn->usual must be set. False: it waits until turns_next returns it. */
+MUST_USE bool turn_take(struct turns *turns, struct party *party, struct turn *turn, enum lane_kind lane,
+                        uint64_t bytes);
+/* As turn_take, but the step gets its turn even if the lane has no room. */
+void turn_hold(struct turns *turns, struct party *party, struct turn *turn, enum lane_kind lane, uint64_t bytes);
+/* The oldest waiting step of the next party that has room; NULL: there is none. The caller must end its wait with turn_end. */
+struct turn *turns_next(struct turns *turns, enum lane_kind lane);
 /* The step has an answer of this weight. */
-void turn_answered(struct client_call *call, uint64_t weight);
-/* The step has ended. Harmless if it has no turn. */
-void turn_end(struct client_actor *a, struct client_call *call);
-/* The call gives its step up. A group may still work on it, so the party keeps the turn until the reply or the step's deadline. */
-void turn_leave(struct client_actor *a, struct client_call *call);
-void turns_take_late_reply(struct client_actor *a, uint64_t id);
+void turn_answered(struct party *party, const struct turn *turn, uint64_t weight);
+/* The step no longer holds its turn, or no longer waits for one. Harmless if it does neither; party may then be NULL. */
+void turn_end(struct turns *turns, struct party *party, struct turn *turn);
+
+/* As turn_end, but the party keeps the cost until turns_take_late_reply gets this id, or at most until until_us. */
+void turn_leave(struct turns *turns, struct party *party, struct turn *turn, uint64_t id, uint64_t until_us);
+void turns_take_late_reply(struct turns *turns, uint64_t id);
 /* Ends all turns that turn_leave has kept. */
-void turns_forget_left(struct client_actor *a);
-/* a->state has changed. Steps whose group has lost its leader move to LANE_NO_LEADER. */
-void turns_follow_outages(struct client_actor *a);
-/* At the end of each round: sends the steps whose turn has come. */
-void turns_flush(struct client_actor *a);
+void turns_forget_left(struct turns *turns);
 
 #endif

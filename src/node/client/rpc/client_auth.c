@@ -117,8 +117,11 @@ static void change_hashed(struct client_actor *a, struct client_call *call, cons
     propose_change(a, call);
 }
 
-const struct call_ops client_auth_change_ops = {
-    .message = change_message, .password = change_hashed, .reply = change_reply, .closed = auth_closed};
+const struct call_ops client_auth_change_ops = {.needs_leader = true,
+                                                .message = change_message,
+                                                .password = change_hashed,
+                                                .reply = change_reply,
+                                                .closed = auth_closed};
 
 /* ---- questions ------------------------------------------------------------------------------------ */
 
@@ -180,7 +183,7 @@ static void question_reply(struct client_actor *a, struct client_call *call, con
 }
 
 const struct call_ops client_auth_question_ops = {
-    .message = catch_up_message, .reply = question_reply, .closed = auth_closed};
+    .needs_leader = true, .message = catch_up_message, .reply = question_reply, .closed = auth_closed};
 
 /* ---- Authenticate --------------------------------------------------------------------------------- */
 
@@ -191,7 +194,7 @@ static void login_reply(struct client_actor *a, struct client_call *call, const 
         call_fail_with(a, call, ERR_AUTH_OFF);
         return;
     }
-    if (!state->announced && !call->went_without_leader && access_signer_is_missing(a)) {
+    if (!state->announced && call->catch_up != CATCH_UP_SKIPPED && access_signer_is_missing(a)) {
         state->announced = true;
         access_signer_propose(a, call);
         return;

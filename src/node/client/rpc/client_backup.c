@@ -173,4 +173,4 @@ static void report_message(struct client_actor *a, struct client_call *call, str
 }
 
 const struct call_ops client_report_backup_ops = {
-    .message = report_message, .reply = report_reply, .denied = report_denied};
+    .needs_leader = true, .message = report_message, .reply = report_reply, .denied = report_denied};

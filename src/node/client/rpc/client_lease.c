@@ -273,7 +273,7 @@ static void answer(struct client_actor *a, struct keepalive_stream *stream, cons
     struct client_call *call = stream->call;
     rpc_lease_keepalive_write(header, lease, call_reserve(a, call, rpc_lease_keepalive_size(header, lease)));
     call_commit(a, call);
-    if (call->half_closed && stream->waiting == 1) { /* it was the last request */
+    if (call->input == INPUT_HALF_CLOSED && stream->waiting == 1) { /* it was the last request */
         call_finish(a, call);
     } else if (!call->drain_wanted) {
         call_want_drained(a, call, ANSWER_BYTES_UNCHARGED);

@@ -5,7 +5,7 @@
 #ifndef HOLDFAST_CLIENT_LEASE_H
 #define HOLDFAST_CLIENT_LEASE_H
 
-#include "node/client/call/call.h"
+#include "node/client/call/call_ops.h"
 
 struct keepalives;
 

@@ -156,7 +156,7 @@ static void worker_closed(struct client_actor *a, struct client_call *worker)
 static void leave(struct client_actor *a, struct lock_waiter *w)
 {
     ASSERT(w->client == NULL);
-    ASSERT(w->worker->step.id == 0);
+    ASSERT(w->worker->step.state == STEP_IDLE);
     call_set_timer(a, w->worker, UINT64_MAX);
     if (w->leave_tries == LOCK_LEAVE_TRIES || (!w->lease_is_ours && !w->entered)) {
         call_finish(a, w->worker);

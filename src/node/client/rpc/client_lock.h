@@ -7,7 +7,7 @@
 #ifndef HOLDFAST_CLIENT_LOCK_H
 #define HOLDFAST_CLIENT_LOCK_H
 
-#include "node/client/call/call.h"
+#include "node/client/call/call_ops.h"
 
 #define LOCK_RETRY_US UINT64_C(250000) /* pause before a waiting call looks again after a temporary error */
 

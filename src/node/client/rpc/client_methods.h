@@ -5,7 +5,7 @@
 #ifndef HOLDFAST_CLIENT_METHODS_H
 #define HOLDFAST_CLIENT_METHODS_H
 
-#include "node/client/call/call.h"
+#include "node/client/call/call_ops.h"
 
 #include "api/metrics.h"
 #include "api/plan/stored_keys.h"
@@ -15,6 +15,13 @@
 #pragma GCC diagnostic ignored "-Wredundant-decls" /* several methods may have the same ops */
 METHOD_TABLE(DECLARE_OPS)
 #pragma GCC diagnostic pop
+
+/* The ops of a method; NULL: not implemented. */
+const struct call_ops *ops_of_method(enum method_kind kind);
+
+/* client_survey.c */
+/* The message CLIENT_SURVEY; it moves. */
+void calls_take_survey(struct client_actor *a, struct client_survey *m);
 
 /* client_members.c */
 /* The answer of GetCluster for this status. Free it with mem_free. */

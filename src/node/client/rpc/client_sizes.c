@@ -34,10 +34,10 @@ static void sizes_message(struct client_actor *a, struct client_call *call, stru
 static const struct outage *awaited_outage(const struct client_actor *a, const struct client_call *call)
 {
     const struct partition_map *map = a->routes.map;
-    if (call->kept == NULL || !routes_have_map(&a->routes)) {
+    if (call->step.kind != STEP_READ || !routes_have_map(&a->routes)) {
         return NULL;
     }
-    uint32_t group = map->items[partition_map_find(map, call->kept->query->key)].group;
+    uint32_t group = map->items[partition_map_find(map, call->step.query->key)].group;
     const struct outage *outage = outages_find(&a->state.outages, group);
     if (a->state.leader_id == 0) {
         return outage != NULL ? outage : outages_find(&a->state.outages, GROUP_DEFAULT);

@@ -79,7 +79,7 @@ static void health_watch_message(struct client_actor *a, struct client_call *cal
 
 static void health_watch_stopping(struct client_actor *a, struct client_call *call)
 {
-    if (call->dispatched) {
+    if (call->input == INPUT_DISPATCHED) {
         send_health(a, call, HEALTH_NOT_SERVING);
     }
     call_fail_with(a, call, ERR_STOPPED);

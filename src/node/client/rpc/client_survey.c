@@ -78,7 +78,7 @@ static void add_client(const struct client_actor *a, const struct client_connect
 static void add_own_part(struct client_actor *a, struct survey *s)
 {
     if (s->method == METHOD_GET_LOAD) {
-        tally_report(a, s);
+        tally_report(&a->shared.parties, a->now_us, s);
         return;
     }
     for (struct client_connection *c = LIST_FIRST(&a->shared.all); c != NULL; c = LIST_NEXT(c, link)) {

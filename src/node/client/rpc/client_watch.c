@@ -205,7 +205,7 @@ static void count_response(struct client_actor *a, struct client_call *call, con
         return;
     }
     if (response->ref_count > 0) {
-        tally_events(a, call, batch, response);
+        call_tally_events(a, call, batch, response);
     } else if (response->kind == WATCH_RESPONSE_CREATED) {
         call_set_watchers(call, call->watchers + 1);
     } else if (response->kind == WATCH_RESPONSE_CANCELED && call->watchers > 0) {

@@ -10,7 +10,7 @@
 #ifndef HOLDFAST_CLIENT_WATCH_H
 #define HOLDFAST_CLIENT_WATCH_H
 
-#include "node/client/call/call.h"
+#include "node/client/call/call_ops.h"
 
 #include "watch.h"
 

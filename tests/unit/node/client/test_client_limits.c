@@ -6,7 +6,7 @@
 #include "client_harness.h"
 
 #include "api/method.h"
-#include "node/client/call/call.h"
+#include "node/client/call/call_ops.h"
 #include "net/grpc.h"
 
 #define PATH_PUT     "/etcdserverpb.KV/Put"

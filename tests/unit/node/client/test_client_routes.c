@@ -6,7 +6,7 @@
 #include "client_harness.h"
 
 #include "api/rpc/rpc_partitions.h"
-#include "node/client/call/call.h"
+#include "node/client/call/call_ops.h"
 
 #define PUT    "/etcdserverpb.KV/Put"
 #define RANGE  "/etcdserverpb.KV/Range"

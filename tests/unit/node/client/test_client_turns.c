@@ -2,7 +2,7 @@
 /* test_client_turns.c: reads and writes wait for their turn (src/node/client/load/turns.h). The test plays the group. */
 #include "client_harness.h"
 
-#include "node/client/call/call.h"
+#include "node/client/call/call_ops.h"
 
 #include <arpa/inet.h>
 

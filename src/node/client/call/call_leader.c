@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * call_leader.c: calls whose client requires a leader, while this node knows none.
+ *
+ * etcd's client takes "no leader" as final, and gives its watchers up. But the clients of a dead
+ * leader arrive at the other nodes just while these elect the next one. So such a call waits, before any of its messages is
+ * read. An ordinary one is refused when the node has known no leader for an election timeout. A long-lived one ends after three,
+ * whether it waits or not, because an election that needs a restarted voter takes two.
+ */
+#include "call_parts.h"
+
+#define LEADERLESS_ELECTION_TIMEOUTS 3 /* as long as etcd waits before it ends streams that require a leader */
+
+uint64_t calls_leaderless_until_us(const struct client_actor *a, bool long_lived)
+{
+    uint64_t timeout_us = a->config.raft.election_timeout_ms * UINT64_C(1000);
+    return a->leaderless_since_us + (long_lived ? LEADERLESS_ELECTION_TIMEOUTS * timeout_us : timeout_us);
+}
+
+static bool serves_without_leader(const struct client_state *state)
+{
+    return state->leader_id == 0 && state->port == PORT_SERVES;
+}
+
+static void resume_with_leader(struct client_actor *a, struct client_call *call)
+{
+    if (call->life != CALL_WAITS_FOR_LEADER) {
+        return;
+    }
+    call_check_slow(call);
+    call->life = CALL_OPEN;
+    if (!call_is_listed(call)) {
+        call_unlist(call);
+    }
+    call_resume(a, call);
+}
+
+static void end_leaderless(struct client_actor *a, struct client_call *call)
+{
+    if (call->has_leader && a->now_us >= calls_leaderless_until_us(a, call->long_lived)) {
+        call_fail_with(a, call, ERR_NO_LEADER);
+    }
+}
+
+void calls_leaderless(void *self, struct deadline *d)
+{
+    struct client_actor *a = self;
+    ASSERT(a->state.leader_id == 0);
+    calls_each_long_lived(a, end_leaderless);
+    bool only_streams_left = a->now_us >= calls_leaderless_until_us(a, false);
+    uint64_t next_us = calls_leaderless_until_us(a, only_streams_left);
+    if (next_us > a->now_us) {
+        deadlines_set(&a->deadlines, d, next_us);
+    }
+}
+
+void calls_take_state(struct client_actor *a, const struct client_state *state)
+{
+    struct msg base = a->state.base;
+    bool had_leader = a->state.leader_id != 0;
+    bool served_without_leader = serves_without_leader(&a->state);
+    bool did_without_leader = calls_do_without_leader(a);
+    bool disk_hung = a->state.disk_hangs;
+    a->state = *state;
+    a->state.base = base;
+    calls_follow_outages(a);
+    if (!did_without_leader && calls_do_without_leader(a)) {
+        calls_go_without_leader(a, NULL);
+    } else if (!disk_hung && a->state.disk_hangs) {
+        access_disk_hangs(a);
+    }
+    if (!had_leader && a->state.leader_id != 0) {
+        deadlines_clear(&a->deadlines, &a->leaderless);
+        calls_each_long_lived(a, resume_with_leader);
+    } else if (!served_without_leader && serves_without_leader(&a->state)) {
+        a->leaderless_since_us = a->now_us;
+        deadlines_set(&a->deadlines, &a->leaderless, calls_leaderless_until_us(a, false));
+    }
+}

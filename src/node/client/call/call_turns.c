@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* call_turns.c: chooses the lane (load/turns.h) of a read or write, and sends the steps whose turn has come. */
+#include "call_parts.h"
+
+#define WAITED_TO_LEFT_MAX 3 /* a step is sent only with a quarter of its time left */
+_Static_assert(TURN_ANSWER_WEIGHT_MAX == CALL_PART_BYTES, "a step gets at most one part of its answer");
+
+/* ---- the lane of a step ---------------------------------------------------------------------- */
+
+static enum lane_kind usual_lane(const struct client_call *call)
+{
+    if (call->step.kind == STEP_WRITE) {
+        return call->has_ranges ? LANE_RANGE_WRITES : LANE_WRITES;
+    }
+    const struct query *q = call->step.query;
+    bool may_be_large = q->kind == QUERY_TXN ? call->has_ranges : query_may_be_large(q);
+    return may_be_large ? LANE_LISTS : LANE_GETS;
+}
+
+static bool has_outage(const struct client_actor *a)
+{
+    return a->state.leader_id == 0 || a->state.outages.count > 0;
+}
+
+static bool keys_are_down(void *actor, struct view key, struct view range_end)
+{
+    const struct client_actor *a = actor;
+    size_t first = 0, last = 0;
+    partition_map_span(a->routes.map, key, range_end, &first, &last);
+    while (first <= last && outages_find(&a->state.outages, a->routes.map->items[first].group) == NULL) {
+        first++;
+    }
+    return first <= last;
+}
+
+static bool keys_of_txn_are_down(struct client_actor *a, struct view encoded)
+{
+    struct txn_body *body = NULL;
+    bool is_down = txn_body_decode(encoded, &body) == OK && txn_body_any_keys(body, keys_are_down, a);
+    mem_free(body);
+    return is_down;
+}
+
+/* For a step of the multi actor. */
+static bool any_group_is_down(struct client_actor *a, const struct client_call *call)
+{
+    if (!routes_have_map(&a->routes)) {
+        return false;
+    }
+    if (call->step.kind == STEP_READ) {
+        const struct query *q = call->step.query;
+        return q->kind == QUERY_TXN ? keys_of_txn_are_down(a, q->body) : keys_are_down(a, q->key, q->range_end);
+    }
+    struct command c;
+    if (command_decode(bytes_view(&call->step.command), &c) != OK) {
+        return false;
+    }
+    if (c.op == COMMAND_TXN) {
+        return keys_of_txn_are_down(a, c.body);
+    }
+    return c.op == COMMAND_DELETE_RANGE && keys_are_down(a, c.key, c.range_end);
+}
+
+static RARE bool waits_for_leader(struct client_actor *a, const struct client_call *call, const struct group_actors *to)
+{
+    bool needs_leader =
+        call->step.kind == STEP_WRITE || (!call->step.query->serializable && call->max_staleness_us == 0);
+    if (needs_leader && a->state.leader_id == 0) {
+        return true;
+    }
+    if (to->group == ROUTE_MULTI) {
+        return any_group_is_down(a, call);
+    }
+    bool has_replica = to->link == 0; /* without one, the relay may find no node that answers */
+    return (needs_leader || !has_replica) && outages_find(&a->state.outages, to->group) != NULL;
+}
+
+/* ---- taking and leaving a turn --------------------------------------------------------------- */
+
+bool call_take_turn(struct client_actor *a, struct client_call *call, const struct group_actors *to)
+{
+    struct turn *turn = &call->turn;
+    if (call->party == NULL || call->vital) {
+        return true;
+    }
+    turn->usual = usual_lane(call);
+    enum lane_kind lane = has_outage(a) && waits_for_leader(a, call, to) ? LANE_NO_LEADER : turn->usual;
+    if (turn->state == TURN_HELD && (turn->lane == lane || lane != LANE_NO_LEADER)) {
+        return true; /* the step is sent again, and keeps its turn */
+    }
+    turn_end(&a->turns, call->party, turn);
+    return turn_take(&a->turns, call->party, turn, lane, call_step_bytes(call));
+}
+
+void call_leave_turn(struct client_actor *a, struct client_call *call)
+{
+    const struct request *request = &call->step.request;
+    bool goes_on = request->sent != REQUEST_SENT_NOTHING && request->read_id == 0; /* a long read is stopped */
+    if (call->turn.state == TURN_HELD && goes_on && deadline_is_set(&call->deadline)) {
+        uint64_t until_us = MIN(call->deadline.at_us, a->now_us + a->request_timeout_us);
+        turn_leave(&a->turns, call->party, &call->turn, request->id, until_us);
+    } else {
+        turn_end(&a->turns, call->party, &call->turn);
+    }
+}
+
+static void follow_outage(struct requester *requester, struct request *request, const void *context)
+{
+    struct client_actor *a = requester->self;
+    struct client_call *call = call_of_request(request);
+    UNUSED(context);
+    if (call->turn.state != TURN_HELD || call->step.state != STEP_SENT || call_is_in_parts(call)) {
+        return;
+    }
+    const struct group_actors *to = routes_find(&a->routes, request->group);
+    if (to != NULL && waits_for_leader(a, call, to)) {
+        turn_end(&a->turns, call->party, &call->turn);
+        turn_hold(&a->turns, call->party, &call->turn, LANE_NO_LEADER, call_step_bytes(call));
+    }
+}
+
+void calls_follow_outages(struct client_actor *a)
+{
+    if (has_outage(a)) {
+        requester_each(&a->requester, follow_outage, NULL);
+    }
+}
+
+/* ---- steps that wait ------------------------------------------------------------------------- */
+
+/*
+ * Refuses a step that has little time left. In a long queue each step would otherwise be sent just before its deadline, and
+ * lose its turn a moment later. The group would then get all steps of the queue, as if there were no turns.
+ */
+static void send_or_refuse(struct client_actor *a, struct client_call *call)
+{
+    uint64_t waited_us = a->now_us - call->costs.since_us;
+    if (deadline_is_set(&call->deadline) && a->now_us + waited_us / WAITED_TO_LEFT_MAX > call->deadline.at_us) {
+        call_step_refuse(a, call, call->turn.lane == LANE_NO_LEADER ? ERR_NO_LEADER : ERR_OVERLOAD);
+    } else {
+        turn_hold(&a->turns, call->party, &call->turn, call->turn.lane, call_step_bytes(call));
+        call_send_again(a, call);
+    }
+}
+
+static RARE void serve(struct client_actor *a, enum lane_kind lane)
+{
+    for (struct turn *turn; (turn = turns_next(&a->turns, lane)) != NULL;) {
+        struct client_call *call = CONTAINER_OF(turn, struct client_call, turn);
+        ASSERT(call->step.state == STEP_WAITS_FOR_TURN);
+        turn_end(&a->turns, call->party, turn);
+        send_or_refuse(a, call);
+    }
+}
+
+void calls_send_waiting(struct client_actor *a)
+{
+    for (enum lane_kind lane = 0; lane < LANES; lane++) {
+        if (a->turns.lanes[lane].waiting_count > 0) {
+            serve(a, lane);
+        }
+    }
+}
