@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# holdfast: `make demo` shows a cluster at work, `make test` builds and runs the tests (tests/tests.mk).
+# holdfast: `make help` lists the targets that matter. Those of the tests are in tests/tests.mk.
 # Variables: CC=gcc|clang  MODE=release|debug|asan|tsan|fuzz  PREFIX=/usr  DESTDIR=  BUILD=build  LTO=
 # Warnings are errors only with WERROR=-Werror, as in CI: a newer compiler or library must not keep a user from building.
 
@@ -73,6 +73,27 @@ say = @printf '  %-4s %s\n' $(1) $(2)
 
 .PHONY: all clean
 all: $(OUT)/holdfastd $(OUT)/holdfastctl $(OUT)/holdfast-etcd texts
+
+define HELP
+make               build holdfastd, holdfastctl and holdfast-etcd in $(OUT)
+make demo          show a cluster of real processes at work
+make install       install the programs, units and manual pages below PREFIX=$(PREFIX)
+make deb           build the Debian packages
+make deps          install what the build, the tests and the linters need
+
+make quick         unit tests, for the edit loop
+make test          unit tests, simulator and real processes; run it before a commit
+make test-long     long searches and mutants; PART="1 2" after a large change
+make sim SEED=17   one seed of the simulator; SEEDS=1-1000 for many
+make lint          linters and the rules of this project; make format mends the layout
+make instructions  compare the instructions for each request with the baseline
+make bench         measure beside etcd; NAME=list shows all benchmarks
+
+docs/testing.md has the other targets of the tests.
+endef
+.PHONY: help
+help:
+	@: $(info $(HELP))
 
 define library_rule
 $(OUT)/lib$(1).a: $(call folder_objects,$(1)) $(if $(filter api,$(1)),$(PROTO_O) $(OUT)/gen/web_files.o) $(call folders_of,src/$(1))
@@ -190,35 +211,6 @@ format:
 	clang-format -i $$(git ls-files 'src/*.[ch]' 'include/*.h' 'tests/*.[ch]')
 
 -include tests/bench/bench.mk
-
-.PHONY: bench-snapshot bench-reads bench-pages
-bench-snapshot:
-	@.ci/deps bench
-	@$(MAKE) -j$(CORES) all
-	@/usr/bin/python3 tests/bench/snapshot.py
-
-.PHONY: bench-partitions
-bench-partitions:
-	@.ci/deps test bench
-	@$(MAKE) -j$(CORES) all $(OUT)/tests/bench/sequencer
-	@/usr/bin/python3 tests/bench/partitions.py $(BENCH)
-
-bench-reads:
-	@.ci/deps bench
-	@$(MAKE) -j$(CORES) all
-	@/usr/bin/python3 tests/bench/reads.py
-
-# ETCD=PROGRAM compares with another etcd than Debian's.
-bench-pages:
-	@.ci/deps bench
-	@$(MAKE) -j2 all
-	@/usr/bin/python3 tests/bench/pages.py $(if $(ETCD),--etcd $(ETCD))
-
-.PHONY: bench-tls
-bench-tls:
-	@.ci/deps bench
-	@$(MAKE) -j$(CORES) all
-	@/usr/bin/python3 tests/bench/tls.py $(if $(ETCD),--etcd $(ETCD))
 
 .PHONY: prove-five
 prove-five:

@@ -207,7 +207,7 @@ test-booted: minio
 
 # Files of etcd 3.5 to 3.7 and of kine. It needs Go, which builds these programs in GO_PROGRAMS.
 GO_PROGRAMS ?= $(abspath $(BUILD))/go
-.PHONY: test-etcd-files bench-etcd-files
+.PHONY: test-etcd-files
 test-etcd-files:
 	@.ci/deps build test
 	@tests/etcd_files/build.sh $(GO_PROGRAMS)
@@ -215,9 +215,6 @@ test-etcd-files:
 	@tests/run $(call script_items,tests/etcd_files/test_kine.py,KINE=$(GO_PROGRAMS)/kine) \
 	    $(foreach etcd,etcd-3.5 etcd-3.6 etcd-3.7,$(foreach t,test_etcd_files test_foreign_files,\
 	        "$(etcd)/$(t)=ETCD_PROGRAMS=$(GO_PROGRAMS)/$(etcd) /usr/bin/python3 tests/e2e/$(t).py"))
-
-bench-etcd-files: all
-	@/usr/bin/python3 tests/bench/etcd_files.py $(BENCH)
 
 # Both programs for arm64, and a node under qemu. It adds that architecture to dpkg, so a chroot or a container suits it best.
 .PHONY: test-arm64

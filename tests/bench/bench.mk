@@ -1,14 +1,50 @@
 # SPDX-License-Identifier: Apache-2.0
-# Benchmarks with targets, and the count of instructions. docs/benchmarks.md describes them.
-# ETCD=PROGRAM compares with another etcd than Debian's. BENCH="--quick" passes options to the script.
+# The benchmarks, and the count of instructions. docs/benchmarks.md has their methods.
 
-BENCHES := bench $(addprefix bench-,requests growth tail curves start scale scan capacity backup)
-.PHONY: $(BENCHES)
-bench bench-requests: BENCH_SCRIPT := targets
-$(BENCHES):
+define BENCHMARKS
+make bench [NAME=requests] [ETCD=PROGRAM] [BENCH="OPTION..."]
+
+ETCD compares with another etcd than Debian's. BENCH passes options to the benchmark. NAME is one of these:
+
+  requests    writes of all sizes, keepalives, lists, partitions and TLS handshakes
+  tail        the slowest puts, also during a snapshot, a large deletion and a compaction
+  start       the start of a node with many keys, and the cost of an idle one
+  growth      reads and puts in a large store
+  curves      rates as connections, versions and watchers grow
+  scale       many watchers, many leases, and the pause after a crash of the leader
+  pages       processor time and memory of pages, counts and very large lists
+  reads       what linearizable reads cost the leader
+  tls         handshakes, calls and memory with TLS
+  rights      what users and the audit log add
+  partitions  what Raft groups cost
+  capacity    what more machines gain; needs root
+  snapshot    a node that joins a large store
+  scan        puts while all nodes scan for damage
+  backup      full copies, trial restores, restores and undo
+  etcd-files  a million keys from etcd and back
+endef
+BENCH_BESIDE_ETCD := requests tail start growth curves scale pages tls
+BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads rights partitions capacity snapshot scan backup etcd-files
+# Some systems have NAME in their environment, so only the command line counts.
+BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)
+BENCH_SCRIPT := tests/bench/$(subst -,_,$(patsubst requests,targets,$(BENCH_NAME))).py
+BENCH_ETCD   := $(and $(ETCD),$(filter $(BENCH_NAME),$(BENCH_BESIDE_ETCD)),--etcd "$(ETCD)")
+
+.PHONY: bench $(BENCH_NAMES:%=bench-%)
+bench:
+ifeq ($(BENCH_NAME),list)
+	@: $(info $(BENCHMARKS))
+else ifneq ($(words $(filter $(BENCH_NAME),$(BENCH_NAMES))),1)
+	$(error there is no benchmark "$(BENCH_NAME)"; make bench NAME=list shows them)
+else
 	@.ci/deps bench
-	@$(MAKE) --no-print-directory -j$(CORES) all build/load
-	@/usr/bin/python3 tests/bench/$(or $(BENCH_SCRIPT),$(@:bench-%=%)).py $(if $(ETCD),--etcd "$(ETCD)") $(BENCH)
+	@$(MAKE) -j$(CORES) all build/load $(OUT)/tests/bench/sequencer
+	@/usr/bin/python3 $(BENCH_SCRIPT) $(BENCH_ETCD) $(BENCH)
+endif
+
+# `make bench-tail` is the older way to write `make bench NAME=tail`.
+$(BENCH_NAMES:%=bench-%):
+	@$(MAKE) bench NAME=$(@:bench-%=%)
 
 # Compiler and libraries are Debian's. `make lint` builds it, too, for the checks.
 DEBIAN_GO := env -u GOROOT GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS= /usr/bin/go
