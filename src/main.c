@@ -717,6 +717,29 @@ static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, st
     }
 }
 
+/* Whether the node may run with the files that it has opened. False: it ends with *code, which is 0 if a signal came. */
+static bool may_start(struct daemon *d, const sigset_t *stopping, enum exit_code *code)
+{
+    *code = judge_table(d);
+    if (*code != EXIT_CODE_OK) {
+        return false;
+    }
+    *code = judge_damage(d);
+    if (*code != EXIT_CODE_OK) {
+        return false;
+    }
+    if (d->stores.identity.cluster_id != 0) {
+        return true;
+    }
+    struct problem problem = {""};
+    enum err error = archive_check_begin(&d->archive, &d->config, d->config_path, stopping, &problem);
+    if (error == ERR_NO_CLUSTER) {
+        fprintf(stderr, "holdfastd: %s\n", problem.text);
+        *code = EXIT_CODE_DATA_FORMAT;
+    }
+    return error == OK;
+}
+
 static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping)
 {
     struct problem problem = {""};
@@ -743,16 +766,7 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
     if (d->stores.log == NULL) {
         return EXIT_CODE_OK;
     }
-    code = judge_table(d);
-    code = code == EXIT_CODE_OK ? judge_damage(d) : code;
-    enum err refused = code == EXIT_CODE_OK && d->stores.identity.cluster_id == 0
-                           ? archive_check_begin(&d->archive, &d->config, d->config_path, stopping, &problem)
-                           : OK;
-    if (refused == ERR_NO_CLUSTER) {
-        fprintf(stderr, "holdfastd: %s\n", problem.text);
-        code = EXIT_CODE_DATA_FORMAT;
-    }
-    if (code != EXIT_CODE_OK || refused != OK) {
+    if (!may_start(d, stopping, &code)) {
         node_stores_close(&d->stores);
         return code;
     }

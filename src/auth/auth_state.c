@@ -166,7 +166,9 @@ static bool permission_find(const struct auth_role *role, struct view key, struc
         size_t middle = *at + (high - *at) / 2;
         const struct auth_permission *p = &role->permissions[middle];
         int order = view_compare(bytes_view(&p->key), key);
-        order = order != 0 ? order : view_compare(bytes_view(&p->range_end), range_end);
+        if (order == 0) {
+            order = view_compare(bytes_view(&p->range_end), range_end);
+        }
         if (order == 0) {
             *at = middle;
             return true;

@@ -135,7 +135,9 @@ enum err token_keys_load(const char *kind, const char *path, struct token_keys *
         ASSERT(drawn == 1);
     } else {
         wrong = path[0] != '\0' ? read_key(path, &keys) : "expected the file of the key that signs or checks tokens";
-        wrong = wrong != NULL ? wrong : derive_checking_key(&keys, &algorithms[at]);
+        if (wrong == NULL) {
+            wrong = derive_checking_key(&keys, &algorithms[at]);
+        }
         text_copy(keys.algorithm, sizeof(keys.algorithm), kind);
     }
     if (wrong != NULL) {

@@ -426,7 +426,10 @@ static enum err read_member(const config_setting_t *element, struct config_membe
     enum err error = config_setting_is_group(element)
                          ? read_group(CONFIG_MEMBERS, element, member, key_lines, at)
                          : read_text(key_find(CONFIG_MEMBERS, "name"), element, member, at);
-    return error == OK ? config_member_complete(member, config_setting_source_line(element), at) : error;
+    if (error != OK) {
+        return error;
+    }
+    return config_member_complete(member, config_setting_source_line(element), at);
 }
 
 static enum err read_members(const config_setting_t *root, struct config *c, struct config_lines *lines,
@@ -509,6 +512,16 @@ bool config_is_list(const char *group)
     return strcmp(group, CONFIG_MEMBERS) == 0 || strcmp(group, CONFIG_PARTITIONS) == 0;
 }
 
+/* Finds this node among the members, and fills in the keys whose defaults depend on the machine. */
+static enum err complete_for_node(struct config *c, const struct config_lines *lines, const struct config_problem *at)
+{
+    enum err error = config_node_complete(c, lines, at);
+    if (error != OK) {
+        return error;
+    }
+    return config_check_listen(c, lines, at);
+}
+
 /* for_node: this machine runs one of the members. */
 static enum err read_root(const config_setting_t *root, bool for_node, struct config *c,
                           const struct config_problem *at)
@@ -542,11 +555,16 @@ static enum err read_root(const config_setting_t *root, bool for_node, struct co
     }
     c->remove_after_given = key_lines[key_find("membership", "remove_after_s") - config_keys] != 0;
     error = config_check(c, &lines, at);
-    if (error == OK && for_node) {
-        error = config_node_complete(c, &lines, at);
-        error = error == OK ? config_check_listen(c, &lines, at) : error;
+    if (error != OK) {
+        return error;
     }
-    return error == OK ? read_map(root, c, at) : error;
+    if (for_node) {
+        error = complete_for_node(c, &lines, at);
+    }
+    if (error != OK) {
+        return error;
+    }
+    return read_map(root, c, at);
 }
 
 /* ---- file --------------------------------------------------------------------------------------- */
@@ -603,7 +621,10 @@ static enum err parse(struct view text, config_t *file, const struct config_prob
     config_init(&trial);
     enum err error = parse_once(text, true, &trial, at);
     config_destroy(&trial);
-    return error == OK ? parse_once(text, false, file, at) : error;
+    if (error != OK) {
+        return error;
+    }
+    return parse_once(text, false, file, at);
 }
 
 static enum err load_text(struct view text, bool declared, struct config *out, const struct config_problem *at)
@@ -630,7 +651,9 @@ static enum err load(const char *path, bool declared, struct config *out, struct
     const struct config_problem at = {.path = path, .problem = problem};
     struct buffer text = {0};
     enum err error = read_file(path, &text, &at);
-    error = error == OK ? load_text(view_of(text.data, text.size), declared, out, &at) : error;
+    if (error == OK) {
+        error = load_text(view_of(text.data, text.size), declared, out, &at);
+    }
     buffer_free(&text);
     return error;
 }
@@ -688,8 +711,15 @@ enum err config_load_client(const char *path, struct config_client *out, struct 
     config_init(&file);
     memset(out, 0, sizeof(*out));
     enum err error = read_file(path, &text, &at);
-    error = error == OK ? parse(view_of(text.data, text.size), &file, &at) : error;
-    error = error == OK ? read_client(config_root_setting(&file), out, &at) : error;
+    if (error != OK) {
+        goto out;
+    }
+    error = parse(view_of(text.data, text.size), &file, &at);
+    if (error != OK) {
+        goto out;
+    }
+    error = read_client(config_root_setting(&file), out, &at);
+out:
     config_destroy(&file);
     buffer_free(&text);
     return error;

@@ -449,10 +449,19 @@ enum err config_node_complete(struct config *c, const struct config_lines *lines
     } else if (c->node[0] == '\0') {
         error = find_member(c, lines->members, at);
     }
-    error = error == OK ? read_environment(&c->members[c->node_index], at) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = read_environment(&c->members[c->node_index], at);
     if (c->data_dir[0] == '\0') {
         text_copy(c->data_dir, sizeof(c->data_dir), CONFIG_DATA_DIR);
     }
-    error = error == OK ? choose_listen(c, false, lines->member[c->node_index], at) : error;
-    return error == OK ? choose_listen(c, true, lines->member[c->node_index], at) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = choose_listen(c, false, lines->member[c->node_index], at);
+    if (error != OK) {
+        return error;
+    }
+    return choose_listen(c, true, lines->member[c->node_index], at);
 }

@@ -166,8 +166,12 @@ static const char *own_client_address(struct dropin *d)
     struct setting *s = settings_get(d, "advertise-client-urls");
     const char *address = client_address_in(d, s);
     bool differs = s->given && (address == NULL || strchr(s->value, ',') != NULL);
-    address = address != NULL ? address : client_address_in(d, settings_get(d, "listen-client-urls"));
-    address = address != NULL ? address : "localhost:2379";
+    if (address == NULL) {
+        address = client_address_in(d, settings_get(d, "listen-client-urls"));
+    }
+    if (address == NULL) {
+        address = "localhost:2379";
+    }
     s->outcome = dropin_format(d, "client = \"%s\" in members", address);
     if (differs) {
         s->warning = dropin_format(d, "the member advertises only %s://%s", d->client_tls ? "https" : "http", address);

@@ -44,8 +44,14 @@ static enum err open_generation(const struct config *config, uint32_t group, uin
                                 struct node_stores *out, struct problem *problem)
 {
     enum err error = kv_writer_open(config->data_dir, group, generation, &out->writer, &out->meta, problem);
-    error = error == OK ? kv_reader_open(config->data_dir, group, generation, &out->reader, problem) : error;
-    return error == OK ? kv_reader_open(config->data_dir, group, generation, &out->watch_reader, problem) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = kv_reader_open(config->data_dir, group, generation, &out->reader, problem);
+    if (error != OK) {
+        return error;
+    }
+    return kv_reader_open(config->data_dir, group, generation, &out->watch_reader, problem);
 }
 
 static enum err read_damage(const struct config *config, uint32_t group, uint64_t generation, struct node_stores *out,
@@ -90,7 +96,9 @@ enum err node_table_open(const struct config *config, uint32_t group, uint64_t n
         close_table(out);
         log_event(LOG_ERROR, "kv.db is damaged", "detail=\"group %" PRIu32 ": %s\"", group, kv_damage_reason(problem));
         error = kv_damage_mark(config->data_dir, group, generation, kv_damage_reason(problem));
-        error = error == OK ? read_damage(config, group, generation, out, problem) : error;
+        if (error == OK) {
+            error = read_damage(config, group, generation, out, problem);
+        }
     }
     if (error != OK || !out->damage.marked) {
         return error;
@@ -278,7 +286,9 @@ enum exit_code node_stores_open(const struct config *config, uint64_t seed, bool
     for (int i = 0; log_damaged && i < LOG_REPLACEMENTS_MAX; i++) {
         log_damaged = false;
         error = replace_log(config, accept_damaged_log, problem);
-        error = error == OK ? open_stores(config, seed, out, &log_damaged, problem) : error;
+        if (error == OK) {
+            error = open_stores(config, seed, out, &log_damaged, problem);
+        }
     }
     return node_exit_code(error);
 }

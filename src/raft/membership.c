@@ -450,7 +450,9 @@ enum err configuration_decode(struct view in, struct configuration *out)
         default_policy(c);
     } else if (error == OK) {
         error = decode_policy(&reader, c);
-        error = error == OK ? decode_declared(&reader, c) : error;
+        if (error == OK) {
+            error = decode_declared(&reader, c);
+        }
     }
     if (error == OK && format >= FORMAT_OF_FEATURES) {
         error = decode_feature_level(&reader, c);

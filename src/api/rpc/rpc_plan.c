@@ -110,8 +110,11 @@ static enum err append_steps(const struct config *declared, const Holdfast__V1__
                     cluster->cluster);
         return ERR_INVALID;
     }
+    enum err error = declared->partitions != NULL ? check_nodes(declared, cluster, problem) : OK;
+    if (error != OK) {
+        return error;
+    }
     struct cluster_plan *plan = mem_zalloc(sizeof(*plan));
-    enum err error = OK;
     size_t at = 0;
     if (!has_only_partitions) {
         cluster_plan_make(declared, cluster, plan);
@@ -120,8 +123,7 @@ static enum err append_steps(const struct config *declared, const Holdfast__V1__
         append_member_step(declared, &plan->steps[at], out);
     }
     if (declared->partitions != NULL) {
-        error = check_nodes(declared, cluster, problem);
-        error = error == OK ? append_partition_steps(declared, map, out, problem) : error;
+        error = append_partition_steps(declared, map, out, problem);
     }
     for (; at < plan->count; at++) {
         append_member_step(declared, &plan->steps[at], out);
@@ -153,8 +155,10 @@ static enum err plan(const Holdfast__V1__PlanRequest *request, const struct part
         return ERR_INVALID;
     }
     struct config *declared = mem_zalloc(sizeof(*declared));
-    enum err error = config_parse_declared("configuration", text, declared, problem) == OK ? OK : ERR_INVALID;
-    error = error == OK ? append_steps(declared, request->cluster, map, out, problem) : error;
+    enum err error = ERR_INVALID;
+    if (config_parse_declared("configuration", text, declared, problem) == OK) {
+        error = append_steps(declared, request->cluster, map, out, problem);
+    }
     config_free(declared);
     mem_free(declared);
     return error;

@@ -206,7 +206,10 @@ enum err cluster_load(struct kv *kv)
     }
     kv->cluster.bound = (int64_t)bound;
     enum err error = load_map(kv);
-    return error == OK ? load_leaders(kv) : error;
+    if (error != OK) {
+        return error;
+    }
+    return load_leaders(kv);
 }
 
 void cluster_free(struct kv *kv)

@@ -54,7 +54,10 @@ static enum err read_row(struct kv_reader *reader, uint64_t change, struct kv_hi
     }
     kv_reader_history_end(reader);
     enum err error = kv_reader_history_start(reader, change);
-    return error == OK ? kv_reader_history_next(reader, row) : error;
+    if (error != OK) {
+        return error;
+    }
+    return kv_reader_history_next(reader, row);
 }
 
 /* A value that does not fit ends the work: the guess was wrong, and the range would read such values again. */

@@ -132,7 +132,9 @@ static enum err count_slice(struct size_count *c, struct kv *kv, struct key_rang
     while (error == OK && c->rows < c->slice_end && !is_full(c)) {
         struct newest newest;
         error = merge_next(&merge, &newest);
-        error = error == OK ? count_key(c, kv, &newest) : error;
+        if (error == OK) {
+            error = count_key(c, kv, &newest);
+        }
     }
     merge_end(&merge);
     return error;

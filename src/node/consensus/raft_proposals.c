@@ -132,6 +132,15 @@ uint64_t raft_proposals_wait_us(const struct raft_actor *a, uint64_t term)
     return a->moving_term == term ? a->moving_until_us : 0;
 }
 
+/* Refuses this many proposals at the front of the queue. The caller removes them. */
+static void refuse_first(struct raft_actor *a, size_t count, enum err error)
+{
+    for (size_t i = 0; i < count; i++) {
+        a->proposals_failed++;
+        raft_actor_refuse(a, proposal_queue_at(&a->proposals, i)->request_id, error);
+    }
+}
+
 void raft_proposals_flush(struct raft_actor *a, uint64_t now_us)
 {
     if (a->proposals.count == 0) {
@@ -152,16 +161,15 @@ void raft_proposals_flush(struct raft_actor *a, uint64_t now_us)
         size_t count = 0;
         struct entries *block = proposal_queue_block(&a->proposals, a->own.boot_id, &count);
         /* The level was allowed when the commands came. If that has changed, their clients ask again. */
-        enum err error = may_use(a, level_of(block), now_us) == OK ? OK : ERR_LEADER_CHANGED;
-        if (leads || error != OK) {
-            error = error == OK ? append(a, &block, 0, now_us) : error;
+        if (may_use(a, level_of(block), now_us) != OK) {
+            refuse_first(a, count, ERR_LEADER_CHANGED);
+            entries_free(&block);
+        } else if (leads) {
+            enum err error = append(a, &block, 0, now_us);
             if (error == OK) {
                 note_proposed(a, status.current_term, count);
             } else {
-                for (size_t i = 0; i < count; i++) {
-                    a->proposals_failed++;
-                    raft_actor_refuse(a, proposal_queue_at(&a->proposals, i)->request_id, error);
-                }
+                refuse_first(a, count, error);
             }
             entries_free(&block);
         } else {

@@ -154,12 +154,15 @@ static void answer(struct multi_actor *a, struct multi_commit *c)
         c->request = NULL;
     } else if (error == ERR_TIMEOUT || error == ERR_MOVED || error == ERR_NOT_AGREED) {
         answer_error(a->links, c->request->request_id, error);
+    } else if (error != OK) {
+        result = result_create();
+        result->error = error;
+        answer_result(a->links, c->request->request_id, &result, 0);
     } else {
-        result = error == OK ? join(c) : result_create();
+        result = join(c);
         if (result == NULL) { /* the answers do not fit together, which a changed map may cause */
             answer_error(a->links, c->request->request_id, ERR_TIMEOUT);
         } else {
-            result->error = error == OK ? result->error : error;
             answer_result(a->links, c->request->request_id, &result, 0);
         }
     }

@@ -129,8 +129,14 @@ static int range_order(const void *left, const void *right)
     const struct feed_range *a = left;
     const struct feed_range *b = right;
     int order = memcmp(&a->options, &b->options, sizeof(a->options));
-    order = order != 0 ? order : view_compare(a->key, b->key);
-    return order != 0 ? order : view_compare(a->range_end, b->range_end);
+    if (order != 0) {
+        return order;
+    }
+    order = view_compare(a->key, b->key);
+    if (order != 0) {
+        return order;
+    }
+    return view_compare(a->range_end, b->range_end);
 }
 
 static void share(struct multi_actor *a, struct multi_feed *f)

@@ -134,7 +134,9 @@ static void batch_decided(struct multi_actor *a, void *job, enum err error)
         batch_propose(a, b, OK);
         return;
     }
-    error = error == OK ? two_phase_decision_decode(result_message(b->job.result), &decision) : error;
+    if (error == OK) {
+        error = two_phase_decision_decode(result_message(b->job.result), &decision);
+    }
     for (size_t i = 0; i < b->proposed; i++) {
         struct lease_end *e = b->first;
         b->first = e->next;

@@ -56,7 +56,9 @@ static void take_state(struct multi_actor *a, void *job, enum err error)
     struct multi_transfer *t = job;
     struct transfer_state *state =
         t->job.kept.request.group == a->routes.map->transfer.source ? &t->source : &t->target;
-    error = error == OK ? transfer_state_decode(result_message(t->job.result), state) : error;
+    if (error == OK) {
+        error = transfer_state_decode(result_message(t->job.result), state);
+    }
     state->from = state->to = view_of(NULL, 0);
     if (error != OK) {
         failed(a, t, error);

@@ -304,7 +304,9 @@ static void scan_work(struct watch_actor *a, struct watch_scan *scan)
         if (error == OK && compacted > a->compact_revision) {
             a->compact_revision = compacted;
         }
-        error = error == OK ? moved_check_table(a) : error;
+        if (error == OK) {
+            error = moved_check_table(a);
+        }
     }
     if (error == OK) {
         scan_drop_compacted(a, scan);

@@ -188,8 +188,10 @@ static enum err row_of(struct watch_actor *a, uint64_t change, struct kv_history
     }
     enum err error = kv_reader_history(a->reader, change, out);
     if (error == ERR_NOT_FOUND) {
-        error = moved_check_table(a);
-        error = error == OK ? ERR_NOT_FOUND : error;
+        enum err table_error = moved_check_table(a);
+        if (table_error != OK) {
+            error = table_error;
+        }
     }
     a->busy = error == ERR_BUSY_FILE;
     return error;
