@@ -38,14 +38,14 @@
  */
 enum call_life { CALL_OPEN, CALL_WAITS_FOR_LEADER, CALL_ENDED };
 
-/* What the client has sent. A call leaves INPUT_EXPECTED once. */
+/* How much the client has sent. A call leaves INPUT_EXPECTED once. */
 enum call_input {
     INPUT_EXPECTED,
     INPUT_DISPATCHED,  /* the one message has arrived; never for a client-streaming method */
     INPUT_HALF_CLOSED, /* the client has ended its stream of messages */
 };
 
-/* What the transport has sent. A call leaves OUTPUT_NOTHING once. The state stays after the end, for transport->fail. */
+/* How much of the answer the transport has sent. A call leaves OUTPUT_NOTHING once. The state stays after the end, for transport->fail. */
 enum call_output {
     OUTPUT_NOTHING,
     OUTPUT_BEGUN,      /* the header, and perhaps whole messages */
@@ -137,7 +137,7 @@ struct client_call {
     enum call_catch_up catch_up;
     struct call_step step;
 
-    /* What the call is. Admission or the ops set these once. */
+    /* Admission or the ops set these once. */
     struct client_connection *connection; /* NULL: internal */
     const struct call_transport *transport;
     const struct call_ops *ops;
