@@ -4,6 +4,7 @@
 #define HOLDFAST_CLI_ARGUMENTS_H
 
 #include "config.h"
+#include "cli/cli.h"
 #include "usage/usage.h"
 
 #define ENDPOINTS_MAX  16
@@ -17,10 +18,13 @@ enum output_format { OUTPUT_SIMPLE, OUTPUT_JSON, OUTPUT_TABLE };
 
 enum endpoint_scheme { SCHEME_NONE, SCHEME_HTTP, SCHEME_HTTPS };
 
+struct credentials;
+
 struct cli_arguments {
     size_t endpoint_count;
     char endpoints[ENDPOINTS_MAX][MEMBER_ADDRESS_MAX + 1];
     enum endpoint_scheme schemes[ENDPOINTS_MAX];
+    struct credentials *credentials; /* for all connections to this cluster; NULL before credentials_load */
     enum output_format output;
     uint32_t timeout_ms;
     size_t word_count; /* the command's name and its arguments */

@@ -7,9 +7,8 @@
 #define HOLDFAST_CLI_COMMANDS_H
 
 #include "cli/arguments.h"
-#include "cli/cli.h"
 
-#define CLI_PERMISSIONS  "read|write|readwrite" /* in the order of authpb.Permission.Type */
+#define CLI_PERMISSIONS "read|write|readwrite" /* in the order of authpb.Permission.Type */
 
 extern const struct usage_program cli_program;
 

@@ -6,17 +6,25 @@
 #include "cli/connection/credentials.h"
 #include "cli/connection/password.h"
 
+static int run(struct cli_arguments *arguments)
+{
+    cli_arguments_take_passwords(arguments);
+    int code = arguments->usage->offline ? CLI_OK : credentials_load(arguments);
+    if (code == CLI_OK) {
+        code = arguments->usage->run(arguments);
+    }
+    credentials_free(&arguments->credentials);
+    password_free(&arguments->password);
+    password_free(&arguments->new_password);
+    return code;
+}
+
 int main(int argc, char **argv)
 {
     struct cli_arguments *arguments = mem_zalloc(sizeof(*arguments));
     int code = cli_arguments_parse(argc, argv, arguments);
     if (code == USAGE_GO_ON) {
-        cli_arguments_take_passwords(arguments);
-        code = arguments->usage->offline ? CLI_OK : credentials_begin(arguments);
-        code = code == CLI_OK ? arguments->usage->run(arguments) : code;
-        credentials_end();
-        password_free(&arguments->password);
-        password_free(&arguments->new_password);
+        code = run(arguments);
     }
     if (fflush(stdout) != 0 && code == CLI_OK) {
         code = CLI_FAILED;

@@ -3,7 +3,6 @@
 #include "archive_config.h"
 
 #include "cli/backup/storage/secret_file.h"
-#include "cli/cli.h"
 #include "text.h"
 
 #include <stdlib.h>

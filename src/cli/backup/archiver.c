@@ -175,9 +175,8 @@ static enum err find_end(struct archiver *a, struct ending *e, struct problem *p
     while (!e->done) {
         Holdfast__V1__GetTimesResponse *response = NULL;
         request.after_revision = a->next.followed.marked_revision;
-        enum err error = cli_call_silently(a->session, METHOD_GET_TIMES, &request.base, &response, problem);
-        if (error != OK) {
-            return error;
+        if (cli_call(a->session, METHOD_GET_TIMES, &request.base, CLI_ONCE_QUIETLY, &response) != CLI_OK) {
+            return cli_session_error(a->session, problem);
         }
         if (point_equal(e->reached, a->end) && marks_are_lost(a, response->oldest)) {
             e->jump = JUMP_FORWARD;
@@ -303,12 +302,11 @@ enum err archiver_prepare(struct archiver *a, struct problem *problem)
     a->behind = false;
     request.known_digest = a->state_known ? a->state.digest : 0;
     uint64_t asked_ms = grpc_channel_clock_ms();
-    enum err error = cli_call_silently(a->session, METHOD_GET_BACKUP_STATE, &request.base, &cluster, problem);
-    if (error != OK) {
-        return error;
+    if (cli_call(a->session, METHOD_GET_BACKUP_STATE, &request.base, CLI_ONCE_QUIETLY, &cluster) != CLI_OK) {
+        return cli_session_error(a->session, problem);
     }
     take_clock(a, cluster->now_ms, asked_ms);
-    error = take_answer(a, cluster, problem);
+    enum err error = take_answer(a, cluster, problem);
     cli_free(cluster);
     archiver_check(a);
     return error;

@@ -39,12 +39,14 @@ static int with_setup(const struct cli_arguments *arguments, enum archive_machin
     enum err error = archive_config_load(arguments, &machine, &s->config, &s->problem);
     s->arguments = *arguments;
     s->arguments.node_config = machine == ON_NODE ? path : NULL;
-    error = error == OK ? bucket_open(&s->config.backup, &s->bucket, &s->problem) : error;
+    if (error == OK) {
+        error = bucket_open(&s->config.backup, &s->bucket, &s->problem);
+    }
     enum cli_exit code = error == OK ? run(s) : CLI_USAGE;
     if (error != OK) {
         (void)failed(s);
     }
-    credentials_end();
+    credentials_free(&s->arguments.credentials);
     family_free(&s->family);
     bucket_close(&s->bucket);
     config_free(&s->config);
@@ -68,7 +70,7 @@ static enum cli_exit connect_as_configured(struct setup *s)
         a->key_file = b->key_file;
     }
     writeback_install(); /* a temporary file may lie on the node's disk */
-    return credentials_begin(a);
+    return credentials_load(a);
 }
 
 static void tell_of_other_clusters(struct setup *s)

@@ -84,7 +84,7 @@ static void on_message(void *context, struct view message)
     } else if (response->canceled && strcmp(response->cancel_reason, WATCH_REASON_TOO_LARGE) == 0) {
         fail(f, ERR_TOO_LARGE, response->cancel_reason);
     } else if (response->canceled) {
-        (void)credentials_expire(response->cancel_reason);
+        (void)credentials_expire(f->arguments->credentials, response->cancel_reason);
         fail(f, ERR_CLOSED, response->cancel_reason);
     } else if (response->created) {
         f->created = true;
@@ -105,7 +105,8 @@ static void on_done(void *context, const struct grpc_answer *answer)
 
 static void begin(struct change_feed *f)
 {
-    if (grpc_channel_open(f->arguments->endpoints[f->endpoint], f->arguments->timeout_ms, &f->channel) != OK) {
+    if (grpc_channel_open(f->arguments->endpoints[f->endpoint], f->arguments->credentials, f->arguments->timeout_ms,
+                          &f->channel) != OK) {
         fail(f, ERR_CLOSED, grpc_channel_problem(f->channel));
         return;
     }

@@ -88,7 +88,8 @@ static void read_keys(struct copy *c)
                                                   .message = on_message,
                                                   .done = on_done,
                                                   .context = c};
-    enum err error = grpc_channel_open(arguments->endpoints[0], arguments->timeout_ms, &channel);
+    enum err error =
+        grpc_channel_open(arguments->endpoints[0], arguments->credentials, arguments->timeout_ms, &channel);
     c->call = error == OK ? grpc_channel_stream(channel, &settings) : NULL;
     while (error == OK && c->call != NULL) {
         error = grpc_channel_wait(channel, UINT64_MAX);

@@ -60,6 +60,7 @@ struct service {
 
 static void service_check(const struct service *s)
 {
+    ASSERT(s->session.at == s->archiver.feed.endpoint);
     ASSERT(s->patience_ms >= PATIENCE_MS_MIN && s->patience_ms <= PATIENCE_MS_MAX);
     ASSERT((s->upload.pid != 0) == s->archiver.next.ready);
     ASSERT(s->active || (!s->archiver.has_chain && !chores_are_busy(&s->chores)));
@@ -71,19 +72,22 @@ static void learn_patience(struct service *s, uint64_t waited_ms)
     s->patience_ms = MIN(MAX(MAX(faded_ms, PATIENCE_TIMES * waited_ms), PATIENCE_MS_MIN), PATIENCE_MS_MAX);
 }
 
+/* The service stays at its own node, where its watch is. A refusal of its user gets a hint at the configuration. */
 static enum err call(struct service *s, enum method_kind method, const ProtobufCMessage *request, void *response,
                      struct problem *problem)
 {
-    enum err error = cli_call_silently(&s->session, method, request, response, problem);
-    if (error != OK &&
-        (strstr(problem->text, "permission denied") != NULL || strstr(problem->text, "user name is empty") != NULL)) {
-        const struct problem said = *problem;
-        problem_set(problem,
-                    "%s; it needs a user with the role holdfast-backup: set backup.cert_file and backup.key_file, or "
-                    "backup.user and backup.password_file",
-                    said.text);
+    if (cli_call(&s->session, method, request, CLI_ONCE_QUIETLY, response) == CLI_OK) {
+        return OK;
     }
-    return error;
+    const char *said = s->session.problem;
+    if (strstr(said, "permission denied") == NULL && strstr(said, "user name is empty") == NULL) {
+        return cli_session_error(&s->session, problem);
+    }
+    problem_set(problem,
+                "%s; it needs a user with the role holdfast-backup: set backup.cert_file and backup.key_file, or "
+                "backup.user and backup.password_file",
+                said);
+    return ERR_CLOSED;
 }
 
 /* ---- the election -------------------------------------------------------------------------------- */

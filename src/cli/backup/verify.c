@@ -23,35 +23,26 @@ struct verifying {
     struct extracted file;
 };
 
-/* Tries each endpoint until one answers. s->problem is empty afterwards, unless none has. */
-static enum err call_any(struct cli_session *s, enum method_kind method, const ProtobufCMessage *request,
-                         void *response, struct problem *problem)
-{
-    for (size_t tries = 1;; tries++) {
-        s->problem[0] = '\0';
-        enum err error = cli_call_silently(s, method, request, response, problem);
-        if (s->problem[0] == '\0' || tries >= s->arguments->endpoint_count) {
-            return error;
-        }
-        s->at = (s->at + 1) % s->arguments->endpoint_count;
-    }
-}
+/* Any node may answer. The caller of verify_archive prints or logs a failure. */
+static const struct cli_policy any_node = {.repeat = REPEAT_IF_UNANSWERED, .quiet = true};
 
 static enum err ask_report(struct verifying *v, struct problem *problem)
 {
     Holdfast__V1__GetClusterRequest request = HOLDFAST__V1__GET_CLUSTER_REQUEST__INIT;
     Holdfast__V1__GetClusterResponse *cluster = NULL;
     request.linearizable = true;
-    enum err error = call_any(&v->session, METHOD_GET_CLUSTER, &request.base, &cluster, problem);
-    if (error == OK && cluster->header != NULL) {
+    if (cli_call(&v->session, METHOD_GET_CLUSTER, &request.base, any_node, &cluster) != CLI_OK) {
+        return cli_session_error(&v->session, problem);
+    }
+    if (cluster->header != NULL) {
         v->folder = archive_folder_of(cluster->cluster, cluster->header->cluster_id);
     }
-    if (error == OK && cluster->backup != NULL && cluster->backup->report != NULL) {
+    if (cluster->backup != NULL && cluster->backup->report != NULL) {
         const Holdfast__V1__BackupReport *report = cluster->backup->report;
         v->reported = (struct point){report->archived_revision, stamp_join(report->archived_era, report->archived_ms)};
     }
     cli_free(cluster);
-    return error;
+    return OK;
 }
 
 static enum err choose_point(struct verifying *v, struct problem *problem)
@@ -90,38 +81,55 @@ static enum err hash_cluster(struct verifying *v, uint32_t *out, struct problem 
 {
     Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
     Etcdserverpb__HashKVResponse *response = NULL;
-    struct problem why;
     request.revision = v->order.same_revision;
     v->session.waits_for = "the cluster's hash";
-    enum err error = call_any(&v->session, METHOD_HASH_KV, &request.base, &response, &why);
+    enum cli_exit code = cli_call(&v->session, METHOD_HASH_KV, &request.base, any_node, &response);
     v->session.waits_for = NULL;
-    if (error == OK) {
-        *out = response->hash;
-    } else {
+    if (code != CLI_OK) {
         problem_set(problem, "the cluster gives no hash of revision %" PRId64 ", where the archive ends: %s",
-                    request.revision, why.text);
+                    request.revision, v->session.problem);
+        return ERR_CLOSED;
     }
+    *out = response->hash;
     cli_free(response);
-    return error;
+    return OK;
 }
 
+/*
+ * Whether the cluster learns this result. It learns only that the archive is sound or damaged, and not in two cases:
+ *  - No service has reported yet. The first report raises the cluster's version, and then no member can go back to
+ *    holdfast 0.2. A command that only checks must not cause that.
+ *  - The archive has no file of this cluster. The operator may have named the wrong place, which says nothing about the
+ *    archive that the service writes.
+ */
+static bool is_worth_telling(const struct verifying *v, enum err result)
+{
+    if (v->reported.stamp == 0 || v->catalog.count == 0) {
+        return false;
+    }
+    return result == ERR_CORRUPT || (result == OK && !v->order.only_fetch);
+}
+
+/* Step 4. If the archive is not sound, `problem` already says why, and stays as it is. */
 static enum err tell_cluster(struct verifying *v, bool sound, struct problem *problem)
 {
     Holdfast__V1__ReportBackupRequest request = HOLDFAST__V1__REPORT_BACKUP_REQUEST__INIT;
-    Holdfast__V1__ReportBackupResponse *response = NULL;
     Holdfast__V1__BackupReport report;
-    struct problem why;
     holdfast__v1__backup_report__init(&report);
     report.verified_ms = sound ? wall_time_now_ms() : 0;
     request.verification = true;
     request.cluster_id = v->folder.cluster_id;
     request.report = &report;
-    enum err error = call_any(&v->session, METHOD_REPORT_BACKUP, &request.base, &response, &why);
-    if (error != OK && sound) {
-        problem_set(problem, "the restore has the cluster's hash, but the cluster has not recorded that: %s", why.text);
+    enum cli_exit code = cli_call(&v->session, METHOD_REPORT_BACKUP, &request.base, any_node, NULL);
+    if (!sound) {
+        return ERR_CORRUPT;
     }
-    cli_free(response);
-    return sound ? error : ERR_CORRUPT;
+    if (code != CLI_OK) {
+        problem_set(problem, "the restore has the cluster's hash, but the cluster has not recorded that: %s",
+                    v->session.problem);
+        return ERR_CLOSED;
+    }
+    return OK;
 }
 
 /* Steps 1 and 2. *wanted stays as it is if the files cannot be decrypted. */
@@ -180,12 +188,11 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
     *out = (struct verified){
         .point = v.file.point, .files = v.file.files, .restored = !v.order.only_fetch, .hash = v.file.hash};
     extracted_free(&v.file);
-    /* Not before the first service: a report ends the way back to holdfast 0.2. An empty place may be the wrong one. */
-    if (v.reported.stamp != 0 && v.catalog.count > 0 && (error == ERR_CORRUPT || (error == OK && out->restored))) {
+    if (is_worth_telling(&v, error)) {
         error = tell_cluster(&v, error == OK, problem);
     }
     cli_session_close(&v.session);
-    out->unreachable = error == ERR_CLOSED && v.session.problem[0] != '\0';
+    out->unreachable = error == ERR_CLOSED && v.session.result == CLI_UNREACHABLE;
     catalog_free(&v.catalog);
     return error;
 }

@@ -57,7 +57,7 @@ static bool connect_all(struct bench *bench)
     const struct cli_arguments *arguments = bench->arguments;
     for (size_t i = 0; i < bench->channel_count; i++) {
         const char *address = arguments->endpoints[i % arguments->endpoint_count];
-        if (grpc_channel_open(address, arguments->timeout_ms, &bench->channels[i]) != OK) {
+        if (grpc_channel_open(address, arguments->credentials, arguments->timeout_ms, &bench->channels[i]) != OK) {
             fprintf(stderr, "holdfastctl: %s\n", grpc_channel_problem(bench->channels[i]));
             return false;
         }

@@ -31,10 +31,10 @@ static bool lists(char *const *names, size_t count, const char *name)
 /* NULL: the node is too old to have partitions, or does not answer. */
 static Holdfast__V1__GetPartitionsResponse *fetch_partitions(const struct cli_session *session)
 {
-    const struct cli_arguments *a = session->arguments;
-    struct cli_answer answer = cli_call_quietly(a->endpoints[session->at], METHOD_GET_PARTITIONS, NULL, a->timeout_ms);
-    void *response = answer.status == 0 ? cli_unpack(METHOD_GET_PARTITIONS, bytes_view(&answer.body)) : NULL;
-    bytes_free(&answer.body);
+    struct cli_session own = {.arguments = session->arguments, .at = session->at};
+    Holdfast__V1__GetPartitionsResponse *response = NULL;
+    (void)cli_call(&own, METHOD_GET_PARTITIONS, NULL, CLI_ONCE_QUIETLY, &response);
+    cli_session_close(&own);
     return response;
 }
 
@@ -147,6 +147,21 @@ enum cli_exit cluster_hand_over(struct cli_session *session, const char *name, c
     return code;
 }
 
+/* Make the address the first endpoint, if a node answers there. */
+static void prefer_if_it_answers(const char *address, struct cli_arguments *a)
+{
+    struct cli_arguments tried = *a;
+    tried.endpoint_count = MIN(a->endpoint_count + 1, ENDPOINTS_MAX);
+    memcpy(&tried.endpoints[1], a->endpoints, (tried.endpoint_count - 1) * sizeof(a->endpoints[0]));
+    memcpy(&tried.schemes[1], a->schemes, (tried.endpoint_count - 1) * sizeof(a->schemes[0]));
+    text_copy(tried.endpoints[0], sizeof(tried.endpoints[0]), address);
+    struct cli_session session = {.arguments = &tried};
+    if (cli_call(&session, METHOD_GET_CLUSTER, NULL, CLI_ONCE_QUIETLY, NULL) == CLI_OK) {
+        *a = tried;
+    }
+    cli_session_close(&session);
+}
+
 /* A removed node closes its client port, perhaps before it has answered. So other members are asked first. */
 static void ask_others(const Holdfast__V1__GetClusterResponse *c, const char *name, struct cli_arguments *a)
 {
@@ -155,14 +170,7 @@ static void ask_others(const Holdfast__V1__GetClusterResponse *c, const char *na
         if (m->client[0] == '\0' || strcmp(m->name, name) == 0 || (c->from_leader && !m->alive)) {
             continue;
         }
-        struct cli_answer answer = cli_call_quietly(m->client, METHOD_GET_CLUSTER, NULL, a->timeout_ms);
-        bytes_free(&answer.body);
-        if (answer.status == 0) {
-            a->endpoint_count = MIN(a->endpoint_count + 1, ENDPOINTS_MAX);
-            memmove(&a->endpoints[1], &a->endpoints[0], (a->endpoint_count - 1) * sizeof(a->endpoints[0]));
-            memmove(&a->schemes[1], &a->schemes[0], (a->endpoint_count - 1) * sizeof(a->schemes[0]));
-            text_copy(a->endpoints[0], sizeof(a->endpoints[0]), m->client);
-        }
+        prefer_if_it_answers(m->client, a);
         return;
     }
 }
@@ -208,7 +216,7 @@ static enum cli_exit leave(const struct cli_arguments *arguments, const Holdfast
 int command_cluster_leave(const struct cli_arguments *arguments)
 {
     /* An endpoint may stand for any member, so it does not say which one is meant. */
-    const char *name = arguments->word_count > 2 ? arguments->words[2] : credentials_node_name();
+    const char *name = arguments->word_count > 2 ? arguments->words[2] : credentials_node_name(arguments->credentials);
     if (name == NULL) {
         return cli_misuse(arguments,
                           "expected the NAME of a member, or --node-config with the file of this machine's node");

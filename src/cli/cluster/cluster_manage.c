@@ -68,11 +68,12 @@ static Holdfast__V1__GetClusterResponse *ask_leader(const struct cli_session *se
                                                     const Holdfast__V1__GetClusterResponse *known)
 {
     struct cli_question question = {.address = known->leader_client,
-                                    .entry = session->arguments->endpoints[session->at],
+                                    .entry = cli_session_endpoint(session),
                                     .member_id = known->leader_id,
                                     .method = METHOD_GET_CLUSTER};
     struct cli_asking asking;
-    cli_ask_start(&asking, &question, 1, MIN(session->arguments->timeout_ms, LEADER_TIMEOUT_MS));
+    cli_ask_start(&asking, &question, 1, session->arguments->credentials,
+                  MIN(session->arguments->timeout_ms, LEADER_TIMEOUT_MS));
     (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
     Holdfast__V1__GetClusterResponse *response = cli_ask_response(&question);
     cli_ask_end(&asking);

@@ -3,7 +3,6 @@
 #ifndef HOLDFAST_CLI_CLUSTER_MANAGE_H
 #define HOLDFAST_CLI_CLUSTER_MANAGE_H
 
-#include "cli/cli.h"
 #include "cli/connection/session.h"
 #include "holdfast.pb-c.h"
 

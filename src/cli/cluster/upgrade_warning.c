@@ -18,7 +18,7 @@ static Holdfast__V1__GetClusterResponse *ask_any(const struct cli_arguments *arg
     for (size_t i = 0; i < arguments->endpoint_count; i++) {
         questions[i] = (struct cli_question){.address = arguments->endpoints[i], .method = METHOD_GET_CLUSTER};
     }
-    cli_ask_start(&asking, questions, arguments->endpoint_count, arguments->timeout_ms);
+    cli_ask_start(&asking, questions, arguments->endpoint_count, arguments->credentials, arguments->timeout_ms);
     (void)cli_ask_wait(&asking, PATIENCE_MS, ASK_ANY);
     Holdfast__V1__GetClusterResponse *cluster = cli_ask_response(cli_ask_found(&asking));
     cli_ask_end(&asking);

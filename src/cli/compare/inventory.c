@@ -34,13 +34,13 @@ static void add_quoted(struct inventory *out, const char *name, const char *word
 bool inventory_of_leases(struct side *side, struct inventory *out)
 {
     Etcdserverpb__LeaseLeasesResponse *list = NULL;
-    bool good = side_call(side, METHOD_LEASE_LEASES, NULL, &list);
+    bool good = cli_call(&side->session, METHOD_LEASE_LEASES, NULL, CLI_READ, &list) == CLI_OK;
     for (size_t i = 0; good && i < list->n_leases; i++) {
         Etcdserverpb__LeaseTimeToLiveRequest request;
         Etcdserverpb__LeaseTimeToLiveResponse *lease = NULL;
         etcdserverpb__lease_time_to_live_request__init(&request);
         request.id = list->leases[i]->id;
-        good = side_call(side, METHOD_LEASE_TIME_TO_LIVE, &request.base, &lease);
+        good = cli_call(&side->session, METHOD_LEASE_TIME_TO_LIVE, &request.base, CLI_READ, &lease) == CLI_OK;
         if (good && lease->grantedttl > 0) { /* else it has ended since it was listed */
             char name[32], detail[48];
             (void)snprintf(name, sizeof(name), "%016" PRIx64, (uint64_t)request.id);
@@ -57,7 +57,7 @@ bool inventory_of_leases(struct side *side, struct inventory *out)
 bool inventory_of_users(struct side *side, struct inventory *out)
 {
     Etcdserverpb__AuthUserListResponse *list = NULL;
-    bool good = side_call(side, METHOD_AUTH_USER_LIST, NULL, &list);
+    bool good = cli_call(&side->session, METHOD_AUTH_USER_LIST, NULL, CLI_READ, &list) == CLI_OK;
     for (size_t i = 0; good && i < list->n_users; i++) {
         Etcdserverpb__AuthUserGetRequest request;
         Etcdserverpb__AuthUserGetResponse *user = NULL;
@@ -65,7 +65,7 @@ bool inventory_of_users(struct side *side, struct inventory *out)
         request.name = list->users[i];
         add(out, request.name, "");
         out->name_count++;
-        good = side_call(side, METHOD_AUTH_USER_GET, &request.base, &user);
+        good = cli_call(&side->session, METHOD_AUTH_USER_GET, &request.base, CLI_READ, &user) == CLI_OK;
         for (size_t k = 0; good && k < user->n_roles; k++) {
             add_quoted(out, request.name, "role", view_of_text(user->roles[k]), (struct view){0});
         }
@@ -81,7 +81,7 @@ static bool add_permissions(struct side *side, char *name, struct inventory *out
     Etcdserverpb__AuthRoleGetResponse *role = NULL;
     etcdserverpb__auth_role_get_request__init(&request);
     request.role = name;
-    bool good = side_call(side, METHOD_AUTH_ROLE_GET, &request.base, &role);
+    bool good = cli_call(&side->session, METHOD_AUTH_ROLE_GET, &request.base, CLI_READ, &role) == CLI_OK;
     for (size_t i = 0; good && i < role->n_perm; i++) {
         const Authpb__Permission *p = role->perm[i];
         bool both = p->permtype == AUTHPB__PERMISSION__TYPE__READWRITE;
@@ -99,7 +99,7 @@ static bool add_permissions(struct side *side, char *name, struct inventory *out
 bool inventory_of_roles(struct side *side, struct inventory *out)
 {
     Etcdserverpb__AuthRoleListResponse *list = NULL;
-    bool good = side_call(side, METHOD_AUTH_ROLE_LIST, NULL, &list);
+    bool good = cli_call(&side->session, METHOD_AUTH_ROLE_LIST, NULL, CLI_READ, &list) == CLI_OK;
     for (size_t i = 0; good && i < list->n_roles; i++) {
         add(out, list->roles[i], "");
         out->name_count++;
@@ -114,11 +114,11 @@ bool inventory_of_authentication(struct side *side, struct inventory *out)
 {
     const struct cli_answer *answer = &side->session.answer;
     Etcdserverpb__AuthStatusResponse *status = NULL;
-    bool good = side_try(side, METHOD_AUTH_STATUS, NULL, "", &status);
+    bool good = cli_call(&side->session, METHOD_AUTH_STATUS, NULL, CLI_READ_EXPECTING(""), &status) == CLI_OK;
     bool enabled = good && status->enabled;
     cli_free(status);
     if (answer->status == GRPC_UNIMPLEMENTED) { /* etcd 3.4 tells it by the way it refuses a log-in without a name */
-        (void)side_try(side, METHOD_AUTHENTICATE, NULL, "", NULL);
+        (void)cli_call(&side->session, METHOD_AUTHENTICATE, NULL, CLI_READ_EXPECTING(""), NULL);
         enabled = strstr(answer->message, "authentication failed") != NULL;
         good = enabled || strstr(answer->message, "authentication is not enabled") != NULL;
     }
@@ -126,7 +126,7 @@ bool inventory_of_authentication(struct side *side, struct inventory *out)
         add(out, "", "enabled");
     }
     if (!good && answer->status != GRPC_OK) {
-        (void)cli_refused(side->arguments.endpoints[side->session.at], answer->status, answer->message);
+        (void)cli_refused(cli_session_endpoint(&side->session), answer->status, answer->message);
     }
     return good;
 }

@@ -88,7 +88,7 @@ static bool is_in_order(const struct key_scan *scan)
 
 static bool complain(const struct side *side, const char *text)
 {
-    fprintf(stderr, "holdfastctl: %s: %s\n", side->arguments.endpoints[side->session.at], text);
+    fprintf(stderr, "holdfastctl: %s: %s\n", cli_session_endpoint(&side->session), text);
     return false;
 }
 
@@ -103,7 +103,7 @@ static bool read_page(struct key_scan *scan)
     cli_free(scan->page);
     scan->page = NULL;
     scan->at = 0;
-    if (!side_call(scan->side, METHOD_RANGE, &request.base, &scan->page)) {
+    if (cli_call(&scan->side->session, METHOD_RANGE, &request.base, CLI_READ, &scan->page) != CLI_OK) {
         return false;
     }
     if (scan->page->header == NULL || scan->page->header->cluster_id != scan->side->cluster_id) {

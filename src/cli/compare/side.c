@@ -4,11 +4,8 @@
 
 #include "cli/connection/credentials.h"
 #include "cli/connection/failure.h"
-#include "net/grpc.h"
 
 #include <string.h>
-
-_Static_assert(SIDES <= CREDENTIALS_SETS, "each side has its own credentials");
 
 static bool is_plain(const struct cli_arguments *a)
 {
@@ -48,48 +45,45 @@ static enum cli_exit take_word(struct side *side, const char *word)
     return CLI_OK;
 }
 
+/* The password of the command line belongs to the sides that have a user. */
+static void choose_password(struct side sides[SIDES], size_t i)
+{
+    struct cli_arguments *a = &sides[i].arguments;
+    bool share_user = sides[0].user == NULL && sides[1].user == NULL;
+    if (share_user && i > 0) { /* a terminal or a pipe gives the password only once */
+        a->password = credentials_password(sides[0].arguments.credentials);
+    } else if (!share_user && a->user == NULL) {
+        a->password_file = a->password = NULL;
+    }
+}
+
 enum cli_exit side_begin_both(struct side sides[SIDES], const struct cli_arguments *arguments)
 {
-    enum cli_exit code = CLI_OK;
+    ASSERT(arguments->credentials == NULL);
     for (size_t i = 0; i < SIDES; i++) {
         sides[i].number = i;
         sides[i].arguments = *arguments;
         sides[i].session.arguments = &sides[i].arguments;
-        code = code == CLI_OK ? take_word(&sides[i], arguments->words[1 + i]) : code;
-    }
-    bool share_user = sides[0].user == NULL && sides[1].user == NULL;
-    for (size_t i = 0; code == CLI_OK && i < SIDES; i++) {
-        struct cli_arguments *a = &sides[i].arguments;
-        if (share_user && i > 0) { /* a terminal or a pipe gives the password only once */
-            a->password = credentials_password();
-        } else if (!share_user && a->user == NULL) {
-            a->password_file = a->password = NULL;
+        enum cli_exit code = take_word(&sides[i], arguments->words[1 + i]);
+        if (code != CLI_OK) {
+            return code;
         }
-        credentials_select(i);
-        code = credentials_begin(a);
     }
-    return code;
+    for (size_t i = 0; i < SIDES; i++) {
+        choose_password(sides, i);
+        enum cli_exit code = credentials_load(&sides[i].arguments);
+        if (code != CLI_OK) {
+            return code;
+        }
+    }
+    return CLI_OK;
 }
 
 void side_end(struct side *side)
 {
-    credentials_select(side->number);
     cli_session_close(&side->session);
-    credentials_end();
+    credentials_free(&side->arguments.credentials);
     mem_free(side->user);
-}
-
-bool side_try(struct side *side, enum method_kind method, const ProtobufCMessage *request, const char *expected,
-              void *response)
-{
-    credentials_select(side->number);
-    side->session.expected_refusal = expected;
-    return cli_call(&side->session, method, request, CLI_READ, response) == CLI_OK;
-}
-
-bool side_call(struct side *side, enum method_kind method, const ProtobufCMessage *request, void *response)
-{
-    return side_try(side, method, request, NULL, response);
 }
 
 /* A restore on several nodes makes several clusters. An endpoint that does not answer is no mistake. */
@@ -98,18 +92,18 @@ static bool endpoints_agree(const struct side *side, const ProtobufCMessage *ran
     const struct cli_arguments *a = &side->arguments;
     bool agree = true;
     for (size_t i = side->session.at + 1; agree && i < a->endpoint_count; i++) {
-        struct cli_answer answer = cli_call_quietly(a->endpoints[i], METHOD_RANGE, range, a->timeout_ms);
-        Etcdserverpb__RangeResponse *r =
-            answer.status == GRPC_OK ? cli_unpack(METHOD_RANGE, bytes_view(&answer.body)) : NULL;
+        struct cli_session other = {.arguments = a, .at = i};
+        Etcdserverpb__RangeResponse *r = NULL;
+        (void)cli_call(&other, METHOD_RANGE, range, CLI_ONCE_QUIETLY, &r);
+        cli_session_close(&other);
         if (r == NULL || r->header == NULL) {
             fprintf(stderr, "holdfastctl: warning: %s does not tell to which cluster it belongs\n", a->endpoints[i]);
         } else if (r->header->cluster_id != side->cluster_id) {
             fprintf(stderr, "holdfastctl: %s belongs to another cluster than %s\n", a->endpoints[i],
-                    a->endpoints[side->session.at]);
+                    cli_session_endpoint(&side->session));
             agree = false;
         }
         cli_free(r);
-        bytes_free(&answer.body);
     }
     return agree;
 }
@@ -122,7 +116,7 @@ bool side_greet(struct side *side)
     request.key = cli_binary(view_of_text("/")); /* every version of kine can count this range */
     request.range_end = cli_binary(view_of_text("0"));
     request.count_only = true;
-    if (!side_call(side, METHOD_RANGE, &request.base, &response)) {
+    if (cli_call(&side->session, METHOD_RANGE, &request.base, CLI_READ, &response) != CLI_OK) {
         return false;
     }
     side->revision = cli_revision_of(response->header);
@@ -132,7 +126,8 @@ bool side_greet(struct side *side)
         (void)cli_unreadable();
         return false;
     }
-    side->is_kine = side->cluster_id == 0 && !side_try(side, METHOD_LEASE_LEASES, NULL, "", NULL) &&
+    side->is_kine = side->cluster_id == 0 &&
+                    cli_call(&side->session, METHOD_LEASE_LEASES, NULL, CLI_READ_EXPECTING(""), NULL) != CLI_OK &&
                     strstr(side->session.answer.message, "is not supported") != NULL;
     return endpoints_agree(side, &request.base);
 }
@@ -142,7 +137,7 @@ static uint64_t addresses_checksum(struct side *side)
 {
     Etcdserverpb__MemberListResponse *list = NULL;
     uint64_t sum = 0;
-    if (side_try(side, METHOD_MEMBER_LIST, NULL, "", &list)) {
+    if (cli_call(&side->session, METHOD_MEMBER_LIST, NULL, CLI_READ_EXPECTING(""), &list) == CLI_OK) {
         for (size_t i = 0; i < list->n_members; i++) {
             bool is_proxy = list->members[i]->id == 0 && !side->is_kine; /* etcd's grpc-proxy lists only itself */
             for (size_t k = 0; !is_proxy && k < list->members[i]->n_clienturls; k++) {

@@ -3,7 +3,6 @@
 #ifndef HOLDFAST_CLI_SIDE_H
 #define HOLDFAST_CLI_SIDE_H
 
-#include "cli/cli.h"
 #include "cli/connection/session.h"
 
 #define SIDES 2
@@ -28,11 +27,5 @@ void side_end(struct side *side);
 MUST_USE bool side_greet(struct side *side);
 /* Whether two greeted sides are the same cluster. */
 bool side_is_one_cluster(struct side sides[SIDES]);
-
-/* A read, as by cli_call. */
-MUST_USE bool side_call(struct side *side, enum method_kind method, const ProtobufCMessage *request, void *response);
-/* The same, but a refusal whose text contains `expected` is not printed. session.answer has it. */
-bool side_try(struct side *side, enum method_kind method, const ProtobufCMessage *request, const char *expected,
-              void *response);
 
 #endif

@@ -393,7 +393,9 @@ int command_config_bundle(const struct cli_arguments *arguments)
 int command_config_show(const struct cli_arguments *arguments)
 {
     Holdfast__V1__GetConfigResponse *answer = NULL;
-    enum cli_exit code = cli_call_once(arguments, METHOD_GET_CONFIG, NULL, CLI_READ, &answer);
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = cli_call(&session, METHOD_GET_CONFIG, NULL, CLI_READ, &answer);
+    cli_session_close(&session);
     if (code == CLI_OK && arguments->output == OUTPUT_JSON) {
         printf("{");
         print_json_text(stdout, "text", cli_view(&answer->text));

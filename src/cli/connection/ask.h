@@ -12,6 +12,15 @@
 
 #include "cli/connection/session.h"
 
+/* One of the two routes of a question. Private to ask.c. */
+struct ask_route {
+    enum { ROUTE_UNUSED, ROUTE_UNDER_WAY, ROUTE_ANSWERED, ROUTE_FAILED } state;
+    const char *address;
+    struct grpc_channel *channel; /* while it is under way */
+    struct cli_answer answer;     /* with any status */
+    char problem[512];            /* why it has failed */
+};
+
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): there are few, and the fields are grouped by their use */
 struct cli_question {
     const char *address;             /* borrowed; "": the member has none */
@@ -27,12 +36,7 @@ struct cli_question {
     char problem[512];        /* why there is no answer, with the address; or the message of the answer's status */
 
     /* private to ask.c */
-    bool dialled;           /* `address` has been tried ... */
-    bool failed_at_address; /* ... without an answer */
-    struct lookup *lookup;  /* of the address, or NULL */
-    struct grpc_channel *channel;
-    struct cli_question *forwarded; /* the question to the entry while it is under way, or NULL */
-    struct buffer packed;           /* the request of such a question */
+    struct ask_route through_entry, direct;
 };
 
 struct cli_asking {
@@ -40,6 +44,7 @@ struct cli_asking {
     size_t count;
     uint64_t end_ms;  /* deadline for all questions */
     uint64_t dial_ms; /* from then on a question no longer waits only for its entry */
+    struct credentials *credentials;
     uint32_t timeout_ms;
     /* The caller sets it after cli_ask_start for long work: the deadline does not hold for a server that answers pings. */
     bool patient;
@@ -52,7 +57,8 @@ enum cli_ask_goal {
 };
 
 /* Start all questions. They share the time limit timeout_ms. */
-void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, size_t count, uint32_t timeout_ms);
+void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, size_t count,
+                   struct credentials *credentials, uint32_t timeout_ms);
 /*
  * Wait for the goal, or until all are done, or until wait_ms have passed (UINT32_MAX: no such limit). An answer counts
  * for ASK_FIRST and ASK_ANY if its status is OK. Return whether all questions are done.

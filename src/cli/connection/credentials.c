@@ -23,15 +23,6 @@ struct credentials {
     uint64_t logins;
 };
 
-static struct credentials sets[CREDENTIALS_SETS];
-static struct credentials *own = &sets[0];
-
-void credentials_select(size_t set)
-{
-    ASSERT(set < CREDENTIALS_SETS);
-    own = &sets[set];
-}
-
 /* Lets *option name a file of the user's configuration, unless it is given. A relative path begins at that configuration. */
 static void take_user_path(const char **option, const char *config_path, const char *path, char **kept)
 {
@@ -77,7 +68,7 @@ static bool find_user_config(char *path, size_t size)
  * The user's file says how to reach a cluster. Options take precedence. Endpoints that it does not list may belong to another
  * cluster, so they get its certificates only if an option or a variable names the file.
  */
-static enum cli_exit load_user_config(struct cli_arguments *a)
+static enum cli_exit load_user_config(struct credentials *c, struct cli_arguments *a)
 {
     char usual[PATH_MAX], why[USAGE_PROBLEM_MAX];
     bool named = a->user_config != NULL;
@@ -99,11 +90,11 @@ static enum cli_exit load_user_config(struct cli_arguments *a)
         a->endpoints_given = cli_take_endpoints(file.endpoints, a, why);
     }
     if (take_schemes(a, &listed) || named) {
-        take_user_path(&a->ca_file, path, file.cacert, &own->user_paths[0]);
-        take_user_path(&a->server_name, "", file.server_name, &own->user_paths[3]);
+        take_user_path(&a->ca_file, path, file.cacert, &c->user_paths[0]);
+        take_user_path(&a->server_name, "", file.server_name, &c->user_paths[3]);
         if (a->cert_file == NULL && a->key_file == NULL) {
-            take_user_path(&a->cert_file, path, file.cert, &own->user_paths[1]);
-            take_user_path(&a->key_file, path, file.key, &own->user_paths[2]);
+            take_user_path(&a->cert_file, path, file.cert, &c->user_paths[1]);
+            take_user_path(&a->key_file, path, file.key, &c->user_paths[2]);
         }
     }
     return CLI_OK;
@@ -124,25 +115,25 @@ static void dial_listener(const struct config *node, char out[MEMBER_ADDRESS_MAX
 }
 
 /* On the machine of a node, its configuration says how to reach it. Options take precedence. */
-static enum cli_exit load_node(struct cli_arguments *a)
+static enum cli_exit load_node(struct credentials *c, struct cli_arguments *a)
 {
     struct problem problem = {""};
     bool named = a->node_config != NULL;
     if (!named && (a->endpoints_given || access(CLI_CONFIG_DEFAULT, R_OK) != 0)) {
         return CLI_OK;
     }
-    own->node = mem_zalloc(sizeof(*own->node));
-    if (config_load(named ? a->node_config : CLI_CONFIG_DEFAULT, own->node, &problem) != OK) {
+    c->node = mem_zalloc(sizeof(*c->node));
+    if (config_load(named ? a->node_config : CLI_CONFIG_DEFAULT, c->node, &problem) != OK) {
         if (!named) {
             fprintf(stderr, "holdfastctl: asking %s, because of %s\n", a->endpoints[0], problem.text);
         }
         return named ? (enum cli_exit)cli_misuse(a, problem.text) : CLI_OK;
     }
-    const struct config_tls *tls = &own->node->client_tls;
+    const struct config_tls *tls = &c->node->client_tls;
     if (!a->endpoints_given && (named || tls->mode == TLS_REQUIRE)) {
-        memcpy(a->endpoints[0], own->node->members[own->node->node_index].client, sizeof(a->endpoints[0]));
+        memcpy(a->endpoints[0], c->node->members[c->node->node_index].client, sizeof(a->endpoints[0]));
     } else if (!a->endpoints_given) {
-        dial_listener(own->node, a->endpoints[0]);
+        dial_listener(c->node, a->endpoints[0]);
     }
     if (tls->mode != TLS_REQUIRE) {
         return CLI_OK;
@@ -150,13 +141,13 @@ static enum cli_exit load_node(struct cli_arguments *a)
     for (size_t i = 0; i < a->endpoint_count; i++) {
         a->schemes[i] = a->schemes[i] == SCHEME_NONE ? SCHEME_HTTPS : a->schemes[i];
     }
-    const char *ca_file = tls->ca_file[0] != '\0' ? tls->ca_file : own->node->peer_tls.ca_file;
+    const char *ca_file = tls->ca_file[0] != '\0' ? tls->ca_file : c->node->peer_tls.ca_file;
     if (a->ca_file == NULL && ca_file[0] != '\0') {
         a->ca_file = ca_file;
     }
-    if (a->server_name == NULL && own->node->peer_tls.shared_name[0] != '\0' &&
-        strcmp(tls->cert_file, own->node->peer_tls.cert_file) == 0) {
-        a->server_name = own->node->peer_tls.shared_name;
+    if (a->server_name == NULL && c->node->peer_tls.shared_name[0] != '\0' &&
+        strcmp(tls->cert_file, c->node->peer_tls.cert_file) == 0) {
+        a->server_name = c->node->peer_tls.shared_name;
     }
     bool shows = tls->client_certificates == TLS_REQUIRE || (tls->client_certificates == TLS_ACCEPT && a->user == NULL);
     if (a->cert_file == NULL && a->key_file == NULL && shows && access(tls->key_file, R_OK) == 0) {
@@ -167,170 +158,185 @@ static enum cli_exit load_node(struct cli_arguments *a)
 }
 
 /* Make a context, unless the files are those of the present one. */
-static bool read_tls(struct problem *problem)
+static bool read_tls(struct credentials *c, struct problem *problem)
 {
-    const struct cli_arguments *a = own->arguments;
+    const struct cli_arguments *a = c->arguments;
     struct tls_files files = {.paths = {a->cert_file, a->key_file, a->ca_file}};
     struct tls_context context = {0};
     bool good = tls_files_read(&files, problem) == OK;
-    if (good && (own->tls.ssl == NULL || tls_files_checksum(&files) != own->files_checksum)) {
+    if (good && (c->tls.ssl == NULL || tls_files_checksum(&files) != c->files_checksum)) {
         good = tls_context_create(&files, TLS_FOR_CALLING, TLS_OFF, &context, problem) == OK;
     }
     if (context.ssl != NULL) {
-        tls_context_free(&own->tls);
-        own->tls = context;
-        own->files_checksum = tls_files_checksum(&files);
+        tls_context_free(&c->tls);
+        c->tls = context;
+        c->files_checksum = tls_files_checksum(&files);
     }
     tls_files_free(&files);
     return good;
 }
 
-void credentials_refresh(void)
+void credentials_refresh(struct credentials *c)
 {
     struct problem problem = {""};
-    uint64_t checksum = own->tls.ssl == NULL || read_tls(&problem) ? 0 : checksum64(view_of_text(problem.text));
-    if (checksum != 0 && checksum != own->problem_checksum) {
+    uint64_t checksum = c->tls.ssl == NULL || read_tls(c, &problem) ? 0 : checksum64(view_of_text(problem.text));
+    if (checksum != 0 && checksum != c->problem_checksum) {
         fprintf(stderr, "holdfastctl: %s; the files stay in use as they were\n", problem.text);
     }
-    own->problem_checksum = checksum;
+    c->problem_checksum = checksum;
 }
 
-static enum cli_exit load_tls(const struct cli_arguments *a)
+static enum cli_exit load_tls(struct credentials *c, const struct cli_arguments *a)
 {
     bool wanted = a->ca_file != NULL || a->cert_file != NULL;
     bool used = false;
     for (size_t i = 0; i < a->endpoint_count; i++) {
         used = used || a->schemes[i] == SCHEME_HTTPS || (wanted && a->schemes[i] == SCHEME_NONE);
         if (wanted && a->schemes[i] == SCHEME_HTTP && address_socket_path(a->endpoints[i]) == NULL) {
-            fprintf(
-                stderr,
-                "holdfastctl: http://%s is not encrypted, and uses neither --cacert nor --cert; write https:// for TLS\n",
-                a->endpoints[i]);
+            fprintf(stderr,
+                    "holdfastctl: http://%s is not encrypted, and uses neither --cacert nor --cert; "
+                    "write https:// for TLS\n",
+                    a->endpoints[i]);
         }
     }
     if ((a->cert_file == NULL) != (a->key_file == NULL)) {
         return cli_misuse(a, "--cert and --key go together, as do HOLDFASTCTL_CERT and HOLDFASTCTL_KEY");
     }
     struct problem problem = {""};
-    bool good = !used || read_tls(&problem);
+    bool good = !used || read_tls(c, &problem);
     if (!good) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     }
     return good ? CLI_OK : CLI_USAGE;
 }
 
-static enum cli_exit load_user(const struct cli_arguments *a)
+static enum cli_exit load_user(struct credentials *c, const struct cli_arguments *a)
 {
     if (a->user == NULL) {
         bool stray = a->password != NULL || a->password_file != NULL;
         return stray ? cli_misuse(a, "a password is given, but no user; expected --user NAME") : CLI_OK;
     }
-    own->user = mem_strdup(a->user);
-    own->user[strcspn(own->user, a->user_is_name ? "" : ":")] = '\0';
+    c->user = mem_strdup(a->user);
+    c->user[strcspn(c->user, a->user_is_name ? "" : ":")] = '\0';
     if (a->password != NULL) {
-        own->password = mem_strdup(a->password);
+        c->password = mem_strdup(a->password);
     } else if (a->password_file != NULL) {
-        own->password = password_from_file(a->password_file);
+        c->password = password_from_file(a->password_file);
     } else {
-        own->password = password_ask("Password of", own->user);
-        if (own->password == NULL) {
+        c->password = password_ask("Password of", c->user);
+        if (c->password == NULL) {
             return cli_misuse(a, "the password is missing; expected --password-file FILE or HOLDFASTCTL_PASSWORD");
         }
     }
-    return own->password != NULL ? CLI_OK : CLI_USAGE;
+    return c->password != NULL ? CLI_OK : CLI_USAGE;
 }
 
-enum cli_exit credentials_begin(struct cli_arguments *arguments)
+enum cli_exit credentials_load(struct cli_arguments *arguments)
 {
-    own->arguments = arguments;
-    enum cli_exit code = load_user_config(arguments);
-    code = code == CLI_OK ? load_node(arguments) : code;
-    code = code == CLI_OK ? load_tls(arguments) : code;
-    return code == CLI_OK ? load_user(arguments) : code;
-}
-
-void credentials_end(void)
-{
-    tls_context_free(&own->tls);
-    password_free(&own->password);
-    password_free(&own->token);
-    mem_free(own->user);
-    own->user = NULL;
-    for (size_t i = 0; i < ARRAY_COUNT(own->user_paths); i++) {
-        mem_free(own->user_paths[i]);
-        own->user_paths[i] = NULL;
+    ASSERT(arguments->credentials == NULL);
+    struct credentials *c = mem_zalloc(sizeof(*c));
+    c->arguments = arguments;
+    arguments->credentials = c;
+    enum cli_exit code = load_user_config(c, arguments);
+    if (code != CLI_OK) {
+        return code;
     }
-    if (own->node != NULL) {
-        config_free(own->node);
-        mem_free(own->node);
-        own->node = NULL;
+    code = load_node(c, arguments);
+    if (code != CLI_OK) {
+        return code;
     }
+    code = load_tls(c, arguments);
+    if (code != CLI_OK) {
+        return code;
+    }
+    return load_user(c, arguments);
 }
 
-const struct tls_context *credentials_tls(const char *address)
+void credentials_free(struct credentials **pointer)
 {
-    if (own->tls.ssl == NULL) {
+    struct credentials *c = *pointer;
+    if (c == NULL) {
+        return;
+    }
+    *pointer = NULL;
+    tls_context_free(&c->tls);
+    password_free(&c->password);
+    password_free(&c->token);
+    mem_free(c->user);
+    for (size_t i = 0; i < ARRAY_COUNT(c->user_paths); i++) {
+        mem_free(c->user_paths[i]);
+    }
+    if (c->node != NULL) {
+        config_free(c->node);
+        mem_free(c->node);
+    }
+    mem_free(c);
+}
+
+const struct tls_context *credentials_tls(const struct credentials *c, const char *address)
+{
+    if (c->tls.ssl == NULL) {
         return NULL;
     }
-    for (size_t i = 0; i < own->arguments->endpoint_count; i++) {
-        if (strcmp(own->arguments->endpoints[i], address) == 0) {
-            return own->arguments->schemes[i] == SCHEME_HTTP ? NULL : &own->tls;
+    for (size_t i = 0; i < c->arguments->endpoint_count; i++) {
+        if (strcmp(c->arguments->endpoints[i], address) == 0) {
+            return c->arguments->schemes[i] == SCHEME_HTTP ? NULL : &c->tls;
         }
     }
-    return &own->tls;
+    return &c->tls;
 }
 
-const char *credentials_node_name(void)
+const char *credentials_node_name(const struct credentials *c)
 {
-    return own->node != NULL && own->node->node[0] != '\0' ? own->node->node : NULL;
+    return c->node != NULL && c->node->node[0] != '\0' ? c->node->node : NULL;
 }
 
-const char *credentials_server_name(void)
+const char *credentials_server_name(const struct credentials *c)
 {
-    return own->arguments != NULL ? own->arguments->server_name : NULL;
+    return c->arguments->server_name;
 }
 
-const char *credentials_token(void)
+const char *credentials_token(const struct credentials *c)
 {
-    return own->user != NULL ? own->token : "";
+    return c->user != NULL ? c->token : "";
 }
 
-char *credentials_password(void)
+char *credentials_password(const struct credentials *c)
 {
-    return own->password;
+    return c->password;
 }
 
-bool credentials_have_user(void)
+bool credentials_have_user(const struct credentials *c)
 {
-    return own->user != NULL;
+    return c->user != NULL;
 }
 
 /* The password in a file may have changed since the last log-in. Standard input and pipes can be read only once. */
-static void refresh_password(void)
+static void refresh_password(struct credentials *c)
 {
     struct stat facts;
-    const char *path = own->arguments->password == NULL ? own->arguments->password_file : NULL;
-    if (own->logins++ > 0 && path != NULL && strcmp(path, "-") != 0 && stat(path, &facts) == 0 &&
+    const char *path = c->arguments->password == NULL ? c->arguments->password_file : NULL;
+    if (c->logins++ > 0 && path != NULL && strcmp(path, "-") != 0 && stat(path, &facts) == 0 &&
         S_ISREG(facts.st_mode)) {
         char *password = password_from_file(path);
         if (password != NULL) {
-            password_free(&own->password);
-            own->password = password;
+            password_free(&c->password);
+            c->password = password;
         }
     }
 }
 
-void credentials_request(struct buffer *out)
+void credentials_request(struct credentials *c, struct buffer *out)
 {
-    refresh_password();
+    refresh_password(c);
     Etcdserverpb__AuthenticateRequest request;
     etcdserverpb__authenticate_request__init(&request);
-    request.name = own->user;
-    request.password = own->password;
+    request.name = c->user;
+    request.password = c->password;
     cli_pack(&request.base, out);
 }
 
-bool credentials_take_answer(const struct grpc_answer *answer)
+bool credentials_take_answer(struct credentials *c, const struct grpc_answer *answer)
 {
     Etcdserverpb__AuthenticateResponse *response =
         answer->status == GRPC_OK ? cli_unpack(METHOD_AUTHENTICATE, answer->body) : NULL;
@@ -338,20 +344,20 @@ bool credentials_take_answer(const struct grpc_answer *answer)
     if (response == NULL && !off) {
         return false;
     }
-    password_free(&own->token);
-    own->token = mem_strdup(response != NULL ? response->token : "");
+    password_free(&c->token);
+    c->token = mem_strdup(response != NULL ? response->token : "");
     cli_free(response);
     return true;
 }
 
-bool credentials_expire(const char *error)
+bool credentials_expire(struct credentials *c, const char *error)
 {
     /* A server answers "user name is empty" if authentication was enabled after the log-in. */
     static const char *const texts[] = {"invalid auth token", "revision of auth store is old",
                                         "revision in header is old", "user name is empty"};
-    for (size_t i = 0; own->user != NULL && i < ARRAY_COUNT(texts); i++) {
+    for (size_t i = 0; c->user != NULL && i < ARRAY_COUNT(texts); i++) {
         if (strstr(error, texts[i]) != NULL) {
-            password_free(&own->token);
+            password_free(&c->token);
             return true;
         }
     }

@@ -8,7 +8,7 @@
 
 enum cli_exit each_member_open(const struct cli_arguments *arguments, struct each_member *out)
 {
-    *out = (struct each_member){.timeout_ms = arguments->timeout_ms};
+    *out = (struct each_member){.credentials = arguments->credentials, .timeout_ms = arguments->timeout_ms};
     enum cli_exit code = cli_fetch_members(arguments, &out->list, &out->entry);
     if (code != CLI_OK) {
         return code;
@@ -51,7 +51,7 @@ size_t each_member_ask(struct each_member *all, enum method_kind method, const P
         }
     }
     uint64_t begun_ms = grpc_channel_clock_ms();
-    cli_ask_start(&asking, questions, count, all->timeout_ms);
+    cli_ask_start(&asking, questions, count, all->credentials, all->timeout_ms);
     asking.patient = all->waits_for != NULL;
     while (!cli_ask_wait(&asking, asking.patient ? CLI_PROGRESS_MS : UINT32_MAX, ASK_ALL)) {
         fprintf(stderr, "holdfastctl: waiting for %s of", all->waits_for);

@@ -13,7 +13,6 @@
 #define HOLDFAST_CLI_EACH_MEMBER_H
 
 #include "cli/arguments.h"
-#include "cli/cli.h"
 #include "cli/connection/message.h"
 
 struct asked_member {
@@ -37,7 +36,8 @@ struct each_member {
     struct asked_member *members; /* sorted by name; without those that were added and have not started yet */
     /* The caller sets it for long work: a member may take any time while it answers pings, and lines of progress name this. */
     const char *waits_for;
-    const char *entry;   /* the endpoint through which the members are asked (cli/connection/ask.h) */
+    const char *entry; /* the endpoint through which the members are asked (cli/connection/ask.h) */
+    struct credentials *credentials;
     uint32_t timeout_ms; /* of a round */
     Etcdserverpb__MemberListResponse *list;
 };

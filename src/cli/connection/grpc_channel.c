@@ -11,13 +11,13 @@
 
 #include "config.h"
 #include "credentials.h"
+#include "lookup.h"
 #include "net/grpc.h"
 #include "net/socket.h"
 #include "net/tls.h"
 #include "text.h"
 
 #include <errno.h>
-#include <netdb.h>
 #include <nghttp2/nghttp2.h>
 #include <poll.h>
 #include <stdio.h>
@@ -59,6 +59,7 @@ struct grpc_call {
 };
 
 enum channel_state {
+    CHANNEL_LOOKING_UP, /* the addresses of the host are not known yet */
     CHANNEL_CONNECTING,
     CHANNEL_GREETING, /* connected; the server's SETTINGS have not arrived */
     CHANNEL_READY,
@@ -67,6 +68,7 @@ enum channel_state {
 
 struct grpc_channel {
     int fd;
+    struct credentials *credentials;
     struct tls *tls; /* NULL: plain text */
     enum channel_state state;
     bool logs_in;         /* a log-in is under way */
@@ -75,7 +77,8 @@ struct grpc_channel {
     uint32_t timeout_ms;
     char address[MEMBER_ADDRESS_MAX + 1];
     char problem[MEMBER_ADDRESS_MAX + TLS_REASON_MAX + 128];
-    struct addrinfo *found, *next_address;
+    struct lookup lookup;
+    size_t next_address;     /* in the result of the look-up */
     uint64_t connect_end_ms; /* deadline of the present address; 0: not set yet */
     nghttp2_session *session;
     size_t calls;
@@ -233,7 +236,7 @@ static bool repeat_with_new_token(struct grpc_call *call)
     /* Without a token, the server has taken the name in the certificate for the user. */
     bool lacked_token = call->skipped_login && call->status == GRPC_PERMISSION_DENIED;
     if (call->done == NULL || call->status <= GRPC_OK || call->logins == CALL_LOGINS_MAX ||
-        !(lacked_token || credentials_expire(call->text))) {
+        !(lacked_token || credentials_expire(call->channel->credentials, call->text))) {
         return false;
     }
     if (!call->repeatable) {
@@ -303,7 +306,7 @@ static enum err break_off(struct grpc_channel *channel, const char *why)
     if (channel->problem[0] == '\0') {
         (void)snprintf(channel->problem, sizeof(channel->problem), "%s: %s", channel->address, why);
     }
-    bool nothing_sent = channel->state == CHANNEL_CONNECTING || channel->state == CHANNEL_GREETING;
+    bool nothing_sent = channel->state != CHANNEL_READY && channel->state != CHANNEL_BROKEN;
     channel->state = CHANNEL_BROKEN;
     for (struct grpc_call *call; (call = TAILQ_FIRST(&channel->all)) != NULL;) {
         call->refused = call->refused || nothing_sent || call->waits_for_token;
@@ -324,15 +327,9 @@ static enum err connect_next(struct grpc_channel *channel, const char *why)
         (void)close(channel->fd);
         channel->fd = -1;
     }
-    while (channel->next_address != NULL) {
-        const struct addrinfo *info = channel->next_address;
-        channel->next_address = info->ai_next;
-        if (info->ai_family != AF_INET && info->ai_family != AF_INET6) {
-            continue;
-        }
-        struct socket_address address = {.size = info->ai_addrlen};
-        memcpy(&address.any, info->ai_addr, info->ai_addrlen);
-        if (socket_connect_start(&address, &channel->fd) == OK) {
+    const struct lookup_result *found = &channel->lookup.result;
+    while (channel->next_address < found->count) {
+        if (socket_connect_start(&found->addresses[channel->next_address++], &channel->fd) == OK) {
             channel->connect_end_ms = 0;
             return OK;
         }
@@ -341,7 +338,16 @@ static enum err connect_next(struct grpc_channel *channel, const char *why)
     return break_off(channel, why);
 }
 
-/* As host:port. The server at a Unix socket is on this machine. */
+/* Begin to connect if the look-up has ended. */
+static enum err lookup_work(struct grpc_channel *channel)
+{
+    if (channel->state != CHANNEL_LOOKING_UP || !lookup_has_ended(&channel->lookup)) {
+        return OK;
+    }
+    return connect_next(channel, channel->lookup.result.problem);
+}
+
+/* The address as host:port. The server at a Unix socket is on this machine. */
 static const char *authority_of(const struct grpc_channel *channel)
 {
     return address_socket_path(channel->address) != NULL ? "localhost:2379" : channel->address;
@@ -351,12 +357,13 @@ static void start_tls(struct grpc_channel *channel)
 {
     char host[MEMBER_ADDRESS_MAX + 1];
     uint16_t port = 0;
-    credentials_refresh();
-    const struct tls_context *context = credentials_tls(channel->address);
+    credentials_refresh(channel->credentials);
+    const struct tls_context *context = credentials_tls(channel->credentials, channel->address);
     if (context != NULL) {
         enum err error = address_split(authority_of(channel), host, sizeof(host), &port);
         ASSERT(error == OK); /* it has been resolved */
-        channel->tls = tls_connect(context, credentials_server_name() != NULL ? credentials_server_name() : host);
+        const char *name = credentials_server_name(channel->credentials);
+        channel->tls = tls_connect(context, name != NULL ? name : host);
     }
 }
 
@@ -426,50 +433,38 @@ static void start_session(struct grpc_channel *channel)
     ASSERT(greeted == OK);
 }
 
-static struct grpc_channel *create(const char *address, uint32_t timeout_ms)
+static struct grpc_channel *create(const char *address, struct credentials *credentials, uint32_t timeout_ms)
 {
+    ASSERT(credentials != NULL);
     struct grpc_channel *channel = mem_zalloc(sizeof(*channel));
+    channel->state = CHANNEL_LOOKING_UP;
     TAILQ_INIT(&channel->all);
     channel->fd = -1;
+    channel->credentials = credentials;
     channel->timeout_ms = timeout_ms;
     (void)snprintf(channel->address, sizeof(channel->address), "%s", address);
     start_session(channel);
     return channel;
 }
 
-enum err grpc_channel_start(const char *address, uint32_t timeout_ms, struct grpc_channel **out)
+enum err grpc_channel_start(const char *address, struct credentials *credentials, uint32_t timeout_ms,
+                            struct grpc_channel **out)
 {
     char host[MEMBER_ADDRESS_MAX + 1];
-    char port_text[8];
     uint16_t port = 0;
+    struct grpc_channel *channel = create(address, credentials, timeout_ms);
+    *out = channel;
     const char *path = address_socket_path(address);
     if (path != NULL) {
-        *out = create(address, timeout_ms);
-        return socket_connect_path(path, &(*out)->fd) == OK ? OK : break_off(*out, strerror(errno));
+        channel->state = CHANNEL_CONNECTING;
+        return socket_connect_path(path, &channel->fd) == OK ? OK : break_off(channel, strerror(errno));
     }
     if (address_split(address, host, sizeof(host), &port) != OK) {
-        *out = create(address, timeout_ms);
-        (void)snprintf((*out)->problem, sizeof((*out)->problem), "\"%s\" is not host:port", address);
-        return break_off(*out, "");
+        (void)snprintf(channel->problem, sizeof(channel->problem), "\"%s\" is not host:port", address);
+        return break_off(channel, "");
     }
-    (void)snprintf(port_text, sizeof(port_text), "%u", port);
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *found = NULL;
-    int code = getaddrinfo(host, port_text, &hints, &found);
-    if (code != 0) {
-        *out = create(address, timeout_ms);
-        return break_off(*out, gai_strerror(code));
-    }
-    return grpc_channel_start_found(address, found, timeout_ms, out);
-}
-
-enum err grpc_channel_start_found(const char *address, struct addrinfo *found, uint32_t timeout_ms,
-                                  struct grpc_channel **out)
-{
-    *out = create(address, timeout_ms);
-    (*out)->found = found;
-    (*out)->next_address = found;
-    return connect_next(*out, strerror(EADDRNOTAVAIL));
+    lookup_start(&channel->lookup, host, port);
+    return lookup_work(channel);
 }
 
 uint64_t grpc_channel_clock_ms(void)
@@ -482,14 +477,15 @@ uint64_t grpc_channel_clock_ms(void)
 enum err grpc_channel_wait(struct grpc_channel *channel, uint64_t due_ms)
 {
     uint64_t now_ms = grpc_channel_clock_ms();
-    struct pollfd ready = {.fd = channel->fd, .events = grpc_channel_events(channel)};
-    (void)poll(&ready, 1, due_ms > now_ms ? (int)(due_ms - now_ms) : 0);
+    struct pollfd ready = {.fd = grpc_channel_fd(channel), .events = grpc_channel_events(channel)};
+    (void)poll(&ready, 1, due_ms > now_ms ? (int)MIN(due_ms - now_ms, (uint64_t)INT32_MAX) : 0);
     return grpc_channel_work(channel);
 }
 
-enum err grpc_channel_open(const char *address, uint32_t timeout_ms, struct grpc_channel **out)
+enum err grpc_channel_open(const char *address, struct credentials *credentials, uint32_t timeout_ms,
+                           struct grpc_channel **out)
 {
-    enum err error = grpc_channel_start(address, timeout_ms, out);
+    enum err error = grpc_channel_start(address, credentials, timeout_ms, out);
     while (error == OK && !grpc_channel_is_connected(*out)) {
         uint64_t due_ms = UINT64_MAX;
         error = grpc_channel_tick(*out, grpc_channel_clock_ms(), &due_ms);
@@ -517,9 +513,7 @@ void grpc_channel_close(struct grpc_channel **pointer)
     if (channel->fd >= 0) {
         (void)close(channel->fd);
     }
-    if (channel->found != NULL) {
-        freeaddrinfo(channel->found);
-    }
+    lookup_cancel(&channel->lookup);
     mem_free(channel);
 }
 
@@ -576,7 +570,7 @@ static void open_stream(struct grpc_call *call, const char *token)
     struct grpc_channel *channel = call->channel;
     nghttp2_nv headers[] = {
         header(":method", "POST"),
-        header(":scheme", credentials_tls(channel->address) != NULL ? "https" : "http"),
+        header(":scheme", credentials_tls(channel->credentials, channel->address) != NULL ? "https" : "http"),
         header(":path", call->method->path),
         header(":authority", authority_of(channel)),
         header("te", "trailers"),
@@ -616,7 +610,7 @@ static void logged_in(void *context, const struct grpc_answer *answer)
         }
         return;
     }
-    bool accepted = credentials_take_answer(answer);
+    bool accepted = credentials_take_answer(channel->credentials, answer);
     struct grpc_call *call = NULL;
     channel->logs_in = false;
     TAILQ_FOREACH_REVERSE (call, &channel->all, grpc_calls, link) {
@@ -625,7 +619,7 @@ static void logged_in(void *context, const struct grpc_answer *answer)
             (void)snprintf(call->text, sizeof(call->text), "%s",
                            answer->status != GRPC_OK ? answer->message : "the answer to the log-in cannot be read");
         } else if (call->waits_for_token && call->done != NULL) {
-            open_stream(call, credentials_token());
+            open_stream(call, credentials_token(channel->credentials));
         }
         call->waits_for_token = false;
     }
@@ -640,7 +634,7 @@ static bool may_need_no_user(const struct grpc_call *call)
 static void submit(struct grpc_call *call)
 {
     struct grpc_channel *channel = call->channel;
-    const char *token = credentials_token();
+    const char *token = credentials_token(channel->credentials);
     call->skipped_login = token == NULL && call->logins == 0 && may_need_no_user(call);
     if (call->skipped_login) {
         token = "";
@@ -652,7 +646,7 @@ static void submit(struct grpc_call *call)
     call->waits_for_token = true;
     if (!channel->logs_in) {
         struct buffer request = {0};
-        credentials_request(&request);
+        credentials_request(channel->credentials, &request);
         const struct grpc_stream_settings settings = {.method = METHOD_AUTHENTICATE,
                                                       .packed = view_of(request.data, request.size),
                                                       .done = logged_in,
@@ -667,7 +661,7 @@ struct grpc_call *grpc_channel_stream(struct grpc_channel *channel, const struct
 {
     ASSERT(settings->done != NULL);
     struct grpc_call *call = add_call(channel, settings);
-    call->repeatable = credentials_have_user();
+    call->repeatable = credentials_have_user(channel->credentials);
     submit(call);
     return call;
 }
@@ -706,7 +700,7 @@ void grpc_call_cancel(struct grpc_call **pointer)
 
 int grpc_channel_fd(const struct grpc_channel *channel)
 {
-    return channel->fd;
+    return channel->state == CHANNEL_LOOKING_UP ? channel->lookup.fd : channel->fd;
 }
 
 size_t grpc_channel_calls(const struct grpc_channel *channel)
@@ -726,6 +720,9 @@ const char *grpc_channel_problem(const struct grpc_channel *channel)
 
 short grpc_channel_events(const struct grpc_channel *channel)
 {
+    if (channel->state == CHANNEL_LOOKING_UP) {
+        return POLLIN;
+    }
     if (channel->state == CHANNEL_CONNECTING) {
         return POLLOUT;
     }
@@ -797,39 +794,58 @@ static enum err break_off_protocol(struct grpc_channel *channel)
     return break_off(channel, why);
 }
 
+/* Read and write once on a connection that is established. ERR_PROTOCOL, or any other error if it has ended. */
+static enum err exchange(struct grpc_channel *channel)
+{
+    enum err error = read_some(channel);
+    if (error == OK) {
+        error = write_some(channel);
+    }
+    end_unsubmitted(channel);
+    if (error != OK) {
+        return error;
+    }
+    if (channel->problem[0] != '\0') {
+        return ERR_CLOSED; /* this server cannot log the user in now */
+    }
+    bool is_over =
+        nghttp2_session_want_read(channel->session) == 0 && nghttp2_session_want_write(channel->session) == 0;
+    return is_over ? ERR_CLOSED : OK;
+}
+
+#define CLOSED_AT_ONCE                                                                                       \
+    "closed the connection at once: a node that is not yet a member of its cluster or has a damaged kv.db, " \
+    "a balancer without a server, or a server "
+
+static enum err work(struct grpc_channel *channel)
+{
+    if (lookup_work(channel) != OK || connect_work(channel) != OK) {
+        return ERR_CLOSED;
+    }
+    if (channel->state == CHANNEL_LOOKING_UP || channel->state == CHANNEL_CONNECTING) {
+        return OK;
+    }
+    enum err error = exchange(channel);
+    if (error == OK) {
+        return OK;
+    }
+    if (error == ERR_PROTOCOL) {
+        return break_off_protocol(channel);
+    }
+    if (channel->state == CHANNEL_GREETING) {
+        return connect_next(channel,
+                            channel->tls != NULL ? CLOSED_AT_ONCE "without TLS" : CLOSED_AT_ONCE "that expects TLS");
+    }
+    return break_off(channel, "connection broke");
+}
+
 enum err grpc_channel_work(struct grpc_channel *channel)
 {
     if (channel->state == CHANNEL_BROKEN) {
         return break_off(channel, "");
     }
     channel->in_work = true;
-    enum err error = connect_work(channel);
-    if (error == OK && channel->state != CHANNEL_CONNECTING) {
-        error = read_some(channel);
-        if (error == OK) {
-            error = write_some(channel);
-        }
-        end_unsubmitted(channel);
-        if (error == OK && channel->problem[0] != '\0') {
-            error = ERR_CLOSED; /* this server cannot log the user in now */
-        }
-        if (error == OK && nghttp2_session_want_read(channel->session) == 0 &&
-            nghttp2_session_want_write(channel->session) == 0) {
-            error = ERR_CLOSED;
-        }
-    }
-    if (error == ERR_PROTOCOL) {
-        error = break_off_protocol(channel);
-    } else if (error != OK && channel->state == CHANNEL_GREETING) {
-        error = connect_next(
-            channel,
-            channel->tls != NULL
-                ? "closed the connection at once: a node that is not yet a member of its cluster or has a damaged kv.db, a balancer without a server, or a server without TLS"
-                : "closed the connection at once: a node that is not yet a member of its cluster or has a damaged kv.db, a balancer without a "
-                  "server, or a server that expects TLS");
-    } else if (error != OK) {
-        error = break_off(channel, "connection broke");
-    }
+    enum err error = work(channel);
     channel->in_work = false;
     return error;
 }
@@ -838,6 +854,10 @@ enum err grpc_channel_tick(struct grpc_channel *channel, uint64_t now_ms, uint64
 {
     if (channel->state == CHANNEL_BROKEN) {
         return break_off(channel, "");
+    }
+    if (channel->state == CHANNEL_LOOKING_UP) { /* getaddrinfo has its own time limit */
+        *due_ms = UINT64_MAX;
+        return OK;
     }
     if (channel->state != CHANNEL_READY) {
         if (channel->connect_end_ms == 0) {

@@ -4,9 +4,9 @@
  * same time: unary calls, and streams in either or both directions. Single-threaded: the owner polls the
  * descriptor, calls grpc_channel_work when it is ready and grpc_channel_tick when time has passed.
  *
- * credentials.h says whether the connection uses TLS. If it has a user, calls wait until the channel has logged in.
+ * Its credentials say whether the connection uses TLS. If they have a user, calls wait until the channel has logged in.
  *
- * Only grpc_channel_open, grpc_channel_wait and the look-up of a host name (getaddrinfo) at the start of a connection block.
+ * Only grpc_channel_open and grpc_channel_wait block. The descriptor changes while the channel connects.
  *
  * Invariants
  *  1. `done` is called exactly once per call that was not cancelled: with the server's status, or with
@@ -40,24 +40,24 @@ struct grpc_answer {
 typedef void grpc_done_fn(void *context, const struct grpc_answer *answer);
 typedef void grpc_message_fn(void *context, struct view message);
 
+struct credentials;
 struct grpc_channel;
 struct grpc_call;
 
 /*
  * Start to connect to "host:port". Calls may be started at once.
  *
+ * credentials borrowed until the channel is closed
  * timeout_ms  for each address of the host, and for the answer to a ping
  * out         always set, and the caller closes it. After an error, grpc_channel_problem gives the reason
  *
  * ERR_CLOSED.
  */
-MUST_USE enum err grpc_channel_start(const char *address, uint32_t timeout_ms, struct grpc_channel **out);
-/* The same with the result of getaddrinfo. The channel owns `found`. */
-struct addrinfo;
-MUST_USE enum err grpc_channel_start_found(const char *address, struct addrinfo *found, uint32_t timeout_ms,
-                                           struct grpc_channel **out);
+MUST_USE enum err grpc_channel_start(const char *address, struct credentials *credentials, uint32_t timeout_ms,
+                                     struct grpc_channel **out);
 /* As grpc_channel_start, and wait until the channel is connected. */
-MUST_USE enum err grpc_channel_open(const char *address, uint32_t timeout_ms, struct grpc_channel **out);
+MUST_USE enum err grpc_channel_open(const char *address, struct credentials *credentials, uint32_t timeout_ms,
+                                    struct grpc_channel **out);
 /* End all calls with `transport` and free the channel. NULL is allowed. */
 void grpc_channel_close(struct grpc_channel **channel);
 

@@ -121,7 +121,8 @@ static void drop(struct cli_loop *loop, const char *why)
 
 static void dial(struct cli_loop *loop)
 {
-    if (grpc_channel_start(cli_loop_endpoint(loop), loop->arguments->timeout_ms, &loop->channel) != OK) {
+    if (grpc_channel_start(cli_loop_endpoint(loop), loop->arguments->credentials, loop->arguments->timeout_ms,
+                           &loop->channel) != OK) {
         endpoint_failed(loop, grpc_channel_problem(loop->channel));
         grpc_channel_close(&loop->channel);
     }

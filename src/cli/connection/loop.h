@@ -19,7 +19,6 @@
 #define HOLDFAST_CLI_LOOP_H
 
 #include "cli/arguments.h"
-#include "cli/cli.h"
 #include "cli/connection/grpc_channel.h"
 
 #include <signal.h>

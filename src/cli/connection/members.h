@@ -4,7 +4,6 @@
 #define HOLDFAST_CLI_MEMBERS_H
 
 #include "cli/arguments.h"
-#include "cli/cli.h"
 #include "cli/connection/message.h"
 
 /*

@@ -34,6 +34,14 @@ void *cli_unpack(enum method_kind method, struct view body)
     return protobuf_c_message_unpack(method_of_kind(method)->response, NULL, body.size, body.data);
 }
 
+ProtobufCMessage *cli_unpack_request(enum method_kind method, struct view packed)
+{
+    ProtobufCMessage *request =
+        protobuf_c_message_unpack(method_of_kind(method)->request, NULL, packed.size, packed.data);
+    ASSERT(request != NULL);
+    return request;
+}
+
 void cli_free(void *message)
 {
     if (message != NULL) {

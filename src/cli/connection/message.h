@@ -16,6 +16,8 @@ int64_t cli_revision_of(const Etcdserverpb__ResponseHeader *header);
 void cli_pack(const ProtobufCMessage *message, struct buffer *out);
 /* Unpack an answer as the response type in the method's row. NULL: it cannot be read. */
 void *cli_unpack(enum method_kind method, struct view body);
+/* Unpack a request that this program has encoded itself, for cli_call. */
+ProtobufCMessage *cli_unpack_request(enum method_kind method, struct view packed);
 /* Free an unpacked message. NULL is allowed. */
 void cli_free(void *message);
 

@@ -1,12 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* session.c: calls with fail-over between endpoints. cli.h has the rule. */
+/* session.c: see session.h. */
 #include "session.h"
 
+#include "api/rpc/rpc_error.h"
 #include "cli/connection/failure.h"
 #include "net/grpc.h"
 #include "cli/output/progress.h"
 
+#include <poll.h>
 #include <string.h>
+
+#define ROUNDS_MAX     10 /* for waits_for_leader: with their pauses, they outlast an election */
+#define ROUND_PAUSE_MS 1000
+
+/* ---- one try ----------------------------------------------------------------------------------------------- */
 
 struct waiting_call {
     bool done, transport, refused;
@@ -44,11 +51,6 @@ static bool work_until_done(const struct cli_session *session, struct waiting_ca
     return true;
 }
 
-void cli_session_close(struct cli_session *session)
-{
-    grpc_channel_close(&session->channel);
-}
-
 enum try_result {
     TRY_ANSWERED,
     TRY_NO_EFFECT, /* the server has not executed the call, for example because there was no connection */
@@ -56,17 +58,20 @@ enum try_result {
 };
 
 /* Call the present endpoint. Sets session->answer if it answers, and session->problem if not. */
-static enum try_result try_once(struct cli_session *session, struct grpc_stream_settings call)
+static enum try_result try_once(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request)
 {
     const struct cli_arguments *arguments = session->arguments;
-    const char *address = arguments->endpoints[session->at];
+    const char *address = cli_session_endpoint(session);
     struct waiting_call waiting = {.transport = true, .refused = true};
     bool in_time = true;
-    if (session->channel != NULL || grpc_channel_open(address, arguments->timeout_ms, &session->channel) == OK) {
+    if (session->channel != NULL ||
+        grpc_channel_open(address, arguments->credentials, arguments->timeout_ms, &session->channel) == OK) {
         waiting = (struct waiting_call){0};
-        call.max_staleness_ms = session->max_staleness_ms;
-        call.done = take_answer;
-        call.context = &waiting;
+        const struct grpc_stream_settings call = {.method = method,
+                                                  .request = request,
+                                                  .max_staleness_ms = session->max_staleness_ms,
+                                                  .done = take_answer,
+                                                  .context = &waiting};
         (void)grpc_channel_stream(session->channel, &call);
         in_time = work_until_done(session, &waiting);
     }
@@ -84,34 +89,7 @@ static enum try_result try_once(struct cli_session *session, struct grpc_stream_
     return waiting.refused ? TRY_NO_EFFECT : TRY_UNKNOWN;
 }
 
-struct cli_answer cli_call_quietly(const char *address, enum method_kind method, const ProtobufCMessage *request,
-                                   uint32_t timeout_ms)
-{
-    struct cli_arguments arguments = {.endpoint_count = 1, .timeout_ms = timeout_ms};
-    (void)snprintf(arguments.endpoints[0], sizeof(arguments.endpoints[0]), "%s", address);
-    struct cli_session session = {.arguments = &arguments, .answer.status = GRPC_UNAVAILABLE};
-    (void)try_once(&session, (struct grpc_stream_settings){.method = method, .request = request});
-    cli_session_close(&session);
-    return session.answer;
-}
-
-enum err cli_call_silently(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
-                           void *response, struct problem *problem)
-{
-    struct cli_answer *answer = &session->answer;
-    if (try_once(session, (struct grpc_stream_settings){.method = method, .request = request}) != TRY_ANSWERED) {
-        problem_set(problem, "%s", session->problem);
-        return ERR_CLOSED;
-    }
-    void *unpacked = answer->status == GRPC_OK ? cli_unpack(method, bytes_view(&answer->body)) : NULL;
-    memcpy(response, &unpacked, sizeof(unpacked));
-    bytes_free(&answer->body);
-    if (unpacked == NULL) {
-        problem_set(problem, "%s: %s", session->arguments->endpoints[session->at],
-                    answer->status == GRPC_OK ? "its answer cannot be read" : answer->message);
-    }
-    return unpacked != NULL ? OK : ERR_CLOSED;
-}
+/* ---- the policy -------------------------------------------------------------------------------------------- */
 
 /* Whether the server refused the call before it could have an effect, so that another endpoint may be asked. */
 static bool certainly_not_done(const struct cli_answer *answer)
@@ -143,91 +121,145 @@ static bool may_be_done(const struct cli_answer *answer)
     }
 }
 
-static enum cli_exit say_refused(const struct cli_session *session, size_t at, bool write)
+static bool goes_to_next_endpoint(enum cli_repeat repeat, enum try_result tried, const struct cli_answer *answer)
 {
-    const struct cli_answer *answer = &session->answer;
-    if (write && may_be_done(answer) && session->settles_unknown) {
-        return CLI_UNKNOWN;
+    switch (repeat) {
+    case REPEAT_NEVER:
+        break;
+    case REPEAT_IF_UNANSWERED:
+        return tried != TRY_ANSWERED;
+    case REPEAT_IF_UNAVAILABLE:
+        return tried != TRY_ANSWERED || answer->status == GRPC_UNAVAILABLE;
+    case REPEAT_IF_NOT_DONE:
+        return tried == TRY_NO_EFFECT || (tried == TRY_ANSWERED && certainly_not_done(answer));
     }
-    if (session->expected_refusal != NULL && strstr(answer->message, session->expected_refusal) != NULL) {
-        return CLI_FAILED;
-    }
-    enum cli_exit code = cli_refused(session->arguments->endpoints[at], answer->status, answer->message);
-    if (write && may_be_done(answer)) {
-        fprintf(stderr, "  the write may have happened; read the key before writing again\n");
-        code = CLI_UNKNOWN;
-    } else if (answer->status == GRPC_UNAVAILABLE) {
-        fprintf(stderr, "  look at the cluster with: holdfastctl status\n");
-    }
-    return code;
+    return false;
 }
 
-/* After CLI_OK the caller frees the body of session->answer. */
-static enum cli_exit try_endpoints(struct cli_session *session, struct grpc_stream_settings call, bool write)
+static bool makes_another_round(const struct cli_session *session, struct cli_policy policy, enum cli_exit code)
 {
-    const struct cli_arguments *arguments = session->arguments;
-    struct cli_answer *answer = &session->answer;
-    size_t refused_at = SIZE_MAX;
-    *answer = (struct cli_answer){0};
-    for (size_t tries = 0; tries < arguments->endpoint_count; tries++) {
-        enum try_result tried = try_once(session, call);
-        if (tried == TRY_ANSWERED && answer->status == GRPC_OK) {
+    if (!policy.waits_for_leader) {
+        return false;
+    }
+    bool may_pass = session->answer.status == GRPC_UNAVAILABLE ||
+                    (policy.waits_for_room && cli_session_refused_with(session, ERR_OVERLOAD));
+    return code == CLI_UNREACHABLE || (code == CLI_FAILED && may_pass);
+}
+
+/* A write has got no answer, or one that leaves its outcome open. */
+static enum cli_exit report_unknown(const struct cli_session *session, struct cli_policy policy)
+{
+    if (!policy.quiet && !policy.settles_unknown) {
+        fprintf(stderr, "holdfastctl: %s\n  the write may have happened; read the key before writing again\n",
+                session->problem);
+    }
+    return CLI_UNKNOWN;
+}
+
+static enum cli_exit report_refusal(struct cli_session *session, struct cli_policy policy, const char *endpoint)
+{
+    const struct cli_answer *answer = &session->answer;
+    (void)snprintf(session->problem, sizeof(session->problem), "%s: %s", endpoint, answer->message);
+    if (policy.repeat == REPEAT_IF_NOT_DONE && may_be_done(answer)) {
+        return report_unknown(session, policy);
+    }
+    if (policy.quiet || (policy.expected_refusal != NULL && strstr(answer->message, policy.expected_refusal) != NULL)) {
+        return CLI_FAILED;
+    }
+    (void)cli_refused(endpoint, answer->status, answer->message);
+    if (answer->status == GRPC_UNAVAILABLE) {
+        fprintf(stderr, "  look at the cluster with: holdfastctl status\n");
+    }
+    return CLI_FAILED;
+}
+
+/* ---- a call ------------------------------------------------------------------------------------------------ */
+
+/* One round over the endpoints, from the present one on. After CLI_OK the caller frees the body of session->answer. */
+static enum cli_exit try_endpoints(struct cli_session *session, enum method_kind method,
+                                   const ProtobufCMessage *request, struct cli_policy policy)
+{
+    size_t count = session->arguments->endpoint_count;
+    const char *refused_by = NULL;
+    session->answer = (struct cli_answer){0};
+    for (size_t tries = 0; tries < count; tries++) {
+        enum try_result tried = try_once(session, method, request);
+        if (tried == TRY_ANSWERED && session->answer.status == GRPC_OK) {
             return CLI_OK;
         }
+        if (tried == TRY_UNKNOWN && policy.repeat == REPEAT_IF_NOT_DONE) {
+            return report_unknown(session, policy);
+        }
         if (tried == TRY_ANSWERED) {
-            bytes_free(&answer->body);
-            refused_at = session->at;
-            if (write ? !certainly_not_done(answer) : answer->status != GRPC_UNAVAILABLE) {
-                break;
-            }
-        } else if (tried == TRY_UNKNOWN && write) {
-            if (!session->settles_unknown) {
-                fprintf(stderr, "holdfastctl: %s\n  the write may have happened; read the key before writing again\n",
-                        session->problem);
-            }
-            return CLI_UNKNOWN;
-        } else if (arguments->endpoint_count > 1) {
+            bytes_free(&session->answer.body);
+            refused_by = cli_session_endpoint(session);
+        }
+        if (!goes_to_next_endpoint(policy.repeat, tried, &session->answer)) {
+            break;
+        }
+        if (tried != TRY_ANSWERED && count > 1 && !policy.quiet) {
             fprintf(stderr, "holdfastctl: %s; trying the next endpoint\n", session->problem);
         }
         cli_session_close(session);
-        session->at = (session->at + 1) % arguments->endpoint_count;
+        session->at = (session->at + 1) % count;
     }
-    return refused_at != SIZE_MAX ? say_refused(session, refused_at, write) : cli_unreachable(session->problem);
+    if (refused_by != NULL) {
+        return report_refusal(session, policy, refused_by);
+    }
+    return policy.quiet ? CLI_UNREACHABLE : cli_unreachable(session->problem);
 }
 
-static enum cli_exit call_and_unpack(struct cli_session *session, struct grpc_stream_settings call,
-                                     enum cli_effect effect, void *response)
+static enum cli_exit unpack(struct cli_session *session, enum method_kind method, struct cli_policy policy,
+                            void *response)
 {
-    enum cli_exit code = try_endpoints(session, call, effect == CLI_WRITE);
-    session->received_bytes = session->answer.body.size;
-    if (code == CLI_OK && response != NULL) {
-        void *unpacked = cli_unpack(call.method, bytes_view(&session->answer.body));
-        memcpy(response, &unpacked, sizeof(unpacked));
-        code = unpacked != NULL ? CLI_OK : cli_unreadable();
+    void *unpacked = cli_unpack(method, bytes_view(&session->answer.body));
+    memcpy(response, &unpacked, sizeof(unpacked));
+    if (unpacked != NULL) {
+        return CLI_OK;
     }
-    bytes_free(&session->answer.body);
-    return code;
+    (void)snprintf(session->problem, sizeof(session->problem), "%s: its answer cannot be read",
+                   cli_session_endpoint(session));
+    return policy.quiet ? CLI_FAILED : cli_unreadable();
 }
 
 enum cli_exit cli_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
-                       enum cli_effect effect, void *response)
+                       struct cli_policy policy, void *response)
 {
-    return call_and_unpack(session, (struct grpc_stream_settings){.method = method, .request = request}, effect,
-                           response);
-}
-
-enum cli_exit cli_write_packed(struct cli_session *session, enum method_kind method, struct view request,
-                               void *response)
-{
-    return call_and_unpack(session, (struct grpc_stream_settings){.method = method, .packed = request}, CLI_WRITE,
-                           response);
-}
-
-enum cli_exit cli_call_once(const struct cli_arguments *arguments, enum method_kind method,
-                            const ProtobufCMessage *request, enum cli_effect effect, void *response)
-{
-    struct cli_session session = {.arguments = arguments};
-    enum cli_exit code = cli_call(&session, method, request, effect, response);
-    cli_session_close(&session);
+    ASSERT(session->at < session->arguments->endpoint_count);
+    ASSERT(!policy.waits_for_leader || policy.repeat == REPEAT_IF_UNAVAILABLE);
+    ASSERT(!policy.waits_for_room || policy.waits_for_leader);
+    enum cli_exit code = try_endpoints(session, method, request, policy);
+    for (size_t rounds = 1; rounds < ROUNDS_MAX && makes_another_round(session, policy, code); rounds++) {
+        (void)poll(NULL, 0, ROUND_PAUSE_MS);
+        code = try_endpoints(session, method, request, policy);
+    }
+    session->received_bytes = session->answer.body.size;
+    if (code == CLI_OK && response != NULL) {
+        code = unpack(session, method, policy, response);
+    }
+    bytes_free(&session->answer.body);
+    session->result = code;
     return code;
+}
+
+enum err cli_session_error(const struct cli_session *session, struct problem *problem)
+{
+    ASSERT(session->result != CLI_OK);
+    problem_set(problem, "%s", session->problem);
+    return ERR_CLOSED;
+}
+
+bool cli_session_refused_with(const struct cli_session *session, enum err error)
+{
+    return strcmp(session->answer.message, rpc_error_of(error).text) == 0;
+}
+
+const char *cli_session_endpoint(const struct cli_session *session)
+{
+    return session->arguments->endpoints[session->at];
+}
+
+void cli_session_close(struct cli_session *session)
+{
+    grpc_channel_close(&session->channel);
 }

@@ -1,12 +1,59 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* session.h: calls. */
+/*
+ * session.h: the one way in which a command calls a method and waits for its answer.
+ *
+ *     struct cli_session session = {.arguments = arguments};
+ *     enum cli_exit code = cli_call(&session, METHOD_RANGE, &request.base, CLI_READ, &response);
+ *     cli_session_close(&session);
+ *
+ * A session has a connection to one of the endpoints in its arguments, and uses the credentials of these arguments. The
+ * policy of each call says when the session moves to the next endpoint, and which failures it prints.
+ *
+ * Commands that stay, such as `watch`, use loop.h instead. Commands that call several servers at once use ask.h.
+ */
 #ifndef HOLDFAST_CLI_SESSION_H
 #define HOLDFAST_CLI_SESSION_H
 
 #include "cli/arguments.h"
-#include "cli/cli.h"
 #include "cli/connection/grpc_channel.h"
 #include "cli/connection/message.h"
+
+/* When a call that has failed is sent to the next endpoint. Each endpoint gets it at most once in a round. */
+enum cli_repeat {
+    /* The session stays at its endpoint. */
+    REPEAT_NEVER,
+    /* After a failure of the connection. Any answer is final. */
+    REPEAT_IF_UNANSWERED,
+    /* After a failure of the connection, and after the status UNAVAILABLE. For calls that are safe to repeat. */
+    REPEAT_IF_UNAVAILABLE,
+    /*
+     * Only if the call certainly had no effect: there was no connection, or the server said so. If it may have had an
+     * effect, the result is CLI_UNKNOWN.
+     */
+    REPEAT_IF_NOT_DONE,
+};
+
+struct cli_policy {
+    enum cli_repeat repeat;
+    /* Make more rounds, for about ten seconds, while no endpoint answers or has a leader. */
+    bool waits_for_leader;
+    /* With waits_for_leader: make them also while the node is overloaded. */
+    bool waits_for_room;
+
+    /* Print no failure. The session's `problem` has it. */
+    bool quiet;
+    /* Do not print a refusal whose text contains this, because the command explains it. "": any. NULL: print all. */
+    const char *expected_refusal;
+    /* Print nothing for CLI_UNKNOWN, because the command itself finds out what has happened. */
+    bool settles_unknown;
+};
+
+/* The usual policies. A write that is safe to repeat may be sent as CLI_READ. */
+#define CLI_READ         ((struct cli_policy){.repeat = REPEAT_IF_UNAVAILABLE})
+#define CLI_WRITE        ((struct cli_policy){.repeat = REPEAT_IF_NOT_DONE})
+#define CLI_ONCE_QUIETLY ((struct cli_policy){.repeat = REPEAT_NEVER, .quiet = true})
+/* A read whose refusal the command explains, as `expected_refusal` says. */
+#define CLI_READ_EXPECTING(text) ((struct cli_policy){.repeat = REPEAT_IF_UNAVAILABLE, .expected_refusal = (text)})
 
 struct cli_answer {
     int status; /* grpc-status; 0 = OK */
@@ -14,50 +61,42 @@ struct cli_answer {
     struct bytes body;
 };
 
+/* The caller sets `arguments`, and may set the next three fields. All others start as zero. */
 struct cli_session {
     const struct cli_arguments *arguments;
-    struct grpc_channel *channel; /* to endpoint `at`, or NULL */
-    size_t at;
+    size_t at;                 /* the index of the present endpoint */
     uint32_t max_staleness_ms; /* for sessions with only reads; 0: linearizable */
-    /* The command itself checks the outcome of an unanswered write, so no error is printed for CLI_UNKNOWN. */
-    bool settles_unknown;
-    /* The command itself explains a refusal whose text contains this, so it is not printed. NULL: none. */
-    const char *expected_refusal;
-    /* Not NULL: a call may take TIMEOUT_MS_MAX while the node answers pings, and lines of progress name this. */
+    /* Not NULL: a call may take TIMEOUT_MS_MAX instead of --timeout, and lines of progress name this. */
     const char *waits_for;
 
+    struct grpc_channel *channel; /* to the present endpoint, or NULL */
+
     /* Results of the last call. They stay after cli_session_close. */
+    enum cli_exit result;
     struct cli_answer answer; /* without its body; all zero if no endpoint answered */
     size_t received_bytes;    /* size of that body */
-    char problem[512];        /* why the last endpoint did not answer */
+    char problem[1024];       /* why the call has failed, with the endpoint */
 };
 
-void cli_session_close(struct cli_session *session);
-
-/* Which half of the fail-over rule applies. A write that is safe to repeat may be sent as CLI_READ. */
-enum cli_effect { CLI_READ, CLI_WRITE };
-
 /*
- * Call a method with fail-over as above, and unpack its answer. Each try may take arguments->timeout_ms. Any result but
- * CLI_OK has been explained on stderr, with a next step.
+ * Call a method, and unpack its answer. Each try may take arguments->timeout_ms.
  *
  * request   borrowed; NULL for an empty one
  * response  the address of a pointer to the response type in the method's row, or NULL to ignore the answer. After
  *           CLI_OK the caller frees the message with cli_free
+ *
+ * CLI_FAILED: a server has refused the call, or its answer cannot be read. CLI_UNREACHABLE: no endpoint has answered.
+ * CLI_UNKNOWN: see REPEAT_IF_NOT_DONE. Each has been explained on stderr with a next step, unless the policy forbids it.
  */
 enum cli_exit cli_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
-                       enum cli_effect effect, void *response);
-/* The same for a write whose request is already packed. */
-enum cli_exit cli_write_packed(struct cli_session *session, enum method_kind method, struct view request,
-                               void *response);
-/* The same as cli_call, in a session of its own. */
-enum cli_exit cli_call_once(const struct cli_arguments *arguments, enum method_kind method,
-                            const ProtobufCMessage *request, enum cli_effect effect, void *response);
-/* Call the session's present endpoint once, and print nothing. response: as for cli_call. ERR_CLOSED: `problem` says why it failed. */
-MUST_USE enum err cli_call_silently(struct cli_session *session, enum method_kind method,
-                                    const ProtobufCMessage *request, void *response, struct problem *problem);
-/* Try one address once and print nothing. Without an answer the status is UNAVAILABLE. The caller frees the body. */
-struct cli_answer cli_call_quietly(const char *address, enum method_kind method, const ProtobufCMessage *request,
-                                   uint32_t timeout_ms);
+                       struct cli_policy policy, void *response);
+
+/* For callers that return errors: copy the reason of the last call, which has failed, and return ERR_CLOSED. */
+MUST_USE enum err cli_session_error(const struct cli_session *session, struct problem *problem);
+/* Whether the last answer has the text with which a node of holdfast reports this error. */
+bool cli_session_refused_with(const struct cli_session *session, enum err error);
+const char *cli_session_endpoint(const struct cli_session *session);
+/* Close the connection. The next call opens a new one. */
+void cli_session_close(struct cli_session *session);
 
 #endif

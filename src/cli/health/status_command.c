@@ -181,7 +181,7 @@ static void look_at_partitions(const struct status *s, const struct member_statu
 {
     struct cli_question q = question_for(s, informed, METHOD_GET_PARTITIONS);
     struct cli_asking asking;
-    cli_ask_start(&asking, &q, 1, s->arguments->timeout_ms);
+    cli_ask_start(&asking, &q, 1, s->arguments->credentials, s->arguments->timeout_ms);
     (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
     Holdfast__V1__GetPartitionsResponse *response = cli_ask_response(&q);
     cli_ask_end(&asking);
@@ -396,7 +396,7 @@ int command_status(const struct cli_arguments *arguments)
     } else {
         struct cli_asking asking;
         prepare(&s);
-        cli_ask_start(&asking, s.questions, 2 * s.members->n_members, arguments->timeout_ms);
+        cli_ask_start(&asking, s.questions, 2 * s.members->n_members, arguments->credentials, arguments->timeout_ms);
         if (arguments->output == OUTPUT_JSON) {
             print_json(&s, &asking);
         } else {

@@ -4,7 +4,6 @@
 #define HOLDFAST_CLI_KEY_RANGE_H
 
 #include "cli/arguments.h"
-#include "cli/cli.h"
 
 /*
  * Key and range end as etcd knows them: KEY [RANGE_END], or --prefix, or --from-key. The end of a

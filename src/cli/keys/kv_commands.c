@@ -30,7 +30,9 @@ int command_put(const struct cli_arguments *arguments)
         request.prev_kv = arguments->previous;
         request.ignore_value = arguments->ignore_value;
         request.ignore_lease = arguments->ignore_lease;
-        code = cli_call_once(arguments, METHOD_PUT, &request.base, CLI_WRITE, &response);
+        struct cli_session session = {.arguments = arguments};
+        code = cli_call(&session, METHOD_PUT, &request.base, CLI_WRITE, &response);
+        cli_session_close(&session);
     }
     buffer_free(&value);
     if (code != CLI_OK) {
@@ -63,7 +65,9 @@ int command_del(const struct cli_arguments *arguments)
     request.range_end = cli_binary(bytes_view(&end));
     request.prev_kv = arguments->previous;
     Etcdserverpb__DeleteRangeResponse *response = NULL;
-    code = cli_call_once(arguments, METHOD_DELETE_RANGE, &request.base, CLI_WRITE, &response);
+    struct cli_session session = {.arguments = arguments};
+    code = cli_call(&session, METHOD_DELETE_RANGE, &request.base, CLI_WRITE, &response);
+    cli_session_close(&session);
     bytes_free(&end);
     if (code != CLI_OK) {
         return code;
@@ -92,10 +96,10 @@ static bool settle_compaction(const struct cli_arguments *arguments, int64_t rev
     bool done = false;
     request.revision = revision;
     for (size_t i = 0; i < arguments->endpoint_count && !done; i++) {
-        struct cli_answer answer =
-            cli_call_quietly(arguments->endpoints[i], METHOD_COMPACT, &request.base, arguments->timeout_ms);
-        done = answer.status == 0 || strstr(answer.message, "required revision has been compacted") != NULL;
-        bytes_free(&answer.body);
+        struct cli_session session = {.arguments = arguments, .at = i};
+        done = cli_call(&session, METHOD_COMPACT, &request.base, CLI_ONCE_QUIETLY, NULL) == CLI_OK ||
+               strstr(session.answer.message, "required revision has been compacted") != NULL;
+        cli_session_close(&session);
     }
     return done;
 }
@@ -107,8 +111,9 @@ int command_compact(const struct cli_arguments *arguments)
         return cli_misuse(arguments, "REVISION is not a whole number");
     }
     request.physical = arguments->physical;
-    struct cli_session session = {.arguments = arguments, .settles_unknown = true};
-    enum cli_exit code = cli_call(&session, METHOD_COMPACT, &request.base, CLI_WRITE, NULL);
+    struct cli_session session = {.arguments = arguments};
+    const struct cli_policy policy = {.repeat = REPEAT_IF_NOT_DONE, .settles_unknown = true};
+    enum cli_exit code = cli_call(&session, METHOD_COMPACT, &request.base, policy, NULL);
     cli_session_close(&session);
     if (code == CLI_UNKNOWN && settle_compaction(arguments, request.revision)) {
         code = CLI_OK;

@@ -63,9 +63,8 @@ static enum cli_exit ask_kept(struct cli_session *session, struct view key, stru
     request.range_end = cli_binary(end);
     request.revision = past->revision;
     request.count_only = true;
-    session->expected_refusal = err_text(ERR_COMPACTED);
-    enum cli_exit code = cli_call(session, METHOD_RANGE, &request.base, CLI_READ, NULL);
-    session->expected_refusal = NULL;
+    enum cli_exit code =
+        cli_call(session, METHOD_RANGE, &request.base, CLI_READ_EXPECTING(err_text(ERR_COMPACTED)), NULL);
     past->kept = code == CLI_OK;
     return strstr(session->answer.message, err_text(ERR_COMPACTED)) != NULL ? CLI_OK : code;
 }

@@ -156,17 +156,26 @@ static void print_txn(const Etcdserverpb__TxnResponse *response, unsigned depth)
     }
 }
 
+static enum cli_exit send_txn(const struct cli_arguments *arguments, struct view packed,
+                              Etcdserverpb__TxnResponse **out)
+{
+    struct cli_session session = {.arguments = arguments};
+    ProtobufCMessage *request = cli_unpack_request(METHOD_TXN, packed);
+    enum cli_exit code = cli_call(&session, METHOD_TXN, request, CLI_WRITE, out);
+    cli_free(request);
+    cli_session_close(&session);
+    return code;
+}
+
 int command_txn(const struct cli_arguments *arguments)
 {
-    struct buffer request = {0};
-    enum cli_exit code = arguments->json_request ? read_json(&request) : read_text(arguments, &request);
-    struct cli_session session = {.arguments = arguments};
+    struct buffer packed = {0};
     Etcdserverpb__TxnResponse *response = NULL;
+    enum cli_exit code = arguments->json_request ? read_json(&packed) : read_text(arguments, &packed);
     if (code == CLI_OK) {
-        code = cli_write_packed(&session, METHOD_TXN, view_of(request.data, request.size), &response);
+        code = send_txn(arguments, view_of(packed.data, packed.size), &response);
     }
-    buffer_free(&request);
-    cli_session_close(&session);
+    buffer_free(&packed);
     if (code != CLI_OK) {
         return code;
     }

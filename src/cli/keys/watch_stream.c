@@ -68,7 +68,8 @@ static void on_message(void *context, struct view message)
     int64_t revision = cli_revision_of(response->header);
     cli_loop_good(w->loop);
     /* A server refuses the token of a watch in a message, and not with a status. */
-    w->has_new_token = response->canceled && !w->has_new_token && credentials_expire(response->cancel_reason);
+    w->has_new_token = response->canceled && !w->has_new_token &&
+                       credentials_expire(w->loop->arguments->credentials, response->cancel_reason);
     if (w->has_new_token) {
         grpc_call_cancel(&w->call);
         watch_stream_up(w);

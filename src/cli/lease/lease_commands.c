@@ -22,7 +22,9 @@ static enum cli_exit grant_lease(const struct cli_arguments *arguments, int64_t 
     request.ttl = ttl_s;
     request.id = lease;
     Etcdserverpb__LeaseGrantResponse *response = NULL;
-    enum cli_exit code = cli_call_once(arguments, METHOD_LEASE_GRANT, &request.base, CLI_WRITE, &response);
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = cli_call(&session, METHOD_LEASE_GRANT, &request.base, CLI_WRITE, &response);
+    cli_session_close(&session);
     if (code != CLI_OK) {
         return code;
     }
@@ -97,7 +99,9 @@ static enum cli_exit time_to_live(const struct cli_arguments *arguments, int64_t
     request.id = lease;
     request.keys = arguments->lease_keys;
     Etcdserverpb__LeaseTimeToLiveResponse *response = NULL;
-    enum cli_exit code = cli_call_once(arguments, METHOD_LEASE_TIME_TO_LIVE, &request.base, CLI_READ, &response);
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = cli_call(&session, METHOD_LEASE_TIME_TO_LIVE, &request.base, CLI_READ, &response);
+    cli_session_close(&session);
     if (code != CLI_OK) {
         return code;
     }
@@ -113,7 +117,9 @@ static enum cli_exit time_to_live(const struct cli_arguments *arguments, int64_t
 int command_lease_list(const struct cli_arguments *arguments)
 {
     Etcdserverpb__LeaseLeasesResponse *response = NULL;
-    enum cli_exit code = cli_call_once(arguments, METHOD_LEASE_LEASES, NULL, CLI_READ, &response);
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = cli_call(&session, METHOD_LEASE_LEASES, NULL, CLI_READ, &response);
+    cli_session_close(&session);
     if (code != CLI_OK) {
         return code;
     }

@@ -126,12 +126,13 @@ static enum cli_exit wait_for_rest(struct change *c, const char *placed)
 
 static enum cli_exit send_request(struct change *c, const struct partition_request *r)
 {
-    struct buffer request = {0};
+    struct buffer packed = {0};
     Holdfast__V1__ChangePartitionsResponse *response = NULL;
-    rpc_change_partitions_request(r, &request);
-    enum cli_exit code =
-        cli_write_packed(&c->session, METHOD_CHANGE_PARTITIONS, view_of(request.data, request.size), &response);
-    buffer_free(&request);
+    rpc_change_partitions_request(r, &packed);
+    ProtobufCMessage *request = cli_unpack_request(METHOD_CHANGE_PARTITIONS, view_of(packed.data, packed.size));
+    enum cli_exit code = cli_call(&c->session, METHOD_CHANGE_PARTITIONS, request, CLI_WRITE, &response);
+    cli_free(request);
+    buffer_free(&packed);
     if (code == CLI_OK) {
         c->version = response->version;
         cli_free(response);

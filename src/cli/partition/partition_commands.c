@@ -111,7 +111,9 @@ static void print_json_list(const Holdfast__V1__GetPartitionsResponse *response)
 int command_partition_list(const struct cli_arguments *arguments)
 {
     Holdfast__V1__GetPartitionsResponse *response = NULL;
-    enum cli_exit code = cli_call_once(arguments, METHOD_GET_PARTITIONS, NULL, CLI_READ, &response);
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = cli_call(&session, METHOD_GET_PARTITIONS, NULL, CLI_READ, &response);
+    cli_session_close(&session);
     if (code != CLI_OK) {
         return code;
     }
@@ -191,7 +193,9 @@ static void print_led(const Holdfast__V1__GetPartitionsResponse *response, size_
 int command_partition_leaders(const struct cli_arguments *arguments)
 {
     Holdfast__V1__GetPartitionsResponse *response = NULL;
-    enum cli_exit code = cli_call_once(arguments, METHOD_GET_PARTITIONS, NULL, CLI_READ, &response);
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = cli_call(&session, METHOD_GET_PARTITIONS, NULL, CLI_READ, &response);
+    cli_session_close(&session);
     if (code != CLI_OK) {
         return code;
     }

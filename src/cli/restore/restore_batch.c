@@ -3,54 +3,32 @@
 #include "restore_batch.h"
 
 #include "restore_txn.h"
-#include "api/rpc/rpc_error.h"
 #include "base/go_quote.h"
 #include "cli/connection/failure.h"
 #include "cli/output/kv_output.h"
 #include "net/grpc.h"
 
 #include <string.h>
-#include <time.h>
 
-#define CALL_TRIES_MAX  10 /* with pauses of a second: enough for an election */
-#define LEASE_TRIES_MAX 3  /* a lease may end between its grant and the write */
-#define PUT_BACKS_MAX   8  /* a client may write again while its value is put back */
+#define LEASE_TRIES_MAX 3 /* a lease may end between its grant and the write */
+#define PUT_BACKS_MAX   8 /* a client may write again while its value is put back */
 
 /* ---- shared with restore_keys.c ------------------------------------------------------------------- */
 
-static bool is_refused_with(const struct cli_session *session, enum err error)
-{
-    return strcmp(session->answer.message, rpc_error_of(error).text) == 0;
-}
+/*
+ * Every call of a restore is safe to repeat, and waits for a leader. This file prints refusals itself, because it
+ * answers many of them with a smaller request. For the same reason, only the smallest requests wait for room.
+ */
+static const struct cli_policy divisible = {
+    .repeat = REPEAT_IF_UNAVAILABLE, .waits_for_leader = true, .expected_refusal = ""};
+static const struct cli_policy smallest = {
+    .repeat = REPEAT_IF_UNAVAILABLE, .waits_for_leader = true, .waits_for_room = true, .expected_refusal = ""};
 
-static enum cli_exit repeat_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
-                                 bool waits_for_room, void *response)
-{
-    enum cli_exit code = CLI_FAILED;
-    for (size_t tries = 0; tries < CALL_TRIES_MAX; tries++) {
-        code = cli_call(session, method, request, CLI_READ, response);
-        bool passes =
-            session->answer.status == GRPC_UNAVAILABLE || (waits_for_room && is_refused_with(session, ERR_OVERLOAD));
-        if (code != CLI_UNREACHABLE && !(code == CLI_FAILED && passes)) {
-            break;
-        }
-        const struct timespec pause = {.tv_sec = 1};
-        (void)nanosleep(&pause, NULL);
-    }
-    return code;
-}
-
-enum cli_exit restore_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
-                           void *response)
-{
-    return repeat_call(session, method, request, true, response);
-}
-
-/* Print why the last call has failed, if session->expected_refusal has kept that back. */
+/* Print why the last call has failed, if a node has refused it. cli_call has printed all other failures. */
 static void explain_refusal(const struct cli_session *session, enum cli_exit code)
 {
     if (code == CLI_FAILED && session->answer.status != GRPC_OK) {
-        (void)cli_refused(session->arguments->endpoints[session->at], session->answer.status, session->answer.message);
+        (void)cli_refused(cli_session_endpoint(session), session->answer.status, session->answer.message);
     }
 }
 
@@ -59,21 +37,19 @@ enum cli_exit restore_read_page(struct cli_session *session, Etcdserverpb__Range
 {
     enum cli_exit code = CLI_OK;
     session->waits_for = "a page of keys"; /* for the first one, the node counts all keys */
-    session->expected_refusal = "";
     request->keys_only = false;
     for (;; request->limit /= 2) {
         ASSERT(request->limit > 0);
-        code = repeat_call(session, METHOD_RANGE, &request->base, request->limit == 1, out);
+        code = cli_call(session, METHOD_RANGE, &request->base, request->limit == 1 ? smallest : divisible, out);
         if (code != CLI_FAILED || session->answer.status != GRPC_RESOURCE_EXHAUSTED || request->limit == 1) {
             break;
         }
     }
-    if (code == CLI_FAILED && is_refused_with(session, ERR_ANSWER_TOO_LARGE)) {
+    if (code == CLI_FAILED && cli_session_refused_with(session, ERR_ANSWER_TOO_LARGE)) {
         request->keys_only = true;
-        code = restore_call(session, METHOD_RANGE, &request->base, out);
+        code = cli_call(session, METHOD_RANGE, &request->base, smallest, out);
     }
     session->waits_for = NULL;
-    session->expected_refusal = NULL;
     explain_refusal(session, code);
     return code;
 }
@@ -245,7 +221,7 @@ static enum cli_exit write_together(struct restore_batch *batch, const struct re
 {
     Etcdserverpb__TxnRequest *request = restore_txn_create(changes, count);
     Etcdserverpb__TxnResponse *response = NULL;
-    enum cli_exit code = repeat_call(batch->session, METHOD_TXN, &request->base, false, &response);
+    enum cli_exit code = cli_call(batch->session, METHOD_TXN, &request->base, divisible, &response);
     mem_free(request);
     for (size_t i = 0; code == CLI_OK && i < count; i++) {
         if (!take_outcome(batch->job, &changes[i], restore_txn_answer(response, i))) {
@@ -287,14 +263,14 @@ static enum cli_exit write_blindly(struct cli_session *session, struct restore_c
     if (c->deletes) {
         Etcdserverpb__DeleteRangeResponse *del = NULL;
         r.del.prev_kv = true;
-        enum cli_exit code = restore_call(session, METHOD_DELETE_RANGE, &r.del.base, &del);
+        enum cli_exit code = cli_call(session, METHOD_DELETE_RANGE, &r.del.base, smallest, &del);
         *turned = code == CLI_OK && del->n_prev_kvs > 0 && turn_back(c, del->prev_kvs[0], 0);
         cli_free(del);
         return code;
     }
     Etcdserverpb__PutResponse *put = NULL;
     r.put.prev_kv = true;
-    enum cli_exit code = restore_call(session, METHOD_PUT, &r.put.base, &put);
+    enum cli_exit code = cli_call(session, METHOD_PUT, &r.put.base, smallest, &put);
     *turned = code == CLI_OK && turn_back(c, put->prev_kv, cli_revision_of(put->header));
     cli_free(put);
     return code;
@@ -334,7 +310,7 @@ static enum cli_exit write_alone(struct restore_batch *batch, const struct resto
     Etcdserverpb__TxnResponse *response = NULL;
     restore_txn_fill_key(&r, c);
     r.txn.n_failure = 0;
-    enum cli_exit code = restore_call(session, METHOD_TXN, &r.txn.base, &response);
+    enum cli_exit code = cli_call(session, METHOD_TXN, &r.txn.base, smallest, &response);
     bool written = code == CLI_OK && response->succeeded;
     cli_free(response);
     if (written) {
@@ -342,13 +318,13 @@ static enum cli_exit write_alone(struct restore_batch *batch, const struct resto
         return CLI_OK;
     }
     /* gRPC refuses a message far above the limit before the node decodes it. */
-    bool too_large = code == CLI_FAILED && (is_refused_with(session, ERR_TOO_LARGE) ||
+    bool too_large = code == CLI_FAILED && (cli_session_refused_with(session, ERR_TOO_LARGE) ||
                                             strstr(session->answer.message, "message larger than max") != NULL);
     if (code != CLI_OK && !too_large) {
         return code;
     }
     Etcdserverpb__RangeResponse *now = NULL;
-    code = restore_call(session, METHOD_RANGE, &r.range.base, &now);
+    code = cli_call(session, METHOD_RANGE, &r.range.base, smallest, &now);
     if (code == CLI_OK && too_large && is_as_seen(c, first_pair(now))) {
         code = write_plainly(batch, c);
     } else if (code == CLI_OK) {
@@ -373,9 +349,9 @@ static enum cli_exit ensure_lease(struct restore_batch *batch, int64_t lease)
         batch->session->answer = (struct cli_answer){0}; /* no refusal is the reason */
         return CLI_FAILED;
     }
-    enum cli_exit code = restore_call(batch->session, METHOD_LEASE_GRANT, &request.base, NULL);
+    enum cli_exit code = cli_call(batch->session, METHOD_LEASE_GRANT, &request.base, smallest, NULL);
     job->granted += code == CLI_OK;
-    return code == CLI_FAILED && is_refused_with(batch->session, ERR_LEASE_EXISTS) ? CLI_OK : code;
+    return code == CLI_FAILED && cli_session_refused_with(batch->session, ERR_LEASE_EXISTS) ? CLI_OK : code;
 }
 
 static enum cli_exit ensure_leases(struct restore_batch *batch, const struct restore_change *changes, size_t count)
@@ -395,7 +371,8 @@ static enum cli_exit write_some(struct restore_batch *batch, const struct restor
 {
     for (size_t tries = 0;; tries++) {
         enum cli_exit code = count == 1 ? write_alone(batch, changes) : write_together(batch, changes, count);
-        if (code != CLI_FAILED || !is_refused_with(batch->session, ERR_LEASE_NOT_FOUND) || tries == LEASE_TRIES_MAX) {
+        if (code != CLI_FAILED || !cli_session_refused_with(batch->session, ERR_LEASE_NOT_FOUND) ||
+            tries == LEASE_TRIES_MAX) {
             return code;
         }
         code = ensure_leases(batch, changes, count);
@@ -450,11 +427,9 @@ static enum cli_exit write_next(struct restore_batch *batch, size_t *at)
 enum cli_exit restore_batch_write(struct restore_batch *batch)
 {
     enum cli_exit code = CLI_OK;
-    batch->session->expected_refusal = ""; /* all: write_next explains those that matter */
     for (size_t at = 0; code == CLI_OK && at < batch->count;) {
         code = write_next(batch, &at);
     }
-    batch->session->expected_refusal = NULL;
     empty(batch);
     return code;
 }

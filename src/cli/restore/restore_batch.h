@@ -52,11 +52,8 @@ bool restore_batch_is_full(const struct restore_batch *batch, const struct resto
 enum cli_exit restore_batch_write(struct restore_batch *batch);
 void restore_batch_free(struct restore_batch *batch);
 
-/* As cli_call, for a call that is safe to repeat. It is repeated for a while if no endpoint answers, has a leader or has room. */
-enum cli_exit restore_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
-                           void *response);
 /*
- * As restore_call, for a range with a limit. It lowers the limit while the node has no room for the answer. If one value is
+ * Read a range with a limit, and print a failure. It waits for a leader, and lowers the limit while the node has no room for the answer. If one value is
  * too large for the node to send, the page has only its key, and request->keys_only is set.
  */
 enum cli_exit restore_read_page(struct cli_session *session, Etcdserverpb__RangeRequest *request,

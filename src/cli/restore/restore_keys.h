@@ -7,7 +7,6 @@
 #define HOLDFAST_CLI_RESTORE_KEYS_H
 
 #include "cli/arguments.h"
-#include "cli/cli.h"
 #include "cli/output/listing.h"
 
 #include "restore.h"

@@ -3,7 +3,6 @@
  * undo_command.c: undo PREFIX makes the keys below a prefix what they were at a time or revision. It chooses the source: the
  * cluster's history if that still has the revision, and else the archive. restore_keys.h does the rest.
  */
-#include "restore_batch.h"
 #include "restore_keys.h"
 #include "cli/backup/archive_config.h"
 #include "cli/backup/extract.h"
@@ -29,25 +28,49 @@ struct undo {
     struct listing listing;
 };
 
-/* Both are only for the operator to read. So a node that refuses these calls does not stop the undo. */
+/* The name of the cluster and the time of the revision are only printed. So a node that refuses these calls does not stop the undo. */
 static void find_name_and_time(struct cli_session *session, struct undo *u)
 {
     Holdfast__V1__GetTimesRequest request = HOLDFAST__V1__GET_TIMES_REQUEST__INIT;
     Holdfast__V1__GetTimesResponse *times = NULL;
     Holdfast__V1__GetClusterResponse *cluster = NULL;
-    struct problem problem;
-    if (cli_call_silently(session, METHOD_GET_CLUSTER, NULL, &cluster, &problem) == OK) {
+    if (cli_call(session, METHOD_GET_CLUSTER, NULL, CLI_ONCE_QUIETLY, &cluster) == CLI_OK) {
         text_copy(u->name, sizeof(u->name), archive_folder_of(cluster->cluster, 0).label);
     }
     request.after_revision = u->past.revision - 1;
     request.limit = 1;
     u->source_ms = u->past.time_ms;
-    if (u->source_ms == 0 && cli_call_silently(session, METHOD_GET_TIMES, &request.base, &times, &problem) == OK &&
+    if (u->source_ms == 0 && cli_call(session, METHOD_GET_TIMES, &request.base, CLI_ONCE_QUIETLY, &times) == CLI_OK &&
         times->n_marks > 0 && times->oldest != NULL && times->oldest->revision <= u->past.revision) {
         u->source_ms = times->marks[0]->time_ms;
     }
     cli_free(cluster);
     cli_free(times);
+}
+
+/* Ask the cluster for its id and its present revision. */
+static enum cli_exit find_present(struct cli_session *session, struct view first, struct view end, struct undo *u)
+{
+    const struct cli_policy patiently = {
+        .repeat = REPEAT_IF_UNAVAILABLE, .waits_for_leader = true, .waits_for_room = true};
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RangeResponse *present = NULL;
+    request.key = cli_binary(first);
+    request.range_end = cli_binary(end);
+    request.count_only = true;
+    enum cli_exit code = cli_call(session, METHOD_RANGE, &request.base, patiently, &present);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (present->header == NULL) {
+        cli_free(present);
+        return cli_unreadable();
+    }
+    u->cluster_id = u->source_id = present->header->cluster_id;
+    u->present_revision = present->header->revision;
+    cli_free(present);
+    find_name_and_time(session, u);
+    return CLI_OK;
 }
 
 /*
@@ -57,25 +80,14 @@ static void find_name_and_time(struct cli_session *session, struct undo *u)
 static enum cli_exit find_revisions(struct undo *u, bool only_archive)
 {
     struct cli_session session = {.arguments = u->arguments, .waits_for = "the count of the keys"};
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    Etcdserverpb__RangeResponse *present = NULL;
     struct view first = u->job.prefix;
     struct bytes end = {0};
     (void)cli_key_end(&first, NULL, true, false, &end);
-    request.key = cli_binary(first);
-    request.range_end = cli_binary(bytes_view(&end));
-    request.count_only = true;
     enum cli_exit code = only_archive ? past_parse(u->arguments, wall_time_now_ms(), &u->past)
                                       : past_find(&session, first, bytes_view(&end), &u->past);
-    code = code == CLI_OK ? restore_call(&session, METHOD_RANGE, &request.base, &present) : code;
-    if (code == CLI_OK && present->header == NULL) {
-        code = cli_unreadable();
-    } else if (code == CLI_OK) {
-        u->cluster_id = u->source_id = present->header->cluster_id;
-        u->present_revision = present->header->revision;
-        find_name_and_time(&session, u);
+    if (code == CLI_OK) {
+        code = find_present(&session, first, bytes_view(&end), u);
     }
-    cli_free(present);
     bytes_free(&end);
     cli_session_close(&session);
     return code;

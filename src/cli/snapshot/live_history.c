@@ -178,7 +178,7 @@ static enum err find_revision(struct fetch *f)
     }
     if (facts->partitions.count > 0) {
         f->revision = facts->revision;
-    } else if (side_try(&f->side, METHOD_GET_PARTITIONS, NULL, "", &map)) {
+    } else if (cli_call(&f->side.session, METHOD_GET_PARTITIONS, NULL, CLI_READ_EXPECTING(""), &map) == CLI_OK) {
         f->revision = map->version != 0 ? facts->revision - 1 : 0;
         cli_free(map);
     } else if (answer->status != GRPC_UNIMPLEMENTED) { /* by holdfast 0.1 */

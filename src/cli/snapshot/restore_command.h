@@ -4,7 +4,6 @@
 #define HOLDFAST_CLI_RESTORE_COMMAND_H
 
 #include "cli/arguments.h"
-#include "cli/cli.h"
 
 #include "source.h"
 

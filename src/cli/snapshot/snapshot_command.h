@@ -4,7 +4,6 @@
 #define HOLDFAST_CLI_SNAPSHOT_COMMAND_H
 
 #include "cli/arguments.h"
-#include "cli/cli.h"
 
 /* Saves a backup of the running cluster. It prints only progress and errors. */
 enum cli_exit snapshot_fetch(const struct cli_arguments *arguments, const char *path);

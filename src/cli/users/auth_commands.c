@@ -40,7 +40,9 @@ static enum cli_exit change(const struct cli_arguments *a, enum method_kind meth
                             const char *format, ...)
 {
     cli_warn_of_upgrade(a, FEATURE_LEVEL_PARTITIONS);
-    enum cli_exit code = cli_call_once(a, method, request, CLI_WRITE, NULL);
+    struct cli_session session = {.arguments = a};
+    enum cli_exit code = cli_call(&session, method, request, CLI_WRITE, NULL);
+    cli_session_close(&session);
     if (code == CLI_OK && a->output == OUTPUT_JSON) {
         puts("{}");
     } else if (code == CLI_OK) {
@@ -91,7 +93,9 @@ int command_role_delete(const struct cli_arguments *a)
 int command_role_list(const struct cli_arguments *a)
 {
     Etcdserverpb__AuthRoleListResponse *response = NULL;
-    enum cli_exit code = cli_call_once(a, METHOD_AUTH_ROLE_LIST, NULL, CLI_READ, &response);
+    struct cli_session session = {.arguments = a};
+    enum cli_exit code = cli_call(&session, METHOD_AUTH_ROLE_LIST, NULL, CLI_READ, &response);
+    cli_session_close(&session);
     if (code == CLI_OK) {
         print_names(a, response->roles, response->n_roles);
         cli_free(response);
@@ -173,7 +177,9 @@ static enum cli_exit show_role(const struct cli_arguments *a, const char *name)
     etcdserverpb__auth_role_get_request__init(&request);
     request.role = borrow(name);
     Etcdserverpb__AuthRoleGetResponse *response = NULL;
-    enum cli_exit code = cli_call_once(a, METHOD_AUTH_ROLE_GET, &request.base, CLI_READ, &response);
+    struct cli_session session = {.arguments = a};
+    enum cli_exit code = cli_call(&session, METHOD_AUTH_ROLE_GET, &request.base, CLI_READ, &response);
+    cli_session_close(&session);
     if (code == CLI_OK) {
         print_role(a, name, response);
         cli_free(response);
@@ -338,7 +344,9 @@ int command_user_revoke_role(const struct cli_arguments *a)
 int command_user_list(const struct cli_arguments *a)
 {
     Etcdserverpb__AuthUserListResponse *response = NULL;
-    enum cli_exit code = cli_call_once(a, METHOD_AUTH_USER_LIST, NULL, CLI_READ, &response);
+    struct cli_session session = {.arguments = a};
+    enum cli_exit code = cli_call(&session, METHOD_AUTH_USER_LIST, NULL, CLI_READ, &response);
+    cli_session_close(&session);
     if (code == CLI_OK) {
         print_names(a, response->users, response->n_users);
         cli_free(response);
@@ -353,7 +361,9 @@ int command_user_get(const struct cli_arguments *a)
     etcdserverpb__auth_user_get_request__init(&request);
     request.name = borrow(a->words[2]);
     Etcdserverpb__AuthUserGetResponse *user = NULL;
-    enum cli_exit code = cli_call_once(a, METHOD_AUTH_USER_GET, &request.base, CLI_READ, &user);
+    struct cli_session session = {.arguments = a};
+    enum cli_exit code = cli_call(&session, METHOD_AUTH_USER_GET, &request.base, CLI_READ, &user);
+    cli_session_close(&session);
     if (code != CLI_OK) {
         return code;
     }
@@ -430,7 +440,9 @@ int command_auth_disable(const struct cli_arguments *a)
 int command_auth_status(const struct cli_arguments *a)
 {
     Etcdserverpb__AuthStatusResponse *response = NULL;
-    enum cli_exit code = cli_call_once(a, METHOD_AUTH_STATUS, NULL, CLI_READ, &response);
+    struct cli_session session = {.arguments = a};
+    enum cli_exit code = cli_call(&session, METHOD_AUTH_STATUS, NULL, CLI_READ, &response);
+    cli_session_close(&session);
     if (code == CLI_OK) {
         printf(a->output == OUTPUT_JSON ? "{\"enabled\":%s,\"auth_revision\":%" PRIu64 "}\n"
                                         : "Authentication Status: %s\nAuthRevision: %" PRIu64 "\n",

@@ -400,9 +400,11 @@ static enum err serve(struct model *c, enum method_kind method, const ProtobufCM
     return error;
 }
 
-enum err cli_call_silently(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
-                           void *response, struct problem *problem)
+/* It replaces the function of session.c. A machine has one endpoint, so no policy could choose another. */
+enum cli_exit cli_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
+                       struct cli_policy policy, void *response)
 {
+    UNUSED(policy);
     const struct machine *m = process_machine();
     struct model *c = m != NULL ? m->cluster : world.production;
     struct buffer out = {0};
@@ -410,29 +412,16 @@ enum err cli_call_silently(struct cli_session *session, enum method_kind method,
     process_sleep(m != NULL ? m->answer_ms : 0);
     error = c->up ? error : ERR_CLOSED;
     session->answer = (struct cli_answer){.status = error == OK ? GRPC_OK : GRPC_OUT_OF_RANGE};
+    session->result = error == OK ? CLI_OK : CLI_FAILED;
     if (error != OK) {
         (void)snprintf(session->answer.message, sizeof(session->answer.message), "%s", err_text(error));
-        problem_set(problem, "%s", err_text(error));
+        (void)snprintf(session->problem, sizeof(session->problem), "%s", err_text(error));
     } else if (response != NULL) {
         void *unpacked = cli_unpack(method, view_of(out.data, out.size));
         memcpy(response, &unpacked, sizeof(unpacked));
     }
     buffer_free(&out);
-    return error == OK ? OK : ERR_CLOSED;
-}
-
-enum cli_exit cli_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
-                       enum cli_effect effect, void *response)
-{
-    UNUSED(effect);
-    struct problem problem;
-    return cli_call_silently(session, method, request, response, &problem) == OK ? CLI_OK : CLI_FAILED;
-}
-
-enum cli_exit restore_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
-                           void *response)
-{
-    return cli_call(session, method, request, CLI_READ, response);
+    return session->result;
 }
 
 void cli_session_close(struct cli_session *session)

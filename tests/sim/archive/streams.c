@@ -4,6 +4,7 @@
 
 #include "cli/connection/grpc_channel.h"
 #include "cli/connection/message.h"
+#include "cli/connection/credentials.h"
 #include "kv/state.h"
 #include "net/grpc.h"
 #include "watch.h"
@@ -160,11 +161,23 @@ static bool serve_watch(struct model *c, struct grpc_call *call)
     return true;
 }
 
+/* ---- credentials.h --------------------------------------------------------------------------------- */
+
+/* The model has no users, so no token expires. */
+bool credentials_expire(struct credentials *c, const char *error)
+{
+    UNUSED(c);
+    UNUSED(error);
+    return false;
+}
+
 /* ---- grpc_channel.h -------------------------------------------------------------------------------- */
 
-enum err grpc_channel_open(const char *address, uint32_t timeout_ms, struct grpc_channel **out)
+enum err grpc_channel_open(const char *address, struct credentials *credentials, uint32_t timeout_ms,
+                           struct grpc_channel **out)
 {
     UNUSED(address);
+    UNUSED(credentials);
     UNUSED(timeout_ms);
     *out = mem_zalloc(sizeof(**out));
     (*out)->cluster = process_machine()->cluster;
