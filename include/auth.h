@@ -9,6 +9,7 @@
 #define HOLDFAST_AUTH_H
 
 #include "command.h"
+#include "system_rows.h"
 
 #define AUTH_NAME_MAX        255 /* bytes in the name of a user or role */
 #define AUTH_HASH_SIZE       60  /* characters of a bcrypt hash */
@@ -151,8 +152,6 @@ MUST_USE enum err auth_change_apply(struct auth *auth, const struct auth_change 
                                     const struct auth_writer *writer);
 
 /* ---- rows (auth_rows.c) ---------------------------------------------------------------------------- */
-
-#define AUTH_ROW_PREFIX "auth"
 
 /* Adds a row that a writer got. ERR_CORRUPT: the state may then have a part of the row. */
 MUST_USE enum err auth_rows_load(struct auth *auth, struct view name, struct view value);

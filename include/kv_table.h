@@ -11,6 +11,7 @@
 #include "base.h"
 #include "membership.h"
 #include "store.h"
+#include "system_rows.h"
 
 /* ---- rows ------------------------------------------------------------------------------------------ */
 
@@ -72,14 +73,6 @@ struct kv_lease {
     uint64_t granted_us;
 };
 
-/* System rows of the backup of a cluster with partitions, which has no history. */
-#define KV_EVENTS_FROM_ROW "events_from" /* the first revision whose events are complete: the one after the backup's */
-#define KV_SAVED_MAP_ROW   "saved_map"   /* the map of partitions, for the restore */
-/* System rows that are true only of the cluster that wrote them, so a restore removes them. */
-#define KV_TIME_ROW_PREFIX "time/" /* and a revision */
-#define KV_BACKUP_ROW      "backup"
-#define KV_ORIGIN_ROW      "origin" /* struct backup_origin. A restore writes a new one */
-
 /* ---- batches --------------------------------------------------------------------------------------- */
 
 /*
@@ -122,6 +115,8 @@ struct kv_batch {
         uint64_t after, through; /* through 0: none */
     } dropped;
 };
+/* The first batch of a new table: entry 1 of term 1, revision 1, and a configuration without members. */
+struct kv_batch *kv_batch_create_first(uint64_t cluster_id, unsigned feature_level);
 void kv_batch_add_history(struct kv_batch *b, const struct kv_history *row);
 void kv_batch_add_current(struct kv_batch *b, const struct kv_current *row);
 /* Adds the current state of a lease; ended: it does not exist any more. The last call for a lease counts. */
@@ -165,6 +160,9 @@ void kv_writer_release_idle(struct kv_writer *w);
  * program has locked the file, and nothing was written: try again; ERR_FOREIGN_WRITE: another program has written to
  * it. */
 MUST_USE enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch);
+/* Opens or creates a table, writes one batch, and closes it. Errors are those of kv_writer_open and kv_writer_write. */
+MUST_USE enum err kv_writer_write_once(const char *data_dir, uint32_t group, uint64_t generation,
+                                       const struct kv_batch *batch, struct problem *problem);
 /* Removes rows that no client may read any more, as of the compact_revision that was written last
  * (src/store/kv/kv_compact.h). Runs one slice of some milliseconds; call it between batches. ERR_BUSY_FILE as
  * kv_writer_write. */

@@ -1,22 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * system.h: system rows: what the state machine of a cluster with partitions remembers beside keys and leases. Each has
- * a name and a value. They are in memory, and in the table `system` of kv.db.
- *
- *   name             value
- *   map              the partition map, encoded (partition.h)
- *   bound            the sequencer may give out revisions up to this one
- *   leader/GROUP     the newest term in which the group's leader has registered; ended groups are removed later
- *   ranges, range/   the keys that the group serves (ranges.h)
- *   lease/, ended/   leases with keys in several groups (group_lease.h)
- *   takeover         the cluster time at which the newest leader took over leases (lease.h), also without partitions
- *   transfer         the newest split or merge of this group (transfer.h)
- *   auth, auth/...   users and roles (auth/auth_rows.c), also without partitions
- *   change/...       two-phase commits (partition/two_phase_state.c)
- *   time/REVISION    when the cluster had this revision, in milliseconds since 1970 (times.h), also without partitions
- *   backup           the active backup service and its report (backups.h), likewise
- *
- * Numbers are decimal text, so that operators can read them.
+ * system.h: the system rows, which hold what the state machine remembers beside keys and leases. Each has a name and a
+ * value. They are in memory, and in the table `system` of kv.db. system_rows.h lists them.
  */
 #ifndef HOLDFAST_KV_SYSTEM_H
 #define HOLDFAST_KV_SYSTEM_H

@@ -17,6 +17,8 @@
  */
 #include "two_phase.h"
 
+#include "system_rows.h"
+
 #include <string.h>
 
 struct record {
@@ -48,7 +50,7 @@ struct two_phase {
 #define NAME_DIGITS 20
 #define NAME_MAX    32
 
-static const char prepared_row[] = "taken";
+static const char prepared_row[] = KV_TWO_PHASE_PREPARED;
 static const char forgotten_row[] = "forgotten";
 static const char record_rows[] = "record/";
 static const char over_rows[] = "over/";

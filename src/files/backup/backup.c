@@ -254,8 +254,9 @@ static enum err read_facts(struct backup *b)
         error = read_partitions(b);
     }
     if (error == OK && has_system != 0) {
-        error =
-            number_of(b, "SELECT count(*) FROM system WHERE CAST(name AS TEXT) IN ('ranges', 'bound')", &has_system);
+        error = number_of(
+            b, "SELECT count(*) FROM system WHERE CAST(name AS TEXT) IN ('" KV_RANGES_ROW "', '" KV_BOUND_ROW "')",
+            &has_system);
     }
     f->partial = has_system != 0;
     f->revision = (int64_t)revision;

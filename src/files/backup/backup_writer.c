@@ -1,25 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup_writer.c: see backup_writer.h. Without history, the file is like a snapshot of a cluster with partitions (kv_snapshot_fill). */
+/*
+ * backup_writer.c: see backup_writer.h. It creates an empty table, and kv_fill.h writes the keys into it. This file adds
+ * what an archive or another store needs beyond that: sorting, replacing and deleting keys, and a history.
+ */
 #include "backup_writer.h"
 
 #include "feature.h"
-#include "store/kv/kv_rows.h"
+#include "store/kv/kv_fill.h"
 #include "store/kv/kv_schema.h"
 #include "store/vfs_file.h"
 
 #include <byteswap.h>
 #include <errno.h>
-#include <stdio.h>
 
-#define CACHE                "PRAGMA cache_size=-16384;" /* KiB; a sort takes as much again */
-#define HISTORY_CACHE        "PRAGMA cache_size=-98304"  /* KiB; changes reach the table `current` in any order */
-#define WITH_CHECKSUM(cells) cells ", checksum(" cells ")"
+#define SORT_CACHE    "PRAGMA cache_size=-16384" /* KiB; the sort takes as much again */
+#define HISTORY_CACHE "PRAGMA cache_size=-98304" /* KiB; changes reach the table `current` in any order */
 
 enum statement {
     DROP_VALUE,
     DROP_KEY,
-    ADD_VALUE,
-    ADD_KEY,
     DROP_LEASE,
     ADD_LEASE,
     DROP_ROW,
@@ -28,7 +27,6 @@ enum statement {
     FIND_JUMP,
     ADD_CHANGE,
     SET_KEY,
-    MISSING_LEASES,
     STATEMENTS
 };
 
@@ -36,22 +34,19 @@ enum statement {
 static const char *const texts[STATEMENTS] = {
     [DROP_VALUE] = "DELETE FROM history_rows WHERE change = (SELECT change FROM current WHERE key = ?2)",
     [DROP_KEY] = "DELETE FROM current WHERE key = ?2",
-    [ADD_VALUE] = "INSERT INTO history_rows" KV_FILL_HISTORY KV_FILL_HISTORY_CHECKSUM KV_FILL_HISTORY_END,
-    [ADD_KEY] = KV_FILL_CURRENT KV_FILL_CURRENT_CHECKSUM ")",
     [DROP_LEASE] = "DELETE FROM leases WHERE lease_id = ?1",
     [ADD_LEASE] = "REPLACE INTO leases(lease_id, ttl_s, deadline_us, granted_us) VALUES(?1, ?2, 0, 0)",
     [DROP_ROW] = "DELETE FROM system WHERE name = ?1",
     [ADD_ROW] = "REPLACE INTO system(name, value) VALUES(?1, ?2)",
     [FIND_KEY] = "SELECT change, depth, version FROM current WHERE key = ?1",
     [FIND_JUMP] = "SELECT jump_change FROM history WHERE change = (SELECT jump_change FROM history WHERE change = ?1)",
-    [ADD_CHANGE] = "INSERT INTO history_rows VALUES(" WITH_CHECKSUM("?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9") ", 0)",
-    [SET_KEY] = "REPLACE INTO current VALUES(" WITH_CHECKSUM("?2, ?1, ?3, ?4, ?5, ?7, ?6") ")",
-    [MISSING_LEASES] = ("INSERT OR IGNORE INTO leases(lease_id, ttl_s, deadline_us, granted_us)"
-                        " SELECT DISTINCT lease, ?1, 0, 0 FROM current WHERE lease <> 0"),
+    [ADD_CHANGE] = "INSERT INTO history_rows VALUES(" KV_WITH_CHECKSUM("?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9") ", 0)",
+    [SET_KEY] = "REPLACE INTO current VALUES(" KV_WITH_CHECKSUM("?2, ?1, ?3, ?4, ?5, ?7, ?6") ")",
 };
 
 struct backup_writer {
     sqlite3 *db;
+    struct kv_fill fill;
     sqlite3_stmt *statements[STATEMENTS];
     bool has_history;
 };
@@ -66,25 +61,44 @@ static enum err run(struct backup_writer *w, enum statement which)
 static enum err execute(struct backup_writer *w, const char *sql)
 {
     errno = 0;
-    return vfs_error(sql == NULL ? SQLITE_NOMEM : sqlite3_exec(w->db, sql, NULL, NULL, NULL));
+    return vfs_error(sqlite3_exec(w->db, sql, NULL, NULL, NULL));
 }
 
-/* A table without keys in the format of holdfast 0.3, which is the first version with archives. */
-static enum err make_table(const char *folder, uint64_t cluster_id, struct problem *problem)
+/* Creates a table without keys in the format of holdfast 0.3, which is the first version with archives. */
+static enum err create_table(const char *folder, uint64_t cluster_id, struct problem *problem)
 {
-    struct kv_writer *writer = NULL;
-    struct kv_meta *meta = mem_zalloc(sizeof(*meta));
-    struct kv_batch *batch = mem_zalloc(sizeof(*batch));
-    batch->applied_index = batch->applied_term = 1;
-    batch->revision = 1;
-    batch->members = mem_zalloc(sizeof(*batch->members));
-    batch->members->cluster_id = cluster_id;
-    batch->members->feature_level = FEATURE_LEVEL_0_3;
-    enum err error = kv_writer_open(folder, 0, 0, &writer, meta, problem);
-    error = error == OK ? kv_writer_write(writer, batch) : error;
-    kv_writer_close(&writer);
+    struct kv_batch *batch = kv_batch_create_first(cluster_id, FEATURE_LEVEL_0_3);
+    log_set_level(LOG_WARNING); /* a new table would report the upgrade of its format */
+    enum err error = kv_writer_write_once(folder, 0, 0, batch, problem);
+    log_set_level(LOG_INFO);
     kv_batch_free(&batch);
-    mem_free(meta);
+    return error;
+}
+
+static enum err begin(struct backup_writer *w, const char *folder, uint64_t cluster_id, struct problem *problem)
+{
+    char *path = NULL;
+    enum err error = create_table(folder, cluster_id, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = kv_path(folder, 0, 0, &path);
+    if (error != OK) {
+        return error;
+    }
+    error = vfs_error(sqlite3_open_v2(path, &w->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL));
+    mem_free(path);
+    if (error != OK) {
+        return error;
+    }
+    error = execute(w, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA secure_delete=OFF");
+    if (error != OK) {
+        return error;
+    }
+    error = vfs_error(kv_fill_begin(&w->fill, w->db, true));
+    for (size_t i = 0; error == OK && i < STATEMENTS; i++) {
+        error = vfs_error(sqlite3_prepare_v2(w->db, texts[i], -1, &w->statements[i], NULL));
+    }
     return error;
 }
 
@@ -92,21 +106,7 @@ enum err backup_writer_open(const char *folder, uint64_t cluster_id, struct back
                             struct problem *problem)
 {
     struct backup_writer *w = mem_zalloc(sizeof(*w));
-    char *path = NULL;
-    log_set_level(LOG_WARNING); /* a new table reports the upgrade of its format */
-    enum err error = make_table(folder, cluster_id, problem);
-    log_set_level(LOG_INFO);
-    error = error == OK ? kv_path(folder, 0, 0, &path) : error;
-    error = error == OK ? vfs_error(sqlite3_open_v2(path, &w->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL))
-                        : error;
-    error = error == OK ? vfs_error(kv_rows_add_function(w->db)) : error;
-    if (error == OK) {
-        error = execute(w, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA secure_delete=OFF;" CACHE "BEGIN");
-    }
-    for (size_t i = 0; error == OK && i < STATEMENTS; i++) {
-        error = vfs_error(sqlite3_prepare_v2(w->db, texts[i], -1, &w->statements[i], NULL));
-    }
-    mem_free(path);
+    enum err error = begin(w, folder, cluster_id, problem);
     if (error != OK) {
         problem_set(problem, "a file cannot be made in %s: %s", folder, err_text(error));
         backup_writer_close(&w);
@@ -124,16 +124,10 @@ void backup_writer_close(struct backup_writer **w)
     for (size_t i = 0; i < STATEMENTS; i++) {
         (void)sqlite3_finalize((*w)->statements[i]);
     }
+    kv_fill_free(&(*w)->fill);
     (void)sqlite3_close((*w)->db);
     mem_free(*w);
     *w = NULL;
-}
-
-static enum err add_value(struct backup_writer *w, const struct key_value *pair)
-{
-    kv_fill_bind(w->statements[ADD_VALUE], pair);
-    db_bind_blob(w->statements[ADD_VALUE], 6, pair->value);
-    return run(w, ADD_VALUE);
 }
 
 /* ---- the first keys ------------------------------------------------------------------------------ */
@@ -145,7 +139,6 @@ static enum err add_value(struct backup_writer *w, const struct key_value *pair)
 #define SORTED_PAIRS                                                                                                 \
     "WITH RECURSIVE pairs(pair) AS (SELECT next_pair() UNION ALL SELECT next_pair() FROM pairs WHERE pair NOT NULL)" \
     " SELECT pair FROM pairs WHERE pair NOT NULL ORDER BY pair"
-#define CURRENT_CELLS "key, change, create_revision, version, lease, 1, 0"
 
 struct source {
     backup_pair_fn *next;
@@ -188,29 +181,44 @@ static struct key_value pair_of(struct view blob)
     return pair;
 }
 
+static int sort_and_add(struct backup_writer *w, sqlite3 *sorter, struct source *source)
+{
+    sqlite3_stmt *sorted = NULL;
+    int rc = sqlite3_exec(sorter, SORT_CACHE, NULL, NULL, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = sqlite3_create_function(sorter, "next_pair", 0, SQLITE_UTF8, source, next_pair, NULL, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = sqlite3_prepare_v2(sorter, SORTED_PAIRS, -1, &sorted, NULL);
+    while (rc == SQLITE_OK && sqlite3_step(sorted) == SQLITE_ROW) {
+        const struct key_value pair = pair_of(db_column_view(sorted, 0));
+        errno = 0;
+        rc = kv_fill_add_value(&w->fill, &pair);
+    }
+    int sort_rc = sqlite3_finalize(sorted);
+    return rc != SQLITE_OK ? rc : sort_rc;
+}
+
 enum err backup_writer_fill(struct backup_writer *w, backup_pair_fn *next, void *context)
 {
     struct source source = {.next = next, .context = context};
     sqlite3 *sorter = NULL;
-    sqlite3_stmt *sorted = NULL;
-    enum err error = OK;
     errno = 0;
     int rc = sqlite3_open_v2("", &sorter, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
-    rc = rc == SQLITE_OK ? sqlite3_exec(sorter, CACHE, NULL, NULL, NULL) : rc;
-    rc = rc == SQLITE_OK ? sqlite3_create_function(sorter, "next_pair", 0, SQLITE_UTF8, &source, next_pair, NULL, NULL)
-                         : rc;
-    rc = rc == SQLITE_OK ? sqlite3_prepare_v2(sorter, SORTED_PAIRS, -1, &sorted, NULL) : rc;
-    while (rc == SQLITE_OK && error == OK && sqlite3_step(sorted) == SQLITE_ROW) {
-        const struct key_value pair = pair_of(db_column_view(sorted, 0));
-        error = add_value(w, &pair);
+    if (rc == SQLITE_OK) {
+        rc = sort_and_add(w, sorter, &source);
     }
-    rc = rc == SQLITE_OK ? sqlite3_finalize(sorted) : rc;
-    error = source.error != OK ? source.error : error != OK ? error : vfs_error(rc);
+    enum err error = source.error != OK ? source.error : vfs_error(rc);
     (void)sqlite3_close(sorter);
     buffer_free(&source.blob);
-    return error != OK ? error
-                       : execute(w, "INSERT INTO current SELECT " CURRENT_CELLS ", checksum(" CURRENT_CELLS
-                                    ") FROM history ORDER BY key");
+    if (error != OK) {
+        return error;
+    }
+    errno = 0;
+    return vfs_error(kv_fill_keys_from_values(&w->fill));
 }
 
 /* ---- changes ------------------------------------------------------------------------------------- */
@@ -224,9 +232,11 @@ static enum err run_on_key(struct backup_writer *w, enum statement which, struct
 enum err backup_writer_put(struct backup_writer *w, const struct key_value *pair)
 {
     enum err error = run_on_key(w, DROP_VALUE, pair->key);
-    error = error == OK ? add_value(w, pair) : error;
-    kv_fill_bind(w->statements[ADD_KEY], pair);
-    return error == OK ? run(w, ADD_KEY) : error;
+    if (error != OK) {
+        return error;
+    }
+    errno = 0;
+    return vfs_error(kv_fill_add(&w->fill, pair));
 }
 
 enum err backup_writer_delete(struct backup_writer *w, struct view key)
@@ -313,28 +323,26 @@ enum err backup_writer_change(struct backup_writer *w, const struct backup_chang
 
 enum err backup_writer_missing_leases(struct backup_writer *w, int64_t ttl_s, uint64_t *count)
 {
-    db_bind_i64(w->statements[MISSING_LEASES], 1, ttl_s);
-    enum err error = run(w, MISSING_LEASES);
-    *count = (uint64_t)sqlite3_changes(w->db);
-    return error;
+    errno = 0;
+    return vfs_error(kv_fill_missing_leases(&w->fill, ttl_s, count));
 }
 
 enum err backup_writer_finish_history(struct backup_writer *w, int64_t revision, int64_t compact_revision)
 {
-    char *sql = sqlite3_mprintf("UPDATE meta SET revision = %lld, compact_revision = %lld;" KV_RENEW_CHECKSUMS "COMMIT",
-                                (long long)revision, (long long)compact_revision);
-    enum err error = execute(w, sql);
-    sqlite3_free(sql);
-    return error;
+    errno = 0;
+    return vfs_error(kv_fill_commit(&w->fill, revision, compact_revision));
 }
 
 enum err backup_writer_finish(struct backup_writer *w, int64_t revision)
 {
-    char text[sizeof("-9223372036854775808")];
     uint64_t count = 0;
-    (void)snprintf(text, sizeof(text), "%" PRId64, revision + 1);
-    const struct view events_from = view_of_text(text);
-    enum err error = backup_writer_missing_leases(w, 1, &count);
-    error = error == OK ? backup_writer_row(w, view_of_text(KV_EVENTS_FROM_ROW), &events_from) : error;
-    return error == OK ? backup_writer_finish_history(w, revision, revision) : error;
+    enum err error = backup_writer_missing_leases(w, KV_FILL_ENDED_TTL_S, &count);
+    if (error != OK) {
+        return error;
+    }
+    error = vfs_error(kv_fill_events_after(&w->fill, revision));
+    if (error != OK) {
+        return error;
+    }
+    return backup_writer_finish_history(w, revision, revision);
 }

@@ -3,6 +3,7 @@
 #include "inspect.h"
 
 #include "node_files.h"
+#include "system_rows.h"
 
 #include <stdio.h>
 
@@ -21,8 +22,8 @@ static bool never(void)
 
 bool inspect_auth_may_be_on(const char *data_dir)
 {
-    static const char enabled[] =
-        "SELECT 1 FROM system WHERE name = CAST('auth' AS BLOB) AND json_extract(CAST(value AS TEXT), '$.enabled')";
+    static const char enabled[] = "SELECT 1 FROM system WHERE name = CAST('" AUTH_ROW_PREFIX "' AS BLOB)"
+                                  " AND json_extract(CAST(value AS TEXT), '$.enabled')";
     struct problem problem = {""};
     struct node_files files = {.interrupted = never};
     bool on = false;

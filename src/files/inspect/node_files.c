@@ -17,8 +17,6 @@
 #define FOLDER_PREFIX      "group-"
 #define NAMES_NOTED_MAX    10
 #define CACHE_KIB          ((size_t)32 << 10) /* of all groups together */
-#define RANK_MOVING        1
-#define RANK_SERVED        2 /* plus the version of the map */
 #define SYSTEM_VALUE(name) "(SELECT value FROM system WHERE name = CAST('" name "' AS BLOB))"
 
 void node_files_note(struct node_files *f, const char *line)
@@ -89,22 +87,25 @@ static int read_system(struct node_files *f, struct group_file *g, sqlite3_stmt 
     enum { MAP_VERSION, FROM, TO, TRANSFER, PREPARED, MAP };
     /* clang-format off */
     static const char sql[] =
-        "SELECT " SYSTEM_VALUE("ranges") ", substr(name, 7), value,"
-        SYSTEM_VALUE("transfer") "," SYSTEM_VALUE("change/taken") "," SYSTEM_VALUE("map")
+        "SELECT " SYSTEM_VALUE(KV_RANGES_ROW) ", substr(name, length('" KV_RANGE_ROW_PREFIX "') + 1), value,"
+        SYSTEM_VALUE(KV_TRANSFER_ROW) ","
+        SYSTEM_VALUE(KV_TWO_PHASE_ROW_PREFIX KV_TWO_PHASE_PREPARED) ","
+        SYSTEM_VALUE(KV_MAP_ROW)
         " FROM meta LEFT JOIN system ON " KV_IS_RANGE;
     /* clang-format on */
     int rc = read_only_ask(&g->file, sql, row);
     if (rc != SQLITE_ROW || sqlite3_column_type(*row, MAP_VERSION) == SQLITE_NULL) {
         return rc;
     }
-    g->served.rank = sqlite3_column_type(*row, TO) != SQLITE_NULL ? RANK_SERVED + db_column_u64(*row, MAP_VERSION) : 0;
+    g->served.kind = sqlite3_column_type(*row, TO) != SQLITE_NULL ? KEY_CLAIM_SERVED : KEY_CLAIM_NONE;
+    g->served.map_version = db_column_u64(*row, MAP_VERSION);
     g->served.from = bytes_copy(db_column_view(*row, FROM));
     g->served.to = bytes_copy(db_column_view(*row, TO));
     struct transfer_state t;
     struct view transfer = db_column_view(*row, TRANSFER), prepared = db_column_view(*row, PREPARED);
     if (transfer.size > 0 && transfer_state_decode(transfer, &t) == OK &&
         (t.role == TRANSFER_GAVE || t.role == TRANSFER_HAS_ALL)) {
-        g->moving = (struct claim){.rank = RANK_MOVING,
+        g->moving = (struct claim){.kind = KEY_CLAIM_MOVING,
                                    .from = bytes_copy(t.from),
                                    .to = bytes_copy(t.to),
                                    .given_revision = t.given_revision};
@@ -123,7 +124,9 @@ static enum err read_state(struct node_files *f, struct group_file *g, struct pr
         g->applied_index = db_column_u64(row, 0);
         g->revision = sqlite3_column_int64(row, 1);
         g->compact_revision = sqlite3_column_int64(row, 2);
-        g->served.rank = g->group == GROUP_DEFAULT && g->applied_index > 0 ? RANK_SERVED : 0; /* without partitions */
+        if (g->group == GROUP_DEFAULT && g->applied_index > 0) { /* without partitions it serves all keys */
+            g->served.kind = KEY_CLAIM_SERVED;
+        }
     }
     if (rc == SQLITE_ROW && g->file.format >= DB_FORMAT_0_1 + FEATURE_LEVEL_PARTITIONS) {
         rc = read_system(f, g, &row);
@@ -178,53 +181,43 @@ static enum err add_group(struct node_files *f, const char *data_dir, uint32_t g
 
 /* ---- which file has a key --------------------------------------------------------------------------- */
 
-static bool is_before_end(struct view key, struct view end)
+static struct key_claim key_claim_of(const struct claim *c, size_t table)
 {
-    return end.size == 0 || view_compare(key, end) < 0;
-}
-
-/* Makes the group the owner of the span if its claim is the best so far, and ends the span at the next bound of the claim. */
-static void weigh(const struct group_file *g, const struct claim *claim, struct file_span *span, uint64_t *best)
-{
-    if (claim->rank == 0 || !is_before_end(span->from, bytes_view(&claim->to))) {
-        return;
-    }
-    bool covers = view_compare(bytes_view(&claim->from), span->from) <= 0;
-    struct view bound = bytes_view(covers ? &claim->to : &claim->from);
-    if (bound.size > 0 && is_before_end(bound, span->to)) {
-        span->to = bound;
-    }
-    if (covers && claim->rank > *best) {
-        *best = claim->rank;
-        span->group = g;
-        span->given_revision = claim->given_revision;
-    }
+    return (struct key_claim){.kind = c->kind,
+                              .from = bytes_view(&c->from),
+                              .to = bytes_view(&c->to),
+                              .map_version = c->map_version,
+                              .table = table};
 }
 
 static void find_spans(struct node_files *f)
 {
-    size_t capacity = 0;
+    size_t capacity = 0, count = 0;
+    struct key_claim *claims = mem_zalloc(2 * f->group_count * sizeof(*claims));
+    for (size_t i = 0; i < f->group_count; i++) {
+        claims[count++] = key_claim_of(&f->groups[i].served, i);
+        claims[count++] = key_claim_of(&f->groups[i].moving, i);
+    }
     struct view from = {0};
     do {
         struct file_span span = {.from = from};
-        uint64_t best = 0;
-        for (size_t i = 0; i < f->group_count; i++) {
-            weigh(&f->groups[i], &f->groups[i].served, &span, &best);
-            weigh(&f->groups[i], &f->groups[i].moving, &span, &best);
-        }
-        if (span.group != NULL) {
+        const struct key_claim *winner = key_claims_decide(claims, count, from, &span.to);
+        if (winner != NULL) {
+            span.group = &f->groups[winner->table];
+            span.given_revision = winner->kind == KEY_CLAIM_MOVING ? span.group->moving.given_revision : 0;
             ARRAY_RESERVE(f->spans, capacity, f->span_count + 1);
             f->spans[f->span_count++] = span;
         }
         from = span.to;
     } while (from.size > 0);
+    mem_free(claims);
 }
 
 bool node_files_have(const struct node_files *f, struct view from, struct view to)
 {
     for (size_t i = 0; i < f->span_count && view_compare(f->spans[i].from, from) <= 0; i++) {
         struct view end = f->spans[i].to;
-        if (end.size == 0 || !is_before_end(end, to)) {
+        if (end.size == 0 || !key_is_before_end(end, to)) {
             return true;
         }
         from = view_compare(end, from) > 0 ? end : from;

@@ -1,22 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * node_files.h: all files of a node, open for one statement, and the file in which each key is read.
+ * node_files.h: opens all files of a node for one statement, and finds the file in which each key is read.
  *
- * During a split or merge two files have rows of the same keys, and each file is written at its own time. So both may say that they
- * serve a key, or none. The file that has got its keys with the newer map wins. If none serves a key, a file is used that has all
- * its rows: that of a source which has dropped none yet, or of a target which has received all.
+ * key_claims.h decides between files that have the same keys. During a split or merge, a file claims the moving keys if
+ * it has all their rows: as a source that has dropped none yet, or as a target that has received all.
  */
 #ifndef HOLDFAST_FILES_NODE_FILES_H
 #define HOLDFAST_FILES_NODE_FILES_H
 
+#include "files/key_claims.h"
 #include "partition.h"
 #include "read_only.h"
 
 #define INTERRUPT_STEPS 10000 /* of SQLite's virtual machine between two questions for an interruption */
 
-/* Keys that a file has. The bounds are as in partition.h. */
+/* A range of keys that a file has. It owns the bounds that a struct key_claim borrows. */
 struct claim {
-    uint64_t rank; /* the greater one wins; 0: no claim */
+    enum key_claim_kind kind;
+    uint64_t map_version;
     struct bytes from, to;
     int64_t given_revision; /* later changes of these keys are in another group; 0: no */
 };

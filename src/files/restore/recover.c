@@ -86,7 +86,7 @@ static enum err find_other_groups(struct recover *r, const char *data_dir, bool 
     for (struct reader in = {.data = rows.data, .size = rows.size}; error == OK && in.size > 0 && !in.failed;) {
         struct view name = reader_view(&in);
         struct view value = reader_view(&in);
-        error = view_equal(name, view_of_text("map")) ? partition_map_decode(value, &map) : OK;
+        error = view_equal(name, view_of_text(KV_MAP_ROW)) ? partition_map_decode(value, &map) : OK;
     }
     *found = partition_map_group_count(&map) > 1;
     if (error == OK && !*found) { /* the table may not have the newest map yet */

@@ -33,7 +33,7 @@ static void first_map(const struct partition_map *saved, const struct member *fo
 static void add_range(struct kv_batch *batch, const struct partition *p)
 {
     struct buffer name = {0};
-    buffer_append(&name, "range/", strlen("range/"));
+    buffer_append(&name, KV_RANGE_ROW_PREFIX, strlen(KV_RANGE_ROW_PREFIX));
     buffer_append(&name, p->from.data, p->from.size);
     kv_batch_add_system(batch, view_of(name.data, name.size), bytes_view(&p->to), false);
     buffer_free(&name);
@@ -43,23 +43,15 @@ static void add_range(struct kv_batch *batch, const struct partition *p)
 static enum err begin_table(const char *data_dir, const struct partition *p, const struct configuration *cluster,
                             const struct kv_batch *first, struct problem *problem)
 {
-    struct kv_writer *writer = NULL;
-    struct kv_meta *meta = mem_zalloc(sizeof(*meta));
-    struct kv_batch *batch = mem_zalloc(sizeof(*batch));
-    batch->applied_index = batch->applied_term = 1;
+    /* The rows move between tables of one format, so the table gets the cluster's feature level. */
+    struct kv_batch *batch = kv_batch_create_first(cluster->cluster_id, cluster->feature_level);
     batch->revision = first->revision;
     batch->compact_revision = first->compact_revision;
-    batch->members = mem_zalloc(sizeof(*batch->members));
-    batch->members->cluster_id = cluster->cluster_id;
-    batch->members->feature_level = cluster->feature_level; /* the rows move between tables of one format */
     batch->members->members[batch->members->count++] = cluster->members[0];
-    kv_batch_add_system(batch, view_of_text("ranges"), view_of_text("1"), false);
+    kv_batch_add_system(batch, view_of_text(KV_RANGES_ROW), view_of_text("1"), false);
     add_range(batch, p);
-    enum err error = kv_writer_open(data_dir, p->group, 0, &writer, meta, problem);
-    error = error == OK ? kv_writer_write(writer, batch) : error;
-    kv_writer_close(&writer);
+    enum err error = kv_writer_write_once(data_dir, p->group, 0, batch, problem);
     kv_batch_free(&batch);
-    mem_free(meta);
     return error;
 }
 
@@ -76,8 +68,8 @@ static const char *const moves[] = {
     ("INSERT INTO other.leases(lease_id, ttl_s, deadline_us, granted_us) "
      "SELECT DISTINCT lease, 1, 1 << 62, 0 FROM other.current WHERE lease <> 0"),
     ("INSERT INTO other.system SELECT * FROM main.system WHERE name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"),
-    ("INSERT INTO main.system(name, value) SELECT CAST(printf('lease/%%u', lease_id) AS BLOB), ?3 FROM other.leases "
-     "WHERE true ON CONFLICT(name) DO UPDATE SET value = CAST(value || ?3 AS BLOB)"),
+    ("INSERT INTO main.system(name, value) SELECT CAST(printf('" KV_LEASE_ROW_PREFIX "%%u', lease_id) AS BLOB), ?3 "
+     "FROM other.leases WHERE true ON CONFLICT(name) DO UPDATE SET value = CAST(value || ?3 AS BLOB)"),
     "DELETE FROM main.%s WHERE change IN (SELECT change FROM other.current)",
     "DELETE FROM main.current WHERE key IN (SELECT key FROM other.current)",
     "COMMIT",
@@ -152,7 +144,7 @@ enum err restore_groups(const char *data_dir, const struct partition_map *saved,
     struct buffer encoded = {0};
     enum err error = OK;
     first_map(saved, &cluster->members[0], &map);
-    kv_batch_add_system(first, view_of_text("ranges"), view_of_text("1"), false);
+    kv_batch_add_system(first, view_of_text(KV_RANGES_ROW), view_of_text("1"), false);
     for (const struct partition *p = map.items; error == OK && p < map.items + map.count; p++) {
         if (p->group == 0) {
             add_range(first, p);
@@ -167,7 +159,7 @@ enum err restore_groups(const char *data_dir, const struct partition_map *saved,
         error = renew_checksums(data_dir, partition_map_group_at(&map, i)->group);
     }
     partition_map_encode(&map, &encoded);
-    kv_batch_add_system(first, view_of_text("map"), view_of(encoded.data, encoded.size), false);
+    kv_batch_add_system(first, view_of_text(KV_MAP_ROW), view_of(encoded.data, encoded.size), false);
     kv_batch_add_system(first, view_of_text(KV_SAVED_MAP_ROW), view_of(NULL, 0), true);
     buffer_free(&encoded);
     partition_map_free(&map);

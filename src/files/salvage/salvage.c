@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* salvage.c: see salvage.h. src/kv/group/ranges.h describes the system rows that say which keys a table has. */
+/* salvage.c: see salvage.h. The system rows of each table say which keys it has (system_rows.h). */
 #include "salvage.h"
 
 #include "command.h"
+#include "files/key_claims.h"
 #include "kv_check.h"
 #include "store/kv/kv_schema.h"
 #include "salvage_rows.h"
@@ -11,9 +12,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PART_BYTES   ((size_t)1 << 20)
-#define COPY_PAGES   256
-#define RANGE_PREFIX "range/"
+#define PART_BYTES ((size_t)1 << 20)
+#define COPY_PAGES 256
+#define TABLES_MAX (PARTITIONS_MAX + 2)
 
 struct table {
     struct salvage_range range; /* missing: the group has no table here, or one that never had a state */
@@ -26,23 +27,25 @@ struct table {
 struct tables {
     struct partition_map map;
     size_t count;
-    struct table items[PARTITIONS_MAX + 2];
+    struct table items[TABLES_MAX];
+    size_t claim_count;
+    struct key_claim claims[2 * TABLES_MAX]; /* a table may serve keys, and have others that move */
 };
 
 /* ---- reading the tables ------------------------------------------------------------------------------ */
 
 static enum err take_row(struct tables *all, struct table *t, struct view name, struct view value)
 {
-    const size_t prefix = strlen(RANGE_PREFIX);
-    if (view_equal(name, view_of_text("map")) && t->range.group == 0) {
+    const size_t prefix = strlen(KV_RANGE_ROW_PREFIX);
+    if (view_equal(name, view_of_text(KV_MAP_ROW)) && t->range.group == 0) {
         return partition_map_decode(value, &all->map);
     }
-    if (view_equal(name, view_of_text("ranges"))) {
+    if (view_equal(name, view_of_text(KV_RANGES_ROW))) {
         t->range.missing = false;
         for (size_t i = 0; i < value.size; i++) {
             t->map_version = 10 * t->map_version + (uint64_t)(value.data[i] - '0');
         }
-    } else if (!t->serves && name.size >= prefix && memcmp(name.data, RANGE_PREFIX, prefix) == 0) {
+    } else if (!t->serves && name.size >= prefix && memcmp(name.data, KV_RANGE_ROW_PREFIX, prefix) == 0) {
         t->serves = true;
         t->range.from = bytes_copy(view_of(name.data + prefix, name.size - prefix));
         t->range.to = bytes_copy(value);
@@ -100,36 +103,27 @@ static enum err add_table(const char *data_dir, uint32_t group, struct tables *a
 
 /* ---- choosing ---------------------------------------------------------------------------------------- */
 
-static bool is_before(struct view key, struct view end)
-{
-    return end.size == 0 || view_compare(key, end) < 0;
-}
-
-static bool has_key(const struct bytes *from, const struct bytes *to, struct view key)
-{
-    return view_compare(bytes_view(from), key) <= 0 && is_before(key, bytes_view(to));
-}
-
-/* The table that has the key, and *to, where its keys end. NULL: there is none, and *to stays. */
-static const struct table *table_of(const struct tables *all, struct view key, struct view *to)
+static void collect_claims(struct tables *all)
 {
     const struct partition_transfer *transfer = &all->map.transfer;
-    const struct table *newest = NULL, *source = NULL;
-    for (const struct table *t = all->items; t < all->items + all->count; t++) {
-        if (t->serves && has_key(&t->range.from, &t->range.to, key) &&
-            (newest == NULL || t->map_version > newest->map_version)) {
-            newest = t;
-            *to = bytes_view(&t->range.to);
+    for (size_t i = 0; i < all->count; i++) {
+        const struct table *t = &all->items[i];
+        if (t->serves) {
+            all->claims[all->claim_count++] = (struct key_claim){.kind = KEY_CLAIM_SERVED,
+                                                                 .from = bytes_view(&t->range.from),
+                                                                 .to = bytes_view(&t->range.to),
+                                                                 .map_version = t->map_version,
+                                                                 .table = i};
         }
-        source = t->range.group == transfer->source && !t->range.missing ? t : source;
+        /* A source that has given its keys away keeps their rows until the map leaves the phase "switching". */
+        bool is_source = t->range.group == transfer->source && !t->range.missing;
+        if (is_source && transfer->phase == TRANSFER_SWITCHING && t->map_version > transfer->id) {
+            all->claims[all->claim_count++] = (struct key_claim){.kind = KEY_CLAIM_MOVING,
+                                                                 .from = bytes_view(&transfer->from),
+                                                                 .to = bytes_view(&transfer->to),
+                                                                 .table = i};
+        }
     }
-    /* The source has given the keys away, and the target has not adopted them. The source still has their rows. */
-    if (newest == NULL && source != NULL && source->map_version > transfer->id &&
-        transfer->phase == TRANSFER_SWITCHING && has_key(&transfer->from, &transfer->to, key)) {
-        *to = bytes_view(&transfer->to);
-        return source;
-    }
-    return newest;
 }
 
 /* Adds the range that begins with this key, and returns its end. */
@@ -137,13 +131,8 @@ static struct view add_range(struct salvage *s, const struct tables *all, struct
 {
     const struct partition *p = &all->map.items[partition_map_find(&all->map, from)];
     struct view to = bytes_view(&p->to);
-    const struct table *chosen = table_of(all, from, &to);
-    for (const struct table *t = all->items; t < all->items + all->count; t++) {
-        struct view first = bytes_view(&t->range.from);
-        if (t->serves && view_compare(from, first) < 0 && is_before(first, to)) {
-            to = first; /* that table may be newer */
-        }
-    }
+    const struct key_claim *winner = key_claims_decide(all->claims, all->claim_count, from, &to);
+    const struct table *chosen = winner != NULL ? &all->items[winner->table] : NULL;
     ARRAY_RESERVE(s->ranges, s->capacity, s->count + 1);
     struct salvage_range *range = &s->ranges[s->count++];
     *range = chosen != NULL ? chosen->range : (struct salvage_range){.group = p->group, .missing = true};
@@ -180,10 +169,15 @@ static enum err look_by_map(struct salvage *s, struct tables *all, struct proble
     if (error == OK && all->count < ARRAY_COUNT(all->items)) { /* group 0 may not have written the last split yet */
         error = add_table(s->data_dir, all->map.next_group, all, problem);
     }
-    for (struct view from = {0}; error == OK && (s->count == 0 || from.size > 0);) {
-        from = add_range(s, all, from);
+    if (error != OK) {
+        return error;
     }
-    return error;
+    collect_claims(all);
+    struct view from = {0};
+    do {
+        from = add_range(s, all, from);
+    } while (from.size > 0);
+    return OK;
 }
 
 enum err salvage_look(const char *data_dir, struct salvage *out, struct problem *problem)
@@ -252,7 +246,7 @@ static enum err read_part(struct walk *w, struct result *part, bool *done)
         struct kv_history row;
         enum err error = sound_rows_next(&w->rows);
         const struct kv_current current = kv_cursor_current(&w->rows.cursor);
-        if (error != OK || !is_before(current.key, bytes_view(&w->range->to))) {
+        if (error != OK || !key_is_before_end(current.key, bytes_view(&w->range->to))) {
             note_gap(w, bytes_view(&w->range->to));
             *done = true;
             return error == ERR_NOT_FOUND ? OK : error;
@@ -332,14 +326,25 @@ static enum err make_base(struct salvage *s, struct problem *problem)
     struct sound_rows rows;
     struct kv_meta meta = {0};
     struct kv_state state = {0};
-    struct kv_writer *writer = NULL;
     struct kv_batch *batch = mem_zalloc(sizeof(*batch));
     bool whole = true;
     enum err error = sound_rows_open(&rows, s->data_dir, 0, s->generation, problem);
-    error = error == OK ? sound_rows_meta(&rows, &meta, &state) : error;
-    error = error == OK ? read_leases(&rows, batch) : error;
+    if (error != OK) {
+        goto out;
+    }
+    error = sound_rows_meta(&rows, &meta, &state);
+    if (error != OK) {
+        goto out;
+    }
+    error = read_leases(&rows, batch);
+    if (error != OK) {
+        goto out;
+    }
     s->lacks_leases = rows.skipped || (state.has_checksums && batch->lease_count != state.lease_count);
-    error = error == OK ? read_system(&rows, &state, batch, &whole) : error;
+    error = read_system(&rows, &state, batch, &whole);
+    if (error != OK) {
+        goto out;
+    }
     if (!whole) { /* a part of the rights could allow too much */
         s->lacks_users = true;
         batch->system.size = batch->system_count = 0;
@@ -351,9 +356,8 @@ static enum err make_base(struct salvage *s, struct problem *problem)
     batch->cluster_time_us = meta.cluster_time_us;
     batch->revision = s->revision;
     batch->number = 1;
-    error = error == OK ? kv_writer_open(s->data_dir, 0, KV_GENERATION_EMPTY, &writer, &meta, problem) : error;
-    error = error == OK ? kv_writer_write(writer, batch) : error;
-    kv_writer_close(&writer);
+    error = kv_writer_write_once(s->data_dir, 0, KV_GENERATION_EMPTY, batch, problem);
+out:
     kv_batch_free(&batch);
     sound_rows_close(&rows);
     return error;

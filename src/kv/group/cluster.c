@@ -9,9 +9,6 @@
 
 #include <string.h>
 
-#define MAP_NAME          "map"
-#define BOUND_NAME        "bound"
-#define LEADER_PREFIX     "leader/"
 #define ENDED_GROUPS_KEPT 256
 
 /* ---- the map -------------------------------------------------------------------------------------- */
@@ -32,7 +29,7 @@ static enum err map_refusal(const struct kv *kv, const struct command *c, const 
 static void leader_name(struct buffer *out, uint32_t group)
 {
     out->size = 0;
-    buffer_append(out, LEADER_PREFIX, strlen(LEADER_PREFIX));
+    buffer_append(out, KV_LEADER_ROW_PREFIX, strlen(KV_LEADER_ROW_PREFIX));
     system_number_text(out, group);
 }
 
@@ -72,7 +69,7 @@ static void map_apply(struct kv *kv, const struct command *c, enum err *refusal)
         forget_ended_groups(kv);
         partition_map_free(&kv->cluster.map);
         partition_map_copy(&map, &kv->cluster.map);
-        system_put(kv, view_of_text(MAP_NAME), c->map);
+        system_put(kv, view_of_text(KV_MAP_ROW), c->map);
         if (c->version == 0) {
             ranges_begin(kv, partition_map_of_group(&map, 0), map.version);
         }
@@ -83,7 +80,7 @@ static void map_apply(struct kv *kv, const struct command *c, enum err *refusal)
 struct view kv_map(const struct kv *kv)
 {
     struct view map = {0};
-    return kv_system_get(kv, view_of_text(MAP_NAME), &map) ? map : view_of(NULL, 0);
+    return kv_system_get(kv, view_of_text(KV_MAP_ROW), &map) ? map : view_of(NULL, 0);
 }
 
 uint64_t kv_map_version(const struct kv *kv)
@@ -99,7 +96,7 @@ static void bound_apply(struct kv *kv, int64_t revision, enum err *refusal)
         *refusal = ERR_INVALID;
     } else if (revision > kv->cluster.bound) {
         kv->cluster.bound = revision;
-        system_put_number(kv, view_of_text(BOUND_NAME), (uint64_t)revision);
+        system_put_number(kv, view_of_text(KV_BOUND_ROW), (uint64_t)revision);
     }
 }
 
@@ -181,7 +178,7 @@ static enum err load_map(struct kv *kv)
 
 static enum err load_leaders(struct kv *kv)
 {
-    struct view prefix = view_of_text(LEADER_PREFIX);
+    struct view prefix = view_of_text(KV_LEADER_ROW_PREFIX);
     struct view name = {0};
     struct view value;
     while (kv_system_next(kv, prefix, &name, &value)) {
@@ -200,7 +197,7 @@ enum err cluster_load(struct kv *kv)
 {
     struct view value;
     uint64_t bound = 0;
-    if (kv_system_get(kv, view_of_text(BOUND_NAME), &value) &&
+    if (kv_system_get(kv, view_of_text(KV_BOUND_ROW), &value) &&
         (!system_number(value, &bound) || bound > (uint64_t)REVISION_MAX)) {
         return ERR_CORRUPT;
     }

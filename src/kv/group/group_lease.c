@@ -23,7 +23,7 @@ enum err group_lease_missing(const struct kv *kv)
 static struct view name_of(const struct kv *kv, int64_t id, struct buffer *room)
 {
     bool record = group_lease_has_records(kv);
-    struct view prefix = view_of_text(record ? "ended/" : "lease/");
+    struct view prefix = view_of_text(record ? KV_ENDED_ROW_PREFIX : KV_LEASE_ROW_PREFIX);
     buffer_append(room, prefix.data, prefix.size);
     system_number_text(room, record ? (uint64_t)id % ENDED_SLOTS : (uint64_t)id);
     return view_of(room->data, room->size);

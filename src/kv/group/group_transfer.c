@@ -6,12 +6,10 @@
 #include "kv/digest.h"
 #include "kv/write/large_delete.h"
 
-#define ROW_NAME "transfer"
-
 enum err group_transfer_load(struct kv *kv)
 {
     struct view row;
-    bool found = kv_system_get(kv, view_of_text(ROW_NAME), &row);
+    bool found = kv_system_get(kv, view_of_text(KV_TRANSFER_ROW), &row);
     return !found || transfer_state_decode(row, &kv->transfer) == OK ? OK : ERR_CORRUPT;
 }
 
@@ -19,7 +17,7 @@ static void save(struct kv *kv, struct result *result)
 {
     struct buffer row = {0};
     transfer_state_encode(&kv->transfer, &row);
-    system_put(kv, view_of_text(ROW_NAME), view_of(row.data, row.size));
+    system_put(kv, view_of_text(KV_TRANSFER_ROW), view_of(row.data, row.size));
     if (result != NULL) {
         result_set_message(result, view_of(row.data, row.size));
     }

@@ -17,11 +17,9 @@ _Static_assert(TWO_PHASE_CHANGES_MAX == CHANGE_SUB_MAX,
 
 /* ---- rows -------------------------------------------------------------------------------------------- */
 
-#define ROWS_PREFIX "change/" /* kv.db has this name, so it must stay */
-
 static struct view full_name(struct view name, struct buffer *room)
 {
-    buffer_append(room, ROWS_PREFIX, sizeof(ROWS_PREFIX) - 1);
+    buffer_append(room, KV_TWO_PHASE_ROW_PREFIX, sizeof(KV_TWO_PHASE_ROW_PREFIX) - 1);
     buffer_append(room, name.data, name.size);
     return view_of(room->data, room->size);
 }
@@ -42,7 +40,7 @@ static void row_remove(void *context, struct view name)
 
 enum err participant_load(struct kv *kv)
 {
-    const struct view prefix = view_of(ROWS_PREFIX, sizeof(ROWS_PREFIX) - 1);
+    const struct view prefix = view_of(KV_TWO_PHASE_ROW_PREFIX, sizeof(KV_TWO_PHASE_ROW_PREFIX) - 1);
     const struct two_phase_rows rows = {.put = row_put, .remove = row_remove, .context = kv};
     struct view name = {0};
     struct view value;

@@ -9,9 +9,6 @@
 
 #include <string.h>
 
-#define RANGES_NAME  "ranges"
-#define RANGE_PREFIX "range/"
-
 /* ---- questions ------------------------------------------------------------------------------------ */
 
 struct kv_served kv_served(const struct kv *kv)
@@ -89,7 +86,7 @@ enum err ranges_refusal(const struct kv *kv, const struct command *c)
 
 static void name_range(struct buffer *name, struct view from)
 {
-    buffer_append(name, RANGE_PREFIX, strlen(RANGE_PREFIX));
+    buffer_append(name, KV_RANGE_ROW_PREFIX, strlen(KV_RANGE_ROW_PREFIX));
     buffer_append(name, from.data, from.size);
 }
 
@@ -104,7 +101,7 @@ void ranges_set(struct kv *kv, const struct kv_served *served)
     system_remove(kv, view_of(name.data, name.size));
     ranges_free(kv);
     kv->ranges = next;
-    system_put_number(kv, view_of_text(RANGES_NAME), next.map_version);
+    system_put_number(kv, view_of_text(KV_RANGES_ROW), next.map_version);
     if (!next.none) {
         name.size = 0;
         name_range(&name, bytes_view(&next.from));
@@ -128,7 +125,7 @@ void kv_batch_add_partition(struct kv_batch *b, const struct partition *p)
 {
     struct buffer name = {0};
     bool same = p->origin == PARTITION_BEGAN_SO;
-    kv_batch_add_system(b, view_of_text(RANGES_NAME), view_of_text("1"), false);
+    kv_batch_add_system(b, view_of_text(KV_RANGES_ROW), view_of_text("1"), false);
     if (p->origin != PARTITION_BEGAN_EMPTY) {
         name_range(&name, bytes_view(same ? &p->from : &p->first_from));
         kv_batch_add_system(b, view_of(name.data, name.size), bytes_view(same ? &p->to : &p->first_to), false);
@@ -140,11 +137,11 @@ void kv_batch_add_partition(struct kv_batch *b, const struct partition *p)
 
 enum err ranges_load(struct kv *kv)
 {
-    struct view prefix = view_of_text(RANGE_PREFIX);
+    struct view prefix = view_of_text(KV_RANGE_ROW_PREFIX);
     struct view name = {0};
     struct view value;
     struct ranges *r = &kv->ranges;
-    if (kv_system_get(kv, view_of_text(RANGES_NAME), &value) &&
+    if (kv_system_get(kv, view_of_text(KV_RANGES_ROW), &value) &&
         (!system_number(value, &r->map_version) || r->map_version == 0)) {
         return ERR_CORRUPT;
     }

@@ -30,12 +30,10 @@
 
 /* ---- takeovers ------------------------------------------------------------------------------------ */
 
-#define TAKEOVER_ROW "takeover"
-
 static void set_takeover(struct kv *kv, uint64_t time_us)
 {
     kv->leases.takeover_us = time_us;
-    system_put_number(kv, view_of_text(TAKEOVER_ROW), time_us);
+    system_put_number(kv, view_of_text(KV_TAKEOVER_ROW), time_us);
 }
 
 void lease_begin_term(struct kv *kv)
@@ -442,7 +440,8 @@ enum err lease_load(struct kv *kv)
     struct kv_lease_key *keys = NULL;
     size_t count = 0;
     struct view takeover;
-    if (kv_system_get(kv, view_of_text(TAKEOVER_ROW), &takeover) && !system_number(takeover, &kv->leases.takeover_us)) {
+    if (kv_system_get(kv, view_of_text(KV_TAKEOVER_ROW), &takeover) &&
+        !system_number(takeover, &kv->leases.takeover_us)) {
         return ERR_CORRUPT;
     }
     enum err error = kv_reader_leases(kv->reader, &rows, &count);

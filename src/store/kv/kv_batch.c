@@ -12,6 +12,17 @@
 #define PIECE_BYTES_MAX   ((size_t)256 << 10) /* unless one row is larger */
 #define HISTORY_ROW_BYTES (6 * 8 + 1 + 2 * 4) /* besides key and value */
 
+struct kv_batch *kv_batch_create_first(uint64_t cluster_id, unsigned feature_level)
+{
+    struct kv_batch *b = mem_zalloc(sizeof(*b));
+    b->applied_index = b->applied_term = 1;
+    b->revision = 1;
+    b->members = mem_zalloc(sizeof(*b->members));
+    b->members->cluster_id = cluster_id;
+    b->members->feature_level = feature_level;
+    return b;
+}
+
 /* The last piece of history, with room for a row. A new piece holds a whole number of such rows, and about doubles the room. */
 static struct buffer *piece_for(struct kv_batch *b, size_t row_bytes)
 {

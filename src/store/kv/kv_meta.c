@@ -7,8 +7,6 @@
 
 #include <string.h>
 
-#define RANGE_PREFIX "range/" /* src/kv/group/ranges.h */
-
 /* ---- members --------------------------------------------------------------------------------------- */
 
 static bool copy_text(sqlite3_stmt *s, int at, char *out, size_t size)
@@ -306,10 +304,10 @@ enum err kv_has_system(struct db *db, const struct kv_state *state, bool *out)
     return error;
 }
 
-/* The row of the range comes before the row "ranges". */
+/* In the order of the names, the row of the range comes before KV_RANGES_ROW. */
 enum err kv_bounds_read(struct kv_cursor *c, const struct kv_state *state, struct kv_bounds *out)
 {
-    const struct view prefix = view_of_text(RANGE_PREFIX), last = view_of_text("ranges");
+    const struct view prefix = view_of_text(KV_RANGE_ROW_PREFIX), last = view_of_text(KV_RANGES_ROW);
     bool has_system = false, has_range = false;
     kv_bounds_free(out);
     enum err error = kv_has_system(c->db, state, &has_system);

@@ -453,7 +453,7 @@ enum err kv_reader_map_version(struct kv_reader *r, uint64_t *out)
 {
     struct kv_state state = {0};
     enum err error = begin_system(r, &state);
-    error = error == OK ? kv_cursor_find(&r->system, (union kv_cell){.bytes = view_of_text("ranges")}) : error;
+    error = error == OK ? kv_cursor_find(&r->system, (union kv_cell){.bytes = view_of_text(KV_RANGES_ROW)}) : error;
     const struct view *digits = &r->system.cells[1].bytes;
     *out = 0;
     for (size_t i = 0; error == OK && i < digits->size; i++) {

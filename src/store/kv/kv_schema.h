@@ -193,17 +193,7 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
 #define KV_HISTORY_CHECKSUM \
     "checksum(change, key, create_revision, version, lease, deleted, previous_change, jump_change, value)"
 #define KV_CURRENT_CHECKSUM "checksum(key, change, create_revision, version, lease, depth, deleted)"
-
-/* Two statements that add a key to a table without history. kv_fill_bind binds ?1 to ?5 of each, and ?6 is the value.
- * The first one follows INSERT INTO and the table. */
-#define KV_FILL_HISTORY          " SELECT next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6"
-#define KV_FILL_HISTORY_CHECKSUM ", checksum(next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6), 0"
-#define KV_FILL_HISTORY_END \
-    " FROM (SELECT coalesce(max(change) + 1, ?1) AS next FROM history WHERE change BETWEEN ?1 AND ?1 + 1048575)"
-#define KV_FILL_CURRENT          "REPLACE INTO current VALUES(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0"
-#define KV_FILL_CURRENT_CHECKSUM ", checksum(?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0)"
-struct key_value;
-void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair);
+#define KV_WITH_CHECKSUM(cells) cells ", checksum(" cells ")"
 
 /* For a file whose tables leases, system and meta were changed by plain SQL. Their rows must be known to be sound. */
 #define KV_RENEW_CHECKSUMS                                                                                  \

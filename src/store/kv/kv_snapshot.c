@@ -19,6 +19,7 @@
  * which an SQLite VFS cannot do.
  */
 #include "store/host_files.h"
+#include "kv_fill.h"
 #include "kv_meta.h"
 #include "kv_scan.h"
 #include "kv_schema.h"
@@ -45,8 +46,8 @@ struct kv_snapshot {
     char *folder;
     struct kv_snapshot_facts facts;
     uint32_t unsynced_pages;
-    sqlite3_stmt *inserts[3]; /* while it is filled */
-    struct vfs_file *file;    /* opened when the copy is complete */
+    struct kv_fill fill;   /* used by kv_snapshot_fill */
+    struct vfs_file *file; /* opened when the copy is complete */
 };
 
 static enum err slot_path(const char *data_dir, uint32_t group, uint32_t slot, char **out)
@@ -183,10 +184,7 @@ enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t genera
 
 static void sources_close(struct kv_snapshot *s)
 {
-    for (size_t i = 0; i < ARRAY_COUNT(s->inserts); i++) {
-        (void)sqlite3_finalize(s->inserts[i]);
-        s->inserts[i] = NULL;
-    }
+    kv_fill_free(&s->fill);
     if (s->backup != NULL) {
         (void)sqlite3_backup_finish(s->backup);
         s->backup = NULL;
@@ -280,62 +278,51 @@ enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done)
 
 /* ---- the keys of all groups ---------------------------------------------------------------------- */
 
-/* The table counts as compacted at the revision. It lacks the deletions of that revision, so a watch can begin only after it. */
+/* Of the system rows, a backup keeps the users and roles. It also keeps the map, under a name that only a restore reads. */
+#define REMOVE_ROWS_OF_GROUP                                                                         \
+    "DELETE FROM system WHERE CAST(name AS TEXT) NOT GLOB '" AUTH_ROW_PREFIX "*'"                    \
+    " AND CAST(name AS TEXT) <> '" KV_MAP_ROW "';"                                                   \
+    "INSERT INTO system(name, value) SELECT CAST('" KV_SAVED_MAP_ROW "' AS BLOB), value FROM system" \
+    " WHERE CAST(name AS TEXT) = '" KV_MAP_ROW "';"                                                  \
+    "DELETE FROM system WHERE CAST(name AS TEXT) = '" KV_MAP_ROW "'"
+
+/* Opens the complete copy again, and removes its keys. It will count as compacted at the revision. */
 static int fill_begin(struct kv_snapshot *s, int64_t revision)
 {
-    const struct {
-        const char *begin, *checksum, *end;
-    } inserts[] = {
-        {s->has_checksums ? "INSERT INTO history_rows" KV_FILL_HISTORY : "INSERT INTO history" KV_FILL_HISTORY,
-         KV_FILL_HISTORY_CHECKSUM, KV_FILL_HISTORY_END},
-        {KV_FILL_CURRENT, KV_FILL_CURRENT_CHECKSUM, ")"},
-        /* a lease that has ended since the revision ends again, a second after the restore */
-        {"INSERT OR IGNORE INTO leases SELECT ?5, 1, 0, 0", ", NULL", " WHERE ?5 <> 0"},
-    };
+    const char *remove_history =
+        s->has_checksums ? "DELETE FROM history_rows; DELETE FROM history_tails" : "DELETE FROM history";
     s->facts.revision = s->facts.compact_revision = revision;
-    char *sql = sqlite3_mprintf(
-        "PRAGMA cache_size=-16384; BEGIN; %s; DELETE FROM current; "
-        "DELETE FROM system WHERE CAST(name AS TEXT) NOT GLOB 'auth*' AND CAST(name AS TEXT) <> 'map'; "
-        "INSERT INTO system(name, value) SELECT CAST('" KV_SAVED_MAP_ROW "' AS BLOB), value FROM system "
-        "WHERE CAST(name AS TEXT) = 'map'; DELETE FROM system WHERE CAST(name AS TEXT) = 'map'; "
-        "INSERT INTO system(name, value) VALUES(CAST('" KV_EVENTS_FROM_ROW "' AS BLOB), CAST('%lld' AS BLOB)); "
-        "UPDATE meta SET revision = %lld, compact_revision = %lld, compact_progress = 0",
-        s->has_checksums ? "DELETE FROM history_rows; DELETE FROM history_tails" : "DELETE FROM history",
-        (long long)revision + 1, (long long)revision, (long long)revision);
     vfs_file_close(&s->file);
-    int rc = sql == NULL ? SQLITE_NOMEM : copy_connect(s);
-    rc = rc == SQLITE_OK ? kv_rows_add_function(s->copy) : rc;
-    rc = rc == SQLITE_OK ? sqlite3_exec(s->copy, sql, NULL, NULL, NULL) : rc;
-    sqlite3_free(sql);
-    for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(inserts); i++) {
-        sql = sqlite3_mprintf("%s%s%s", inserts[i].begin, s->has_checksums ? inserts[i].checksum : "", inserts[i].end);
-        rc = sql == NULL ? SQLITE_NOMEM : sqlite3_prepare_v2(s->copy, sql, -1, &s->inserts[i], NULL);
-        sqlite3_free(sql);
+    int rc = copy_connect(s);
+    if (rc != SQLITE_OK) {
+        return rc;
     }
-    return rc;
+    rc = kv_fill_begin(&s->fill, s->copy, s->has_checksums);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = sqlite3_exec(s->copy, remove_history, NULL, NULL, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    return sqlite3_exec(s->copy, "DELETE FROM current;" REMOVE_ROWS_OF_GROUP, NULL, NULL, NULL);
 }
 
-void kv_fill_bind(sqlite3_stmt *insert, const struct key_value *pair)
+static int fill_end(struct kv_snapshot *s)
 {
-    db_bind_u64(insert, 1, change_id(pair->mod_revision, 0));
-    db_bind_blob(insert, 2, pair->key);
-    db_bind_i64(insert, 3, pair->create_revision);
-    db_bind_i64(insert, 4, pair->version);
-    db_bind_i64(insert, 5, pair->lease);
-}
-
-static int fill_pair(struct kv_snapshot *s, const struct key_value *pair)
-{
-    int rc = SQLITE_OK;
-    db_bind_blob(s->inserts[0], 6, pair->value);
-    for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(s->inserts); i++) {
-        sqlite3_stmt *insert = s->inserts[i];
-        kv_fill_bind(insert, pair);
-        (void)sqlite3_step(insert);
-        rc = sqlite3_reset(insert);
+    int rc = kv_fill_missing_leases(&s->fill, KV_FILL_ENDED_TTL_S, &s->facts.unknown_leases);
+    if (rc != SQLITE_OK) {
+        return rc;
     }
-    s->facts.unknown_leases += (uint64_t)sqlite3_changes(s->copy); /* of the last insert */
-    return rc;
+    rc = kv_fill_events_after(&s->fill, s->facts.revision);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = kv_fill_commit(&s->fill, s->facts.revision, s->facts.revision);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    return sqlite3_exec(s->copy, "PRAGMA incremental_vacuum", NULL, NULL, NULL);
 }
 
 enum err kv_snapshot_fill(struct kv_snapshot *s, const struct result *part)
@@ -348,13 +335,7 @@ enum err kv_snapshot_fill(struct kv_snapshot *s, const struct result *part)
     errno = 0;
     int rc = s->copy == NULL ? fill_begin(s, part->revision) : SQLITE_OK;
     for (size_t i = 0; rc == SQLITE_OK && i < part->kv_count; i++) {
-        rc = fill_pair(s, &part->kvs[i]);
-    }
-    if (rc == SQLITE_OK && !part->partial && s->has_checksums) {
-        rc = sqlite3_exec(s->copy, "UPDATE meta SET lacks_checksums = 0;" KV_RENEW_CHECKSUMS, NULL, NULL, NULL);
-    }
-    if (rc == SQLITE_OK && !part->partial) {
-        rc = sqlite3_exec(s->copy, "COMMIT; PRAGMA incremental_vacuum", NULL, NULL, NULL);
+        rc = kv_fill_add(&s->fill, &part->kvs[i]);
     }
     if (rc != SQLITE_OK) {
         return copy_error(rc);
@@ -362,8 +343,15 @@ enum err kv_snapshot_fill(struct kv_snapshot *s, const struct result *part)
     if (part->partial) {
         return sync_some(s, (uint32_t)(part->bytes / DB_PAGE_BYTES));
     }
+    error = copy_error(fill_end(s));
+    if (error != OK) {
+        return error;
+    }
     error = end_writing(s);
-    return error == OK ? complete(s) : error;
+    if (error != OK) {
+        return error;
+    }
+    return complete(s);
 }
 
 /* ---- the complete copy --------------------------------------------------------------------------- */

@@ -401,7 +401,7 @@ static enum err write_system(struct kv_writer *w, const struct kv_batch *batch)
         const union kv_cell cells[] = {{.bytes = name}, {.bytes = value}};
         db_bind_blob(w->system_delete, 1, name);
         error = replace_counted(&w->system, w->system_delete, removed ? NULL : cells, &w->meta.state.system_count);
-        if (error == OK && !removed && view_equal(name, view_of_text("map"))) {
+        if (error == OK && !removed && view_equal(name, view_of_text(KV_MAP_ROW))) {
             error = kv_partitions_write(&w->db, &w->partition_write, value);
         }
     }
@@ -495,6 +495,21 @@ enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
     }
     enum err lowered = db_set_cache(&w->db, kept_kib);
     return error != OK ? error : lowered;
+}
+
+enum err kv_writer_write_once(const char *data_dir, uint32_t group, uint64_t generation, const struct kv_batch *batch,
+                              struct problem *problem)
+{
+    struct kv_writer *w = NULL;
+    struct kv_meta *meta = mem_zalloc(sizeof(*meta));
+    enum err error = kv_writer_open(data_dir, group, generation, &w, meta, problem);
+    mem_free(meta);
+    if (error != OK) {
+        return error;
+    }
+    error = kv_writer_write(w, batch);
+    kv_writer_close(&w);
+    return error;
 }
 
 bool kv_writer_postpones_checkpoint(const struct kv_writer *w)
