@@ -18,11 +18,8 @@
 #ifndef HOLDFAST_RECOVER_H
 #define HOLDFAST_RECOVER_H
 
+#include "data_dir.h"
 #include "log_db.h"
-
-/* What holdfast-etcd keeps in a data directory. A restore leaves both alone. */
-#define DROPIN_CONFIG_NAME "from-etcd.conf"
-#define DROPIN_KEPT        "etcd-before-move"
 
 struct recover;
 
@@ -37,18 +34,6 @@ struct recover_found {
     struct configuration configuration;          /* the newest one in the log */
     size_t own_index;                            /* index of this node in the configuration */
 };
-
-/*
- * Locks data_dir/holdfast.lock for the life of the process. make: create the directory if its parent exists.
- * From then on, other users have no access to files that the process creates, nor to the databases.
- *
- * problem  on error: one sentence
- *
- * ERR_BUSY_FILE: another process has the lock; ERR_IO.
- */
-MUST_USE enum err data_dir_take(const char *data_dir, bool make, struct problem *problem);
-/* ERR_INVALID: the directory has the data of etcd, and none of holdfast. */
-MUST_USE enum err data_dir_check_origin(const char *data_dir, struct problem *problem);
 
 /*
  * Reads the data directory.

@@ -31,7 +31,7 @@
 #include "node/service/audit_actor.h"
 #include "node/service/password_actor.h"
 #include "node/multi/multi_actor.h"
-#include "recover.h"
+#include "data_dir.h"
 #include "store/writeback.h"
 #include "usage/holdfastd.h"
 

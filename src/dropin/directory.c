@@ -9,7 +9,7 @@
 #include "dropin/dropin_internal.h"
 
 #include "config/config_internal.h"
-#include "recover.h"
+#include "data_dir.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 /* help.c: the texts of holdfast-etcd's --help and manual page. */
 #include "dropin/dropin_internal.h"
 
-#include "recover.h"
+#include "data_dir.h"
 
 static const struct usage_exit exits[] = {
     {EXIT_CODE_FAILURE, "the data directory cannot be written, or holdfastd cannot be run"},

@@ -6,7 +6,7 @@
  * which process holds it. Closing any descriptor of the file would release the lock, so the file is opened once and
  * never closed (trap 57 is the same rule for database files).
  */
-#include "recover.h"
+#include "data_dir.h"
 
 #include "host_files.h"
 
@@ -22,7 +22,6 @@
 #define LOCK_FILE_MODE 0640
 #define FILES_UMASK    0027 /* the files have all keys, and the hashes of passwords */
 #define LOCK_PATH_MAX  4096
-#define LOCK           "holdfast.lock"
 
 static bool has(const char *data_dir, const char *name)
 {
@@ -66,7 +65,7 @@ static bool make_directory(const char *data_dir)
     if (!made && errno != EEXIST) {
         return false;
     }
-    if (has(data_dir, LOCK)) {
+    if (has(data_dir, DATA_DIR_LOCK)) {
         return true;
     }
     int fd = openat(AT_FDCWD, data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC | (made ? O_NOFOLLOW : 0));
@@ -140,7 +139,7 @@ enum err data_dir_take(const char *data_dir, bool make, struct problem *problem)
         return ERR_IO;
     }
     char path[LOCK_PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/" LOCK, data_dir);
+    (void)snprintf(path, sizeof(path), "%s/" DATA_DIR_LOCK, data_dir);
     int flags = O_RDWR | O_CLOEXEC | (make ? O_CREAT : 0);
     int fd = openat(AT_FDCWD, path, flags, LOCK_FILE_MODE);
     if (fd < 0) {

@@ -251,27 +251,6 @@ static void log_upgrade(const struct db *db, int from)
     }
 }
 
-static enum err run_upgrades(struct db *db, int from, int to)
-{
-    char number[64];
-    (void)snprintf(number, sizeof(number), "PRAGMA user_version=%d", to);
-    enum err error = OK;
-    for (int at = from; error == OK && at < to; at++) {
-        error = db_execute(db, db->settings.upgrades[at - 1]);
-    }
-    return error == OK ? db_execute(db, number) : error;
-}
-
-/* One transaction: after a crash the file has the old format or the new one. */
-static enum err upgrade(struct db *db, int format)
-{
-    enum err error = db_execute(db, "BEGIN IMMEDIATE");
-    if (error == OK) {
-        error = run_upgrades(db, format, db->settings.first_format);
-    }
-    return error == OK ? db_execute(db, "COMMIT") : error;
-}
-
 enum err db_raise_format(struct db *db, int format)
 {
     ASSERT(db->in_transaction);
@@ -279,11 +258,20 @@ enum err db_raise_format(struct db *db, int format)
     if (format <= db->format) {
         return OK;
     }
-    enum err error = run_upgrades(db, db->format, format);
-    if (error == OK) {
-        db->format = format;
+    for (int at = db->format; at < format; at++) {
+        enum err error = db_execute(db, db->settings.upgrades[at - db->settings.first_format]);
+        if (error != OK) {
+            return error;
+        }
     }
-    return error;
+    char number[64];
+    (void)snprintf(number, sizeof(number), "PRAGMA user_version=%d", format);
+    enum err error = db_execute(db, number);
+    if (error != OK) {
+        return error;
+    }
+    db->format = format;
+    return OK;
 }
 
 static enum err check_format(struct db *db, bool *empty, int *found, struct problem *problem)
@@ -306,7 +294,7 @@ static enum err check_format(struct db *db, bool *empty, int *found, struct prob
     if (*empty && s->schema != NULL) {
         return OK;
     }
-    if (application_id != s->application_id || format <= 0) {
+    if (application_id != s->application_id || format < s->first_format) {
         problem_set(problem, "%s is not a holdfast file of this kind; move it out of the data directory", s->path);
         return db_damaged(db, "it is not a holdfast file of this kind");
     }
@@ -367,29 +355,24 @@ static enum err set_up(struct db *db, bool *created, struct problem *problem)
     }
     if (empty) {
         error = db_execute(db, "PRAGMA page_size=4096; PRAGMA auto_vacuum=INCREMENTAL;");
+        if (error != OK) {
+            return error;
+        }
     }
-    if (error == OK) {
-        error = switch_to_wal(db, problem);
+    error = switch_to_wal(db, problem);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        (void)snprintf(pragmas, sizeof(pragmas),
-                       "PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0; PRAGMA cache_spill=OFF;"
-                       "PRAGMA secure_delete=OFF; PRAGMA journal_size_limit=%d;",
-                       db->settings.keep_bytes);
-        error = db_execute(db, pragmas);
+    (void)snprintf(pragmas, sizeof(pragmas),
+                   "PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0; PRAGMA cache_spill=OFF;"
+                   "PRAGMA secure_delete=OFF; PRAGMA journal_size_limit=%d;",
+                   db->settings.keep_bytes);
+    error = db_execute(db, pragmas);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK && empty) {
-        error = create_tables(db);
-    }
-    if (error == OK && format < db->settings.first_format) {
-        error = upgrade(db, format);
-        db->format = db->settings.first_format;
-    }
-    if (error == OK) {
-        log_upgrade(db, format);
-        *created = empty;
-    }
-    return error;
+    *created = empty;
+    return empty ? create_tables(db) : OK;
 }
 
 static enum err prepare_own(struct db *db)
@@ -425,6 +408,7 @@ static int on_commit(void *context, sqlite3 *handle, const char *name, int frame
 
 enum err db_open(struct db *db, const struct db_settings *settings, bool *created, struct problem *problem)
 {
+    ASSERT(settings->first_format > 0 && settings->first_format <= settings->format);
     memset(db, 0, sizeof(*db));
     db->settings = *settings;
     db->path = mem_strdup(settings->path);

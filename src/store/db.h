@@ -60,8 +60,8 @@ struct db_settings {
     int application_id;
     int format;         /* newest PRAGMA user_version this program understands */
     const char *schema; /* creates an empty file's tables; NULL for a read-only connection */
-    int first_format;   /* a new file gets this format, an older one is upgraded to it; db_raise_format goes further */
-    /* upgrades[n - 1] brings a file from format n to format n + 1. There are format - 1 of them; NULL if none. */
+    int first_format;   /* a new file gets this format, and an older one is refused; db_raise_format goes further */
+    /* upgrades[n] brings a file from the format first_format + n to the next one. NULL for a read-only connection. */
     const char *const *upgrades;
     int cache_kib;
     int busy_timeout_ms;  /* how long to wait for another program's write lock */
@@ -115,7 +115,7 @@ struct db {
 
 /*
  * Opens the file for writing, or only for reading when settings->schema is NULL. Creates its tables if it is empty
- * (*created). A file older than settings->first_format is upgraded to that format in one transaction.
+ * (*created).
  *
  * problem  out on error: one sentence for the operator
  *

@@ -219,6 +219,27 @@ enum err vfs_file_rewrite(const char *path)
     return error;
 }
 
+enum err vfs_file_store(const char *path, struct view bytes)
+{
+    struct vfs_file *file = NULL;
+    enum err error = vfs_file_open_write(path, &file);
+    if (error != OK) {
+        return error;
+    }
+    error = vfs_file_write(file, 0, bytes.data, bytes.size);
+    if (error != OK) {
+        goto out;
+    }
+    error = vfs_file_truncate(file, bytes.size);
+    if (error != OK) {
+        goto out;
+    }
+    error = vfs_file_sync(file);
+out:
+    vfs_file_close(&file);
+    return error;
+}
+
 uint64_t vfs_time_s(void)
 {
     const sqlite3_int64 ms_until_1970 = INT64_C(210866760000000); /* SQLite counts Julian days */

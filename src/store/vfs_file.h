@@ -41,6 +41,8 @@ MUST_USE enum err vfs_file_remove(const char *path);
 /* Writes the file's bytes again, so that the next sync takes all of them to the disk. A missing file is no error. ERR_IO,
  * ERR_DISK_FULL. */
 MUST_USE enum err vfs_file_rewrite(const char *path);
+/* Makes these bytes the contents of the file, durably. A missing file is created. ERR_IO, ERR_DISK_FULL. */
+MUST_USE enum err vfs_file_store(const char *path, struct view bytes);
 /* fdatasync. ERR_IO */
 MUST_USE enum err vfs_file_sync(struct vfs_file *file);
 

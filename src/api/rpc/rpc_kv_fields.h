@@ -33,4 +33,15 @@ uint8_t *rpc_header_put(uint8_t *out, const struct response_header *header);
 size_t rpc_key_value_size(const struct key_value *kv);
 uint8_t *rpc_key_value_put(uint8_t *out, unsigned field, const struct key_value *kv);
 
+/* Writes a KeyValue without a tag and a length before it. That takes rpc_key_value_size bytes. */
+static inline uint8_t *rpc_key_value_fields_put(uint8_t *out, const struct key_value *kv)
+{
+    out = proto_bytes_put(out, KEY_VALUE_KEY, kv->key);
+    out = proto_uint_put(out, KEY_VALUE_CREATE_REVISION, (uint64_t)kv->create_revision);
+    out = proto_uint_put(out, KEY_VALUE_MOD_REVISION, (uint64_t)kv->mod_revision);
+    out = proto_uint_put(out, KEY_VALUE_VERSION, (uint64_t)kv->version);
+    out = proto_bytes_put(out, KEY_VALUE_VALUE, kv->value);
+    return proto_uint_put(out, KEY_VALUE_LEASE, (uint64_t)kv->lease);
+}
+
 #endif

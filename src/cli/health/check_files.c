@@ -6,7 +6,8 @@
 
 #include "kv_check.h"
 #include "kv_table.h"
-#include "recover.h"
+#include "log_db.h"
+#include "data_dir.h"
 #include "cli/output/progress.h"
 
 #include <dirent.h>

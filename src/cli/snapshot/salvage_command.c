@@ -4,7 +4,7 @@
 #include "cli/output/listing.h"
 
 #include "base/sha256.h"
-#include "recover.h"
+#include "data_dir.h"
 #include "salvage.h"
 #include "store/host_files.h"
 

@@ -59,6 +59,11 @@ static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES],
         return ERR_INVALID;
     }
     uint32_t format = big_endian(header + HEADER_FORMAT);
+    if (format < DB_FORMAT_0_1) {
+        problem_set(problem, "%s is not a backup: it has format %" PRIu32 ", which no release of holdfast wrote",
+                    b->path, format);
+        return ERR_INVALID;
+    }
     if (format > KV_DB_FORMAT) {
         problem_set(problem,
                     "%s was written by a newer holdfast: it has format %" PRIu32
@@ -218,50 +223,54 @@ static enum err read_partitions(struct backup *b)
     return error;
 }
 
+/* A file has the table `system` since format 4. */
+static enum err read_system(struct backup *b)
+{
+    uint64_t tables = 0, rows_of_a_group = 0;
+    enum err error =
+        number_of(b, "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'system'", &tables);
+    if (error != OK || tables == 0) {
+        return error;
+    }
+    error = read_partitions(b);
+    if (error != OK) {
+        return error;
+    }
+    error = number_of(
+        b, "SELECT count(*) FROM system WHERE CAST(name AS TEXT) IN ('" KV_RANGES_ROW "', '" KV_BOUND_ROW "')",
+        &rows_of_a_group);
+    b->facts.partial = rows_of_a_group != 0;
+    return error;
+}
+
 static enum err read_facts(struct backup *b)
 {
     struct backup_facts *f = &b->facts;
-    uint64_t revision = 0;
-    uint64_t compacted = 0;
-    uint64_t has_leases = 0; /* tables since format 2 */
-    uint64_t has_system = 0; /* since format 4 */
-    enum err error = number_of(b, "SELECT revision FROM meta", &revision);
-    if (error == OK) {
-        error = number_of(b, "SELECT compact_revision FROM meta", &compacted);
+    uint64_t revision = 0, compacted = 0;
+    const struct {
+        const char *sql;
+        uint64_t *out;
+    } numbers[] = {
+        {"SELECT revision FROM meta", &revision},
+        {"SELECT compact_revision FROM meta", &compacted},
+        {"SELECT cluster_id FROM meta", &f->cluster_id},
+        {"SELECT count(*) FROM current WHERE deleted = 0", &f->key_count},
+        {"SELECT count(*) FROM leases", &f->lease_count},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) {
+        enum err error = number_of(b, numbers[i].sql, numbers[i].out);
+        if (error != OK) {
+            return error;
+        }
     }
-    if (error == OK) {
-        error = number_of(b, "SELECT cluster_id FROM meta", &f->cluster_id);
-    }
-    if (error == OK) {
-        error = number_of(b, "SELECT count(*) FROM current WHERE deleted = 0", &f->key_count);
-    }
-    if (error == OK) {
-        error =
-            number_of(b, "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'leases'", &has_leases);
-    }
-    if (error == OK && has_leases != 0) {
-        error = number_of(b, "SELECT count(*) FROM leases", &f->lease_count);
-    }
-    if (error == OK) {
-        error = text_of(b, "SELECT group_concat(name, ', ') FROM (SELECT name FROM members ORDER BY name)", f->members,
-                        sizeof(f->members));
-    }
-    if (error == OK) {
-        error =
-            number_of(b, "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'system'", &has_system);
-    }
-    if (error == OK && has_system != 0) {
-        error = read_partitions(b);
-    }
-    if (error == OK && has_system != 0) {
-        error = number_of(
-            b, "SELECT count(*) FROM system WHERE CAST(name AS TEXT) IN ('" KV_RANGES_ROW "', '" KV_BOUND_ROW "')",
-            &has_system);
-    }
-    f->partial = has_system != 0;
     f->revision = (int64_t)revision;
     f->compact_revision = (int64_t)compacted;
-    return error;
+    enum err error = text_of(b, "SELECT group_concat(name, ', ') FROM (SELECT name FROM members ORDER BY name)",
+                             f->members, sizeof(f->members));
+    if (error != OK) {
+        return error;
+    }
+    return read_system(b);
 }
 
 static enum err scan_rows(struct backup *b, struct problem *problem)
@@ -360,27 +369,43 @@ static enum err open_file(struct backup *b, const char *path, struct problem *pr
     return error == OK ? check_length(b, size, problem) : error;
 }
 
+static enum err open_and_check(struct backup *b, const char *path, struct problem *problem)
+{
+    bool checks_all = !b->facts.own;
+    enum err error = open_file(b, path, problem);
+    if (error != OK) {
+        return error;
+    }
+    if (checks_all) {
+        error = check_digest(b, problem);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = open_database(b, problem);
+    if (error != OK) {
+        return error;
+    }
+    if (checks_all) {
+        error = check_content(b, problem);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = read_facts(b);
+    if (error != OK) {
+        problem_set(problem, "%s is damaged: %s", b->path, sqlite3_errmsg(b->db.handle));
+        return error;
+    }
+    return checks_all ? scan_rows(b, problem) : OK;
+}
+
 static enum err open_backup(const char *path, bool own, struct backup **out, struct problem *problem)
 {
     struct backup *b = mem_zalloc(sizeof(*b));
     problem->text[0] = '\0';
-    enum err error = open_file(b, path, problem);
     b->facts.own = own;
-    if (error == OK && !own) {
-        error = check_digest(b, problem);
-    }
-    if (error == OK) {
-        error = open_database(b, problem);
-    }
-    if (error == OK && !own) {
-        error = check_content(b, problem);
-    }
-    if (error == OK && (error = read_facts(b)) != OK) {
-        problem_set(problem, "%s is damaged: %s", b->path, sqlite3_errmsg(b->db.handle));
-    }
-    if (error == OK && !own && b->db.format >= DB_FORMAT_0_1) {
-        error = scan_rows(b, problem);
-    }
+    enum err error = open_and_check(b, path, problem);
     if (error != OK) {
         backup_close(&b);
         return error;

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * etcd_file.h: reads and writes the database of etcd 3.4 to 3.7. A snapshot is that database (bolt.h), and then its SHA-256.
- * Numbers are big-endian. Braces show the fields of a protobuf message.
+ * Numbers are big-endian. etcd_fields.h has the fields of the protobuf messages. The buckets, with their keys and values:
  *
- *   alarm      key {1 member, 2 type}
+ *   alarm      the key is a message with the member and the type of the alarm
  *   auth       authEnabled: one byte; authRevision: u64
- *   authRoles  name: {1 name, 2 permissions {1 type, 2 key, 3 range_end}}
- *   authUsers  name: {1 name, 2 hash of the password, 3 roles, 4 {1 no_password}}
+ *   authRoles  name: a message with the name and the permissions
+ *   authUsers  name: a message with the name, the hash of the password, the roles and the options
  *   key        revision i64, "_", sub i64, and "t" for a deletion: mvccpb.KeyValue. An empty value only raises the revision
- *   lease      id i64: {1 id, 2 TTL}
+ *   lease      id i64: a message with the id and the TTL
  *   meta       scheduledCompactRev, finishedCompactRev: as a key of `key`; consistent_index: u64; storageVersion: text, since 3.6
  *
  * The other buckets describe the members, which a restore replaces.

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * etcd_log.c: see etcd_log.h. A file is a series of frames, and then zeros. A frame is a little-endian u64 with the size in its lower
- * 56 bits, a record, and padding to a multiple of 8 bytes. These are the protobuf messages:
- *
- *   record    {1 type, 2 CRC, 3 an entry or a snapshot, among others}
- *   entry     {1 type, 2 term, 3 index, 4 request}. It replaces the entries from its index on
- *   snapshot  {1 index}
+ * 56 bits, a record, and padding to a multiple of 8 bytes. A record is a protobuf message. Its data is another message: an
+ * entry, a snapshot, or one that does not matter here. An entry replaces the entries from its index on.
  */
 #include "etcd_log.h"
 
@@ -23,9 +20,13 @@
 
 #define RECORD_BYTES_MAX (UINT64_C(64) << 20)
 #define SIZE_MASK        ((UINT64_C(1) << 56) - 1)
-#define RECORD_ENTRY     2
-#define RECORD_SNAPSHOT  5
-#define ENTRY_NORMAL     0
+
+/* The field numbers of the messages, and the values of their types. */
+enum { RECORD_TYPE = 1, RECORD_CRC, RECORD_DATA };
+enum { ETCD_ENTRY_TYPE = 1, ETCD_ENTRY_TERM, ETCD_ENTRY_INDEX, ETCD_ENTRY_REQUEST };
+enum { SNAPSHOT_INDEX = 1 };
+enum { RECORD_IS_ENTRY = 2, RECORD_IS_SNAPSHOT = 5 };
+enum { ETCD_ENTRY_IS_NORMAL = 0 };
 
 static void note_write(struct etcd_log *log, uint64_t index)
 {
@@ -73,16 +74,19 @@ static bool take_record(struct etcd_log *log, struct view bytes)
     if (!fields_read(bytes, "nnb", &record)) {
         return false;
     }
-    if (record.numbers[1] == RECORD_SNAPSHOT) { /* the leader may have sent a database that is not in place yet */
-        if (!fields_read(record.bytes[3], "n", &f)) {
+    if (record.numbers[RECORD_TYPE] == RECORD_IS_SNAPSHOT) {
+        /* The leader may have sent a database that is not in place yet. */
+        if (!fields_read(record.bytes[RECORD_DATA], "n", &f)) {
             return false;
         }
-        note_write(log, (uint64_t)f.numbers[1]);
-    } else if (record.numbers[1] == RECORD_ENTRY) {
-        if (!fields_read(record.bytes[3], "nnnb", &f)) {
+        note_write(log, (uint64_t)f.numbers[SNAPSHOT_INDEX]);
+    } else if (record.numbers[RECORD_TYPE] == RECORD_IS_ENTRY) {
+        if (!fields_read(record.bytes[RECORD_DATA], "nnnb", &f)) {
             return false;
         }
-        take_entry(log, (uint64_t)f.numbers[3], f.numbers[1] == ENTRY_NORMAL ? f.bytes[4] : (struct view){0});
+        bool has_request = f.numbers[ETCD_ENTRY_TYPE] == ETCD_ENTRY_IS_NORMAL;
+        take_entry(log, (uint64_t)f.numbers[ETCD_ENTRY_INDEX],
+                   has_request ? f.bytes[ETCD_ENTRY_REQUEST] : (struct view){0});
     }
     return true;
 }

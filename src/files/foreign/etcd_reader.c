@@ -2,7 +2,9 @@
 /* etcd_reader.c: see etcd_file.h. A function returns ERR_MALFORMED for a row that it cannot read, and take_pair names that row. */
 #include "etcd_file.h"
 
+#include "api/rpc/rpc_kv_fields.h"
 #include "bolt.h"
+#include "etcd_fields.h"
 #include "etcd_users.h"
 #include "fields.h"
 
@@ -55,15 +57,15 @@ static enum err take_change(struct reading *r, struct view key, struct view valu
     if (value.size == 0) {
         return OK;
     }
-    c.pair.key = f.bytes[1];
+    c.pair.key = f.bytes[KEY_VALUE_KEY];
     if (!c.deleted) {
-        if (f.numbers[3] != c.pair.mod_revision || f.numbers[4] < 1) {
+        if (f.numbers[KEY_VALUE_MOD_REVISION] != c.pair.mod_revision || f.numbers[KEY_VALUE_VERSION] < 1) {
             return ERR_MALFORMED;
         }
-        c.pair.create_revision = f.numbers[2];
-        c.pair.version = f.numbers[4];
-        c.pair.value = f.bytes[5];
-        c.pair.lease = f.numbers[6];
+        c.pair.create_revision = f.numbers[KEY_VALUE_CREATE_REVISION];
+        c.pair.version = f.numbers[KEY_VALUE_VERSION];
+        c.pair.value = f.bytes[KEY_VALUE_VALUE];
+        c.pair.lease = f.numbers[KEY_VALUE_LEASE];
     }
     return r->sink->change(r->sink, &c);
 }
@@ -72,10 +74,10 @@ static enum err take_lease(struct reading *r, struct view key, struct view value
 {
     uint64_t id = 0;
     struct fields f;
-    if (!read_number(key, &id) || !fields_read(value, "nn", &f) || id == 0 || (int64_t)id != f.numbers[1]) {
+    if (!read_number(key, &id) || !fields_read(value, "nn", &f) || id == 0 || (int64_t)id != f.numbers[ETCD_LEASE_ID]) {
         return ERR_MALFORMED;
     }
-    return r->sink->lease(r->sink, f.numbers[1], MAX(f.numbers[2], INT64_C(1)));
+    return r->sink->lease(r->sink, f.numbers[ETCD_LEASE_ID], MAX(f.numbers[ETCD_LEASE_TTL], INT64_C(1)));
 }
 
 static enum err take_meta(struct reading *r, struct view key, struct view value)
@@ -115,7 +117,7 @@ static enum err take_alarm(struct reading *r, struct view key)
     if (!fields_read(key, "nn", &f)) {
         return ERR_MALFORMED;
     }
-    if (f.numbers[2] == ALARM_CORRUPT) {
+    if (f.numbers[ETCD_ALARM_TYPE] == ALARM_CORRUPT) {
         r->sink->warn(
             r->sink, "etcd has the alarm CORRUPT, so its members differ; make sure that this file is from a sound one");
     }

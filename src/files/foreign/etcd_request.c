@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * etcd_request.c: see etcd_request.h. A request has a header {2 user}, and one field whose number is the operation. That field is a
- * message of rpc.proto. Requests of the v2 API have no header.
+ * etcd_request.c: see etcd_request.h. A request is a protobuf message with a header, and one field whose number is the
+ * operation. That field is a message of rpc.proto. Requests of the v2 API have no header.
  */
 #include "etcd_request.h"
 
@@ -9,9 +9,36 @@
 #include "api/rpc/rpc_lease.h"
 #include "fields.h"
 
-#define REQUEST_HEADER 100
+/* The field numbers of a request. Operations that are not listed change no keys, leases or users. */
+enum {
+    REQUEST_PUT = 4,
+    REQUEST_DELETE_RANGE = 5,
+    REQUEST_TXN = 6,
+    REQUEST_LEASE_GRANT = 8,
+    REQUEST_LEASE_REVOKE = 9,
+    REQUEST_HEADER = 100,
+    REQUEST_AUTH_ENABLE = 1000,
+    REQUEST_AUTH_DISABLE = 1011,
+    REQUEST_USER_ADD = 1100,
+    REQUEST_USER_DELETE = 1101,
+    REQUEST_USER_CHANGE_PASSWORD = 1103,
+    REQUEST_USER_GRANT_ROLE = 1104,
+    REQUEST_USER_REVOKE_ROLE = 1105,
+    REQUEST_ROLE_ADD = 1200,
+    REQUEST_ROLE_DELETE = 1201,
+    REQUEST_ROLE_GRANT_PERMISSION = 1203,
+    REQUEST_ROLE_REVOKE_PERMISSION = 1204,
+};
 
-/* Only a range without keys gives ERR_NOT_FOUND. */
+/* The field numbers of the messages in it. */
+enum { HEADER_ID = 1, HEADER_USER };
+enum { PUT_KEY = 1, PUT_VALUE, PUT_LEASE };
+enum { DELETE_KEY = 1, DELETE_RANGE_END };
+enum { GRANT_TTL = 1, GRANT_ID };
+enum { REVOKE_ID = 1 };
+enum { ADD_NAME = 1 }; /* of a user or a role */
+
+/* Finds the first key of a range. ERR_NOT_FOUND proves that the range has no keys; other errors prove nothing. */
 static enum err find_in_range(const struct etcd_state *s, struct view key, struct view end, struct key_value *out)
 {
     enum err error = s->first_key(s->context, key, out);
@@ -25,7 +52,8 @@ static bool deletes_nothing(const struct etcd_state *s, struct view message)
 {
     struct fields f;
     struct key_value pair;
-    return fields_read(message, "bb", &f) && find_in_range(s, f.bytes[1], f.bytes[2], &pair) == ERR_NOT_FOUND;
+    return fields_read(message, "bb", &f) &&
+           find_in_range(s, f.bytes[DELETE_KEY], f.bytes[DELETE_RANGE_END], &pair) == ERR_NOT_FOUND;
 }
 
 /* Clears *holds if the comparison fails. False: it cannot be judged, for example because it covers a range. */
@@ -79,7 +107,7 @@ static bool is_denied(const struct auth *auth, struct view header, struct view k
 {
     struct fields f;
     char name[AUTH_NAME_MAX + 1];
-    if (!auth->enabled || !fields_read(header, "nb", &f) || !auth_name_copy(f.bytes[2], name)) {
+    if (!auth->enabled || !fields_read(header, "nb", &f) || !auth_name_copy(f.bytes[HEADER_USER], name)) {
         return false;
     }
     const struct auth_user *user = auth_user(auth, name);
@@ -91,8 +119,11 @@ static enum etcd_effect by_lease(const struct etcd_state *s, int64_t id, enum et
 {
     int64_t ttl_s = 0;
     enum err error = id == 0 ? ERR_INVALID : s->lease_ttl(s->context, id, &ttl_s);
+    if (error == ERR_NOT_FOUND) {
+        return absent;
+    }
     bool is_real = error == OK && ttl_s < RPC_LEASE_TTL_MAX_S; /* import.c gives that TTL to leases that etcd lacks */
-    return error == ERR_NOT_FOUND ? absent : is_real ? present : ETCD_MAY_WRITE;
+    return is_real ? present : ETCD_MAY_WRITE;
 }
 
 static enum etcd_effect none_if(bool proven)
@@ -106,40 +137,42 @@ static enum etcd_effect effect_of(const struct etcd_state *s, struct view header
     struct fields f;
     char name[AUTH_NAME_MAX + 1];
     switch (operation) {
-    case 4: /* put */
+    case REQUEST_PUT:
         if (!fields_read(message, "bbn", &f)) {
             return ETCD_MAY_WRITE;
         }
-        *lease = f.numbers[3];
-        return is_denied(s->auth, header, f.bytes[1]) ? ETCD_NO_EFFECT
-                                                      : by_lease(s, *lease, ETCD_MAY_WRITE, ETCD_NEEDS_LEASE);
-    case 5:
+        *lease = f.numbers[PUT_LEASE];
+        if (is_denied(s->auth, header, f.bytes[PUT_KEY])) {
+            return ETCD_NO_EFFECT;
+        }
+        return by_lease(s, *lease, ETCD_MAY_WRITE, ETCD_NEEDS_LEASE);
+    case REQUEST_DELETE_RANGE:
         return none_if(deletes_nothing(s, message));
-    case 6:
+    case REQUEST_TXN:
         return none_if(txn_writes_nothing(s, message));
-    case 8:
-        *lease = fields_read(message, "nn", &f) ? f.numbers[2] : 0;
+    case REQUEST_LEASE_GRANT:
+        *lease = fields_read(message, "nn", &f) ? f.numbers[GRANT_ID] : 0;
         return by_lease(s, *lease, ETCD_NO_EFFECT, ETCD_GRANTS);
-    case 9:
-        *lease = fields_read(message, "n", &f) ? f.numbers[1] : 0;
+    case REQUEST_LEASE_REVOKE:
+        *lease = fields_read(message, "n", &f) ? f.numbers[REVOKE_ID] : 0;
         return by_lease(s, *lease, ETCD_MAY_WRITE, ETCD_REVOKES);
-    case 1000: /* turn authentication on */
+    case REQUEST_AUTH_ENABLE:
         return none_if(s->auth->enabled);
-    case 1011: /* turn it off */
+    case REQUEST_AUTH_DISABLE:
         return none_if(!s->auth->enabled);
-    case 1100: /* add a user */
-        return none_if(fields_read(message, "b", &f) && auth_name_copy(f.bytes[1], name) &&
+    case REQUEST_USER_ADD:
+        return none_if(fields_read(message, "b", &f) && auth_name_copy(f.bytes[ADD_NAME], name) &&
                        auth_user(s->auth, name) != NULL);
-    case 1200: /* add a role */
-        return none_if(fields_read(message, "b", &f) && auth_name_copy(f.bytes[1], name) &&
+    case REQUEST_ROLE_ADD:
+        return none_if(fields_read(message, "b", &f) && auth_name_copy(f.bytes[ADD_NAME], name) &&
                        auth_role(s->auth, name) != NULL);
-    case 1101: /* delete or change a user */
-    case 1103:
-    case 1104:
-    case 1105:
-    case 1201: /* delete or change a role */
-    case 1203:
-    case 1204:
+    case REQUEST_USER_DELETE:
+    case REQUEST_USER_CHANGE_PASSWORD:
+    case REQUEST_USER_GRANT_ROLE:
+    case REQUEST_USER_REVOKE_ROLE:
+    case REQUEST_ROLE_DELETE:
+    case REQUEST_ROLE_GRANT_PERMISSION:
+    case REQUEST_ROLE_REVOKE_PERMISSION:
         return ETCD_MAY_WRITE;
     default:
         return ETCD_NO_EFFECT;

@@ -5,6 +5,7 @@
 #include "api/rpc/proto.h"
 #include "auth/password.h"
 #include "config.h"
+#include "etcd_fields.h"
 #include "fields.h"
 
 static void write_row(void *context, struct view name, struct view value)
@@ -52,24 +53,31 @@ enum err etcd_users_add_role(struct etcd_users *u, struct view name, struct view
     struct auth_change c = {.kind = AUTH_ROLE_ADD};
     struct proto_reader r = proto_reader_of(message);
     enum err error = copy_name(u, "role", name, c.role);
-    error = error == OK ? apply(u, &c, true) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = apply(u, &c, true);
     if (strcmp(c.role, AUTH_BACKUP) == 0) {
         u->sink->warn(u->sink, "in holdfast the role " AUTH_BACKUP " may read all keys and make backups");
     }
     c.kind = AUTH_ROLE_GRANT;
     while (error == OK && proto_next(&r)) {
         struct fields f;
-        if (r.field != 2) {
+        if (r.field != ETCD_ROLE_PERMISSION) {
             continue;
         }
-        if (!fields_read(proto_bytes(&r), "nbb", &f) || f.numbers[1] < 0 || f.numbers[1] >= AUTH_READ_WRITE) {
+        if (!fields_read(proto_bytes(&r), "nbb", &f)) {
             return ERR_MALFORMED;
         }
-        c.key = f.bytes[2];
-        c.range_end = f.bytes[3];
+        int64_t type = f.numbers[ETCD_PERMISSION_TYPE]; /* one less than the same enum auth_access */
+        if (type < 0 || type >= AUTH_READ_WRITE) {
+            return ERR_MALFORMED;
+        }
+        c.key = f.bytes[ETCD_PERMISSION_KEY];
+        c.range_end = f.bytes[ETCD_PERMISSION_RANGE_END];
         /* etcd may list the same keys twice, and then both permissions count. */
         const struct auth_permission *earlier = auth_role_find(auth_role(u->auth, c.role), c.key, c.range_end);
-        c.access = (enum auth_access)((unsigned)(f.numbers[1] + 1) | (earlier != NULL ? earlier->access : 0));
+        c.access = (enum auth_access)((unsigned)(type + 1) | (earlier != NULL ? earlier->access : 0));
         error = apply(u, &c, true);
     }
     return r.failed ? ERR_MALFORMED : error;
@@ -95,21 +103,39 @@ enum err etcd_users_add_user(struct etcd_users *u, struct view name, struct view
     struct auth_change c = {.kind = AUTH_USER_ADD};
     struct proto_reader r = proto_reader_of(message);
     struct fields f, options;
-    if (!fields_read(message, "bbbb", &f) || !fields_read(f.bytes[4], "n", &options)) {
+    if (!fields_read(message, "bbbb", &f) || !fields_read(f.bytes[ETCD_USER_OPTIONS], "n", &options)) {
         return ERR_MALFORMED;
     }
     enum err error = copy_name(u, "user", name, c.user);
-    error = error == OK && options.numbers[1] == 0 ? copy_hash(u, f.bytes[2], &c) : error;
-    error = error == OK ? apply(u, &c, false) : error;
+    if (error != OK) {
+        return error;
+    }
+    if (options.numbers[ETCD_OPTIONS_NO_PASSWORD] == 0) {
+        error = copy_hash(u, f.bytes[ETCD_USER_HASH], &c);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = apply(u, &c, false);
+    if (error != OK) {
+        return error;
+    }
     c.kind = AUTH_USER_GRANT;
-    while (error == OK && proto_next(&r)) {
-        if (r.field == 3) {
-            error = copy_name(u, "role", r.bytes, c.role);
-            error = error == OK ? apply(u, &c, false) : error;
+    while (proto_next(&r)) {
+        if (r.field != ETCD_USER_ROLE) {
+            continue;
+        }
+        error = copy_name(u, "role", r.bytes, c.role);
+        if (error != OK) {
+            return error;
+        }
+        error = apply(u, &c, false);
+        if (error != OK) {
+            return error;
         }
     }
     c.kind = AUTH_USER_PASSWORD; /* changes nothing, but writes the user's row: once, and not for each role */
-    return error == OK ? apply(u, &c, true) : error;
+    return apply(u, &c, true);
 }
 
 enum err etcd_users_finish(struct etcd_users *u)

@@ -3,9 +3,11 @@
 #include "etcd_file.h"
 
 #include "api/rpc/proto.h"
+#include "api/rpc/rpc_kv_fields.h"
 #include "auth.h"
 #include "base/sha256.h"
 #include "bolt.h"
+#include "etcd_fields.h"
 
 #include <byteswap.h>
 
@@ -71,8 +73,7 @@ static void put_bytes(struct buffer *b, unsigned field, struct view bytes)
 /* Frees the inner message. */
 static void put_message(struct buffer *b, unsigned field, struct buffer *inner)
 {
-    (void)proto_embedded_put(buffer_extend(b, proto_embedded_size(inner->size) - inner->size), field, inner->size);
-    buffer_append(b, inner->data, inner->size);
+    proto_append(b, field, view_of(inner->data, inner->size));
     buffer_free(inner);
 }
 
@@ -97,14 +98,8 @@ static enum err take_change(struct backup_sink *sink, const struct backup_change
     w->next_sub = c->pair.mod_revision == w->last_revision ? w->next_sub : 0; /* etcd counts from 0 */
     w->last_revision = c->pair.mod_revision;
     put_revision(&w->key, c->pair.mod_revision, w->next_sub++);
-    put_bytes(&w->value, 1, c->pair.key);
-    if (!c->deleted) {
-        put_number(&w->value, 2, c->pair.create_revision);
-        put_number(&w->value, 3, c->pair.mod_revision);
-        put_number(&w->value, 4, c->pair.version);
-        put_bytes(&w->value, 5, c->pair.value);
-        put_number(&w->value, 6, c->pair.lease);
-    }
+    const struct key_value pair = c->deleted ? (struct key_value){.key = c->pair.key} : c->pair;
+    (void)rpc_key_value_fields_put(buffer_extend(&w->value, rpc_key_value_size(&pair)), &pair);
     add_row(w, ETCD_KEY, c->deleted ? "t" : "");
     return w->stream->error;
 }
@@ -113,8 +108,8 @@ static enum err take_lease(struct backup_sink *sink, int64_t id, int64_t ttl_s)
 {
     struct writing *w = CONTAINER_OF(sink, struct writing, sink);
     buffer_u64(&w->key, bswap_64((uint64_t)id));
-    put_number(&w->value, 1, id);
-    put_number(&w->value, 2, ttl_s);
+    put_number(&w->value, ETCD_LEASE_ID, id);
+    put_number(&w->value, ETCD_LEASE_TTL, ttl_s);
     add_row(w, ETCD_LEASE, "");
     return w->stream->error;
 }
@@ -126,13 +121,13 @@ static enum err take_row(struct backup_sink *sink, struct view name, struct view
 
 static void add_role(struct writing *w, const struct auth_role *role)
 {
-    put_bytes(&w->value, 1, view_of_text(role->name));
+    put_bytes(&w->value, ETCD_ROLE_NAME, view_of_text(role->name));
     for (size_t i = 0; i < role->count; i++) {
         struct buffer permission = {0};
-        put_number(&permission, 1, (int64_t)role->permissions[i].access - 1);
-        put_bytes(&permission, 2, bytes_view(&role->permissions[i].key));
-        put_bytes(&permission, 3, bytes_view(&role->permissions[i].range_end));
-        put_message(&w->value, 2, &permission);
+        put_number(&permission, ETCD_PERMISSION_TYPE, (int64_t)role->permissions[i].access - 1);
+        put_bytes(&permission, ETCD_PERMISSION_KEY, bytes_view(&role->permissions[i].key));
+        put_bytes(&permission, ETCD_PERMISSION_RANGE_END, bytes_view(&role->permissions[i].range_end));
+        put_message(&w->value, ETCD_ROLE_PERMISSION, &permission);
     }
     add_row(w, ETCD_ROLES, role->name);
 }
@@ -140,13 +135,13 @@ static void add_role(struct writing *w, const struct auth_role *role)
 static void add_user(struct writing *w, const struct auth_user *user)
 {
     struct buffer options = {0};
-    put_bytes(&w->value, 1, view_of_text(user->name));
-    put_bytes(&w->value, 2, view_of_text(user->hash));
+    put_bytes(&w->value, ETCD_USER_NAME, view_of_text(user->name));
+    put_bytes(&w->value, ETCD_USER_HASH, view_of_text(user->hash));
     for (size_t i = 0; i < user->roles.count; i++) {
-        put_bytes(&w->value, 3, view_of_text(user->roles.items[i]));
+        put_bytes(&w->value, ETCD_USER_ROLE, view_of_text(user->roles.items[i]));
     }
-    put_number(&options, 1, user->hash[0] == '\0');
-    put_message(&w->value, 4, &options);
+    put_number(&options, ETCD_OPTIONS_NO_PASSWORD, user->hash[0] == '\0');
+    put_message(&w->value, ETCD_USER_OPTIONS, &options);
     add_row(w, ETCD_USERS, user->name);
 }
 

@@ -19,7 +19,7 @@
 #include "files/backup/backup.h"
 #include "store/host_files.h"
 #include "store/kv/kv_schema.h"
-#include "recover.h"
+#include "data_dir.h"
 #include "restore_folder.h"
 #include "restore_groups.h"
 #include "store/vfs_file.h"
@@ -252,32 +252,49 @@ static enum err check_room(const struct backup *b, const char *data_dir, struct 
     return error;
 }
 
-static enum err make_all(struct backup *b, const struct restore_settings *s, struct restored *out,
-                         struct problem *problem)
+/* Creates raft.db and adapts the copied table. raft.db comes first, because it draws the member id. */
+static enum err make_node(const struct backup *b, const struct restore_settings *s, struct restored *out,
+                          struct problem *problem)
 {
     struct log_db *log = NULL;
     struct log_recovered found = {0};
-    enum err error = restore_folder_begin(s->data_dir);
-    if (error == OK) {
-        error = copy_table(b, s->data_dir);
+    enum err error = open_log(s, &log, &found, problem);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = open_log(s, &log, &found, problem);
+    log_db_identity(log, &out->identity);
+    error = adapt_table(b, s, out->identity.member_id, &out->kv, problem);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        log_db_identity(log, &out->identity);
-        error = adapt_table(b, s, out->identity.member_id, &out->kv, problem);
-    }
-    if (error == OK) {
-        error = begin_log(log, &found, s->cluster_id, &out->kv);
-        out->identity.cluster_id = s->cluster_id;
-    }
+    error = begin_log(log, &found, s->cluster_id, &out->kv);
+    out->identity.cluster_id = s->cluster_id;
+out:
     log_recovered_free(&found);
     log_db_close(&log);
-    if (error == OK) {
-        error = restore_folder_give_to_owner(s->data_dir);
+    return error;
+}
+
+static enum err make_all(struct backup *b, const struct restore_settings *s, struct restored *out,
+                         struct problem *problem)
+{
+    enum err error = restore_folder_begin(s->data_dir);
+    if (error != OK) {
+        return error;
     }
-    return error == OK ? restore_folder_end(s->data_dir) : error;
+    error = copy_table(b, s->data_dir);
+    if (error != OK) {
+        return error;
+    }
+    error = make_node(b, s, out, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = restore_folder_give_to_owner(s->data_dir);
+    if (error != OK) {
+        return error;
+    }
+    return restore_folder_end(s->data_dir);
 }
 
 enum err restore_run(struct backup *b, const struct restore_settings *settings, struct restored *out,
@@ -288,29 +305,31 @@ enum err restore_run(struct backup *b, const struct restore_settings *settings, 
     memset(out, 0, sizeof(*out));
     problem->text[0] = '\0';
     enum err error = restore_check_bump(b, settings->bump_revision, problem);
-    if (error == OK) {
-        error = backup_check_whole(b, problem);
-    }
-    if (error == OK) {
-        error = restore_look(data_dir, problem);
-    }
-    if (error == OK) {
-        error = data_dir_take(data_dir, true, problem);
-    }
-    if (error == OK) { /* check again, now that the lock keeps other processes out */
-        error = restore_folder_check_empty(data_dir, problem);
-    }
-    if (error == OK) {
-        error = check_room(b, data_dir, problem);
-    }
     if (error != OK) {
         return error;
     }
-    error = restore_folder_begin(data_dir); /* so that the next restore accepts what a crash leaves of the old files */
-    error = error == OK ? restore_folder_clear(data_dir) : error;
-    if (error == OK) {
-        error = make_all(b, settings, out, problem);
+    error = backup_check_whole(b, problem);
+    if (error != OK) {
+        return error;
     }
+    error = restore_look(data_dir, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = data_dir_take(data_dir, true, problem);
+    if (error != OK) {
+        return error;
+    }
+    /* check again, now that the lock keeps other processes out */
+    error = restore_folder_check_empty(data_dir, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = check_room(b, data_dir, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = make_all(b, settings, out, problem);
     if (error == OK) {
         return OK;
     }
@@ -318,7 +337,7 @@ enum err restore_run(struct backup *b, const struct restore_settings *settings, 
         problem_set(problem, "%s cannot be restored to %s: %s", b->path, data_dir,
                     error == ERR_CHECKSUM ? "the file changed while it was copied" : err_text(error));
     }
-    if (restore_folder_clear(data_dir) != OK) {
+    if (restore_folder_abandon(data_dir) != OK) {
         log_event(LOG_WARNING, "an interrupted restore is left", "data_dir=\"%s\"", data_dir);
     }
     return error;

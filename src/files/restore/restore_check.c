@@ -5,6 +5,7 @@
  */
 #include "restore.h"
 
+#include "data_dir.h"
 #include "store/db.h"
 #include "store/vfs_file.h"
 
@@ -42,7 +43,7 @@ enum err restore_check_marker(const char *data_dir, struct problem *problem)
 
 /* Files that a node makes itself. They may be open or locked, and closing a second descriptor would release the locks
  * (trap 57). */
-static const char *const own_names[] = {"holdfast.lock", "raft.*", "reserve"};
+static const char *const own_names[] = {DATA_DIR_LOCK, "raft.*", "reserve"};
 static const char *const own_group_names[] = {"kv-[0-9]*", "snapshot-[0-9]*"};
 
 static bool is_listed(const char *name, const char *const *patterns, size_t count)

@@ -4,7 +4,7 @@
 
 #include "store/db.h"
 #include "store/host_files.h"
-#include "recover.h"
+#include "data_dir.h"
 #include "store/vfs_file.h"
 
 #include <dirent.h>
@@ -16,11 +16,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LOCK "holdfast.lock"
-
 /*
- * All files that a restore makes in the data directory, in the order of their removal. SQLite makes a -journal while it
- * changes a file to WAL mode. If one stayed, SQLite would roll it back into the next file of that name.
+ * All files that a restore makes in the data directory, in the order of their removal. The marker is the last one. SQLite makes
+ * a -journal while it changes a file to WAL mode. If one stayed, SQLite would roll it back into the next file of that name.
  */
 static const char *const made[] = {
     "group-0/kv.db",
@@ -133,7 +131,7 @@ static bool is_blank(const char *data_dir)
 static bool is_foreign(const char *data_dir, const char *name)
 {
     char *path = path_in(data_dir, name);
-    bool is_node = is_there(path, LOCK) || is_there(path, "raft.db");
+    bool is_node = is_there(path, DATA_DIR_LOCK) || is_there(path, "raft.db");
     mem_free(path);
     return name[0] == '.' || (is_node && fnmatch("group-*", name, 0) != 0);
 }
@@ -153,7 +151,7 @@ enum err restore_folder_check_empty(const char *data_dir, struct problem *proble
         return ERR_IO;
     }
     for (const struct dirent *e = readdir(dir); error == OK && e != NULL; e = readdir(dir)) {
-        static const char *const harmless[] = {LOCK, "reserve", "lost+found", DROPIN_CONFIG_NAME, DROPIN_KEPT};
+        static const char *const harmless[] = {DATA_DIR_LOCK, "reserve", "lost+found", DROPIN_CONFIG_NAME, DROPIN_KEPT};
         bool fine = is_made(e->d_name) ? interrupted || blank
                                        : interrupted && fnmatch("group-+([0-9])", e->d_name, FNM_EXTMATCH) == 0;
         for (size_t i = 0; i < ARRAY_COUNT(harmless); i++) {
@@ -177,7 +175,8 @@ enum err restore_folder_check_empty(const char *data_dir, struct problem *proble
 enum err restore_look(const char *data_dir, struct problem *problem)
 {
     problem->text[0] = '\0';
-    if (is_there(data_dir, LOCK)) { /* a running node has other files as well, but "in use" is the better message */
+    if (is_there(data_dir,
+                 DATA_DIR_LOCK)) { /* a running node has other files as well, but "in use" is the better message */
         enum err error = data_dir_take(data_dir, false, problem);
         if (error != OK) {
             return error;
@@ -186,21 +185,37 @@ enum err restore_look(const char *data_dir, struct problem *problem)
     return restore_folder_check_empty(data_dir, problem);
 }
 
-enum err restore_folder_clear(const char *data_dir)
+static enum err remove_if_there(const char *data_dir, const char *name)
+{
+    char *path = path_in(data_dir, name);
+    enum err error = remove(path) == 0 || errno == ENOENT ? OK : ERR_IO;
+    mem_free(path);
+    return error;
+}
+
+/* Removes all that a restore makes except for the marker, durably. */
+static enum err remove_data(const char *data_dir)
 {
     enum err error = change_groups(data_dir, NULL);
-    for (size_t i = 0; error == OK && i < ARRAY_COUNT(made); i++) {
-        bool is_marker = i + 1 == ARRAY_COUNT(made);
-        char *path = path_in(data_dir, made[i]);
-        if (is_marker) { /* remove the marker only after the removal of all others is durable */
-            error = host_folder_sync(data_dir);
-        }
-        if (error == OK && remove(path) != 0 && errno != ENOENT) {
-            error = ERR_IO;
-        }
-        mem_free(path);
+    if (error != OK) {
+        return error;
     }
-    return error;
+    for (size_t i = 0; i < ARRAY_COUNT(made) - 1; i++) {
+        error = remove_if_there(data_dir, made[i]);
+        if (error != OK) {
+            return error;
+        }
+    }
+    return host_folder_sync(data_dir);
+}
+
+enum err restore_folder_abandon(const char *data_dir)
+{
+    enum err error = remove_data(data_dir);
+    if (error != OK) {
+        return error;
+    }
+    return remove_if_there(data_dir, RESTORE_MARKER);
 }
 
 enum err restore_folder_give_to_owner(const char *data_dir)
@@ -214,7 +229,7 @@ enum err restore_folder_give_to_owner(const char *data_dir)
     }
     enum err error = change_groups(data_dir, &folder);
     for (size_t i = 0; error == OK && i <= ARRAY_COUNT(made); i++) {
-        char *path = path_in(data_dir, i < ARRAY_COUNT(made) ? made[i] : LOCK);
+        char *path = path_in(data_dir, i < ARRAY_COUNT(made) ? made[i] : DATA_DIR_LOCK);
         if (lchown(path, folder.st_uid, folder.st_gid) != 0 && errno != ENOENT) {
             error = ERR_IO;
         }
@@ -223,24 +238,27 @@ enum err restore_folder_give_to_owner(const char *data_dir)
     return error;
 }
 
-enum err restore_folder_begin(const char *data_dir)
+static enum err write_marker(const char *data_dir)
 {
     static const char text[] = "A restore into this directory was interrupted. Run the same restore again.\n";
-    struct vfs_file *file = NULL;
     char *path = NULL;
     enum err error = vfs_path(data_dir, RESTORE_MARKER, &path);
-    if (error == OK) {
-        error = vfs_file_open_write(path, &file);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = vfs_file_write(file, 0, text, sizeof(text) - 1);
-    }
-    if (error == OK) {
-        error = vfs_file_sync(file); /* this also syncs the file's name */
-    }
-    vfs_file_close(&file);
+    error = vfs_file_store(path, view_of_text(text));
     mem_free(path);
     return error;
+}
+
+/* The marker comes first, so that the next restore accepts what a crash leaves of the old files. */
+enum err restore_folder_begin(const char *data_dir)
+{
+    enum err error = write_marker(data_dir);
+    if (error != OK) {
+        return error;
+    }
+    return remove_data(data_dir);
 }
 
 enum err restore_folder_end(const char *data_dir)

@@ -13,8 +13,9 @@ MUST_USE enum err restore_folder_check_empty(const char *data_dir, struct proble
 /* Whether the node of this directory belongs to a cluster, so that it needs no restore. The node may run. False if unknown. */
 bool restore_folder_has_cluster(const char *data_dir);
 /* Removes all files that a restore makes, the marker last. ERR_IO: some are left. */
-MUST_USE enum err restore_folder_clear(const char *data_dir);
-/* Makes the marker, durably. ERR_IO, ERR_DISK_FULL. */
+MUST_USE enum err restore_folder_abandon(const char *data_dir);
+/* Makes the marker, and then removes what an interrupted restore or a node without a cluster has left. Both steps are
+ * durable. ERR_IO, ERR_DISK_FULL. */
 MUST_USE enum err restore_folder_begin(const char *data_dir);
 /*
  * When root restores, gives the files to the owner of the directory, because the daemon runs as another user. ERR_IO.

@@ -47,15 +47,9 @@ static enum err line_read(const char *path, char line[LINE_BYTES], bool *found)
 
 static enum err line_write(const char *path, const char *line)
 {
-    struct vfs_file *file = NULL;
     char text[LINE_BYTES + 1];
     (void)snprintf(text, sizeof(text), "%.*s\n", LINE_BYTES - 1, line);
-    enum err error = vfs_file_open_write(path, &file);
-    error = error == OK ? vfs_file_write(file, 0, text, strlen(text)) : error;
-    error = error == OK ? vfs_file_truncate(file, strlen(text)) : error;
-    error = error == OK ? vfs_file_sync(file) : error;
-    vfs_file_close(&file);
-    return error;
+    return vfs_file_store(path, view_of_text(text));
 }
 
 /* The paths of one table's files. */

@@ -65,6 +65,7 @@ enum err kv_connect(struct db *db, const char *path, const char *name, int cache
         .name = name,
         .application_id = DB_APPLICATION_KV,
         .format = KV_DB_FORMAT,
+        .first_format = DB_FORMAT_0_1,
         .cache_kib = cache_kib,
         .busy_timeout_ms = KV_CONNECT_BUSY_MS,
     };

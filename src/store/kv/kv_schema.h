@@ -1,30 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_schema.h: the tables of kv-<generation>.db, and the path of the file. Operators read these tables and views
- * (docs/inspect.md), so any change to them is a new format.
+ * kv_schema.h: the SQL that creates and upgrades kv-<generation>.db, and the path of that file. docs/schema.sql shows the
+ * result, with the meaning of each column.
  *
- *   current     the newest state of each key: small rows in key order. A deleted key stays as a tombstone until
- *               compaction
- *   history     every revision, appended in the order of changes. previous_change links a key's revisions, jump_change
- *               skips several of them (docs/decisions/0010). Since format 5 it is a view of history_rows and history_tails
- *               (kv_tails.h). Code reads the view, and writes to the table that kv_history_table names
- *   leases      the existing leases, with times in cluster time. The keys of a lease are found through an index on
- *               current.lease
- *   meta        one row: up to which log entry the table is current. Written in the same transaction as the data
- *               (trap 18). compact_progress: up to this change, history is free of rows that compaction removes.
- *               Since format 5 it has the digest (digests.h), and what shows damage in the small tables: the numbers of
- *               leases and system rows, and a checksum of the members. lacks_checksums: see kv_rows.h
- *   members     the configuration as of meta.applied_index (trap 44). removed_members: ids of former members, which
- *               never come back (trap 42). declared_members: members that are to be added
- *   system      what the state machine remembers beside the keys, by name (src/kv/system.h). Only since format 4
- *   wish        one row: the membership policy: how many members should vote (0: automatic), and after how many seconds
- *               of silence a voter is replaced
+ * A new file has format 2 (KV_SCHEMA). KV_UPGRADE_n brings it from format n to the next one, once the cluster has agreed
+ * on the feature level of that format (feature.h). Operators read these tables and views (docs/inspect.md), so any change
+ * to them is a new format. The texts of a released format never change.
  *
- * change is revision << 20 | order within the revision. It is one integer, so that history is a rowid table.
- *
- * Format 2 added leases and the compaction of history. Its new parts are macros of their own, so that a new file and an
- * upgraded one are made from the same text. Format 3 comes with feature level 1 (feature.h), format 4 with level 2,
- * format 5 with level 3.
+ * Since format 5, `history` is a view of history_rows and history_tails (kv_tails.h). Code reads the view, and writes to
+ * the table that kv_history_table names. `meta` is written in the same transaction as the data (trap 18).
  */
 #ifndef HOLDFAST_STORE_KV_SCHEMA_H
 #define HOLDFAST_STORE_KV_SCHEMA_H
@@ -58,75 +42,6 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
 
 /* One clause of SQL per line. */
 /* clang-format off */
-
-#define KV_META_CLUSTER_TIME     "cluster_time_us INTEGER NOT NULL DEFAULT 0"
-#define KV_META_COMPACT_PROGRESS "compact_progress INTEGER NOT NULL DEFAULT 0"
-
-#define KV_LEASES                                                                                \
-    "CREATE TABLE leases("                                                                       \
-    " lease_id INTEGER PRIMARY KEY,"                                                             \
-    " ttl_s INTEGER NOT NULL,"                                                                   \
-    " deadline_us INTEGER NOT NULL,"                                                             \
-    " granted_us INTEGER NOT NULL);"                                                             \
-                                                                                                 \
-    "CREATE INDEX current_lease ON current(lease) WHERE lease <> 0;"                             \
-                                                                                                 \
-    "CREATE VIEW leases_readable AS"                                                             \
-    " SELECT printf('%016x', lease_id) AS lease_hex,"                                            \
-    " ttl_s,"                                                                                    \
-    " (deadline_us - (SELECT cluster_time_us FROM meta)) / 1000000 AS left_s,"                   \
-    " (SELECT count(*) FROM current c WHERE c.lease = l.lease_id AND c.lease <> 0) AS key_count" \
-    " FROM leases l"                                                                             \
-    " ORDER BY deadline_us;"
-
-#define KV_MEMBERS_LEAVING  "leaving INTEGER NOT NULL DEFAULT 0"
-#define KV_MEMBERS_ADDED_AS "added_as INTEGER NOT NULL DEFAULT 0"
-
-#define KV_WISH                                \
-    "CREATE TABLE wish("                       \
-    " one INTEGER PRIMARY KEY CHECK(one = 1)," \
-    " voters INTEGER NOT NULL,"                \
-    " heal_after_s INTEGER NOT NULL,"          \
-    " paused INTEGER NOT NULL);"               \
-                                               \
-    "CREATE TABLE declared_members("           \
-    " position INTEGER PRIMARY KEY,"           \
-    " member_id INTEGER NOT NULL UNIQUE,"      \
-    " peer TEXT NOT NULL,"                     \
-    " learner INTEGER NOT NULL);"
-
-#define KV_REMOVED_MEMBERS           \
-    "CREATE TABLE removed_members("  \
-    " position INTEGER PRIMARY KEY," \
-    " member_id INTEGER NOT NULL UNIQUE);"
-
-#define KV_MEMBERS_READABLE                                \
-    "CREATE VIEW members_readable AS"                      \
-    " SELECT name,"                                        \
-    " printf('%016x', member_id) AS member_id_hex,"        \
-    " peer,"                                               \
-    " client,"                                             \
-    " CASE"                                                \
-    " WHEN leaving THEN 'leaving'"                         \
-    " WHEN voter_incoming AND voter_outgoing THEN 'voter'" \
-    " WHEN voter_incoming THEN 'becoming a voter'"         \
-    " WHEN voter_outgoing THEN 'becoming a learner'"       \
-    " ELSE 'learner' END AS role"                          \
-    " FROM members"                                        \
-    " ORDER BY position;"
-
-/* From format 1 to 2. */
-#define KV_UPGRADE_1                                            \
-    "ALTER TABLE meta ADD COLUMN " KV_META_CLUSTER_TIME ";"     \
-    "ALTER TABLE meta ADD COLUMN " KV_META_COMPACT_PROGRESS ";" \
-    KV_LEASES                                                   \
-    "ALTER TABLE members ADD COLUMN " KV_MEMBERS_LEAVING ";"    \
-    KV_REMOVED_MEMBERS                                          \
-    "ALTER TABLE members ADD COLUMN " KV_MEMBERS_ADDED_AS ";"   \
-    "DROP VIEW members_readable;"                               \
-    KV_MEMBERS_READABLE                                         \
-    KV_WISH                                                     \
-    "INSERT INTO wish SELECT 1, count(*), 60, 0 FROM members WHERE voter_incoming;"
 
 /* From format 2 to 3, once the cluster has agreed on feature level 1. */
 #define KV_UPGRADE_2 "ALTER TABLE members ADD COLUMN draining INTEGER NOT NULL DEFAULT 0;"
@@ -383,8 +298,8 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " revision INTEGER NOT NULL,"                                                                \
     " compact_revision INTEGER NOT NULL,"                                                        \
     " cluster_id INTEGER NOT NULL,"                                                              \
-    " " KV_META_CLUSTER_TIME ","                                                                 \
-    " " KV_META_COMPACT_PROGRESS ");"                                                            \
+    " cluster_time_us INTEGER NOT NULL DEFAULT 0," \
+    " compact_progress INTEGER NOT NULL DEFAULT 0);" \
     "INSERT INTO meta(one, applied_index, applied_term, revision, compact_revision, cluster_id)" \
     " VALUES(1, 0, 0, 1, 0, 0);"                                                                 \
                                                                                                  \
@@ -396,12 +311,25 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " client TEXT NOT NULL,"                                                                     \
     " voter_incoming INTEGER NOT NULL,"                                                          \
     " voter_outgoing INTEGER NOT NULL,"                                                          \
-    " " KV_MEMBERS_LEAVING ","                                                                   \
-    " " KV_MEMBERS_ADDED_AS ");"                                                                 \
-                                                                                                 \
-    KV_REMOVED_MEMBERS                                                                           \
-                                                                                                 \
-    KV_WISH                                                                                      \
+    " leaving INTEGER NOT NULL DEFAULT 0," \
+    " added_as INTEGER NOT NULL DEFAULT 0);" \
+    \
+    "CREATE TABLE removed_members(" \
+    " position INTEGER PRIMARY KEY," \
+    " member_id INTEGER NOT NULL UNIQUE);" \
+    \
+    "CREATE TABLE wish(" \
+    " one INTEGER PRIMARY KEY CHECK(one = 1)," \
+    " voters INTEGER NOT NULL," \
+    " heal_after_s INTEGER NOT NULL," \
+    " paused INTEGER NOT NULL);" \
+    \
+    "CREATE TABLE declared_members(" \
+    " position INTEGER PRIMARY KEY," \
+    " member_id INTEGER NOT NULL UNIQUE," \
+    " peer TEXT NOT NULL," \
+    " learner INTEGER NOT NULL);" \
+    \
     "INSERT INTO wish VALUES(1, 0, 60, 0);"                                                      \
                                                                                                  \
     "CREATE TABLE current("                                                                      \
@@ -426,11 +354,37 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
                                                                                                  \
     KV_KEY_VIEWS("", "", "")                                                                     \
                                                                                                  \
-    KV_MEMBERS_READABLE                                                                          \
+    "CREATE VIEW members_readable AS" \
+    " SELECT name," \
+    " printf('%016x', member_id) AS member_id_hex," \
+    " peer," \
+    " client," \
+    " CASE" \
+    " WHEN leaving THEN 'leaving'" \
+    " WHEN voter_incoming AND voter_outgoing THEN 'voter'" \
+    " WHEN voter_incoming THEN 'becoming a voter'" \
+    " WHEN voter_outgoing THEN 'becoming a learner'" \
+    " ELSE 'learner' END AS role" \
+    " FROM members" \
+    " ORDER BY position;" \
                                                                                                  \
     KV_STATUS("")                                                                                \
                                                                                                  \
-    KV_LEASES
+    "CREATE TABLE leases(" \
+    " lease_id INTEGER PRIMARY KEY," \
+    " ttl_s INTEGER NOT NULL," \
+    " deadline_us INTEGER NOT NULL," \
+    " granted_us INTEGER NOT NULL);" \
+    \
+    "CREATE INDEX current_lease ON current(lease) WHERE lease <> 0;" \
+    \
+    "CREATE VIEW leases_readable AS" \
+    " SELECT printf('%016x', lease_id) AS lease_hex," \
+    " ttl_s," \
+    " (deadline_us - (SELECT cluster_time_us FROM meta)) / 1000000 AS left_s," \
+    " (SELECT count(*) FROM current c WHERE c.lease = l.lease_id AND c.lease <> 0) AS key_count" \
+    " FROM leases l" \
+    " ORDER BY deadline_us;"
 
 /* clang-format on */
 

@@ -58,6 +58,7 @@ enum err log_open_read_only(struct db *db, const char *path, struct problem *pro
                                          .name = "raft.db",
                                          .application_id = DB_APPLICATION_RAFT,
                                          .format = LOG_DB_FORMAT,
+                                         .first_format = DB_FORMAT_0_1,
                                          .cache_kib = LOG_CHECK_CACHE_KIB};
     return db_open(db, &settings, &created, problem);
 }

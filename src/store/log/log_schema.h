@@ -1,21 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * log_schema.h: the tables of raft.db, and the keys of their rows. Operators read these tables and views
- * (docs/inspect.md), so any change to a table is a new format. A start compares both with these texts, byte for byte. It
- * replaces a view that differs, and takes a table that differs for damage (log_verify.h).
+ * log_schema.h: the SQL that creates and upgrades raft.db, and the keys of its rows. docs/schema.sql shows the result,
+ * with the meaning of each column.
  *
- * One raft.db serves all groups of a node, so that one sync is enough for all of them (docs/decisions/0012). The id of an
- * entry is one integer, made of group and index. The columns group_id and idx show both parts to operators.
+ * Operators read these tables and views (docs/inspect.md), so any change to a table is a new format. A start compares
+ * both with these texts, byte for byte. It replaces a view that differs, and takes a table that differs for damage
+ * (log_verify.h). A new file has format 2 (LOG_SCHEMA). LOG_UPGRADE_n brings it from format n to the next one.
  *
- * hard_state has ONE row per group: term, vote, the number of the newest persist, and where the log starts and ends. It
- * is written in the same transaction as the entries (trap 1).
- *
- * crc covers group, index, term, type, origin, request_id and data (log_record.c). op and key_size repeat parts of
- * data for the views.
- *
- * Format 2: log_readable names the operations that came with transactions, leases and compaction.
- * Formats 3 and 4: the tables of format 2, with entries that need feature levels 1 and 2 (feature.h).
- * Format 5: new entries are records in log_blocks (log_entries.h). The table `log` is called log_rows, and a view `log` shows both.
+ * One raft.db serves all groups of a node, so that one sync is enough for all of them (docs/decisions/0012). The row of
+ * a group in hard_state is written in the same transaction as its entries (trap 1).
  */
 #ifndef HOLDFAST_STORE_LOG_SCHEMA_H
 #define HOLDFAST_STORE_LOG_SCHEMA_H
@@ -142,11 +135,6 @@ static inline uint64_t log_row_index(uint64_t id)
 #define LOG_STATUS_0_3 LOG_STATUS(" WHEN h.group_id <> 0 AND h.last_log_index = 0 THEN 'no: this node has no log of the group'")
 
 #define LOG_READABLE_VIEW LOG_READABLE("21", "")
-
-/* From format 1 to 2. */
-#define LOG_UPGRADE_1          \
-    "DROP VIEW log_readable; " \
-    LOG_READABLE_VIEW
 
 /* From format 2 to 3, with feature level 1: the tables stay as they are. */
 #define LOG_UPGRADE_2 ""

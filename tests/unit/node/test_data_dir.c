@@ -2,7 +2,7 @@
 /* test_data_dir.c: a new data directory survives a power cut. It replaces fsync, so it is a program of its own. (src/store/data_dir.c) */
 #include "suite.h"
 
-#include "recover.h"
+#include "data_dir.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -133,4 +133,4 @@ static void every_command_works(void)
     test_folder_remove(folder);
 }
 
-SUITE("store: docs/inspect.md", TEST(every_command_works))
+SUITE("files: docs/inspect.md", TEST(every_command_works))

@@ -191,5 +191,5 @@ static void one_process_per_directory(void)
     test_folder_remove(folder);
 }
 
-SUITE("store: recover", TEST(alone_with_all_it_had), TEST(a_damaged_survivor), TEST(nothing_to_recover),
+SUITE("files: recover", TEST(alone_with_all_it_had), TEST(a_damaged_survivor), TEST(nothing_to_recover),
       TEST(one_process_per_directory))

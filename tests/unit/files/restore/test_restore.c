@@ -7,7 +7,6 @@
  */
 #include "../../kv/fixture.h"
 #include "fault_vfs.h"
-#include "../../store/format_1.h"
 #include "restore.h"
 #include "../../store/store_test.h"
 
@@ -285,38 +284,44 @@ static void a_raised_revision(void)
     source_remove(&s);
 }
 
-/* The oldest format of tables, in a file that was copied from the data directory of a stopped node. */
-static void a_backup_of_format_1(void)
+/* A file that was copied from the data directory of a stopped node still has the header of a database with a WAL. */
+static void a_plain_copy_of_a_table(void)
 {
-    static const char old[] = FORMAT_1_PRAGMAS(0x68666b76) FORMAT_1_KV
-        "INSERT INTO history VALUES(2 << 20, CAST('a' AS BLOB), 2, 1, 0, 0, 0, 0, CAST('old' AS BLOB));"
-        "INSERT INTO current VALUES(CAST('a' AS BLOB), 2 << 20, 2, 1, 0, 1, 0);"
-        "UPDATE meta SET revision = 2, applied_index = 9, applied_term = 1;";
     struct source s;
     struct restored done;
     struct fixture f;
     struct backup *b = NULL;
     struct problem problem = {""};
     char text[64];
-    sqlite3 *db = NULL;
     source_make(&s);
-    CU_ASSERT_EQUAL(unlink(s.file), 0);
-    CU_ASSERT_EQUAL(sqlite3_open(s.file, &db), SQLITE_OK);
-    CU_ASSERT_EQUAL(sqlite3_exec(db, old, NULL, NULL, NULL), SQLITE_OK);
-    (void)sqlite3_close(db);
+    CU_ASSERT_TRUE_FATAL(test_sqlite3("-batch", s.file, "PRAGMA journal_mode=WAL", text, sizeof(text)));
     CU_ASSERT_EQUAL_FATAL(backup_open(s.file, &b, &problem), OK);
     CU_ASSERT_TRUE(backup_facts(b)->plain_copy);
+    int64_t revision = backup_facts(b)->revision;
     backup_close(&b);
     CU_ASSERT_EQUAL_FATAL(restore(&s, 0, &done, &problem), OK);
+    CU_ASSERT_EQUAL(done.kv.revision, revision);
     check_node(&s, &done, &f);
-    CU_ASSERT_STRING_EQUAL(fixture_get(&f, "a", 0, text), "old");
     fixture_close(&f);
     source_remove(&s);
 }
 
 /* ---- wrong files --------------------------------------------------------------------------------- */
 
-enum change { CUT, ONE_MORE, FLIPPED, FLIPPED_WITH_DIGEST, DIGEST_CUT, NEWER, OTHER_PROGRAM, LOG, ETCD, NOTHING, TEXT };
+enum change {
+    CUT,
+    ONE_MORE,
+    FLIPPED,
+    FLIPPED_WITH_DIGEST,
+    DIGEST_CUT,
+    NEWER,
+    OLDER,
+    OTHER_PROGRAM,
+    LOG,
+    ETCD,
+    NOTHING,
+    TEXT
+};
 
 static void put_big_endian(struct bytes *b, size_t at, uint32_t value)
 {
@@ -363,6 +368,9 @@ static void change_file(struct bytes *b, enum change change)
     case NEWER:
         put_big_endian(b, 60, KV_DB_FORMAT + 1);
         break;
+    case OLDER:
+        put_big_endian(b, 60, DB_FORMAT_0_1 - 1);
+        break;
     case OTHER_PROGRAM:
         put_big_endian(b, 68, 0);
         break;
@@ -394,6 +402,7 @@ static void wrong_files_have_words_of_their_own(void)
         {FLIPPED_WITH_DIGEST, ERR_CHECKSUM, "its SHA-256 is not the one at its end"},
         {DIGEST_CUT, ERR_TRUNCATED, "is damaged: behind the database"},
         {NEWER, ERR_NEWER_FORMAT, "was written by a newer holdfast"},
+        {OLDER, ERR_INVALID, "it has format 1, which no release of holdfast wrote"},
         {OTHER_PROGRAM, ERR_INVALID, "a database of another program"},
         {LOG, ERR_INVALID, "raft.db, the log of a node"},
         {ETCD, ERR_INVALID, "a snapshot of etcd"},
@@ -623,8 +632,8 @@ static void a_store_of_another_cluster(void)
     source_remove(&other);
 }
 
-SUITE("store: restore", TEST(everything_carries_over), TEST(a_lease_has_its_whole_time_again), TEST(a_raised_revision),
-      TEST(the_feature_level_stays), TEST(trap_41_one_group_of_several_is_refused), TEST(a_backup_of_format_1),
+SUITE("files: restore", TEST(everything_carries_over), TEST(a_lease_has_its_whole_time_again), TEST(a_raised_revision),
+      TEST(the_feature_level_stays), TEST(trap_41_one_group_of_several_is_refused), TEST(a_plain_copy_of_a_table),
       TEST(wrong_files_have_words_of_their_own), TEST(a_key_without_a_value), TEST(killed_at_any_write),
       TEST(a_failing_disk_leaves_nothing), TEST(a_directory_that_is_not_empty),
       TEST(other_nodes_and_hidden_files_stay_in_the_directory), TEST(a_backup_put_there_by_hand),

@@ -101,6 +101,6 @@ static void a_table_of_another_cluster_is_refused(void)
     expect(TRANSFER_CLEANING, &has_given, &(struct state){"3", "range/m", "", 6}, ERR_CLUSTER_MISMATCH, "");
 }
 
-SUITE("store: salvage", TEST(the_source_has_the_keys_until_the_target_adopts_them),
+SUITE("files: salvage", TEST(the_source_has_the_keys_until_the_target_adopts_them),
       TEST(a_target_may_be_ahead_of_source_and_map), TEST(a_source_that_may_have_removed_rows_is_not_used),
       TEST(a_table_of_another_cluster_is_refused))
