@@ -4,6 +4,7 @@
 #include "archive_list.h"
 #include "backup_report.h"
 #include "cli/commands.h"
+#include "cli/output/listing.h"
 #include "cli/snapshot/restore_command.h"
 #include "cli/connection/credentials.h"
 #include "cli/output/wall_time.h"
@@ -157,8 +158,13 @@ static enum cli_exit verify(struct setup *s)
                v.files == 1 ? "file" : "files", v.hash);
         return CLI_OK;
     }
-    printf("{\"revision\":%" PRId64 ",\"time_ms\":%" PRId64 ",\"files\":%zu,\"hash\":%" PRIu32 "}\n", v.point.revision,
-           stamp_time_ms(v.point.stamp), v.files, v.hash);
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    listing_value(&l, "revision", NULL, "%" PRId64, v.point.revision);
+    listing_value(&l, "time_ms", NULL, "%" PRId64, stamp_time_ms(v.point.stamp));
+    listing_value(&l, "files", NULL, "%zu", v.files);
+    listing_value(&l, "hash", NULL, "%" PRIu32, v.hash);
+    listing_end(&l);
     return CLI_OK;
 }
 

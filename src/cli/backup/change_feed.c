@@ -2,7 +2,6 @@
 /* change_feed.c: see change_feed.h. */
 #include "change_feed.h"
 
-#include "cli/connection/credentials.h"
 #include "watch.h"
 
 #include <string.h>
@@ -28,115 +27,118 @@ void record_append_pair(struct buffer *out, const Mvccpb__KeyValue *kv)
                                         .value = cli_view(&kv->value)});
 }
 
+static void change_feed_check(const struct change_feed *f)
+{
+    ASSERT(f->whole_bytes <= f->records.size);
+    ASSERT(f->take == NULL || f->records.size == 0);
+    ASSERT(f->watch.in_fragments || f->whole_bytes == f->records.size);
+    ASSERT(f->channel == NULL || f->watch.next_revision == f->through + 1);
+}
+
 static void fail(struct change_feed *f, enum err error, const char *why)
 {
-    grpc_call_cancel(&f->call);
+    watch_client_cancel(&f->watch);
     f->error = error;
     problem_set(&f->problem, "the watch has ended: %s", why);
 }
 
-/* A response has whole revisions, but it may come in fragments. */
-static void take_events(struct change_feed *f, const Etcdserverpb__WatchResponse *response)
+static enum err take_event(struct change_feed *f, const Mvccpb__Event *event)
 {
-    int64_t revision = f->through;
-    for (size_t i = 0; i < response->n_events; i++) {
-        const Mvccpb__KeyValue *kv = response->events[i]->kv;
-        if (kv == NULL || kv->mod_revision <= f->through) {
-            fail(f, ERR_CLOSED, "an event is out of order");
+    const Mvccpb__KeyValue *kv = event->kv;
+    ASSERT(kv->mod_revision > f->through);
+    if (f->take != NULL) {
+        return f->take(f, event, &f->problem);
+    }
+    if (event->type == MVCCPB__EVENT__EVENT_TYPE__PUT) {
+        record_append_pair(&f->records, kv);
+    } else {
+        record_append(
+            &f->records,
+            &(struct record){.kind = RECORD_DELETE, .numbers = {kv->mod_revision}, .name = cli_view(&kv->key)});
+    }
+    return OK;
+}
+
+static void on_events(void *context, Mvccpb__Event *const *events, size_t count, int64_t header_revision)
+{
+    struct change_feed *f = context;
+    UNUSED(header_revision);
+    for (size_t i = 0; i < count; i++) {
+        f->error = take_event(f, events[i]);
+        if (f->error != OK) {
+            watch_client_cancel(&f->watch);
             return;
-        }
-        revision = kv->mod_revision;
-        if (f->take != NULL) {
-            f->error = f->take(f, response->events[i], &f->problem);
-            if (f->error != OK) {
-                grpc_call_cancel(&f->call);
-                return;
-            }
-        } else if (response->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__PUT) {
-            record_append_pair(&f->records, kv);
-        } else {
-            record_append(&f->records,
-                          &(struct record){.kind = RECORD_DELETE, .numbers = {revision}, .name = cli_view(&kv->key)});
         }
     }
     if (f->records.size - f->whole_bytes > REVISION_BYTES_MAX) {
         fail(f, ERR_TOO_LARGE, "a revision is too large for a file");
         return;
     }
-    f->in_fragments = response->fragment;
-    if (!response->fragment) {
-        f->through = revision;
+    if (!f->watch.in_fragments) {
+        f->through = f->watch.next_revision - 1;
         f->whole_bytes = f->records.size;
     }
 }
 
-static void on_message(void *context, struct view message)
+static void on_progress(void *context, int64_t revision)
 {
     struct change_feed *f = context;
-    Etcdserverpb__WatchResponse *response = cli_unpack(METHOD_WATCH, message);
-    if (response == NULL) {
-        fail(f, ERR_CLOSED, "its answer cannot be read");
-    } else if (response->header != NULL && response->header->cluster_id != f->cluster_id) {
-        fail(f, ERR_CLUSTER_MISMATCH, "the node now belongs to another cluster");
-    } else if (response->compact_revision > 0) {
-        f->compact_revision = response->compact_revision;
-        fail(f, ERR_COMPACTED, err_text(ERR_COMPACTED));
-    } else if (response->canceled && strcmp(response->cancel_reason, WATCH_REASON_TOO_LARGE) == 0) {
-        fail(f, ERR_TOO_LARGE, response->cancel_reason);
-    } else if (response->canceled) {
-        (void)credentials_expire(f->arguments->credentials, response->cancel_reason);
-        fail(f, ERR_CLOSED, response->cancel_reason);
-    } else if (response->created) {
-        f->created = true;
-    } else if (response->n_events > 0) {
-        take_events(f, response);
-    } else if (!f->in_fragments) {
-        f->through = MAX(f->through, cli_revision_of(response->header));
-    }
-    cli_free(response);
+    f->through = MAX(f->through, revision);
 }
 
-static void on_done(void *context, const struct grpc_answer *answer)
+static void on_ended(void *context, const struct watch_end *end)
 {
     struct change_feed *f = context;
-    f->call = NULL;
-    fail(f, ERR_CLOSED, answer->transport ? "the connection broke" : answer->message);
+    switch (end->kind) {
+    case WATCH_END_BROKEN:
+        fail(f, ERR_CLOSED, "the connection broke");
+        break;
+    case WATCH_END_UNREADABLE:
+        fail(f, ERR_CLOSED, "its answer cannot be read");
+        break;
+    case WATCH_END_STATUS:
+    case WATCH_END_BAD_EVENT:
+        fail(f, ERR_CLOSED, end->text);
+        break;
+    case WATCH_END_OTHER_CLUSTER:
+        fail(f, ERR_CLUSTER_MISMATCH, "the node now belongs to another cluster");
+        break;
+    case WATCH_END_COMPACTED:
+        f->compact_revision = end->compact_revision;
+        fail(f, ERR_COMPACTED, err_text(ERR_COMPACTED));
+        break;
+    case WATCH_END_CANCELED:
+        fail(f, strcmp(end->text, WATCH_REASON_TOO_LARGE) == 0 ? ERR_TOO_LARGE : ERR_CLOSED, end->text);
+        break;
+    }
 }
 
 static void begin(struct change_feed *f)
 {
-    if (grpc_channel_open(f->arguments->endpoints[f->endpoint], f->arguments->credentials, f->arguments->timeout_ms,
-                          &f->channel) != OK) {
+    static const struct watch_client_user user = {.events = on_events, .progress = on_progress, .ended = on_ended};
+    const struct cli_arguments *a = f->arguments;
+    if (grpc_channel_open(a->endpoints[f->endpoint], a->credentials, a->timeout_ms, &f->channel) != OK) {
         fail(f, ERR_CLOSED, grpc_channel_problem(f->channel));
         return;
     }
-    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
-    create.key = create.range_end = all_keys_bound();
-    create.start_revision = f->through + 1;
-    create.fragment = true;
-    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
-    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
-    request.create_request = &create;
-    const struct grpc_stream_settings settings = {
-        .method = METHOD_WATCH, .request = &request.base, .message = on_message, .done = on_done, .context = f};
-    f->call = grpc_channel_stream(f->channel, &settings);
-}
-
-static void ask_for_progress(struct change_feed *f)
-{
-    Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
-    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
-    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
-    request.progress_request = &progress;
-    grpc_call_send(f->call, &request.base);
+    const ProtobufCBinaryData all = all_keys_bound();
+    f->watch = (struct watch_client){.user = &user,
+                                     .context = f,
+                                     .credentials = a->credentials,
+                                     .key = cli_view(&all),
+                                     .range_end = cli_view(&all),
+                                     .next_revision = f->through + 1,
+                                     .fragments = true,
+                                     .refuses_repeats = true,
+                                     .cluster_id = f->cluster_id};
+    watch_client_start(&f->watch, f->channel);
 }
 
 static void end(struct change_feed *f)
 {
-    grpc_call_cancel(&f->call);
+    watch_client_cancel(&f->watch);
     grpc_channel_close(&f->channel);
     f->records.size = f->whole_bytes;
-    f->created = f->in_fragments = false;
     f->error = OK;
 }
 
@@ -149,11 +151,11 @@ enum err change_feed_run(struct change_feed *f, int64_t revision, uint64_t due_m
             begin(f);
             continue;
         }
-        if (f->created && now_ms >= ask_ms) { /* revisions have gaps, so no event may have this one */
-            ask_for_progress(f);
+        if (f->watch.created && now_ms >= ask_ms) { /* revisions have gaps, so perhaps no event has the wanted one */
+            watch_client_ask_for_progress(&f->watch);
             ask_ms = now_ms + ASK_AGAIN_MS;
         }
-        if (grpc_channel_wait(f->channel, f->created ? MIN(due_ms, ask_ms) : due_ms) != OK && f->error == OK) {
+        if (grpc_channel_wait(f->channel, f->watch.created ? MIN(due_ms, ask_ms) : due_ms) != OK && f->error == OK) {
             fail(f, ERR_CLOSED, grpc_channel_problem(f->channel));
         }
     }
@@ -162,6 +164,7 @@ enum err change_feed_run(struct change_feed *f, int64_t revision, uint64_t due_m
         *problem = f->problem;
         end(f);
     }
+    change_feed_check(f);
     return error;
 }
 
@@ -191,6 +194,7 @@ void change_feed_take(struct change_feed *f, int64_t revision)
     if (f->records.size == 0) { /* one large revision must not keep its memory */
         buffer_free(&f->records);
     }
+    change_feed_check(f);
 }
 
 void change_feed_reset(struct change_feed *f, int64_t through)

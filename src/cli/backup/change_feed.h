@@ -9,10 +9,8 @@
 #define HOLDFAST_CLI_CHANGE_FEED_H
 
 #include "archive_file.h"
-
 #include "cli/arguments.h"
-#include "cli/connection/grpc_channel.h"
-#include "cli/connection/message.h"
+#include "cli/connection/watch_client.h"
 
 struct change_feed {
     const struct cli_arguments *arguments;
@@ -27,8 +25,7 @@ struct change_feed {
 
     /* private to change_feed.c */
     struct grpc_channel *channel;
-    struct grpc_call *call;
-    bool created, in_fragments;
+    struct watch_client watch;
     enum err error;
     struct problem problem;
 };

@@ -88,34 +88,31 @@ static enum err verify(const struct chores *c, struct bucket *bucket, struct pro
     return error;
 }
 
-static enum err do_chore(void *context, struct problem *problem)
+static enum err survey(struct chores *c, struct bucket *bucket, struct problem *problem)
+{
+    enum err error = survey_archive(bucket, &c->survey_order, &c->survey, problem);
+    c->survey.took_ms = grpc_channel_clock_ms() - c->started_ms;
+    return error;
+}
+
+static enum err do_chore(void *context, struct bucket *bucket, struct problem *problem)
 {
     struct chores *c = context;
     const struct config_backup *settings = &c->config->backup;
-    struct bucket *bucket = NULL;
-    enum err error = bucket_open(settings, &bucket, problem);
-    if (error != OK) {
-        return error;
-    }
     switch (c->kind) {
     case CHORE_SURVEY:
-        error = survey_archive(bucket, &c->survey_order, &c->survey, problem);
-        c->survey.took_ms = grpc_channel_clock_ms() - c->started_ms;
-        break;
+        return survey(c, bucket, problem);
     case CHORE_COPY:
-        error = full_copy_write(c->arguments, settings, bucket, &c->copy_order, problem);
-        break;
+        return full_copy_write(c->arguments, settings, bucket, &c->copy_order, problem);
     case CHORE_PRUNE:
-        error = retention_prune(bucket, settings, &c->archiver->folder, problem);
-        break;
+        return retention_prune(bucket, settings, &c->archiver->folder, problem);
     case CHORE_VERIFY:
-        error = verify(c, bucket, problem);
-        break;
+        return verify(c, bucket, problem);
     case CHORE_KINDS:
-        ASSERT(false);
+        break;
     }
-    bucket_close(&bucket);
-    return error;
+    ASSERT(false);
+    return ERR_INVALID;
 }
 
 /* ---- results ------------------------------------------------------------------------------------- */
@@ -292,7 +289,7 @@ void chores_start(struct chores *c)
         c->chain_number = a->chain_number;
         c->started_ms = grpc_channel_clock_ms();
         make_order(c);
-        enum err error = job_start(&c->job, do_chore, c, &problem);
+        enum err error = job_start(&c->job, &c->config->backup, do_chore, c, &problem);
         if (error != OK) {
             end_job(c, error, &problem);
             return;

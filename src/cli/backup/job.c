@@ -23,7 +23,20 @@ struct outcome {
 };
 _Static_assert(sizeof(struct outcome) <= PIPE_BUF, "it is written at once");
 
-NO_RETURN static void be_child(const struct job *j, pid_t parent, int fd, job_fn *work, void *context)
+enum err job_do(const struct config_backup *archive, job_fn *work, void *context, struct problem *problem)
+{
+    struct bucket *bucket = NULL;
+    enum err error = bucket_open(archive, &bucket, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = work(context, bucket, problem);
+    bucket_close(&bucket);
+    return error;
+}
+
+NO_RETURN static void be_child(const struct job *j, pid_t parent, int fd, const struct config_backup *archive,
+                               job_fn *work, void *context)
 {
     struct outcome outcome = {0};
     (void)signal(SIGTERM, SIG_DFL);
@@ -35,21 +48,22 @@ NO_RETURN static void be_child(const struct job *j, pid_t parent, int fd, job_fn
     closefrom(RESULT_FD + 1);
     int niceness = nice(j->gives_way ? NICENESS : 0);
     UNUSED(niceness);
-    outcome.error = work(context, &outcome.problem);
+    outcome.error = job_do(archive, work, context, &outcome.problem);
     if (j->result_size > 0) {
         memcpy(outcome.result, j->result, j->result_size);
     }
     _exit(write(RESULT_FD, &outcome, sizeof(outcome)) < 0);
 }
 
-enum err job_start(struct job *j, job_fn *work, void *context, struct problem *problem)
+enum err job_start(struct job *j, const struct config_backup *archive, job_fn *work, void *context,
+                   struct problem *problem)
 {
     ASSERT(j->pid == 0 && j->result_size <= JOB_RESULT_MAX);
     int ends[2] = {-1, -1};
     pid_t parent = getpid();
     pid_t pid = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
     if (pid == 0) {
-        be_child(j, parent, ends[1], work, context);
+        be_child(j, parent, ends[1], archive, work, context);
     }
     if (pid < 0) {
         problem_set(problem, "a process cannot be started: %s", strerror(errno));

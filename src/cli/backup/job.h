@@ -7,10 +7,12 @@
 #define HOLDFAST_CLI_JOB_H
 
 #include "base.h"
+#include "cli/backup/storage/bucket.h"
 
 #include <sys/types.h>
 
-typedef enum err job_fn(void *context, struct problem *problem);
+/* bucket: the archive, which the child has opened for itself. */
+typedef enum err job_fn(void *context, struct bucket *bucket, struct problem *problem);
 
 #define JOB_RESULT_MAX 1024
 
@@ -26,7 +28,10 @@ struct job {
 };
 
 /* ERR_IO. */
-MUST_USE enum err job_start(struct job *j, job_fn *work, void *context, struct problem *problem);
+MUST_USE enum err job_start(struct job *j, const struct config_backup *archive, job_fn *work, void *context,
+                            struct problem *problem);
+/* What the child does: open the archive, call the function, and close the archive. Errors are those of both. */
+MUST_USE enum err job_do(const struct config_backup *archive, job_fn *work, void *context, struct problem *problem);
 /* True once, when the job has ended. Then *error and `problem` are those of the function. It waits for that at most wait_ms. */
 bool job_ended(struct job *j, uint32_t wait_ms, enum err *error, struct problem *problem);
 /* Ends the child, and waits for that. Harmless if none runs. */

@@ -18,7 +18,7 @@
 #include <poll.h>
 #include <string.h>
 
-#define TURN_MS         1000
+#define PASS_MS         1000            /* one pass of the loop */
 #define REPORT_EVERY_MS 2500            /* the place is vacant after 10 seconds without a report */
 #define STAND_BACK_MS   3000            /* the others have this time to take the place of a service that has resigned */
 #define CHECK_EVERY_MS  UINT64_C(60000) /* it is also the least time that a check may take */
@@ -151,16 +151,10 @@ static enum err claim(struct service *s, uint64_t verified_ago_ms, struct proble
 /* ---- access to the archive ----------------------------------------------------------------------- */
 
 /* Runs in the child. */
-static enum err check_access(void *context, struct problem *problem)
+static enum err check_access(void *context, struct bucket *bucket, struct problem *problem)
 {
     const struct service *s = context;
-    struct bucket *bucket = NULL;
-    enum err error = bucket_open(&s->config->backup, &bucket, problem);
-    if (error == OK) {
-        error = survey_access(bucket, &s->archiver.folder, s->has_copy, problem);
-    }
-    bucket_close(&bucket);
-    return error;
+    return survey_access(bucket, &s->archiver.folder, s->has_copy, problem);
 }
 
 static void note_check(struct service *s, enum err error, const struct problem *problem)
@@ -177,7 +171,7 @@ static void start_check_if_due(struct service *s)
         return;
     }
     s->check_ms = now_ms;
-    enum err error = job_start(&s->check, check_access, s, &problem);
+    enum err error = job_start(&s->check, &s->config->backup, check_access, s, &problem);
     if (error != OK) {
         note_check(s, error, &problem);
     }
@@ -243,7 +237,7 @@ static enum err watch_place(struct service *s, struct problem *problem)
     return error;
 }
 
-static void idle_turn(struct service *s)
+static void idle_pass(struct service *s)
 {
     struct problem problem = {""};
     enum err error = watch_place(s, &problem);
@@ -303,19 +297,14 @@ static enum err report(struct service *s, bool resign, struct problem *problem)
 }
 
 /* Runs in the child. */
-static enum err upload(void *context, struct problem *problem)
+static enum err upload(void *context, struct bucket *bucket, struct problem *problem)
 {
     const struct service *s = context;
     const struct next_file *next = &s->archiver.next;
     struct archive_file file = next->file;
-    struct bucket *bucket = NULL;
-    enum err error = bucket_open(&s->config->backup, &bucket, problem);
-    if (error == OK) {
-        error = archive_file_write(bucket, &s->config->backup, &file, view_of(next->records.data, next->records.size),
-                                   problem);
-    }
-    bucket_close(&bucket);
-    return error;
+    ASSERT(next->ready);
+    return archive_file_write(bucket, &s->config->backup, &file, view_of(next->records.data, next->records.size),
+                              problem);
 }
 
 static void note_changes(struct service *s, enum err error, const struct problem *problem)
@@ -338,7 +327,7 @@ static enum err start_upload(struct service *s, uint64_t due_ms)
     }
     enum err error = archiver_prepare(a, &problem);
     if (a->next.ready) { /* a failure of the watch shows again when the changes so far are stored */
-        error = job_start(&s->upload, upload, s, &problem);
+        error = job_start(&s->upload, &s->config->backup, upload, s, &problem);
         if (error == OK) {
             return OK;
         }
@@ -362,7 +351,7 @@ static void wait_for_upload(struct service *s)
 {
     struct problem problem = {""};
     enum err error = OK;
-    if (!job_ended(&s->upload, *s->stopping ? STOP_WAIT_MS : TURN_MS, &error, &problem)) {
+    if (!job_ended(&s->upload, *s->stopping ? STOP_WAIT_MS : PASS_MS, &error, &problem)) {
         if (grpc_channel_clock_ms() - s->worked_ms >= PATIENCE_MS_MIN && !s->fails) {
             problem_set(&problem, "an upload to %s is slow, or hangs", s->config->backup.to);
             note_changes(s, ERR_TIMEOUT, &problem);
@@ -389,7 +378,7 @@ static bool gives_up(const struct service *s)
     return waited_ms >= s->patience_ms;
 }
 
-static void active_turn(struct service *s, uint64_t due_ms)
+static void active_pass(struct service *s, uint64_t due_ms)
 {
     struct problem problem = {""};
     if (s->upload.pid == 0 && start_upload(s, due_ms) == ERR_CLUSTER_MISMATCH) {
@@ -462,11 +451,11 @@ void service_run(const struct cli_arguments *arguments, const struct config *con
         (struct chores){.arguments = arguments, .config = config, .archiver = &s->archiver, .troubles = &s->troubles};
     log_event(LOG_NOTICE, "backup service started", "node=%s endpoint=%s", config->node, arguments->endpoints[0]);
     while (!*stopping) {
-        uint64_t due_ms = grpc_channel_clock_ms() + TURN_MS;
+        uint64_t due_ms = grpc_channel_clock_ms() + PASS_MS;
         if (s->active) {
-            active_turn(s, due_ms);
+            active_pass(s, due_ms);
         } else {
-            idle_turn(s);
+            idle_pass(s);
         }
         service_check(s);
         uint64_t now_ms = grpc_channel_clock_ms();

@@ -20,6 +20,7 @@
 
 #include "cli/arguments.h"
 #include "cli/connection/grpc_channel.h"
+#include "cli/output/listing.h"
 
 #include <poll.h>
 
@@ -124,8 +125,8 @@ void bench_watchers_expect(struct bench_watchers *watchers, uint64_t key);
 bool bench_watchers_drain(struct bench *bench);
 /* Print how fast the watchers were created. */
 void bench_watchers_print_created(const struct bench *bench);
-/* Print the events' figures as a line of text, or as members of a JSON object with a comma before each. */
-void bench_watchers_print(const struct bench *bench);
+/* Print the events' figures as a line of text, or as fields of the open object if the listing is JSON. */
+void bench_watchers_print(const struct bench *bench, struct listing *l);
 void bench_watchers_close(struct bench *bench);
 
 #endif

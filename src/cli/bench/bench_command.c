@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bench_command.c: `holdfastctl bench KIND`: reads the command line, opens connections to the endpoints in turn, and
+ * bench_command.c: `holdfastctl bench KIND`: reads the command line, opens connections to the endpoints one after another, and
  * prints the result. bench.h explains the measurement.
  */
 #include "bench.h"
@@ -87,7 +87,6 @@ static void hold(struct bench *bench)
 
 static void print_result(struct bench *bench, double processor_s)
 {
-    const struct cli_arguments *arguments = bench->arguments;
     bool timed = bench->end_us != UINT64_MAX;
     uint64_t until_us = timed ? bench->end_us : bench->last_counted_us;
     double seconds = until_us > bench->count_from_us ? (double)(until_us - bench->count_from_us) / 1e6 : 0;
@@ -95,14 +94,22 @@ static void print_result(struct bench *bench, double processor_s)
     double swap_rate = seconds > 0 ? (double)bench->swaps_counted / seconds : 0;
     struct bench_quantiles took = bench_quantiles_of(&bench->samples);
     bool swaps = bench->kind == &bench_swap;
-    if (arguments->output == OUTPUT_JSON) {
-        printf("{\"requests\":%" PRIu64 ",\"all\":%" PRIu64 ",\"failed\":%" PRIu64
-               ",\"seconds\":%.3f,\"per_second\":%.1f,\"p50_us\":%u,\"p99_us\":%u,\"p999_us\":%u,"
-               "\"max_us\":%u,\"processor_s\":%.3f",
-               bench->counted, bench->ended, bench->failed, seconds, rate, took.p50, took.p99, took.p999, took.most,
-               processor_s);
+    struct listing l = {.json = bench->arguments->output == OUTPUT_JSON};
+    if (l.json) {
+        listing_object(&l, NULL);
+        listing_value(&l, "requests", NULL, "%" PRIu64, bench->counted);
+        listing_value(&l, "all", NULL, "%" PRIu64, bench->ended);
+        listing_value(&l, "failed", NULL, "%" PRIu64, bench->failed);
+        listing_value(&l, "seconds", NULL, "%.3f", seconds);
+        listing_value(&l, "per_second", NULL, "%.1f", rate);
+        listing_value(&l, "p50_us", NULL, "%" PRIu32, took.p50);
+        listing_value(&l, "p99_us", NULL, "%" PRIu32, took.p99);
+        listing_value(&l, "p999_us", NULL, "%" PRIu32, took.p999);
+        listing_value(&l, "max_us", NULL, "%" PRIu32, took.most);
+        listing_value(&l, "processor_s", NULL, "%.3f", processor_s);
         if (swaps) {
-            printf(",\"swaps\":%" PRIu64 ",\"swaps_per_second\":%.1f", bench->swaps, swap_rate);
+            listing_value(&l, "swaps", NULL, "%" PRIu64, bench->swaps);
+            listing_value(&l, "swaps_per_second", NULL, "%.1f", swap_rate);
         }
     } else {
         printf("%s: %" PRIu64 " requests in %.2f s: %.0f/s, latency p50 %u us, p99 %u us, "
@@ -114,11 +121,9 @@ static void print_result(struct bench *bench, double processor_s)
         }
     }
     if (bench->watchers != NULL) {
-        bench_watchers_print(bench);
+        bench_watchers_print(bench, &l);
     }
-    if (arguments->output == OUTPUT_JSON) {
-        printf("}\n");
-    }
+    listing_end(&l);
     if (bench->failed > 0) {
         fprintf(stderr, "holdfastctl: first failure: %s\n", bench->first_failure);
     }

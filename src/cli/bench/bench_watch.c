@@ -188,14 +188,18 @@ void bench_watchers_print_created(const struct bench *bench)
     const struct bench_watchers *watchers = bench->watchers;
     double rate = watchers->create_s > 0 ? (double)watchers->created / watchers->create_s : 0;
     if (bench->arguments->output == OUTPUT_JSON) {
-        printf("{\"watchers\":%" PRIu64 ",\"seconds\":%.3f,\"per_second\":%.1f}\n", watchers->created,
-               watchers->create_s, rate);
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_value(&l, "watchers", NULL, "%" PRIu64, watchers->created);
+        listing_value(&l, "seconds", NULL, "%.3f", watchers->create_s);
+        listing_value(&l, "per_second", NULL, "%.1f", rate);
+        listing_end(&l);
     } else {
         printf("%" PRIu64 " watchers in %.2f s: %.0f/s\n", watchers->created, watchers->create_s, rate);
     }
 }
 
-void bench_watchers_print(const struct bench *bench)
+void bench_watchers_print(const struct bench *bench, struct listing *l)
 {
     struct bench_watchers *watchers = bench->watchers;
     bool timed = bench->end_us != UINT64_MAX;
@@ -203,13 +207,18 @@ void bench_watchers_print(const struct bench *bench)
     uint64_t count = timed ? watchers->events_counted : watchers->events;
     double rate = watchers->events > 0 ? (double)count * 1e6 / (double)took_us : 0;
     struct bench_quantiles age = bench_quantiles_of(&watchers->ages);
-    printf(bench->arguments->output == OUTPUT_JSON
-               ? ",\"events\":%" PRIu64 ",\"responses\":%" PRIu64
-                 ",\"events_per_second\":%.1f,\"event_p50_us\":%u,\"event_p99_us\":%u,"
-                 "\"event_max_us\":%u"
-               : "watch: %" PRIu64 " events in %" PRIu64
-                 " responses, %.0f/s, after the put p50 %u us, p99 %u us, max %u us\n",
-           watchers->events, watchers->responses, rate, age.p50, age.p99, age.most);
+    if (!l->json) {
+        printf("watch: %" PRIu64 " events in %" PRIu64
+               " responses, %.0f/s, after the put p50 %u us, p99 %u us, max %u us\n",
+               watchers->events, watchers->responses, rate, age.p50, age.p99, age.most);
+        return;
+    }
+    listing_value(l, "events", NULL, "%" PRIu64, watchers->events);
+    listing_value(l, "responses", NULL, "%" PRIu64, watchers->responses);
+    listing_value(l, "events_per_second", NULL, "%.1f", rate);
+    listing_value(l, "event_p50_us", NULL, "%" PRIu32, age.p50);
+    listing_value(l, "event_p99_us", NULL, "%" PRIu32, age.p99);
+    listing_value(l, "event_max_us", NULL, "%" PRIu32, age.most);
 }
 
 void bench_watchers_close(struct bench *bench)

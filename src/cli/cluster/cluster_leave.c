@@ -10,6 +10,7 @@
 #include "cli/commands.h"
 #include "cli/connection/credentials.h"
 #include "api/plan/cluster_plan.h"
+#include "cli/output/listing.h"
 #include "feature.h"
 #include "text.h"
 
@@ -205,12 +206,22 @@ static enum cli_exit leave(const struct cli_arguments *arguments, const Holdfast
     struct cli_session session = {.arguments = &others};
     ask_others(c, m->name, &others);
     enum cli_exit code = cluster_hand_over(&session, m->name, NULL);
-    code = code == CLI_OK ? remove_member(&session, m) : code;
-    cli_session_close(&session);
     if (code == CLI_OK) {
-        printf(arguments->output == OUTPUT_JSON ? "{\"removed\":\"%s\"}\n" : "%s has left the cluster\n", m->name);
+        code = remove_member(&session, m);
     }
-    return code;
+    cli_session_close(&session);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (arguments->output == OUTPUT_JSON) {
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_text(&l, "removed", NULL, m->name);
+        listing_end(&l);
+    } else {
+        printf("%s has left the cluster\n", m->name);
+    }
+    return CLI_OK;
 }
 
 int command_cluster_leave(const struct cli_arguments *arguments)

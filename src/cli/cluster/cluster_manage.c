@@ -629,7 +629,7 @@ static void print_moves(const Holdfast__V1__GetClusterResponse *c, bool json)
         listing_object(&l, NULL);
         listing_array(&l, "moves");
         for (size_t i = 0; i < pilot->n_moves; i++) {
-            listing_element(&l, pilot->moves[i]); /* names need no escapes */
+            listing_element(&l, pilot->moves[i]);
         }
         listing_close(&l);
         listing_flag(&l, "more", NULL, pilot->more_moves);

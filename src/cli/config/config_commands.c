@@ -397,13 +397,12 @@ int command_config_show(const struct cli_arguments *arguments)
     enum cli_exit code = cli_call(&session, METHOD_GET_CONFIG, NULL, CLI_READ, &answer);
     cli_session_close(&session);
     if (code == CLI_OK && arguments->output == OUTPUT_JSON) {
-        printf("{");
-        print_json_text(stdout, "text", cli_view(&answer->text));
-        printf(",");
-        print_json_text(stdout, "restart_keys", view_of_text(answer->restart_keys));
-        printf(",");
-        print_json_text(stdout, "apply_keys", view_of_text(answer->apply_keys));
-        printf("}\n");
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_bytes(&l, "text", cli_view(&answer->text));
+        listing_text(&l, "restart_keys", NULL, answer->restart_keys);
+        listing_text(&l, "apply_keys", NULL, answer->apply_keys);
+        listing_end(&l);
     } else if (code == CLI_OK) {
         print_bytes(cli_view(&answer->text));
     }

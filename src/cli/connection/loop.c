@@ -112,7 +112,9 @@ static void drop(struct cli_loop *loop, const char *why)
     loop->break_asked = false; /* callbacks of the ended calls may have set it again */
     if (loop->is_up) {
         loop->is_up = false;
-        loop->user->down(loop->context);
+        if (loop->user->down != NULL) {
+            loop->user->down(loop->context);
+        }
     }
     if (!loop->stopped) {
         endpoint_failed(loop, problem);

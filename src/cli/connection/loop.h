@@ -7,7 +7,7 @@
  * The user makes the gRPC calls: it starts them in `up` and forgets them in `down`.
  *
  * Giving up: until an endpoint has worked (cli_loop_good), the loop tries every endpoint once and then ends with
- * CLI_UNREACHABLE. Afterwards it tries them in turn without end, with growing pauses. It prints each reason once.
+ * CLI_UNREACHABLE. Afterwards it tries them one after another without end, with growing pauses. It prints each reason once.
  *
  * Invariants
  *  1. The user's functions run from cli_loop_run only, one at a time.
@@ -29,7 +29,7 @@
 
 struct cli_loop_user {
     void (*up)(void *context);
-    void (*down)(void *context);
+    void (*down)(void *context); /* may be NULL */
     /* A signal came; from_terminal: the terminal sent it to the whole foreground group. */
     void (*signal)(void *context, int number, bool from_terminal);
     void (*child)(void *context, int wait_status); /* the child has ended; may be NULL without children */

@@ -4,6 +4,7 @@
 
 #include "base/go_quote.h"
 #include "cli/commands.h"
+#include "cli/output/listing.h"
 
 #include <editline/readline.h>
 #include <errno.h>
@@ -228,7 +229,10 @@ static bool save(struct shell *shell, const char *path)
     }
     say_new_notes(shell);
     if (shell->format == SQL_JSON) {
-        printf("{\"revision\":%" PRId64 "}\n", revision);
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_value(&l, "revision", NULL, "%" PRId64, revision);
+        listing_end(&l);
     } else {
         printf("Saved revision %" PRId64 " as %s\n", revision, path);
     }

@@ -2,7 +2,6 @@
 /* sql_output.c: see sql_output.h. */
 #include "sql_output.h"
 
-#include "api/json/base64.h"
 #include "base/go_quote.h"
 #include "cli/output/kv_output.h"
 #include "text.h"
@@ -21,7 +20,7 @@ struct printer {
     struct buffer text; /* of the present cell */
     bool escapes;       /* control characters must not reach the output */
     bool raw;
-    bool has_rows;
+    struct listing json;
 };
 
 typedef void cell_fn(struct printer *p, size_t column, struct inspect_cell cell);
@@ -180,24 +179,36 @@ static void print_csv_field(struct printer *p, size_t column, struct inspect_cel
 
 static void print_json_field(struct printer *p, size_t column, struct inspect_cell cell)
 {
-    bool binary = is_binary(cell);
-    fputs(column > 0 ? "," : p->has_rows ? ",\n{" : "{", stdout);
-    p->has_rows = true;
+    if (column == 0) {
+        listing_row(&p->json);
+    }
     p->text.size = 0;
     go_quote_if_needed(view_of_text(inspect_column_name(p->answer, column)), &p->text);
-    buffer_append(&p->text, "_base64", binary ? strlen("_base64") : 0);
-    escape_print_json(stdout, view_of(p->text.data, p->text.size));
-    putchar(':');
-    if (binary) {
-        p->text.size = 0;
-        base64_write(&p->text, cell.bytes);
-        escape_print_json(stdout, view_of(p->text.data, p->text.size));
+    buffer_u8(&p->text, '\0');
+    const char *name = (const char *)p->text.data;
+    if (is_binary(cell)) {
+        listing_base64(&p->json, name, cell.bytes);
     } else if (cell.kind == CELL_TEXT) {
-        escape_print_json(stdout, cell.bytes);
+        listing_string(&p->json, name, cell.bytes);
     } else {
-        print_bytes(cell.kind == CELL_NULL ? view_of_text("null") : cell.bytes);
+        listing_literal(&p->json, name, cell.kind == CELL_NULL ? view_of_text("null") : cell.bytes);
     }
-    fputs(column + 1 == p->columns ? "}" : "", stdout);
+    if (column + 1 == p->columns) {
+        listing_close(&p->json);
+    }
+}
+
+static enum err print_json(struct printer *p)
+{
+    p->json = (struct listing){.json = true, .rows_in_lines = true};
+    listing_array(&p->json, NULL);
+    enum err error = each_cell(p, print_json_field);
+    if (error != OK) {
+        putchar('\n'); /* the array stays open, so that no program takes the rows for the whole answer */
+        return error;
+    }
+    listing_end(&p->json);
+    return OK;
 }
 
 enum err sql_output_print(struct inspect *s, enum sql_format format, bool raw)
@@ -216,9 +227,7 @@ enum err sql_output_print(struct inspect *s, enum sql_format format, bool raw)
         error = print_table(&p);
         break;
     case SQL_JSON:
-        putchar('[');
-        error = each_cell(&p, print_json_field);
-        puts(error == OK ? "]" : "");
+        error = print_json(&p);
         break;
     case SQL_CSV:
         each_title(&p, print_csv_field);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * get_command.c: get. get reads a range in pages, all at the revision of the first one, and prints each page. So a range may
+ * get_command.c: `get` reads a range in pages, all at the revision of the first one, and prints each page. So a range may
  * have any size, and the output shows one state of the store.
  *
- * Some commands need a single request for everything: a single key, another order than that of the keys, bounds for
+ * Some uses need a single request for everything: a single key, another order than that of the keys, bounds for
  * revisions, and a table, whose column widths depend on all cells.
  */
 #include "cli/commands.h"
@@ -16,30 +16,24 @@
 
 #include <string.h>
 
+#define FIRST_PAGE_KEYS 100
+#define PAGE_BYTES      ((int64_t)1 << 20)
+
 struct get {
     const struct cli_arguments *arguments;
     struct cli_session session;
     struct listing json;
     struct past past; /* of --at */
-    Etcdserverpb__RangeRequest request;
-    struct buffer key; /* first key of the next page */
-    bool in_pages;
-    bool single;
-    bool more;      /* there are more keys than --limit allows */
-    int64_t left;   /* keys left of --limit; INT64_MAX: no limit */
-    int64_t count;  /* keys in the range, from the first page */
-    size_t printed; /* pairs so far */
+    bool more;        /* there are more keys than --limit allows */
+    int64_t count;    /* keys in the range, from the first page */
+    size_t printed;   /* pairs so far */
 };
 
-static void set_request(struct get *g, struct view key, struct view end)
+/* Set all fields but the range and the limit. */
+static void fill_request(const struct get *g, Etcdserverpb__RangeRequest *r)
 {
     const struct cli_arguments *arguments = g->arguments;
-    Etcdserverpb__RangeRequest *r = &g->request;
-    etcdserverpb__range_request__init(r);
-    r->key = cli_binary(key);
-    r->range_end = cli_binary(end);
-    r->limit = arguments->limit;
-    r->revision = arguments->revision;
+    r->revision = arguments->at != NULL ? g->past.revision : arguments->revision;
     r->keys_only = arguments->keys_only;
     r->count_only = arguments->count_only;
     r->serializable = arguments->serializable;
@@ -49,15 +43,15 @@ static void set_request(struct get *g, struct view key, struct view end)
     r->max_mod_revision = arguments->max_mod_revision;
     r->min_create_revision = arguments->min_create_revision;
     r->max_create_revision = arguments->max_create_revision;
-    g->single = end.size == 0;
-    g->left = arguments->limit > 0 ? arguments->limit : INT64_MAX;
-    bool by_key = arguments->sort_target == 0 && r->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
-    bool filtered = r->min_mod_revision != 0 || r->max_mod_revision != 0 || r->min_create_revision != 0 ||
-                    r->max_create_revision != 0;
-    g->in_pages = !g->single && by_key && !filtered && !arguments->count_only && arguments->output != OUTPUT_TABLE;
-    if (g->in_pages) {
-        r->limit = MIN(g->left, RANGE_PAGE_KEYS);
-    }
+}
+
+static bool can_use_pages(const struct cli_arguments *arguments)
+{
+    bool by_key = arguments->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
+                  arguments->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    bool filtered = arguments->min_mod_revision != 0 || arguments->max_mod_revision != 0 ||
+                    arguments->min_create_revision != 0 || arguments->max_create_revision != 0;
+    return by_key && !filtered && !arguments->count_only && arguments->output != OUTPUT_TABLE;
 }
 
 static enum cli_exit find_time(struct get *g, struct view key, struct view end)
@@ -71,7 +65,6 @@ static enum cli_exit find_time(struct get *g, struct view key, struct view end)
         fprintf(stderr, "  the archive may have older keys: see holdfastctl undo and holdfastctl backup restore\n");
         return CLI_FAILED;
     }
-    g->request.revision = g->past.revision;
     if (g->arguments->output != OUTPUT_JSON) {
         fprintf(stderr, "holdfastctl: %s is revision %" PRId64 "\n", wall_time_text(g->past.time_ms).text,
                 g->past.revision);
@@ -81,9 +74,9 @@ static enum cli_exit find_time(struct get *g, struct view key, struct view end)
 
 /* ---- output ---------------------------------------------------------------------------------------- */
 
-static void print_first(struct get *g, const Etcdserverpb__RangeResponse *page)
+static void print_first(struct get *g, const Etcdserverpb__RangeResponse *page, bool more)
 {
-    g->more = g->in_pages ? page->count > g->left : page->more;
+    g->more = more;
     g->count = page->count;
     if (g->arguments->output == OUTPUT_JSON) {
         listing_object(&g->json, NULL);
@@ -119,60 +112,80 @@ static void print_end(struct get *g)
     }
 }
 
-/* ---- pages ----------------------------------------------------------------------------------------- */
+/* ---- reading --------------------------------------------------------------------------------------- */
 
-/* Prepare the request for the next page. False if this was the last. */
-static bool go_on(struct get *g, const Etcdserverpb__RangeResponse *page)
+static enum cli_exit read_at_once(struct get *g, struct view key, struct view end)
 {
-    if (!g->in_pages || g->left <= (int64_t)page->n_kvs ||
-        !cli_range_go_on(&g->request, &g->key, page, g->session.received_bytes)) {
-        return false;
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__RangeResponse *all = NULL;
+    request.key = cli_binary(key);
+    request.range_end = cli_binary(end);
+    request.limit = g->arguments->limit;
+    fill_request(g, &request);
+    enum cli_exit code = cli_call(&g->session, METHOD_RANGE, &request.base, CLI_READ, &all);
+    if (code != CLI_OK) {
+        return code;
     }
-    g->left -= (int64_t)page->n_kvs;
-    g->request.limit = MIN(g->request.limit, g->left);
-    return true;
+    print_first(g, all, all->more);
+    print_page(g, all);
+    cli_free(all);
+    return CLI_OK;
+}
+
+static enum cli_exit read_in_pages(struct get *g, struct view key, struct view end)
+{
+    int64_t limit = g->arguments->limit;
+    const struct pager_settings settings = {
+        .first_page_keys = FIRST_PAGE_KEYS, .page_bytes = PAGE_BYTES, .keys_max = limit};
+    struct pager pager;
+    enum cli_exit code = CLI_OK;
+    pager_start(&pager, &g->session, key, end, &settings);
+    fill_request(g, &pager.request);
+    for (bool first = true; !pager.is_last_page; first = false) {
+        code = pager_next_page(&pager);
+        if (code != CLI_OK) {
+            break;
+        }
+        if (first) {
+            print_first(g, pager.page, limit > 0 && pager.page->count > limit);
+        }
+        print_page(g, pager.page);
+    }
+    pager_end(&pager);
+    return code;
+}
+
+static enum cli_exit get(struct get *g, struct view key, struct view end)
+{
+    const struct cli_arguments *arguments = g->arguments;
+    if (arguments->serializable && arguments->max_staleness_ms > 0) {
+        return cli_misuse(arguments, "--serializable and --max-staleness exclude each other");
+    }
+    g->session.max_staleness_ms = arguments->max_staleness_ms;
+    enum cli_exit code = arguments->at != NULL ? find_time(g, key, end) : CLI_OK;
+    if (code != CLI_OK) {
+        return code;
+    }
+    bool single = end.size == 0;
+    code = !single && can_use_pages(arguments) ? read_in_pages(g, key, end) : read_at_once(g, key, end);
+    if (code != CLI_OK) {
+        return code;
+    }
+    print_end(g);
+    return single && g->count == 0 ? CLI_NOT_FOUND : CLI_OK;
 }
 
 int command_get(const struct cli_arguments *arguments)
 {
     struct view key;
     struct bytes end = {0};
-    struct get g = {.arguments = arguments, .session = {.arguments = arguments}, .json = {.json = true}};
     enum cli_exit code = cli_key_range(arguments, &key, &end);
     if (code != CLI_OK) {
         return code;
     }
-    if (arguments->serializable && arguments->max_staleness_ms > 0) {
-        bytes_free(&end);
-        return cli_misuse(arguments, "--serializable and --max-staleness exclude each other");
-    }
-    g.session.max_staleness_ms = arguments->max_staleness_ms;
-    set_request(&g, key, bytes_view(&end));
-    if (arguments->at != NULL) {
-        code = find_time(&g, key, bytes_view(&end));
-    }
-    bool first = true;
-    bool more = true;
-    while (code == CLI_OK && more) {
-        Etcdserverpb__RangeResponse *page = NULL;
-        code = cli_call(&g.session, METHOD_RANGE, &g.request.base, CLI_READ, &page);
-        if (code != CLI_OK) {
-            break;
-        }
-        if (first) {
-            print_first(&g, page);
-        }
-        first = false;
-        print_page(&g, page);
-        more = go_on(&g, page);
-        cli_free(page);
-    }
-    if (code == CLI_OK) {
-        print_end(&g);
-        code = g.single && g.count == 0 ? CLI_NOT_FOUND : CLI_OK;
-    }
+    struct get g = {.arguments = arguments, .session = {.arguments = arguments}, .json = {.json = true}};
+    code = get(&g, key, bytes_view(&end));
     cli_session_close(&g.session);
-    buffer_free(&g.key);
     bytes_free(&end);
     return code;
 }

@@ -129,7 +129,10 @@ int command_compact(const struct cli_arguments *arguments)
         return code;
     }
     if (arguments->output == OUTPUT_JSON) {
-        printf("{\"compacted\":%" PRId64 "}\n", request.revision);
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_value(&l, "compacted", NULL, "%" PRId64, request.revision);
+        listing_end(&l);
     } else {
         printf("compacted revision %" PRId64 "\n", request.revision);
     }

@@ -5,7 +5,7 @@
  * queue holds at most the events of one read.
  */
 #include "base/go_quote.h"
-#include "watch_stream.h"
+#include "watch_loop.h"
 #include "cli/commands.h"
 #include "cli/keys/key_range.h"
 #include "cli/output/kv_output.h"
@@ -29,7 +29,7 @@ struct queued_event {
 struct watch {
     const struct cli_arguments *arguments;
     struct cli_loop loop;
-    struct watch_stream stream;
+    struct watch_client client;
     bool printed_created, title_printed;
     struct queued_event *first, **last; /* --exec: events that wait for COMMAND */
     int64_t running_revision;           /* revision of the event whose COMMAND runs */
@@ -55,6 +55,15 @@ static void print_event_json(const struct watch *watch, const Mvccpb__Event *eve
     } else if (watch->arguments->previous) {
         listing_value(&l, "previous", NULL, "null");
     }
+    listing_end(&l);
+}
+
+static void print_notice_json(const char *type, int64_t revision)
+{
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    listing_text(&l, "type", NULL, type);
+    listing_value(&l, "revision", NULL, "%" PRId64, revision);
     listing_end(&l);
 }
 
@@ -250,8 +259,9 @@ static void on_child(void *context, int wait_status)
 static void on_created(void *context, int64_t revision)
 {
     struct watch *watch = context;
+    cli_loop_good(&watch->loop);
     if (!watch->printed_created && watch->arguments->output == OUTPUT_JSON && watch->arguments->command == NULL) {
-        printf("{\"type\":\"CREATED\",\"revision\":%" PRId64 "}\n", revision);
+        print_notice_json("CREATED", revision);
         flush(watch);
     }
     watch->printed_created = true;
@@ -291,29 +301,25 @@ static void on_progress(void *context, int64_t revision)
         return;
     }
     if (arguments->output == OUTPUT_JSON) {
-        printf("{\"type\":\"PROGRESS\",\"revision\":%" PRId64 "}\n", revision);
+        print_notice_json("PROGRESS", revision);
     } else {
         printf("progress notify: %" PRId64 "\n", revision);
     }
     flush(watch);
 }
 
-static void on_ended(void *context, enum cli_exit code)
+static void on_ended(void *context, const struct watch_end *end)
 {
     struct watch *watch = context;
-    cli_loop_stop(&watch->loop, code);
+    if (!watch_loop_continues(&watch->loop, &watch->client, end)) {
+        cli_loop_stop(&watch->loop, CLI_FAILED);
+    }
 }
 
 static void on_up(void *context)
 {
     struct watch *watch = context;
-    watch_stream_up(&watch->stream);
-}
-
-static void on_down(void *context)
-{
-    struct watch *watch = context;
-    watch_stream_down(&watch->stream);
+    watch_client_start(&watch->client, watch->loop.channel);
 }
 
 static void on_signal(void *context, int number, bool from_terminal)
@@ -344,29 +350,32 @@ static int check(const struct cli_arguments *a)
 
 int command_watch(const struct cli_arguments *arguments)
 {
-    static const struct cli_loop_user loop_user = {
-        .up = on_up, .down = on_down, .signal = on_signal, .child = on_child};
-    static const struct watch_stream_user stream_user = {
+    static const struct cli_loop_user loop_user = {.up = on_up, .signal = on_signal, .child = on_child};
+    static const struct watch_client_user client_user = {
         .created = on_created, .events = on_events, .progress = on_progress, .ended = on_ended};
     int code = check(arguments);
+    struct view key = {0};
     struct bytes end = {0};
     struct watch watch = {.arguments = arguments};
     if (code == CLI_OK) {
-        code = cli_key_range(arguments, &watch.stream.key, &end);
+        code = cli_key_range(arguments, &key, &end);
     }
     if (code != CLI_OK) {
         return code;
     }
     watch.last = &watch.first;
-    watch.stream.loop = &watch.loop;
-    watch.stream.user = &stream_user;
-    watch.stream.context = &watch;
-    watch.stream.range_end = bytes_view(&end);
-    watch.stream.previous = arguments->previous;
-    watch.stream.progress_notify = arguments->progress_notify;
-    watch.stream.no_put = arguments->no_put;
-    watch.stream.no_delete = arguments->no_delete;
-    watch.stream.next_revision = arguments->revision;
+    watch.client = (struct watch_client){.user = &client_user,
+                                         .context = &watch,
+                                         .credentials = arguments->credentials,
+                                         .key = key,
+                                         .range_end = bytes_view(&end),
+                                         .next_revision = arguments->revision,
+                                         .previous = arguments->previous,
+                                         .progress_notify = arguments->progress_notify,
+                                         .no_put = arguments->no_put,
+                                         .no_delete = arguments->no_delete,
+                                         .needs_leader = true};
+
     cli_loop_start(&watch.loop, arguments, &loop_user, &watch);
     code = cli_loop_run(&watch.loop);
     cli_loop_end(&watch.loop);

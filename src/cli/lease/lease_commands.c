@@ -16,6 +16,15 @@ static enum cli_exit no_such_lease(int64_t lease)
     return CLI_NOT_FOUND;
 }
 
+static void print_lease_json(uint64_t id, int64_t ttl_s)
+{
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    listing_id(&l, "lease", NULL, id);
+    listing_value(&l, "ttl_s", NULL, "%" PRId64, ttl_s);
+    listing_end(&l);
+}
+
 static enum cli_exit grant_lease(const struct cli_arguments *arguments, int64_t ttl_s, int64_t lease)
 {
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
@@ -30,7 +39,7 @@ static enum cli_exit grant_lease(const struct cli_arguments *arguments, int64_t 
     }
     uint64_t id = (uint64_t)response->id;
     if (arguments->output == OUTPUT_JSON) {
-        printf("{\"lease\":\"%016" PRIx64 "\",\"ttl_s\":%" PRId64 "}\n", id, response->ttl);
+        print_lease_json(id, response->ttl);
     } else {
         printf("lease %016" PRIx64 " granted with TTL(%" PRId64 "s)\n", id, response->ttl);
     }
@@ -52,7 +61,10 @@ static enum cli_exit revoke_lease(const struct cli_arguments *arguments, int64_t
         return code;
     }
     if (arguments->output == OUTPUT_JSON) {
-        printf("{\"revoked\":\"%016" PRIx64 "\"}\n", (uint64_t)lease);
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_id(&l, "revoked", NULL, (uint64_t)lease);
+        listing_end(&l);
     } else {
         printf("lease %016" PRIx64 " revoked\n", (uint64_t)lease);
     }
@@ -124,11 +136,14 @@ int command_lease_list(const struct cli_arguments *arguments)
         return code;
     }
     if (arguments->output == OUTPUT_JSON) {
-        printf("[");
+        struct listing l = {.json = true};
+        listing_array(&l, NULL);
         for (size_t i = 0; i < response->n_leases; i++) {
-            printf("%s\"%016" PRIx64 "\"", i > 0 ? "," : "", (uint64_t)response->leases[i]->id);
+            char id[sizeof("0123456789abcdef")];
+            (void)snprintf(id, sizeof(id), "%016" PRIx64, (uint64_t)response->leases[i]->id);
+            listing_element(&l, id);
         }
-        printf("]\n");
+        listing_end(&l);
     } else {
         printf("found %zu leases\n", response->n_leases);
         for (size_t i = 0; i < response->n_leases; i++) {
@@ -154,7 +169,7 @@ static void on_renewed(void *context, int64_t ttl_s)
     uint64_t id = (uint64_t)k->keeper.lease;
     k->renewed = true;
     if (k->arguments->output == OUTPUT_JSON) {
-        printf("{\"lease\":\"%016" PRIx64 "\",\"ttl_s\":%" PRId64 "}\n", id, ttl_s);
+        print_lease_json(id, ttl_s);
     } else {
         printf("lease %016" PRIx64 " keepalived with TTL(%" PRId64 ")\n", id, ttl_s);
     }

@@ -76,6 +76,20 @@ static bool parse_connection(const char *text, struct view *node, uint64_t *id)
     return errno == 0 && *end == '\0';
 }
 
+static void print_closed(const struct cli_arguments *arguments, const char *node, uint64_t id)
+{
+    if (arguments->output != OUTPUT_JSON) {
+        printf("closed %s/%" PRIu64 "\n", node, id);
+        return;
+    }
+    char client[MEMBER_NAME_MAX + sizeof("/18446744073709551615")];
+    (void)snprintf(client, sizeof(client), "%s/%" PRIu64, node, id);
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    listing_text(&l, "closed", NULL, client);
+    listing_end(&l);
+}
+
 static enum cli_exit close_client(const struct cli_arguments *arguments, struct each_member *all, struct view node,
                                   uint64_t id)
 {
@@ -93,8 +107,7 @@ static enum cli_exit close_client(const struct cli_arguments *arguments, struct 
     if (each_member_ask(all, METHOD_CLOSE_CLIENT, &request.base) == 0) {
         return ask_load_failure(asked);
     }
-    printf(arguments->output == OUTPUT_JSON ? "{\"closed\":\"%s/%" PRIu64 "\"}\n" : "closed %s/%" PRIu64 "\n",
-           asked->name, id);
+    print_closed(arguments, asked->name, id);
     return CLI_OK;
 }
 

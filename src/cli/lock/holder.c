@@ -38,7 +38,7 @@ static void lose(struct holder *h, const char *why)
 {
     bool was_held = h->state == HOLDER_HELD;
     lease_keeper_stop(&h->keeper);
-    watch_stream_cancel(&h->watch);
+    watch_client_cancel(&h->watch);
     if (was_held) {
         h->state = HOLDER_OVER;
         h->user->lost(h->context, why);
@@ -153,7 +153,7 @@ static bool take_read(struct holder *h, struct view body)
         h->revision = response->kvs[0]->create_revision;
         h->watch.key = bytes_view(&h->key);
         h->watch.next_revision = cli_revision_of(response->header) + 1;
-        watch_stream_up(&h->watch);
+        watch_client_start(&h->watch, h->loop->channel);
         h->user->held(h->context);
     } else {
         cli_loop_break(h->loop, "the key vanished as soon as it was got; trying again");
@@ -210,8 +210,9 @@ static void on_lease_lost(void *context, bool known)
 
 static void on_watch_created(void *context, int64_t revision)
 {
-    UNUSED(context);
+    struct holder *h = context;
     UNUSED(revision);
+    cli_loop_good(h->loop);
 }
 
 static void on_watch_events(void *context, Mvccpb__Event *const *events, size_t count, int64_t header_revision)
@@ -225,15 +226,17 @@ static void on_watch_events(void *context, Mvccpb__Event *const *events, size_t 
     }
 }
 
-/* The watch was compacted or refused. Without it the holder cannot know whether its key exists, so it gives up. */
-static void on_watch_ended(void *context, enum cli_exit code)
+/* Without a watch the holder cannot know whether its key exists, so it gives up. */
+static void on_watch_ended(void *context, const struct watch_end *end)
 {
-    UNUSED(code);
-    lose(context, "its key can no longer be watched");
+    struct holder *h = context;
+    if (!watch_loop_continues(h->loop, &h->watch, end)) {
+        lose(h, "its key can no longer be watched");
+    }
 }
 
 static const struct lease_keeper_user keeper_user = {.lost = on_lease_lost};
-static const struct watch_stream_user watch_user = {
+static const struct watch_client_user watch_user = {
     .created = on_watch_created, .events = on_watch_events, .ended = on_watch_ended};
 
 /* ---- the loop's functions -------------------------------------------------------------------------- */
@@ -245,7 +248,8 @@ void holder_start(struct holder *h)
     h->keeper.loop = h->loop;
     h->keeper.user = &keeper_user;
     h->keeper.context = h;
-    h->watch.loop = h->loop;
+    h->watch.credentials = h->arguments->credentials;
+    h->watch.needs_leader = true;
     h->watch.user = &watch_user;
     h->watch.context = h;
 }
@@ -254,7 +258,7 @@ void holder_up(struct holder *h)
 {
     if (h->state == HOLDER_HELD) {
         lease_keeper_up(&h->keeper);
-        watch_stream_up(&h->watch);
+        watch_client_start(&h->watch, h->loop->channel);
     } else if (h->state != HOLDER_OVER) {
         lease_keeper_stop(&h->keeper);
         if (h->lease != 0) {
@@ -268,7 +272,6 @@ void holder_down(struct holder *h)
 {
     h->call = NULL;
     lease_keeper_down(&h->keeper);
-    watch_stream_down(&h->watch);
 }
 
 static bool waits_for_short_answer(const struct holder *h)

@@ -21,7 +21,7 @@
 #define HOLDFAST_CLI_HOLDER_H
 
 #include "cli/lease/lease_keeper.h"
-#include "cli/keys/watch_stream.h"
+#include "cli/keys/watch_loop.h"
 
 enum holder_state { HOLDER_GRANT, HOLDER_ACQUIRE, HOLDER_READ, HOLDER_HELD, HOLDER_OVER };
 
@@ -49,7 +49,7 @@ struct holder {
 
     /* private to holder.c */
     struct lease_keeper keeper;
-    struct watch_stream watch;
+    struct watch_client watch;
     uint64_t sent_ms;       /* when the present call was sent */
     struct grpc_call *call; /* of GRANT, ACQUIRE or READ */
 };

@@ -4,15 +4,35 @@
 
 #include "cli/output/escape.h"
 
+#include "api/json/base64.h"
+#include "text.h"
+
 #include <stdarg.h>
+#include <string.h>
 
 #define VALUE_TEXT_MAX 64
+
+static FILE *out_of(const struct listing *l)
+{
+    return l->out != NULL ? l->out : stdout;
+}
+
+/* Only the names of columns from a query may need escapes. Looking at each character would slow down a large `get`. */
+static void print_name(const struct listing *l, const char *name)
+{
+    if (name[strspn(name, "abcdefghijklmnopqrstuvwxyz_")] == '\0') {
+        fprintf(out_of(l), "\"%s\":", name);
+        return;
+    }
+    escape_print_json(out_of(l), view_of_text(name));
+    fputc(':', out_of(l));
+}
 
 /* Before each field or element of JSON. */
 static void separate(struct listing *l)
 {
     if (l->needs_comma) {
-        putchar(',');
+        fputs(l->rows_in_lines && l->depth == 1 ? ",\n" : ",", out_of(l));
     }
     l->needs_comma = true;
 }
@@ -25,9 +45,9 @@ static void open_brackets(struct listing *l, const char *name, const char bracke
     ASSERT(l->depth < LISTING_DEPTH_MAX);
     separate(l);
     if (name != NULL) {
-        printf("\"%s\":", name);
+        print_name(l, name);
     }
-    putchar(brackets[0]);
+    fputc(brackets[0], out_of(l));
     l->closers[l->depth++] = brackets[1];
     l->needs_comma = false;
 }
@@ -52,7 +72,7 @@ void listing_close(struct listing *l)
 {
     if (l->json) {
         ASSERT(l->depth > 0);
-        putchar(l->closers[--l->depth]);
+        fputc(l->closers[--l->depth], out_of(l));
     }
     l->needs_comma = true;
     listing_known(l, true, true);
@@ -85,17 +105,49 @@ static void add_cell(struct listing *l, const char *column, const char *text)
     table_cell(&l->table, "%s", !l->unknown_in_table && text[0] != '\0' ? text : "-");
 }
 
-void listing_bytes(struct listing *l, const char *name, struct view bytes)
+void listing_string(struct listing *l, const char *name, struct view text)
 {
     if (begins_json(l, name)) {
-        print_json_text(stdout, name, bytes);
+        print_name(l, name);
+        escape_print_json(out_of(l), text);
+    }
+}
+
+void listing_base64(struct listing *l, const char *name, struct view bytes)
+{
+    if (!l->json || name == NULL) {
+        return;
+    }
+    struct buffer whole_name = {0}, text = {0};
+    buffer_printf(&whole_name, "%s_base64", name);
+    buffer_u8(&whole_name, '\0');
+    base64_write(&text, bytes);
+    listing_string(l, (const char *)whole_name.data, view_of(text.data, text.size));
+    buffer_free(&whole_name);
+    buffer_free(&text);
+}
+
+void listing_bytes(struct listing *l, const char *name, struct view bytes)
+{
+    if (utf8_valid(bytes)) {
+        listing_string(l, name, bytes);
+    } else {
+        listing_base64(l, name, bytes);
+    }
+}
+
+void listing_literal(struct listing *l, const char *name, struct view literal)
+{
+    if (begins_json(l, name)) {
+        print_name(l, name);
+        (void)fwrite(literal.data, 1, literal.size, out_of(l));
     }
 }
 
 void listing_element(struct listing *l, const char *text)
 {
     if (begins_json(l, "")) {
-        escape_print_json(stdout, view_of_text(text));
+        escape_print_json(out_of(l), view_of_text(text));
     }
 }
 
@@ -114,9 +166,7 @@ void listing_id(struct listing *l, const char *name, const char *column, uint64_
 
 void listing_flag(struct listing *l, const char *name, const char *column, bool flag)
 {
-    if (begins_json(l, name)) {
-        printf("\"%s\":%s", name, flag ? "true" : "false");
-    }
+    listing_literal(l, name, view_of_text(flag ? "true" : "false"));
     add_cell(l, column, flag ? "yes" : "no");
 }
 
@@ -127,9 +177,7 @@ void listing_value(struct listing *l, const char *name, const char *column, cons
     va_start(values, format);
     (void)vsnprintf(text, sizeof(text), format, values);
     va_end(values);
-    if (begins_json(l, name)) {
-        printf("\"%s\":%s", name, text);
-    }
+    listing_literal(l, name, view_of_text(text));
     add_cell(l, column, text);
 }
 
@@ -151,8 +199,8 @@ void listing_end(struct listing *l)
         listing_close(l);
     }
     if (l->json) {
-        putchar('\n');
+        fputc('\n', out_of(l));
     } else {
-        table_print(&l->table, stdout);
+        table_print(&l->table, out_of(l));
     }
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * listing.h: prints fields as JSON or as a table. A command names each field once, with its name in JSON and its column in
+ * listing.h: prints fields as JSON or as a table. All JSON of holdfastctl is printed here.
+ * A command names each field once, with its name in JSON and its column in
  * the table:
  *
  *     struct listing l = {.json = json};
@@ -22,7 +23,11 @@
 #define LISTING_DEPTH_MAX 256 /* of objects and arrays */
 
 struct listing {
-    bool json; /* else a table; the caller sets it, and all other fields start as zero */
+    /* The caller sets these. All other fields start as zero. */
+    bool json;          /* else a table */
+    bool rows_in_lines; /* in JSON, each element of the outermost array gets a line */
+    FILE *out;          /* NULL: stdout */
+
     bool needs_comma;
     bool unknown_in_json, unknown_in_table;
     size_t row_count, depth;
@@ -52,7 +57,11 @@ void listing_value(struct listing *l, const char *name, const char *column, cons
 void listing_size(struct listing *l, const char *name, const char *column, uint64_t bytes);
 /* Only in JSON. Bytes that are not UTF-8 are printed as "NAME_base64". */
 void listing_bytes(struct listing *l, const char *name, struct view bytes);
-/* Only in JSON: a string inside an array. It must not need escapes. */
+/* Only in JSON, for a caller that chooses the form itself: a string, "NAME_base64", and a literal of any length. */
+void listing_string(struct listing *l, const char *name, struct view text);
+void listing_base64(struct listing *l, const char *name, struct view bytes);
+void listing_literal(struct listing *l, const char *name, struct view literal);
+/* Only in JSON: a string inside an array. */
 void listing_element(struct listing *l, const char *text);
 
 /* Print the table. In JSON, close all that is open and end the line. */

@@ -2,7 +2,6 @@
 /* table.c: see table.h. */
 #include "table.h"
 
-#include "api/json/base64.h"
 #include "cli/output/escape.h"
 #include "text.h"
 
@@ -123,24 +122,4 @@ void table_print(struct table *t, FILE *out)
     }
     mem_free(t->cells);
     memset(t, 0, sizeof(*t));
-}
-
-static void print_base64(FILE *out, struct view v)
-{
-    struct buffer text = {0};
-    base64_write(&text, v);
-    (void)fwrite(text.data, 1, text.size, out);
-    buffer_free(&text);
-}
-
-void print_json_text(FILE *out, const char *name, struct view v)
-{
-    if (utf8_valid(v)) {
-        fprintf(out, "\"%s\":", name);
-        escape_print_json(out, v);
-    } else {
-        fprintf(out, "\"%s_base64\":\"", name);
-        print_base64(out, v);
-        fputc('"', out);
-    }
 }

@@ -29,6 +29,5 @@ void table_print_rule(const size_t *widths, size_t columns, FILE *out); /* the l
 
 /* The columns that the text takes in a terminal. */
 size_t text_width(struct view text);
-void print_json_text(FILE *out, const char *name, struct view v); /* "name":"..." or "name_base64":"..." */
 
 #endif

@@ -47,7 +47,10 @@ static int change_end(struct change *c, enum cli_exit code)
     if (code == CLI_OK && c->says) {
         printf("done\n");
     } else if (code == CLI_OK) {
-        printf("{\"version\":%" PRIu64 "}\n", c->version);
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_value(&l, "version", NULL, "%" PRIu64, c->version);
+        listing_end(&l);
     }
     change_free(c);
     return code;

@@ -32,7 +32,7 @@ static void list_names(struct listing *l, const char *field, char *const *names,
 {
     listing_array(l, field);
     for (size_t i = 0; i < count; i++) {
-        listing_element(l, names[i]); /* names need no escapes */
+        listing_element(l, names[i]);
     }
     listing_close(l);
 }

@@ -28,25 +28,15 @@
 
 #include <string.h>
 
-/* A request can limit only the number of keys, and the largest values may follow the smallest. */
-#define PAGE_KEYS_MAX 512
-
-/* The keys of the cluster below the prefix, read page by page at one revision. */
-struct pages {
-    struct cli_session *session;
-    Etcdserverpb__RangeRequest request; /* for the next page */
-    struct buffer key;                  /* first key of the next page */
-    Etcdserverpb__RangeResponse *page;
-    size_t at;
-    int64_t revision;
-    const struct backup_facts *backup; /* NULL: there is none */
-    bool complete;
-};
+#define FIRST_PAGE_KEYS 100
+#define PAGE_BYTES      ((int64_t)1 << 20)
+#define PAGE_KEYS_MAX   512
 
 struct restoring {
     struct restore_job *job;
     struct cli_session session;
-    struct pages pages, history;
+    struct pager present; /* the keys below the prefix, at the revision of the cluster that is compared */
+    struct pager history; /* those at job->history_revision, if the source is the history */
     FILE *differences;
     struct restore_batch batch;
     uint64_t reported_ms;
@@ -65,68 +55,44 @@ static uint64_t count_differences(const struct restore_job *job)
 
 /* ---- 1. look: the cluster and the source ------------------------------------------------------------ */
 
-static void pages_start(struct pages *p, struct cli_session *session, struct view first, struct view end,
-                        int64_t revision)
+static enum cli_exit read_page(struct pager *p, Etcdserverpb__RangeResponse **out)
 {
-    p->session = session;
-    etcdserverpb__range_request__init(&p->request);
-    p->request.key = cli_binary(first);
-    p->request.range_end = cli_binary(end);
-    p->request.limit = RANGE_PAGE_KEYS;
-    p->request.revision = revision;
-}
-
-static void pages_free(struct pages *p)
-{
-    cli_free(p->page);
-    buffer_free(&p->key);
-}
-
-static enum cli_exit fetch_page(struct pages *p)
-{
-    Etcdserverpb__RangeResponse *page = NULL;
-    enum cli_exit code = restore_read_page(p->session, &p->request, &page);
+    enum cli_exit code = restore_read_page(p->session, &p->request, out);
     if (code != CLI_OK) {
         return code;
     }
-    cli_free(p->page);
-    p->page = page;
-    if (page->header == NULL) {
-        return cli_unreadable();
-    }
-    /* --plan prints a revision that is not older than the backup. An operator who gives an older --rev probably expects
-     * a restore to that point in time, which this command cannot do. */
-    int64_t asked = p->request.revision;
-    if (p->backup != NULL && p->revision == 0 && asked != 0 && asked < p->backup->revision &&
-        asked < p->page->header->revision && p->page->header->cluster_id == p->backup->cluster_id) {
-        fprintf(stderr,
-                "holdfastctl: --rev %" PRId64
-                " is older than the backup, and a restore always writes the keys as of the backup's "
-                "revision %" PRId64 "; expected the revision that --plan prints. Nothing was written\n",
-                asked, p->backup->revision);
-        return CLI_USAGE;
-    }
-    p->at = 0;
-    p->complete = !cli_range_go_on(&p->request, &p->key, p->page, p->session->received_bytes);
-    p->request.limit = MIN(p->request.limit, PAGE_KEYS_MAX);
-    p->revision = p->request.revision != 0 ? p->request.revision : p->page->header->revision;
-    return CLI_OK;
+    return (*out)->header != NULL ? CLI_OK : cli_unreadable();
 }
 
-/* The next key, valid until the next call. *out is NULL after the last. */
-static enum cli_exit next_here(struct pages *p, const Mvccpb__KeyValue **out)
+static void start_pager(struct restoring *r, struct pager *p, struct view first, struct view end, int64_t revision)
 {
-    *out = NULL;
-    while (p->page == NULL || (p->at == p->page->n_kvs && !p->complete)) {
-        enum cli_exit code = fetch_page(p);
-        if (code != CLI_OK) {
-            return code;
-        }
+    const struct pager_settings settings = {.first_page_keys = FIRST_PAGE_KEYS,
+                                            .page_bytes = PAGE_BYTES,
+                                            .page_keys_max = PAGE_KEYS_MAX,
+                                            .read = read_page};
+    pager_start(p, &r->session, first, end, &settings);
+    p->request.revision = revision;
+}
+
+/*
+ * --plan prints a revision that is not older than the backup. An operator who gives an older --rev probably expects a
+ * restore to that point in time, which this command cannot do. header: of the cluster's first page.
+ */
+static enum cli_exit check_seen_revision(const struct restore_job *job, const Etcdserverpb__ResponseHeader *header)
+{
+    if (job->backup == NULL || job->seen_revision == 0) {
+        return CLI_OK;
     }
-    if (p->at < p->page->n_kvs) {
-        *out = p->page->kvs[p->at++];
+    const struct backup_facts *backup = backup_facts(job->backup);
+    if (header->cluster_id != backup->cluster_id || job->seen_revision >= MIN(backup->revision, header->revision)) {
+        return CLI_OK;
     }
-    return CLI_OK;
+    fprintf(stderr,
+            "holdfastctl: --rev %" PRId64
+            " is older than the backup, and a restore always writes the keys as of the backup's "
+            "revision %" PRId64 "; expected the revision that --plan prints. Nothing was written\n",
+            job->seen_revision, backup->revision);
+    return CLI_USAGE;
 }
 
 static enum cli_exit start_source(struct restoring *r)
@@ -144,7 +110,7 @@ static enum cli_exit next_there(struct restoring *r, struct backup_key *out, boo
         return error == OK || error == ERR_NOT_FOUND ? CLI_OK : backup_problem(r, error);
     }
     const Mvccpb__KeyValue *kv = NULL;
-    enum cli_exit code = next_here(&r->history, &kv);
+    enum cli_exit code = pager_next_key(&r->history, &kv);
     *found = kv != NULL;
     if (kv != NULL) {
         *out = (struct backup_key){.key = cli_view(&kv->key), .value = cli_view(&kv->value), .lease = kv->lease};
@@ -178,6 +144,8 @@ static enum cli_exit note(struct restoring *r, enum restore_kind kind, const str
                           const Mvccpb__KeyValue *seen)
 {
     static const char *const words[RESTORE_KINDS] = {"create", "change", "delete"};
+    ASSERT((kind == RESTORE_CREATE) == (seen == NULL));
+    ASSERT(kind != RESTORE_DELETE || r->job->deletes);
     r->job->counts[kind]++;
     r->job->leased += wanted->lease != 0;
     if (r->job->arguments->plan) {
@@ -223,7 +191,7 @@ static enum cli_exit compare(struct restoring *r, const struct backup_key *there
     if (here == NULL) {
         return note(r, RESTORE_CREATE, there, NULL);
     }
-    bool same_value = !r->pages.request.keys_only && view_equal(there->value, cli_view(&here->value));
+    bool same_value = !r->present.request.keys_only && view_equal(there->value, cli_view(&here->value));
     if (same_value && (!r->job->compares_leases || there->lease == here->lease)) {
         r->job->same++;
         return CLI_OK;
@@ -240,19 +208,36 @@ static int order_of(const struct backup_key *there, const Mvccpb__KeyValue *here
     return view_compare(there->key, cli_view(&here->key));
 }
 
+/* Start to read both, and get the first key of each. */
+static enum cli_exit start_look(struct restoring *r, struct backup_key *there, bool *found,
+                                const Mvccpb__KeyValue **here)
+{
+    enum cli_exit code = start_source(r);
+    if (code != CLI_OK) {
+        return code;
+    }
+    code = next_there(r, there, found);
+    if (code != CLI_OK) {
+        return code;
+    }
+    code = pager_next_key(&r->present, here);
+    if (code != CLI_OK) {
+        return code;
+    }
+    return check_seen_revision(r->job, r->present.page->header);
+}
+
 static enum cli_exit look(struct restoring *r)
 {
     struct backup_key there = {0};
     bool found = false;
     const Mvccpb__KeyValue *here = NULL;
-    enum cli_exit code = start_source(r);
-    code = code == CLI_OK ? next_there(r, &there, &found) : code;
-    code = code == CLI_OK ? next_here(&r->pages, &here) : code;
+    enum cli_exit code = start_look(r, &there, &found, &here);
     for (uint64_t count = 1; code == CLI_OK && (found || here != NULL); count++) {
         int order = order_of(found ? &there : NULL, here);
         code = compare(r, order <= 0 ? &there : NULL, order >= 0 ? here : NULL);
         if (code == CLI_OK && order >= 0) {
-            code = next_here(&r->pages, &here);
+            code = pager_next_key(&r->present, &here);
         }
         if (code == CLI_OK && order <= 0) {
             code = next_there(r, &there, &found);
@@ -322,6 +307,7 @@ static enum cli_exit write_one(struct restoring *r, const struct difference *d)
 
 static enum cli_exit write_all(struct restoring *r)
 {
+    ASSERT(!r->job->arguments->plan);
     struct difference d;
     enum cli_exit code = fseek(r->differences, 0, SEEK_SET) == 0 ? start_source(r) : file_problem();
     while (code == CLI_OK && fread(&d, sizeof(d), 1, r->differences) == 1) {
@@ -345,28 +331,28 @@ enum cli_exit restore_job_run(struct restore_job *job)
     struct restoring r = {.job = job, .session.arguments = job->arguments, .reported_ms = grpc_channel_clock_ms()};
     struct view first = job->prefix;
     struct bytes end = {0};
+    ASSERT(job->backup != NULL || job->history_revision > 0);
     r.differences = tmpfile();
     if (r.differences == NULL) {
         return file_problem();
     }
     (void)cli_key_end(&first, NULL, true, false, &end);
-    pages_start(&r.pages, &r.session, first, bytes_view(&end), job->seen_revision);
-    pages_start(&r.history, &r.session, first, bytes_view(&end), job->history_revision);
+    start_pager(&r, &r.present, first, bytes_view(&end), job->seen_revision);
+    start_pager(&r, &r.history, first, bytes_view(&end), job->history_revision);
     restore_batch_init(&r.batch, job, &r.session);
-    r.pages.backup = job->backup != NULL ? backup_facts(job->backup) : NULL;
     enum cli_exit code = look(&r);
     if (code == CLI_OK && !job->arguments->plan) {
         code = write_all(&r);
     }
-    job->seen_revision = r.pages.revision;
+    job->seen_revision = r.present.request.revision;
     job->finished = code == CLI_OK;
     if (job->finished && job->skipped > 0) {
         fprintf(stderr, "holdfastctl: %" PRIu64 " keys were skipped; remove the cause, and run the command again\n",
                 job->skipped);
         code = CLI_FAILED;
     }
-    pages_free(&r.pages);
-    pages_free(&r.history);
+    pager_end(&r.present);
+    pager_end(&r.history);
     bytes_free(&end);
     restore_batch_free(&r.batch);
     cli_session_close(&r.session);

@@ -3,6 +3,7 @@
 #include "backup_file.h"
 #include "cli/backup/scratch.h"
 #include "cli/commands.h"
+#include "cli/output/listing.h"
 #include "files/foreign/etcd_file.h"
 #include "cli/output/progress.h"
 #include "live_history.h"
@@ -49,10 +50,14 @@ static void print_exported(const struct cli_arguments *arguments, const struct b
 {
     FILE *out = file->is_stdout ? stderr : stdout;
     if (arguments->output == OUTPUT_JSON) {
-        fprintf(out,
-                "{\"bytes\":%" PRIu64 ",\"revision\":%" PRId64 ",\"compact_revision\":%" PRId64 ",\"keys\":%" PRIu64
-                ",\"leases\":%" PRIu64 "}\n",
-                file->bytes, done->revision, done->compact_revision, f->key_count, f->lease_count);
+        struct listing l = {.json = true, .out = out};
+        listing_object(&l, NULL);
+        listing_value(&l, "bytes", NULL, "%" PRIu64, file->bytes);
+        listing_value(&l, "revision", NULL, "%" PRId64, done->revision);
+        listing_value(&l, "compact_revision", NULL, "%" PRId64, done->compact_revision);
+        listing_value(&l, "keys", NULL, "%" PRIu64, f->key_count);
+        listing_value(&l, "leases", NULL, "%" PRIu64, f->lease_count);
+        listing_end(&l);
     } else {
         fprintf(out, "Snapshot for etcd saved at %s: revision %" PRId64 ", %" PRIu64 " keys, %" PRIu64 " leases%s\n",
                 file->path, done->revision, f->key_count, f->lease_count,

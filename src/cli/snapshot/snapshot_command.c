@@ -18,6 +18,7 @@
 
 #include "base/sha256.h"
 #include "cli/connection/message.h"
+#include "cli/output/listing.h"
 #include "cli/output/table.h"
 #include "net/grpc.h"
 #include "source.h"
@@ -206,9 +207,11 @@ static void print_saved(const struct save *save, const char *path)
 {
     FILE *out = save->file.is_stdout ? stderr : stdout;
     if (save->arguments->output == OUTPUT_JSON) {
-        fprintf(out, "{\"bytes\":%" PRIu64 ",", save->digest.summed_bytes);
-        print_json_text(out, "endpoint", view_of_text(cli_loop_endpoint(&save->loop)));
-        fprintf(out, "}\n");
+        struct listing l = {.json = true, .out = out};
+        listing_object(&l, NULL);
+        listing_value(&l, "bytes", NULL, "%" PRIu64, save->digest.summed_bytes);
+        listing_text(&l, "endpoint", NULL, cli_loop_endpoint(&save->loop));
+        listing_end(&l);
     } else {
         fprintf(out, "Snapshot saved at %s\n", save->file.is_stdout ? save->file.path : path);
     }
@@ -282,12 +285,18 @@ static void print_status(const struct cli_arguments *arguments, const char *kind
                          const struct backup_facts *store)
 {
     if (arguments->output == OUTPUT_JSON) {
-        printf("{\"kind\":\"%s\",\"bytes\":%" PRIu64 ",\"sha256\":\"%s\"", kind, bytes, sha256);
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_text(&l, "kind", NULL, kind);
+        listing_value(&l, "bytes", NULL, "%" PRIu64, bytes);
+        listing_text(&l, "sha256", NULL, sha256);
         if (store != NULL) {
-            printf(",\"revision\":%" PRId64 ",\"keys\":%" PRIu64 ",\"leases\":%" PRIu64 ",\"checksums\":%s",
-                   store->revision, store->key_count, store->lease_count, store->has_checksums ? "true" : "false");
+            listing_value(&l, "revision", NULL, "%" PRId64, store->revision);
+            listing_value(&l, "keys", NULL, "%" PRIu64, store->key_count);
+            listing_value(&l, "leases", NULL, "%" PRIu64, store->lease_count);
+            listing_flag(&l, "checksums", NULL, store->has_checksums);
         }
-        printf("}\n");
+        listing_end(&l);
         return;
     }
     printf("%s, %" PRIu64 " bytes, SHA-256 %s", kind, bytes, sha256);

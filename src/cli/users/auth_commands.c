@@ -44,7 +44,9 @@ static enum cli_exit change(const struct cli_arguments *a, enum method_kind meth
     enum cli_exit code = cli_call(&session, method, request, CLI_WRITE, NULL);
     cli_session_close(&session);
     if (code == CLI_OK && a->output == OUTPUT_JSON) {
-        puts("{}");
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_end(&l);
     } else if (code == CLI_OK) {
         char sentence[SENTENCE_MAX];
         va_list arguments;
@@ -141,10 +143,18 @@ static void print_ranges(const char *title, const Etcdserverpb__AuthRoleGetRespo
     }
 }
 
-/* role: NULL for only its name. JSON has no line end. */
-static void print_role(const struct cli_arguments *a, const char *name, const Etcdserverpb__AuthRoleGetResponse *role)
+static const char *type_text(const Authpb__Permission *p)
 {
-    if (a->output != OUTPUT_JSON) {
+    if (allows(p, AUTHPB__PERMISSION__TYPE__READ)) {
+        return allows(p, AUTHPB__PERMISSION__TYPE__WRITE) ? "readwrite" : "read";
+    }
+    return allows(p, AUTHPB__PERMISSION__TYPE__WRITE) ? "write" : "";
+}
+
+/* role: NULL for only its name. */
+static void print_role(struct listing *l, const char *name, const Etcdserverpb__AuthRoleGetResponse *role)
+{
+    if (!l->json) {
         print_name("Role ", name, "\n");
         if (role != NULL) {
             print_ranges("KV Read:", role, AUTHPB__PERMISSION__TYPE__READ);
@@ -152,26 +162,24 @@ static void print_role(const struct cli_arguments *a, const char *name, const Et
         }
         return;
     }
-    struct listing l = {.json = true};
-    listing_object(&l, NULL);
-    listing_text(&l, "name", NULL, name);
+    listing_object(l, NULL);
+    listing_text(l, "name", NULL, name);
     if (role != NULL) {
-        listing_array(&l, "permissions");
+        listing_array(l, "permissions");
         for (size_t i = 0; i < role->n_perm; i++) {
             const Authpb__Permission *p = role->perm[i];
-            listing_object(&l, NULL);
-            listing_value(&l, "type", NULL, "\"%s%s\"", allows(p, AUTHPB__PERMISSION__TYPE__READ) ? "read" : "",
-                          allows(p, AUTHPB__PERMISSION__TYPE__WRITE) ? "write" : "");
-            listing_bytes(&l, "key", cli_view(&p->key));
-            listing_bytes(&l, "range_end", cli_view(&p->range_end));
-            listing_close(&l);
+            listing_object(l, NULL);
+            listing_text(l, "type", NULL, type_text(p));
+            listing_bytes(l, "key", cli_view(&p->key));
+            listing_bytes(l, "range_end", cli_view(&p->range_end));
+            listing_close(l);
         }
-        listing_close(&l);
+        listing_close(l);
     }
-    listing_close(&l);
+    listing_close(l);
 }
 
-static enum cli_exit show_role(const struct cli_arguments *a, const char *name)
+static enum cli_exit show_role(const struct cli_arguments *a, struct listing *l, const char *name)
 {
     Etcdserverpb__AuthRoleGetRequest request;
     etcdserverpb__auth_role_get_request__init(&request);
@@ -181,7 +189,7 @@ static enum cli_exit show_role(const struct cli_arguments *a, const char *name)
     enum cli_exit code = cli_call(&session, METHOD_AUTH_ROLE_GET, &request.base, CLI_READ, &response);
     cli_session_close(&session);
     if (code == CLI_OK) {
-        print_role(a, name, response);
+        print_role(l, name, response);
         cli_free(response);
     }
     return code;
@@ -189,8 +197,11 @@ static enum cli_exit show_role(const struct cli_arguments *a, const char *name)
 
 int command_role_get(const struct cli_arguments *a)
 {
-    enum cli_exit code = show_role(a, a->words[2]);
-    fputs(code == CLI_OK && a->output == OUTPUT_JSON ? "\n" : "", stdout);
+    struct listing l = {.json = a->output == OUTPUT_JSON};
+    enum cli_exit code = show_role(a, &l, a->words[2]);
+    if (code == CLI_OK) {
+        listing_end(&l);
+    }
     return code;
 }
 
@@ -354,9 +365,42 @@ int command_user_list(const struct cli_arguments *a)
     return code;
 }
 
+static void print_role_names(const char *name, const Etcdserverpb__AuthUserGetResponse *user)
+{
+    print_name("User: ", name, "\nRoles:");
+    for (size_t i = 0; i < user->n_roles; i++) {
+        print_name(" ", user->roles[i], "");
+    }
+    putchar('\n');
+}
+
+static enum cli_exit show_roles(const struct cli_arguments *a, const char *name,
+                                const Etcdserverpb__AuthUserGetResponse *user)
+{
+    struct listing l = {.json = a->output == OUTPUT_JSON};
+    enum cli_exit code = CLI_OK;
+    listing_object(&l, NULL);
+    listing_text(&l, "name", NULL, name);
+    listing_array(&l, "roles");
+    if (!l.json) {
+        print_name("User: ", name, "\n");
+    }
+    for (size_t i = 0; code == CLI_OK && i < user->n_roles; i++) {
+        if (!l.json) {
+            putchar('\n');
+        }
+        if (a->detail && strcmp(user->roles[i], "root") != 0) { /* the role root allows everything and need not exist */
+            code = show_role(a, &l, user->roles[i]);
+        } else {
+            print_role(&l, user->roles[i], NULL);
+        }
+    }
+    listing_end(&l);
+    return code;
+}
+
 int command_user_get(const struct cli_arguments *a)
 {
-    bool json = a->output == OUTPUT_JSON;
     Etcdserverpb__AuthUserGetRequest request;
     etcdserverpb__auth_user_get_request__init(&request);
     request.name = borrow(a->words[2]);
@@ -367,27 +411,10 @@ int command_user_get(const struct cli_arguments *a)
     if (code != CLI_OK) {
         return code;
     }
-    if (json) {
-        putchar('{');
-        print_json_text(stdout, "name", view_of_text(a->words[2]));
-        printf(",\"roles\":[");
+    if (a->output == OUTPUT_JSON || a->detail) {
+        code = show_roles(a, a->words[2], user);
     } else {
-        print_name("User: ", a->words[2], a->detail ? "\n" : "\nRoles:");
-    }
-    for (size_t i = 0; code == CLI_OK && i < user->n_roles; i++) {
-        if (!json && !a->detail) {
-            print_name(" ", user->roles[i], "");
-            continue;
-        }
-        fputs(!json ? "\n" : i > 0 ? "," : "", stdout);
-        if (a->detail && strcmp(user->roles[i], "root") != 0) { /* the role root allows everything and need not exist */
-            code = show_role(a, user->roles[i]);
-        } else {
-            print_role(a, user->roles[i], NULL);
-        }
-    }
-    if (json || !a->detail) {
-        puts(json ? "]}" : "");
+        print_role_names(a->words[2], user);
     }
     cli_free(user);
     return code;
@@ -443,11 +470,19 @@ int command_auth_status(const struct cli_arguments *a)
     struct cli_session session = {.arguments = a};
     enum cli_exit code = cli_call(&session, METHOD_AUTH_STATUS, NULL, CLI_READ, &response);
     cli_session_close(&session);
-    if (code == CLI_OK) {
-        printf(a->output == OUTPUT_JSON ? "{\"enabled\":%s,\"auth_revision\":%" PRIu64 "}\n"
-                                        : "Authentication Status: %s\nAuthRevision: %" PRIu64 "\n",
-               response->enabled ? "true" : "false", response->authrevision);
-        cli_free(response);
+    if (code != CLI_OK) {
+        return code;
     }
-    return code;
+    if (a->output == OUTPUT_JSON) {
+        struct listing l = {.json = true};
+        listing_object(&l, NULL);
+        listing_flag(&l, "enabled", NULL, response->enabled);
+        listing_value(&l, "auth_revision", NULL, "%" PRIu64, response->authrevision);
+        listing_end(&l);
+    } else {
+        printf("Authentication Status: %s\nAuthRevision: %" PRIu64 "\n", response->enabled ? "true" : "false",
+               response->authrevision);
+    }
+    cli_free(response);
+    return CLI_OK;
 }

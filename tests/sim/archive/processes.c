@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * processes.c: services and their jobs as coroutines, in virtual time. It replaces job.c, and the C library's clock, sleep and random
+ * processes.c: services and their jobs as coroutines, in virtual time. It replaces the processes of job.c, and the C library's clock, sleep and random
  * numbers. A job shares the memory of its parent, which does not change a job's order while that runs.
  */
 #include "world.h"
@@ -28,6 +28,7 @@ struct process {
     void *stack, *image;
 
     /* Of a job. */
+    const struct config_backup *archive;
     job_fn *work;
     void *argument;
     enum err error;
@@ -62,7 +63,7 @@ static void process_main(void)
 {
     struct process *p = running;
     if (p->parent != NULL) {
-        p->error = p->work(p->argument, &p->problem);
+        p->error = job_do(p->archive, p->work, p->argument, &p->problem);
         p->parent->wake_ms = p->parent->awaited == p ? world.now_ms : p->parent->wake_ms;
         p->ended = true;
         return;
@@ -158,11 +159,13 @@ void service_kill(struct machine *m)
 
 /* ---- job.h ----------------------------------------------------------------------------------------- */
 
-enum err job_start(struct job *j, job_fn *work, void *context, struct problem *problem)
+enum err job_start(struct job *j, const struct config_backup *archive, job_fn *work, void *context,
+                   struct problem *problem)
 {
     UNUSED(problem);
     ASSERT(j->pid == 0);
     struct process *p = process_start(running->machine, running);
+    p->archive = archive;
     p->work = work;
     p->argument = context;
     j->pid = (pid_t)(p - processes) + 1;
