@@ -189,15 +189,10 @@ static enum err vacuum_slice(struct db *db)
     char sql[64];
     (void)snprintf(sql, sizeof(sql), "PRAGMA incremental_vacuum(%d)", DB_VACUUM_PAGES_MAX);
     enum err error = db_begin(db);
-    if (error == OK) {
-        error = db_execute(db, sql);
-        if (error == OK) {
-            error = db_commit(db);
-        } else {
-            db_rollback(db);
-        }
+    if (error != OK) {
+        return error;
     }
-    return error;
+    return db_end(db, db_execute(db, sql));
 }
 
 /* NULL: SQLite has not opened the WAL. */
@@ -231,22 +226,30 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
         return db_failure(db);
     }
     enum err error = count_of(db, db->free_count, &free_pages);
-    if (error == OK) {
-        error = count_of(db, db->page_count, &pages);
-    }
     if (error != OK) {
         return error;
     }
-    bool was = db->giving_back;
+    error = count_of(db, db->page_count, &pages);
+    if (error != OK) {
+        return error;
+    }
+    bool was_giving_back = db->giving_back;
     db->giving_back = is_worth_it(db, scarce, free_pages, pages);
     if (db->giving_back) {
         error = vacuum_slice(db);
-        *more = error == OK;
+        if (error != OK) {
+            return error;
+        }
+        *more = true;
+        return scarce ? db_checkpoint(db) : OK;
     }
-    if (error == OK && (db->giving_back ? scarce : was)) {
+    if (was_giving_back) {
         error = db_checkpoint(db);
+        if (error != OK) {
+            return error;
+        }
     }
-    return error == OK && scarce && !db->giving_back ? db_shorten_wal(db) : error;
+    return scarce ? db_shorten_wal(db) : OK;
 }
 
 /*

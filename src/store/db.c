@@ -55,7 +55,11 @@ static bool is_write_error(int rc)
 void db_make_printable(char *text)
 {
     for (; *text != '\0'; text++) {
-        *text = (char)(*text == '"' ? '\'' : *text >= ' ' && *text <= '~' && *text != '\\' ? *text : ' ');
+        if (*text == '"') {
+            *text = '\'';
+        } else if (*text < ' ' || *text > '~' || *text == '\\') {
+            *text = ' ';
+        }
     }
 }
 
@@ -231,16 +235,18 @@ static enum err create_tables(struct db *db)
                    db->settings.application_id, db->settings.first_format);
     /* One transaction: after a crash the file is empty or complete. */
     enum err error = db_execute(db, "BEGIN IMMEDIATE");
-    if (error == OK) {
-        error = db_execute(db, db->settings.schema);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = db_execute(db, numbers);
+    error = db_execute(db, db->settings.schema);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = db_execute(db, "COMMIT");
+    error = db_execute(db, numbers);
+    if (error != OK) {
+        return error;
     }
-    return error;
+    return db_execute(db, "COMMIT");
 }
 
 static void log_upgrade(const struct db *db, int from)
@@ -281,12 +287,14 @@ static enum err check_format(struct db *db, bool *empty, int *found, struct prob
     int64_t format = 0;
     int64_t table_count = 0;
     enum err error = db_number(db, "PRAGMA application_id", &application_id);
-    if (error == OK) {
-        error = db_number(db, "PRAGMA user_version", &format);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = db_number(db, "SELECT count(*) FROM sqlite_master", &table_count);
+    error = db_number(db, "PRAGMA user_version", &format);
+    if (error != OK) {
+        return error;
     }
+    error = db_number(db, "SELECT count(*) FROM sqlite_master", &table_count);
     if (error != OK) {
         return error;
     }
@@ -378,22 +386,26 @@ static enum err set_up(struct db *db, bool *created, struct problem *problem)
 static enum err prepare_own(struct db *db)
 {
     enum err error = db_prepare(db, "PRAGMA page_count", &db->page_count);
-    if (error == OK) {
-        error = db_prepare(db, "PRAGMA freelist_count", &db->free_count);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = db_prepare(db, "PRAGMA data_version", &db->version);
+    error = db_prepare(db, "PRAGMA freelist_count", &db->free_count);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = db_prepare(db, "BEGIN IMMEDIATE", &db->begin);
+    error = db_prepare(db, "PRAGMA data_version", &db->version);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = db_prepare(db, "COMMIT", &db->commit);
+    error = db_prepare(db, "BEGIN IMMEDIATE", &db->begin);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = db_prepare(db, "ROLLBACK", &db->rollback);
+    error = db_prepare(db, "COMMIT", &db->commit);
+    if (error != OK) {
+        return error;
     }
-    return error;
+    return db_prepare(db, "ROLLBACK", &db->rollback);
 }
 
 /* SQLite calls this after each commit with the number of frames in the WAL. */
@@ -406,6 +418,32 @@ static int on_commit(void *context, sqlite3 *handle, const char *name, int frame
     return SQLITE_OK;
 }
 
+static enum err open_connection(struct db *db, bool *created, struct problem *problem)
+{
+    int flags = db->settings.schema != NULL ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY;
+    errno = 0;
+    enum err error = db_error(db, sqlite3_open_v2(db->path, &db->handle, flags | SQLITE_OPEN_NOMUTEX, NULL), "open");
+    if (error != OK) {
+        return error;
+    }
+    (void)sqlite3_extended_result_codes(db->handle, 1);
+    error = db_error(db, sqlite3_busy_timeout(db->handle, db->settings.busy_timeout_ms), "open");
+    if (error != OK) {
+        return error;
+    }
+    error = set_up(db, created, problem);
+    if (error != OK) {
+        return error;
+    }
+    /* Set the hook last: PRAGMA wal_autocheckpoint removes it. */
+    (void)sqlite3_wal_hook(db->handle, on_commit, db);
+    error = prepare_own(db);
+    if (error != OK) {
+        return error;
+    }
+    return db_number(db, "PRAGMA data_version", &db->data_version);
+}
+
 enum err db_open(struct db *db, const struct db_settings *settings, bool *created, struct problem *problem)
 {
     ASSERT(settings->first_format > 0 && settings->first_format <= settings->format);
@@ -415,25 +453,7 @@ enum err db_open(struct db *db, const struct db_settings *settings, bool *create
     db->settings.path = db->path;
     problem->text[0] = '\0';
 
-    int flags = settings->schema != NULL ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY;
-    errno = 0;
-    int rc = sqlite3_open_v2(settings->path, &db->handle, flags | SQLITE_OPEN_NOMUTEX, NULL);
-    enum err error = db_error(db, rc, "open");
-    if (error == OK) {
-        (void)sqlite3_extended_result_codes(db->handle, 1);
-        error = db_error(db, sqlite3_busy_timeout(db->handle, settings->busy_timeout_ms), "open");
-    }
-    if (error == OK) {
-        error = set_up(db, created, problem);
-    }
-    if (error == OK) {
-        /* Set the hook last: PRAGMA wal_autocheckpoint removes it. */
-        (void)sqlite3_wal_hook(db->handle, on_commit, db);
-        error = prepare_own(db);
-    }
-    if (error == OK) {
-        error = db_number(db, "PRAGMA data_version", &db->data_version);
-    }
+    enum err error = open_connection(db, created, problem);
     if (error != OK) {
         if (problem->text[0] == '\0') {
             problem_set(problem, "%s cannot be opened: %s (%s)", settings->path, err_text(error),
@@ -587,6 +607,15 @@ enum err db_commit(struct db *db)
     return OK;
 }
 
+enum err db_end(struct db *db, enum err error)
+{
+    if (error != OK) {
+        db_rollback(db);
+        return error;
+    }
+    return db_commit(db);
+}
+
 enum err db_set_sync(struct db *db, bool synced)
 {
     ASSERT(!db->in_transaction);
@@ -619,7 +648,9 @@ static enum err check_structure_once(struct db *db, const char *sql)
     sqlite3_stmt *check = NULL;
     errno = 0;
     int rc = sqlite3_prepare_v2(db->handle, sql, -1, &check, NULL);
-    rc = rc == SQLITE_OK ? sqlite3_step(check) : rc;
+    if (rc == SQLITE_OK) {
+        rc = sqlite3_step(check);
+    }
     const char *text = rc == SQLITE_ROW ? (const char *)sqlite3_column_text(check, 0) : NULL;
     enum err error = db_error(db, rc, sql);
     if (text != NULL && strcmp(text, "ok") != 0) {
@@ -630,15 +661,19 @@ static enum err check_structure_once(struct db *db, const char *sql)
     return error;
 }
 
-#define HEADER_WRITE_VERSION 18 /* the offset of this byte; 1 or 2 */
+#define HEADER_WRITE_VERSION 18 /* the offset of a byte in SQLite's header */
+#define WRITE_VERSION_MAX    2  /* SQLite does not write a file with a greater value there */
 
 enum err db_check_header(struct db *db)
 {
     sqlite3_file *file = NULL;
     uint8_t version = 0;
-    int rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_FILE_POINTER, &file);
-    rc = rc == SQLITE_OK ? file->pMethods->xRead(file, &version, 1, HEADER_WRITE_VERSION) : rc;
-    return rc == SQLITE_OK && version > 2 ? db_damaged(db, "its header says that SQLite must not write it") : OK;
+    bool known = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_FILE_POINTER, &file) == SQLITE_OK &&
+                 file->pMethods->xRead(file, &version, 1, HEADER_WRITE_VERSION) == SQLITE_OK;
+    if (known && version > WRITE_VERSION_MAX) {
+        return db_damaged(db, "its header says that SQLite must not write it");
+    }
+    return OK;
 }
 
 enum err db_check_structure(struct db *db, const char *table)

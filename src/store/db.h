@@ -183,6 +183,8 @@ struct view db_column_view(sqlite3_stmt *statement, int at);
 /* BEGIN IMMEDIATE. ERR_BUSY_FILE (nothing begun), ERR_FOREIGN_WRITE, ERR_IO. */
 MUST_USE enum err db_begin(struct db *db);
 MUST_USE enum err db_commit(struct db *db);
+/* Commits if `error`, the result of the transaction's work, is OK. Otherwise it rolls back and returns that error. */
+MUST_USE enum err db_end(struct db *db, enum err error);
 /* Upgrades the file to a later format, as part of the current transaction. Does nothing if the file has that format. */
 MUST_USE enum err db_raise_format(struct db *db, int format);
 /* Sets whether the next commits are synced; after opening they are. A commit without a sync becomes durable with the

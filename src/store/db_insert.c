@@ -15,10 +15,13 @@ static enum err prepare(struct db *db, const char *table, int columns, bool repl
     /* Without FAIL, SQLite would copy pages so that it could undo the statement. */
     add(&sql, replaces ? "REPLACE INTO " : "INSERT OR FAIL INTO ");
     add(&sql, table);
-    for (int i = 0; i < rows * columns; i++) {
-        add(&sql, i == 0 ? " VALUES(?" : i % columns == 0 ? "),(?" : ",?");
+    for (int row = 0; row < rows; row++) {
+        add(&sql, row == 0 ? " VALUES(?" : ",(?");
+        for (int column = 1; column < columns; column++) {
+            add(&sql, ",?");
+        }
+        add(&sql, ")");
     }
-    add(&sql, ")");
     buffer_u8(&sql, 0);
     enum err error = db_prepare(db, (const char *)sql.data, out);
     buffer_free(&sql);

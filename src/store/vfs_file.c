@@ -32,7 +32,10 @@ bool vfs_no_room(int rc)
 
 enum err vfs_error(int rc)
 {
-    return rc == SQLITE_OK ? OK : vfs_no_room(rc) ? ERR_DISK_FULL : ERR_IO;
+    if (rc == SQLITE_OK) {
+        return OK;
+    }
+    return vfs_no_room(rc) ? ERR_DISK_FULL : ERR_IO;
 }
 
 enum err vfs_path(const char *dir, const char *name, char **out)
@@ -208,12 +211,25 @@ enum err vfs_file_rewrite(const char *path)
     }
     uint8_t *piece = mem_alloc(VFS_PIECE_BYTES);
     error = vfs_file_open_write(path, &file);
-    error = error == OK ? vfs_file_size(file, &size) : error;
-    for (uint64_t at = 0; error == OK && at < size; at += VFS_PIECE_BYTES) {
+    if (error != OK) {
+        goto out;
+    }
+    error = vfs_file_size(file, &size);
+    if (error != OK) {
+        goto out;
+    }
+    for (uint64_t at = 0; at < size; at += VFS_PIECE_BYTES) {
         size_t count = (size_t)MIN(size - at, (uint64_t)VFS_PIECE_BYTES);
         error = vfs_file_read(file, at, piece, count);
-        error = error == OK ? vfs_file_write(file, at, piece, count) : error;
+        if (error != OK) {
+            goto out;
+        }
+        error = vfs_file_write(file, at, piece, count);
+        if (error != OK) {
+            goto out;
+        }
     }
+out:
     vfs_file_close(&file);
     mem_free(piece);
     return error;

@@ -143,13 +143,26 @@ static enum err add_missing_leases(struct import *im)
     return error == OK ? count_leases(im, count) : error;
 }
 
-enum err import_end(struct import *im, enum err error, struct backup **out)
+static enum err finish(struct import *im)
 {
     int64_t compacted = MAX(im->sink.compact_revision, INT64_C(0));
     int64_t revision = MAX(MAX(im->sink.revision, compacted), INT64_C(1));
-    error = error == OK ? check_revision(im, revision) : error;
-    error = error == OK ? add_missing_leases(im) : error;
-    error = error == OK ? written(im, backup_writer_finish_history(im->writer, revision, compacted)) : error;
+    enum err error = check_revision(im, revision);
+    if (error != OK) {
+        return error;
+    }
+    error = add_missing_leases(im);
+    if (error != OK) {
+        return error;
+    }
+    return written(im, backup_writer_finish_history(im->writer, revision, compacted));
+}
+
+enum err import_end(struct import *im, enum err error, struct backup **out)
+{
+    if (error == OK) {
+        error = finish(im);
+    }
     backup_writer_close(&im->writer);
     return error == OK ? backup_open_own(scratch_file(), out, im->problem) : error;
 }

@@ -114,11 +114,15 @@ static enum err open_etcd(int fd, bool force, struct source *s, struct problem *
     }
     struct auth *auth = auth_create();
     error = import_begin(&im, problem);
-    error = error == OK ? etcd_read(fd, s->bytes, &im.sink, &log.applied_index, auth, problem) : error;
+    if (error == OK) {
+        error = etcd_read(fd, s->bytes, &im.sink, &log.applied_index, auth, problem);
+    }
     error = import_end(&im, error, &s->backup);
     s->members = im.sink.members;
     log.state = (struct etcd_state){.auth = auth, .first_key = first_key, .lease_ttl = lease_ttl, .context = s->backup};
-    error = error == OK && !s->has_digest ? check_log(s, &log, force, problem) : error;
+    if (error == OK && !s->has_digest) {
+        error = check_log(s, &log, force, problem);
+    }
     if (error != OK) {
         backup_close(&s->backup);
     }
@@ -142,7 +146,9 @@ static enum err open_kine(int fd, const char *real_path, struct source *s, struc
                      ? "a database of kine, with its -wal file: its structure"
                      : "a database of kine: its structure. If kine left a -wal file, this copy lacks the last writes";
     enum err error = import_begin(&im, problem);
-    error = error == OK ? kine_read(real_path, &im.sink, problem) : error;
+    if (error == OK) {
+        error = kine_read(real_path, &im.sink, problem);
+    }
     return import_end(&im, error, &s->backup);
 }
 

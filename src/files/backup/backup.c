@@ -132,10 +132,15 @@ enum err backup_read_all(const struct backup *b, backup_piece_fn *piece, void *c
         uint64_t left = b->facts.bytes - at;
         size_t size = left < BACKUP_READ_BYTES ? (size_t)left : BACKUP_READ_BYTES;
         error = vfs_file_read(b->file, at, bytes, size);
-        if (error == OK && !b->facts.own) {
+        if (error != OK) {
+            break;
+        }
+        if (!b->facts.own) {
             sha256_add(&sum, view_of(bytes, size));
         }
-        error = error == OK && piece != NULL ? piece(context, at, view_of(bytes, size)) : error;
+        if (piece != NULL) {
+            error = piece(context, at, view_of(bytes, size));
+        }
         at += size;
     }
     sha256_finish(&sum, sha256);
@@ -177,12 +182,21 @@ static enum err error_of(int rc)
     }
 }
 
+/* Prepares a statement, and steps it once. The caller finalizes *out, also after an error. */
+static int first_row(struct backup *b, const char *sql, sqlite3_stmt **out)
+{
+    int rc = sqlite3_prepare_v2(b->db.handle, sql, -1, out, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    return sqlite3_step(*out);
+}
+
 /* Reads the first column of the only row. */
 static enum err number_of(struct backup *b, const char *sql, uint64_t *out)
 {
     sqlite3_stmt *s = NULL;
-    int rc = sqlite3_prepare_v2(b->db.handle, sql, -1, &s, NULL);
-    rc = rc == SQLITE_OK ? sqlite3_step(s) : rc;
+    int rc = first_row(b, sql, &s);
     enum err error = rc == SQLITE_DONE ? ERR_CORRUPT : error_of(rc);
     if (error == OK) {
         *out = db_column_u64(s, 0);
@@ -194,8 +208,7 @@ static enum err number_of(struct backup *b, const char *sql, uint64_t *out)
 static enum err text_of(struct backup *b, const char *sql, char *out, size_t out_size)
 {
     sqlite3_stmt *s = NULL;
-    int rc = sqlite3_prepare_v2(b->db.handle, sql, -1, &s, NULL);
-    rc = rc == SQLITE_OK ? sqlite3_step(s) : rc;
+    int rc = first_row(b, sql, &s);
     enum err error = rc == SQLITE_DONE ? ERR_CORRUPT : error_of(rc);
     if (error == OK) {
         const char *text = (const char *)sqlite3_column_text(s, 0);
@@ -209,12 +222,11 @@ static enum err text_of(struct backup *b, const char *sql, char *out, size_t out
 static enum err read_partitions(struct backup *b)
 {
     sqlite3_stmt *s = NULL;
-    int rc = sqlite3_prepare_v2(
-        b->db.handle,
+    int rc = first_row(
+        b,
         "SELECT m.value FROM system m, system e, meta WHERE m.name = CAST('" KV_SAVED_MAP_ROW "' AS BLOB)"
         " AND e.name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB) AND CAST(e.value AS INTEGER) = meta.revision + 1",
-        -1, &s, NULL);
-    rc = rc == SQLITE_OK ? sqlite3_step(s) : rc;
+        &s);
     enum err error = error_of(rc);
     if (rc == SQLITE_ROW && partition_map_decode(db_column_view(s, 0), &b->facts.partitions) != OK) {
         error = ERR_CORRUPT;
@@ -363,10 +375,14 @@ static enum err open_file(struct backup *b, const char *path, struct problem *pr
         return error;
     }
     error = check_kind(b, header, size, problem);
-    if (error == OK) {
-        error = check_no_wal(b, problem);
+    if (error != OK) {
+        return error;
     }
-    return error == OK ? check_length(b, size, problem) : error;
+    error = check_no_wal(b, problem);
+    if (error != OK) {
+        return error;
+    }
+    return check_length(b, size, problem);
 }
 
 static enum err open_and_check(struct backup *b, const char *path, struct problem *problem)

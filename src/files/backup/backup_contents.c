@@ -64,18 +64,39 @@ static enum err take_change(sqlite3_stmt *row, struct backup_sink *sink)
     return sink->change(sink, &c);
 }
 
-enum err backup_contents(struct backup *b, struct backup_sink *sink, struct problem *problem)
+static enum err give_rows(struct backup *b, struct backup_sink *sink)
 {
     sqlite3 *db = b->db.handle;
     bool has_system = b->db.format >= DB_FORMAT_0_1 + FEATURE_LEVEL_PARTITIONS;
+    if (has_system && !b->has_added) {
+        enum err error = backup_each_row(db, EVENTS_FROM, take_events_from, sink);
+        if (error != OK) {
+            return error;
+        }
+    }
+    if (has_system) {
+        enum err error = backup_each_row(db, AUTH_ROWS, take_auth_row, sink);
+        if (error != OK) {
+            return error;
+        }
+    }
+    enum err error = backup_each_row(db, LEASES, take_lease, sink);
+    if (error != OK) {
+        return error;
+    }
+    return backup_each_row(db, b->has_added ? ADDED_CHANGES : CHANGES, take_change, sink);
+}
+
+enum err backup_contents(struct backup *b, struct backup_sink *sink, struct problem *problem)
+{
+    sqlite3 *db = b->db.handle;
     sink->revision = b->facts.revision;
     sink->compact_revision = b->facts.compact_revision;
     enum err error = backup_check_whole(b, problem);
-    error =
-        error == OK && has_system && !b->has_added ? backup_each_row(db, EVENTS_FROM, take_events_from, sink) : error;
-    error = error == OK && has_system ? backup_each_row(db, AUTH_ROWS, take_auth_row, sink) : error;
-    error = error == OK ? backup_each_row(db, LEASES, take_lease, sink) : error;
-    error = error == OK ? backup_each_row(db, b->has_added ? ADDED_CHANGES : CHANGES, take_change, sink) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = give_rows(b, sink);
     if (error == ERR_CORRUPT) {
         problem_set(problem, "%s cannot be read: %s", b->path,
                     sqlite3_errcode(db) != SQLITE_OK ? sqlite3_errmsg(db) : "a row is damaged");

@@ -55,7 +55,9 @@ enum err backup_history_end(struct backup *b, int64_t revision, int64_t compact_
 {
     sqlite3_stmt *s = NULL;
     int rc = sqlite3_exec(b->db.handle, "CREATE INDEX temp.in_order ON added(revision); COMMIT", NULL, NULL, NULL);
-    rc = rc == SQLITE_OK ? sqlite3_prepare_v2(b->db.handle, COUNT_KEYS, -1, &s, NULL) : rc;
+    if (rc == SQLITE_OK) {
+        rc = sqlite3_prepare_v2(b->db.handle, COUNT_KEYS, -1, &s, NULL);
+    }
     if (rc == SQLITE_OK) {
         db_bind_i64(s, 1, compact_revision);
         b->has_added = sqlite3_step(s) == SQLITE_ROW && db_column_u64(s, 0) == b->facts.key_count &&

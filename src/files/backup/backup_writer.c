@@ -296,18 +296,29 @@ enum err backup_writer_change(struct backup_writer *w, const struct backup_chang
 {
     sqlite3_stmt **s = w->statements;
     uint64_t parent = 0, depth = 0, version = 0, jump = 0;
-    enum err error = w->has_history ? OK : execute(w, HISTORY_CACHE);
-    w->has_history = true;
+    if (!w->has_history) {
+        w->has_history = true;
+        enum err error = execute(w, HISTORY_CACHE);
+        if (error != OK) {
+            return error;
+        }
+    }
     db_bind_blob(s[FIND_KEY], 1, change->pair.key);
-    error = error == OK ? find(s[FIND_KEY], (uint64_t *[]){&parent, &depth, &version}, 3) : error;
+    enum err error = find(s[FIND_KEY], (uint64_t *[]){&parent, &depth, &version}, 3);
+    if (error != OK) {
+        return error;
+    }
     if (parent != 0 && version == 0 && (change->deleted || change->pair.version > 1)) {
-        return ERR_INVALID; /* after a compaction, a node would miss the put before it (kv_scan.c) */
+        return ERR_INVALID; /* the key is deleted, and a scan would later miss the put before this change (kv_scan.c) */
     }
     if (history_jump_width(depth + 1) == 1) {
         jump = parent;
-    } else if (error == OK) {
+    } else {
         db_bind_u64(s[FIND_JUMP], 1, parent);
         error = find(s[FIND_JUMP], (uint64_t *[]){&jump}, 1);
+        if (error != OK) {
+            return error;
+        }
     }
     bind_change(s[ADD_CHANGE], change, version);
     db_bind_u64(s[ADD_CHANGE], 7, parent);
@@ -315,8 +326,11 @@ enum err backup_writer_change(struct backup_writer *w, const struct backup_chang
     db_bind_blob(s[ADD_CHANGE], 9, change->pair.value);
     bind_change(s[SET_KEY], change, version);
     db_bind_u64(s[SET_KEY], 7, depth + 1);
-    error = error == OK ? run(w, ADD_CHANGE) : error;
-    return error == OK ? run(w, SET_KEY) : error;
+    error = run(w, ADD_CHANGE);
+    if (error != OK) {
+        return error;
+    }
+    return run(w, SET_KEY);
 }
 
 /* ---- the end ------------------------------------------------------------------------------------- */

@@ -178,8 +178,14 @@ static enum err enter_page(struct walk *w, uint64_t page, struct view bucket)
         w->seen[i / 8] |= (uint8_t)(1U << i % 8);
     }
     error = push(w, page, (end - page) * w->meta.page_bytes, bucket, &f);
-    error = error == OK ? read_page(w, page, f->node.data, f->node.size) : error;
-    return error == OK ? read_header(w, f) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = read_page(w, page, f->node.data, f->node.size);
+    if (error != OK) {
+        return error;
+    }
+    return read_header(w, f);
 }
 
 static enum err enter_bucket(struct walk *w, uint64_t page, struct view name, struct view value)
@@ -243,7 +249,10 @@ enum err bolt_read(int fd, uint64_t size, bolt_pair_fn *visit, void *context, st
 {
     struct walk w = {.fd = fd, .problem = problem, .visit = visit, .context = context};
     enum err error = read_meta(&w, 0);
-    error = error == OK ? read_meta(&w, 1) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = read_meta(&w, 1);
     if (error != OK) {
         return error;
     }

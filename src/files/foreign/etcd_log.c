@@ -107,7 +107,10 @@ enum err etcd_log_read_file(int fd, struct etcd_log *log)
         at += (off_t)((size + 7) / 8 * 8);
     }
     buffer_free(&record);
-    return count < 0 ? ERR_IO : good ? OK : ERR_CORRUPT;
+    if (count < 0) {
+        return ERR_IO;
+    }
+    return good ? OK : ERR_CORRUPT;
 }
 
 static int is_log_file(const struct dirent *entry)
@@ -132,9 +135,14 @@ enum err etcd_log_read(const char *folder, struct etcd_log *log)
 {
     struct dirent **files = NULL;
     int count = scandir(folder, &files, is_log_file, alphasort);
-    enum err error = count > 0 ? OK : count == 0 || errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
+    if (count < 0) {
+        return errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
+    }
+    enum err error = count > 0 ? OK : ERR_NOT_FOUND;
     for (int i = 0; i < count; i++) {
-        error = error == OK ? read_named(folder, files[i]->d_name, log) : error;
+        if (error == OK) {
+            error = read_named(folder, files[i]->d_name, log);
+        }
         free(files[i]);
     }
     free(files);

@@ -178,11 +178,13 @@ enum err etcd_read(int fd, uint64_t size, struct backup_sink *sink, uint64_t *ap
                         .problem = problem,
                         .users = {.sink = sink, .problem = problem, .auth = auth, .revision = AUTH_FIRST_REVISION}};
     enum err error = bolt_read(fd, size, take_pair, &r, problem);
-    if (error == OK && !r.has_rows) {
-        problem_set(problem, "it is no database of etcd: it is empty");
-        error = ERR_INVALID;
-    }
-    error = error == OK ? etcd_users_finish(&r.users) : error;
     *applied_index = r.applied_index;
-    return error;
+    if (error != OK) {
+        return error;
+    }
+    if (!r.has_rows) {
+        problem_set(problem, "it is no database of etcd: it is empty");
+        return ERR_INVALID;
+    }
+    return etcd_users_finish(&r.users);
 }

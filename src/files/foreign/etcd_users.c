@@ -11,7 +11,9 @@
 static void write_row(void *context, struct view name, struct view value)
 {
     struct etcd_users *u = context;
-    u->sink_error = u->sink_error == OK ? u->sink->row(u->sink, name, value) : u->sink_error;
+    if (u->sink_error == OK) {
+        u->sink_error = u->sink->row(u->sink, name, value);
+    }
 }
 
 /* Each change gets etcd's last revision. So a JSON Web Token that etcd has outdated does not become valid again. */

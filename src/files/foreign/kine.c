@@ -39,7 +39,10 @@ static int connect_to(const char *path, sqlite3 **db)
     bool known = vfs_file_exists(wal, &has_wal) == OK;
     mem_free(wal);
     int rc = known && !has_wal ? db_open_immutable(path, db) : db_open_read_only(path, "vfs=unix-none", db);
-    rc = rc == SQLITE_OK ? sqlite3_db_config(*db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL) : rc;
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = sqlite3_db_config(*db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     if (rc != SQLITE_OK) {
         return rc;
     }
@@ -110,16 +113,36 @@ static enum err check_wal(const char *path, struct problem *problem)
     return error == OK && !scan.damaged ? OK : ERR_CORRUPT;
 }
 
+static enum err give_rows(sqlite3 *db, struct backup_sink *sink)
+{
+    enum err error = backup_each_row(db, COLUMNS, take_check, sink);
+    if (error != OK) {
+        return error;
+    }
+    error = backup_each_row(db, "PRAGMA quick_check(kine)", take_check, sink);
+    if (error != OK) {
+        return error;
+    }
+    error = backup_each_row(db, REVISIONS, take_revisions, sink);
+    if (error != OK) {
+        return error;
+    }
+    error = backup_each_row(db, LEASES, take_lease, sink);
+    if (error != OK) {
+        return error;
+    }
+    return backup_each_row(db, CHANGES, take_change, sink);
+}
+
 enum err kine_read(const char *path, struct backup_sink *sink, struct problem *problem)
 {
     sqlite3 *db = NULL;
     problem->text[0] = '\0';
-    enum err error = check_wal(path, problem) == OK && connect_to(path, &db) == SQLITE_OK ? OK : ERR_CORRUPT;
-    error = error == OK ? backup_each_row(db, COLUMNS, take_check, sink) : error;
-    error = error == OK ? backup_each_row(db, "PRAGMA quick_check(kine)", take_check, sink) : error;
-    error = error == OK ? backup_each_row(db, REVISIONS, take_revisions, sink) : error;
-    error = error == OK ? backup_each_row(db, LEASES, take_lease, sink) : error;
-    error = error == OK ? backup_each_row(db, CHANGES, take_change, sink) : error;
+    enum err error = check_wal(path, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = connect_to(path, &db) == SQLITE_OK ? give_rows(db, sink) : ERR_CORRUPT;
     if (error == ERR_CORRUPT && problem->text[0] == '\0') {
         problem_set(problem, "it is damaged: %s",
                     sqlite3_errcode(db) != SQLITE_OK ? sqlite3_errmsg(db)

@@ -63,18 +63,30 @@ static enum err close_files(struct inspect *s, enum err error, struct problem *p
     return spoiled != OK ? spoiled : error;
 }
 
+static int create_views(struct inspect *s)
+{
+    int rc = sqlite3_open(":memory:", &s->handle);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = source_tables_create(s->handle, &s->context);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = sqlite3_create_function(s->handle, "node_has", 2, SQLITE_UTF8, &s->context.files, node_has, NULL, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    return execute(s->handle, views_joined);
+}
+
 enum err inspect_open(const char *data_dir, bool (*interrupted)(void), struct inspect **out, struct problem *problem)
 {
     struct inspect *s = mem_zalloc(sizeof(*s));
     struct node_files *files = &s->context.files;
     s->data_dir = data_dir;
     files->interrupted = interrupted;
-    int rc = sqlite3_open(":memory:", &s->handle);
-    rc = rc == SQLITE_OK ? source_tables_create(s->handle, &s->context) : rc;
-    rc = rc == SQLITE_OK ? sqlite3_create_function(s->handle, "node_has", 2, SQLITE_UTF8, files, node_has, NULL, NULL)
-                         : rc;
-    rc = rc == SQLITE_OK ? execute(s->handle, views_joined) : rc;
-    if (rc != SQLITE_OK) {
+    if (create_views(s) != SQLITE_OK) {
         enum err error = failed(s->handle, problem);
         inspect_close(&s);
         return error;
@@ -117,14 +129,28 @@ bool inspect_is_complete(const char *sql)
     return sqlite3_complete(sql) != 0;
 }
 
+/* Creates the temporary database that takes the cells of an answer. */
+static int begin_answer(struct inspect *s)
+{
+    int rc = sqlite3_open_v2("", &s->answer, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = execute(s->answer, "BEGIN; CREATE TABLE cells(cell)");
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = sqlite3_prepare_v2(s->answer, "INSERT INTO cells VALUES(?1)", -1, &s->add_cell, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    return sqlite3_prepare_v2(s->answer, "SELECT cell FROM cells ORDER BY rowid", -1, &s->cells, NULL);
+}
+
 static enum err keep_answer(struct inspect *s, struct problem *problem)
 {
     int step = SQLITE_DONE;
-    int rc = sqlite3_open_v2("", &s->answer, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
-    rc = rc == SQLITE_OK ? execute(s->answer, "BEGIN; CREATE TABLE cells(cell)") : rc;
-    rc = rc == SQLITE_OK ? sqlite3_prepare_v2(s->answer, "INSERT INTO cells VALUES(?1)", -1, &s->add_cell, NULL) : rc;
-    rc = rc == SQLITE_OK ? sqlite3_prepare_v2(s->answer, "SELECT cell FROM cells ORDER BY rowid", -1, &s->cells, NULL)
-                         : rc;
+    int rc = begin_answer(s);
     while (rc == SQLITE_OK && (step = sqlite3_step(s->statement)) == SQLITE_ROW) {
         for (int i = 0; rc == SQLITE_OK && i < sqlite3_column_count(s->statement); i++) {
             (void)sqlite3_bind_value(s->add_cell, 1, sqlite3_column_value(s->statement, i));
@@ -158,7 +184,9 @@ enum err inspect_run(struct inspect *s, const char **sql, struct problem *proble
     s->context.last_change = INT64_MAX;
     s->context.for_other_programs = false;
     enum err error = node_files_open(&s->context.files, s->data_dir, problem);
-    error = error == OK ? keep_answer(s, problem) : error;
+    if (error == OK) {
+        error = keep_answer(s, problem);
+    }
     return close_files(s, error, problem);
 }
 
@@ -172,6 +200,22 @@ const char *inspect_column_name(const struct inspect *s, size_t column)
     return sqlite3_column_name(s->statement, (int)column);
 }
 
+static enum cell_kind kind_of(sqlite3_stmt *cell)
+{
+    switch (sqlite3_column_type(cell, 0)) {
+    case SQLITE_INTEGER:
+        return CELL_NUMBER;
+    case SQLITE_FLOAT:
+        return isfinite(sqlite3_column_double(cell, 0)) ? CELL_NUMBER : CELL_TEXT;
+    case SQLITE_NULL:
+        return CELL_NULL;
+    case SQLITE_BLOB:
+        return CELL_BLOB;
+    default:
+        return CELL_TEXT;
+    }
+}
+
 enum err inspect_next_cell(struct inspect *s, struct inspect_cell *out)
 {
     int rc = s->context.files.interrupted() ? SQLITE_INTERRUPT : sqlite3_step(s->cells);
@@ -179,9 +223,7 @@ enum err inspect_next_cell(struct inspect *s, struct inspect_cell *out)
         db_done(s->cells);
         return rc == SQLITE_DONE ? ERR_NOT_FOUND : ERR_IO;
     }
-    int type = sqlite3_column_type(s->cells, 0);
-    bool is_number = type == SQLITE_INTEGER || (type == SQLITE_FLOAT && isfinite(sqlite3_column_double(s->cells, 0)));
-    out->kind = is_number ? CELL_NUMBER : type == SQLITE_NULL ? CELL_NULL : type == SQLITE_BLOB ? CELL_BLOB : CELL_TEXT;
+    out->kind = kind_of(s->cells);
     out->bytes = db_column_view(s->cells, 0);
     return OK;
 }
@@ -220,8 +262,15 @@ enum err inspect_save(struct inspect *s, const char *path, int64_t *revision, st
         return failed(s->handle, problem);
     }
     enum err error = node_files_open(&s->context.files, s->data_dir, problem);
-    error = error == OK ? common_revision_find(&s->context.files, revision, problem) : error;
-    error = error == OK ? copy_views(s, *revision, problem) : error;
+    if (error != OK) {
+        goto out;
+    }
+    error = common_revision_find(&s->context.files, revision, problem);
+    if (error != OK) {
+        goto out;
+    }
+    error = copy_views(s, *revision, problem);
+out:
     error = close_files(s, error, problem);
     return error == OK && execute(s->handle, finish) != SQLITE_OK ? failed(s->handle, problem) : error;
 }

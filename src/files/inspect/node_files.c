@@ -111,8 +111,31 @@ static int read_system(struct node_files *f, struct group_file *g, sqlite3_stmt 
                                    .given_revision = t.given_revision};
     }
     g->prepared = (int64_t)reader_u64(&(struct reader){.data = prepared.data, .size = prepared.size});
-    return g->group != GROUP_DEFAULT || partition_map_decode(db_column_view(*row, MAP), &f->map) == OK ? rc
-                                                                                                       : SQLITE_CORRUPT;
+    if (g->group == GROUP_DEFAULT && partition_map_decode(db_column_view(*row, MAP), &f->map) != OK) {
+        return SQLITE_CORRUPT;
+    }
+    return SQLITE_ROW;
+}
+
+static int add_functions(struct node_files *f, const struct group_file *g)
+{
+    sqlite3 *handle = g->file.handle;
+    int rc = sqlite3_create_function(handle, "time_of", 1, SQLITE_UTF8, f, time_of, NULL, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = sqlite3_create_function(handle, "key_of", 1, SQLITE_UTF8, NULL, key_of, NULL, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = sqlite3_create_function(handle, "id_of", 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, id_of, NULL, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    if (g->group != GROUP_DEFAULT || g->file.format < DB_FORMAT_0_1 + FEATURE_LEVEL_0_3) {
+        return SQLITE_OK;
+    }
+    return sqlite3_prepare_v2(handle, KV_TIME_OF("?1", KV_MARK_MS), -1, &f->time_of, NULL);
 }
 
 static enum err read_state(struct node_files *f, struct group_file *g, struct problem *problem)
@@ -132,13 +155,8 @@ static enum err read_state(struct node_files *f, struct group_file *g, struct pr
         rc = read_system(f, g, &row);
     }
     (void)sqlite3_finalize(row);
-    rc = rc == SQLITE_ROW ? sqlite3_create_function(handle, "time_of", 1, SQLITE_UTF8, f, time_of, NULL, NULL) : rc;
-    rc = rc == SQLITE_OK ? sqlite3_create_function(handle, "key_of", 1, SQLITE_UTF8, NULL, key_of, NULL, NULL) : rc;
-    rc = rc == SQLITE_OK
-             ? sqlite3_create_function(handle, "id_of", 1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, id_of, NULL, NULL)
-             : rc;
-    if (rc == SQLITE_OK && g->group == GROUP_DEFAULT && g->file.format >= DB_FORMAT_0_1 + FEATURE_LEVEL_0_3) {
-        rc = sqlite3_prepare_v2(handle, KV_TIME_OF("?1", KV_MARK_MS), -1, &f->time_of, NULL);
+    if (rc == SQLITE_ROW) {
+        rc = add_functions(f, g);
     }
     if (rc != SQLITE_OK) {
         problem_set(problem, "%s cannot be read: %s", g->file.path, sqlite3_errstr(rc));
@@ -156,10 +174,9 @@ static enum err add_group(struct node_files *f, const char *data_dir, uint32_t g
     struct kv_damage damage = {0};
     uint64_t generation = 0;
     char *path = NULL;
-    enum err error = kv_generation_find(data_dir, group, 0, &generation);
-    error = error == OK ? kv_damage_read(data_dir, group, generation, 0, &damage) : error;
-    error = error == OK ? kv_path(data_dir, group, generation, &path) : error;
-    if (error != OK) {
+    if (kv_generation_find(data_dir, group, 0, &generation) != OK ||
+        kv_damage_read(data_dir, group, generation, 0, &damage) != OK ||
+        kv_path(data_dir, group, generation, &path) != OK) {
         problem_set(problem, "%s/" FOLDER_PREFIX "%" PRIu32 " cannot be read", data_dir, group);
         return ERR_IO;
     }
@@ -167,7 +184,7 @@ static enum err add_group(struct node_files *f, const char *data_dir, uint32_t g
         problem_set(problem, "%s is left out, because it is damaged: %s", path, damage.reason);
         node_files_note(f, problem->text);
     }
-    error = damage.marked ? ERR_NOT_FOUND : read_only_open(&g->file, path, DB_APPLICATION_KV, problem);
+    enum err error = damage.marked ? ERR_NOT_FOUND : read_only_open(&g->file, path, DB_APPLICATION_KV, problem);
     mem_free(path);
     if (error != OK) {
         /* The node may be creating or removing the files of a group that has no partition. */
@@ -276,12 +293,16 @@ enum err node_files_open(struct node_files *f, const char *data_dir, struct prob
     f->groups = mem_zalloc((size_t)MAX(count, 0) * sizeof(*f->groups));
     for (int i = 0; i < count; i++) {
         uint32_t group = (uint32_t)strtoul(folders[i]->d_name + strlen(FOLDER_PREFIX), NULL, 10);
-        error = error == OK ? add_group(f, data_dir, group, problem) : error;
+        if (error == OK) {
+            error = add_group(f, data_dir, group, problem);
+        }
         free(folders[i]);
     }
     free(folders);
     char *path = db_path_with(data_dir, "/raft.db");
-    error = error == OK ? read_only_open(&f->log, path, DB_APPLICATION_RAFT, problem) : error;
+    if (error == OK) {
+        error = read_only_open(&f->log, path, DB_APPLICATION_RAFT, problem);
+    }
     mem_free(path);
     if (error != OK) {
         return ERR_IO;

@@ -22,14 +22,21 @@ static int begin(struct read_only *file)
 {
     bool has_wal = exists(file->path, "-wal");
     file->locked = has_wal && exists(file->path, "-shm");
-    const char *way = file->locked ? "readonly_shm=1" : has_wal ? "vfs=unix-none" : "immutable=1";
-    int rc = db_open_read_only(file->path, way, &file->handle);
-    rc = rc == SQLITE_OK ? sqlite3_db_config(file->handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL) : rc;
-    rc = rc == SQLITE_OK ? sqlite3_busy_timeout(file->handle, BUSY_MS) : rc;
-    if (rc == SQLITE_OK && !file->locked) {
-        rc = sqlite3_exec(file->handle, "PRAGMA locking_mode=EXCLUSIVE", NULL, NULL, NULL);
+    const char *without_locks = has_wal ? "vfs=unix-none" : "immutable=1";
+    int rc = db_open_read_only(file->path, file->locked ? "readonly_shm=1" : without_locks, &file->handle);
+    if (rc != SQLITE_OK) {
+        return rc;
     }
-    return rc == SQLITE_OK ? sqlite3_exec(file->handle, "BEGIN", NULL, NULL, NULL) : rc;
+    rc = sqlite3_db_config(file->handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    rc = sqlite3_busy_timeout(file->handle, BUSY_MS);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    return sqlite3_exec(file->handle, file->locked ? "BEGIN" : "PRAGMA locking_mode=EXCLUSIVE; BEGIN", NULL, NULL,
+                        NULL);
 }
 
 int read_only_ask(const struct read_only *file, const char *sql, sqlite3_stmt **statement)

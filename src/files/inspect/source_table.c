@@ -95,7 +95,10 @@ static bool is_key(const struct source *source, int column)
 
 static const char *condition_of(const struct source_column *column, enum comparison comparison)
 {
-    return comparison == EQUAL ? column->equal : comparison == LEAST ? column->least : column->most;
+    if (comparison == EQUAL) {
+        return column->equal;
+    }
+    return comparison == LEAST ? column->least : column->most;
 }
 
 static int table_plan(sqlite3_vtab *base, sqlite3_index_info *info)

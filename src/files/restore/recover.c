@@ -22,15 +22,25 @@ struct recover {
     struct recover_found found;
 };
 
+static enum err find_table(struct recover *r, const char *data_dir, uint64_t *generation, struct kv_damage *damage)
+{
+    uint64_t named = 0;
+    enum err error = log_db_generation(r->log, r->group, &named);
+    if (error != OK) {
+        return error;
+    }
+    error = kv_generation_find(data_dir, r->group, named, generation);
+    if (error != OK) {
+        return error;
+    }
+    return kv_damage_read(data_dir, r->group, *generation, 0, damage);
+}
+
 static enum err look_at_table(struct recover *r, const char *data_dir, struct problem *problem)
 {
-    uint64_t named = 0, generation = 0;
+    uint64_t generation = 0;
     struct kv_damage damage = {0};
-    enum err error = log_db_generation(r->log, r->group, &named);
-    if (error == OK) {
-        error = kv_generation_find(data_dir, r->group, named, &generation);
-    }
-    error = error == OK ? kv_damage_read(data_dir, r->group, generation, 0, &damage) : error;
+    enum err error = find_table(r, data_dir, &generation, &damage);
     if (error != OK) {
         problem_set(problem, "%s: the table's file cannot be found: %s", data_dir, err_text(error));
         return error;
@@ -82,7 +92,9 @@ static enum err find_other_groups(struct recover *r, const char *data_dir, bool 
     struct buffer rows = {0};
     struct partition_map map = {0};
     enum err error = kv_reader_open(data_dir, r->group, r->found.kv.generation, &reader, problem);
-    error = error == OK ? kv_reader_system(reader, &rows) : error;
+    if (error == OK) {
+        error = kv_reader_system(reader, &rows);
+    }
     for (struct reader in = {.data = rows.data, .size = rows.size}; error == OK && in.size > 0 && !in.failed;) {
         struct view name = reader_view(&in);
         struct view value = reader_view(&in);
@@ -124,15 +136,18 @@ enum err recover_look(const char *data_dir, const char *cluster, const char *nod
     problem->text[0] = '\0';
     r->group = group;
     enum err error = restore_check_marker(data_dir, problem);
-    if (error == OK) {
-        error = log_db_open(data_dir, cluster, node, seed, &r->log, problem);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = look_at_table(r, data_dir, problem);
+    error = log_db_open(data_dir, cluster, node, seed, &r->log, problem);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = refuse_partitions(r, data_dir, problem);
+    error = look_at_table(r, data_dir, problem);
+    if (error != OK) {
+        goto out;
     }
+    error = refuse_partitions(r, data_dir, problem);
     if (error != OK) {
         goto out;
     }
@@ -213,19 +228,24 @@ enum err recover_force(struct recover *r, const struct member *own, uint64_t clu
     entries_add(persist.entries, &e);
 
     enum err error = log_db_begin(r->log);
-    if (error == OK) {
-        error = log_db_set_cluster_id(r->log, cluster_id);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = log_db_persist(r->log, r->group, &persist);
+    error = log_db_set_cluster_id(r->log, cluster_id);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = log_db_commit(r->log);
+    error = log_db_persist(r->log, r->group, &persist);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        r->persist_sequence = persist.sequence;
-        *out = alone;
+    error = log_db_commit(r->log);
+    if (error != OK) {
+        goto out;
     }
+    r->persist_sequence = persist.sequence;
+    *out = alone;
+out:
     entries_free(&persist.entries);
     buffer_free(&text);
     return error;

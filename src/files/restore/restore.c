@@ -45,21 +45,27 @@ static enum err copy_table(const struct backup *b, const char *data_dir)
     char *path = NULL;
     char *folder = NULL;
     enum err error = vfs_path(data_dir, "group-0", &folder);
-    if (error == OK) {
-        error = host_folder_make(folder);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = kv_path(data_dir, RESTORE_GROUP, 0, &path);
+    error = host_folder_make(folder);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = vfs_file_open_write(path, &file);
+    error = kv_path(data_dir, RESTORE_GROUP, 0, &path);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = backup_read_all(b, write_piece, file, sha256);
+    error = vfs_file_open_write(path, &file);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = b->facts.own || memcmp(sha256, b->sha256, sizeof(sha256)) == 0 ? vfs_file_sync(file) : ERR_CHECKSUM;
+    error = backup_read_all(b, write_piece, file, sha256);
+    if (error != OK) {
+        goto out;
     }
+    error = b->facts.own || memcmp(sha256, b->sha256, sizeof(sha256)) == 0 ? vfs_file_sync(file) : ERR_CHECKSUM;
+out:
     vfs_file_close(&file); /* before SQLite opens it (trap 57) */
     mem_free(path);
     mem_free(folder);
@@ -93,16 +99,19 @@ static enum err renew_rows(const char *data_dir, const struct kv_meta *kv, struc
     struct kv_lease *leases = NULL;
     size_t count = 0;
     enum err error = kv_reader_open(data_dir, RESTORE_GROUP, 0, &reader, problem);
-    if (error == OK) {
-        error = remove_old_rows(reader, batch);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = kv_reader_leases(reader, &leases, &count);
+    error = remove_old_rows(reader, batch);
+    if (error != OK) {
+        goto out;
     }
+    error = kv_reader_leases(reader, &leases, &count);
     for (size_t i = 0; error == OK && i < count; i++) {
         leases[i].deadline_us = kv->cluster_time_us + (uint64_t)leases[i].ttl_s * 1000000;
         kv_batch_add_lease(batch, &leases[i], false);
     }
+out:
     mem_free(leases);
     kv_reader_close(&reader);
     return error;
@@ -153,37 +162,40 @@ static enum err adapt_table(const struct backup *b, const struct restore_setting
     struct kv_writer *writer = NULL;
     struct kv_batch *batch = mem_zalloc(sizeof(*batch));
     enum err error = kv_writer_open(s->data_dir, RESTORE_GROUP, 0, &writer, kv, problem);
-    if (error == OK) {
-        error = renew_rows(s->data_dir, kv, batch, problem);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        add_origin(b, s, kv->configuration.feature_level, batch);
-        describe_cluster(s, member_id, &kv->configuration);
-        kv->applied_index++;
-        kv->applied_term++;
-        if (s->bump_revision > 0) {
-            kv->revision += s->bump_revision;
-            kv->compact_revision = kv->revision;
-        }
-        batch->number = 1;
-        batch->applied_index = kv->applied_index;
-        batch->applied_term = kv->applied_term;
-        batch->revision = kv->revision;
-        batch->compact_revision = kv->compact_revision;
-        batch->cluster_time_us = kv->cluster_time_us;
-        batch->digest = kv->digest;
-        batch->members = mem_dup(&kv->configuration, sizeof(kv->configuration));
+    error = renew_rows(s->data_dir, kv, batch, problem);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK && b->facts.partitions.count > 0) {
-        struct kv_meta *same = mem_alloc(sizeof(*same));
-        kv_writer_close(&writer);
-        error = restore_groups(s->data_dir, &b->facts.partitions, &kv->configuration, batch, problem);
-        error = error == OK ? kv_writer_open(s->data_dir, RESTORE_GROUP, 0, &writer, same, problem) : error;
-        mem_free(same);
+    add_origin(b, s, kv->configuration.feature_level, batch);
+    describe_cluster(s, member_id, &kv->configuration);
+    kv->applied_index++;
+    kv->applied_term++;
+    if (s->bump_revision > 0) {
+        kv->revision += s->bump_revision;
+        kv->compact_revision = kv->revision;
     }
-    if (error == OK) {
+    batch->number = 1;
+    batch->applied_index = kv->applied_index;
+    batch->applied_term = kv->applied_term;
+    batch->revision = kv->revision;
+    batch->compact_revision = kv->compact_revision;
+    batch->cluster_time_us = kv->cluster_time_us;
+    batch->digest = kv->digest;
+    batch->members = mem_dup(&kv->configuration, sizeof(kv->configuration));
+    if (b->facts.partitions.count == 0) {
         error = kv_writer_write(writer, batch);
+        goto out;
     }
+    kv_writer_close(&writer); /* restore_groups changes the table on a connection of its own */
+    error = restore_groups(s->data_dir, &b->facts.partitions, &kv->configuration, batch, problem);
+    if (error != OK) {
+        goto out;
+    }
+    error = kv_writer_write_once(s->data_dir, RESTORE_GROUP, 0, batch, problem);
+out:
     kv_batch_free(&batch);
     kv_writer_close(&writer);
     return error;
@@ -211,16 +223,22 @@ static enum err begin_log(struct log_db *log, const struct log_recovered *found,
         .feature_level = kv->configuration.feature_level,
     };
     enum err error = log_db_begin(log);
-    if (error == OK) {
-        error = log_db_set_cluster_id(log, cluster_id);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = log_db_set_generation(log, RESTORE_GROUP, 0);
+    error = log_db_set_cluster_id(log, cluster_id);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = log_db_persist(log, RESTORE_GROUP, &persist);
+    error = log_db_set_generation(log, RESTORE_GROUP, 0);
+    if (error != OK) {
+        return error;
     }
-    return error == OK ? log_db_commit(log) : error;
+    error = log_db_persist(log, RESTORE_GROUP, &persist);
+    if (error != OK) {
+        return error;
+    }
+    return log_db_commit(log);
 }
 
 /* ---- the whole ----------------------------------------------------------------------------------- */

@@ -96,44 +96,57 @@ static int run_move(sqlite3 *db, const char *sql, const struct partition *p, con
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
+/* Opens the table of a group. Close *db also after an error. */
+static enum err connect_to(const char *data_dir, uint32_t group, sqlite3 **db)
+{
+    char *path = NULL;
+    enum err error = kv_path(data_dir, group, 0, &path);
+    if (error != OK) {
+        return error;
+    }
+    errno = 0;
+    error = vfs_error(sqlite3_open_v2(path, db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL));
+    mem_free(path);
+    if (error != OK) {
+        return error;
+    }
+    return vfs_error(sqlite3_exec(*db, "PRAGMA trusted_schema=OFF", NULL, NULL, NULL));
+}
+
 static enum err move_keys(const char *data_dir, const struct partition *p, const char *history)
 {
-    char *from = NULL, *to = NULL;
+    char *to = NULL;
     sqlite3 *db = NULL;
-    enum err error = kv_path(data_dir, 0, 0, &from);
-    error = error == OK ? kv_path(data_dir, p->group, 0, &to) : error;
-    if (error == OK) {
-        errno = 0;
-        int rc = sqlite3_open_v2(from, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
-        rc = rc == SQLITE_OK ? sqlite3_exec(db, "PRAGMA trusted_schema=OFF", NULL, NULL, NULL) : rc;
-        for (size_t i = 0; rc == SQLITE_OK && i < ARRAY_COUNT(moves); i++) {
-            char *sql = sqlite3_mprintf(moves[i], history, history);
-            rc = sql == NULL ? SQLITE_NOMEM : run_move(db, sql, p, to);
-            sqlite3_free(sql);
-        }
-        error = vfs_error(rc);
+    enum err error = kv_path(data_dir, p->group, 0, &to);
+    if (error != OK) {
+        return error;
+    }
+    error = connect_to(data_dir, 0, &db);
+    for (size_t i = 0; error == OK && i < ARRAY_COUNT(moves); i++) {
+        char *sql = sqlite3_mprintf(moves[i], history, history);
+        error = vfs_error(sql == NULL ? SQLITE_NOMEM : run_move(db, sql, p, to));
+        sqlite3_free(sql);
     }
     (void)sqlite3_close(db);
-    mem_free(from);
     mem_free(to);
     return error;
 }
 
-/* The moves have changed the small tables. New rows have no checksum, also if they were changed again. */
+/* The moves have added rows to `leases` and `system`, and have changed only such new rows. These have no checksum yet. */
 static enum err renew_checksums(const char *data_dir, uint32_t group)
 {
-    char *path = NULL;
     sqlite3 *db = NULL;
-    enum err error = kv_path(data_dir, group, 0, &path);
-    if (error == OK) {
-        errno = 0;
-        int rc = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
-        rc = rc == SQLITE_OK ? kv_rows_add_function(db) : rc;
-        rc = rc == SQLITE_OK ? sqlite3_exec(db, "PRAGMA trusted_schema=OFF;" KV_RENEW_CHECKSUMS, NULL, NULL, NULL) : rc;
-        error = vfs_error(rc);
+    enum err error = connect_to(data_dir, group, &db);
+    if (error != OK) {
+        goto out;
     }
+    error = vfs_error(kv_rows_add_function(db));
+    if (error != OK) {
+        goto out;
+    }
+    error = vfs_error(sqlite3_exec(db, KV_RENEW_CHECKSUMS, NULL, NULL, NULL));
+out:
     (void)sqlite3_close(db);
-    mem_free(path);
     return error;
 }
 
@@ -150,8 +163,9 @@ enum err restore_groups(const char *data_dir, const struct partition_map *saved,
             add_range(first, p);
         } else {
             error = begin_table(data_dir, p, cluster, first, problem);
-            error = error == OK ? move_keys(data_dir, p, kv_history_table(cluster->feature_level >= FEATURE_LEVEL_0_3))
-                                : error;
+            if (error == OK) {
+                error = move_keys(data_dir, p, kv_history_table(cluster->feature_level >= FEATURE_LEVEL_0_3));
+            }
         }
     }
     for (size_t i = 0;

@@ -66,11 +66,18 @@ static enum err read_table(const char *data_dir, struct tables *all, struct tabl
     struct kv_meta meta = {0};
     struct kv_state state;
     enum err error = sound_rows_open(&rows, data_dir, t->range.group, t->range.generation, problem);
-    error = error == OK ? sound_rows_meta(&rows, &meta, &state) : error;
-    error = error == OK ? seek_system(&rows) : error;
+    if (error != OK) {
+        goto out;
+    }
+    error = sound_rows_meta(&rows, &meta, &state);
+    if (error != OK) {
+        goto out;
+    }
+    error = seek_system(&rows);
     while (error == OK && (error = sound_rows_next(&rows)) == OK) {
         error = take_row(all, t, rows.cursor.cells[0].bytes, rows.cursor.cells[1].bytes);
     }
+out:
     t->range.revision = meta.revision;
     t->cluster_id = meta.configuration.cluster_id;
     t->has_state = meta.applied_index > 0;
@@ -87,14 +94,27 @@ static enum err add_table(const char *data_dir, uint32_t group, struct tables *a
     t->range = (struct salvage_range){.group = group, .missing = true};
     problem->text[0] = '\0';
     enum err error = kv_generation_find(data_dir, group, 0, &t->range.generation);
-    error = error == OK ? kv_path(data_dir, group, t->range.generation, &path) : error;
-    error = error == OK ? vfs_file_exists(path, &there) : error;
-    error = error == OK && there ? read_table(data_dir, all, t, problem) : error;
+    if (error != OK) {
+        goto out;
+    }
+    error = kv_path(data_dir, group, t->range.generation, &path);
+    if (error != OK) {
+        goto out;
+    }
+    error = vfs_file_exists(path, &there);
+    if (error != OK) {
+        goto out;
+    }
+    if (there) {
+        error = read_table(data_dir, all, t, problem);
+    }
     bool ids_known = t->cluster_id != 0 && all->items[0].cluster_id != 0;
     if (error == OK && !t->range.missing && ids_known && t->cluster_id != all->items[0].cluster_id) {
         problem_set(problem, "%s is from another cluster than group-0", path);
         error = ERR_CLUSTER_MISMATCH;
-    } else if (error != OK && problem->text[0] == '\0') {
+    }
+out:
+    if (error != OK && problem->text[0] == '\0') {
         problem_set(problem, "%s/group-%" PRIu32 " cannot be read: %s", data_dir, group, err_text(error));
     }
     mem_free(path);
@@ -277,13 +297,17 @@ static enum err copy_range(struct salvage *s, const struct salvage_range *range,
     struct walk w = {.s = s, .range = range};
     enum err error = sound_rows_open(&w.rows, s->data_dir, range->group, range->generation, problem);
     note_gap(&w, bytes_view(&range->from));
-    error = error == OK ? sound_rows_seek(&w.rows, TABLE_CURRENT, bytes_view(&range->from)) : error;
+    if (error == OK) {
+        error = sound_rows_seek(&w.rows, TABLE_CURRENT, bytes_view(&range->from));
+    }
     for (bool done = false; error == OK && !done;) {
         struct result *part = result_create();
         part->revision = s->revision;
         part->partial = true;
         error = read_part(&w, part, &done);
-        error = error == OK ? kv_snapshot_fill(copy, part) : error;
+        if (error == OK) {
+            error = kv_snapshot_fill(copy, part);
+        }
         result_free(&part);
     }
     if (error != OK) {
@@ -363,18 +387,40 @@ out:
     return error;
 }
 
-enum err salvage_copy(struct salvage *s, struct kv_snapshot **out, struct problem *problem)
+static enum err copy_all(struct salvage *s, struct kv_snapshot **out, struct problem *problem)
 {
     enum err error = make_base(s, problem);
-    error = error == OK ? kv_snapshot_begin(s->data_dir, 0, KV_GENERATION_EMPTY, 0, out, problem) : error;
-    for (bool done = false; error == OK && !done;) {
+    if (error != OK) {
+        return error;
+    }
+    error = kv_snapshot_begin(s->data_dir, 0, KV_GENERATION_EMPTY, 0, out, problem);
+    if (error != OK) {
+        return error;
+    }
+    for (bool done = false; !done;) {
         error = kv_snapshot_step(*out, COPY_PAGES, &done);
+        if (error != OK) {
+            return error;
+        }
     }
-    error = error == OK ? kv_generation_remove(s->data_dir, 0, KV_GENERATION_EMPTY) : error;
-    for (size_t i = 0; error == OK && i < s->count; i++) {
-        error = s->ranges[i].missing ? OK : copy_range(s, &s->ranges[i], *out, problem);
+    error = kv_generation_remove(s->data_dir, 0, KV_GENERATION_EMPTY);
+    if (error != OK) {
+        return error;
     }
-    error = error == OK ? kv_snapshot_fill(*out, &(struct result){.revision = s->revision}) : error;
+    for (size_t i = 0; i < s->count; i++) {
+        if (!s->ranges[i].missing) {
+            error = copy_range(s, &s->ranges[i], *out, problem);
+            if (error != OK) {
+                return error;
+            }
+        }
+    }
+    return kv_snapshot_fill(*out, &(struct result){.revision = s->revision});
+}
+
+enum err salvage_copy(struct salvage *s, struct kv_snapshot **out, struct problem *problem)
+{
+    enum err error = copy_all(s, out, problem);
     if (error != OK && problem->text[0] == '\0') {
         problem_set(problem, "the backup cannot be made in %s: %s", s->data_dir, err_text(error));
     }

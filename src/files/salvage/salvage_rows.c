@@ -13,7 +13,9 @@ enum err sound_rows_open(struct sound_rows *r, const char *data_dir, uint32_t gr
     char *path = NULL;
     *r = (struct sound_rows){.history = {.db = &r->db, .table = TABLE_HISTORY}};
     enum err error = kv_path(data_dir, group, generation, &path);
-    error = error == OK ? kv_connect(&r->db, path, "kv.db", SALVAGE_CACHE_KIB, problem) : error;
+    if (error == OK) {
+        error = kv_connect(&r->db, path, "kv.db", SALVAGE_CACHE_KIB, problem);
+    }
     mem_free(path);
     return error;
 }

@@ -88,7 +88,9 @@ static void take_part(struct multi_actor *a, void *job, enum err error)
     if (first) {
         b->job.cursor = read_cursor_create(&all_keys, &all_parts, b->job.result);
     }
-    error = error == OK ? read_cursor_take(b->job.cursor, b->job.result) : error;
+    if (error == OK) {
+        error = read_cursor_take(b->job.cursor, b->job.result);
+    }
     if (error != OK || !first) {
         go_on(a, b, error);
         return;

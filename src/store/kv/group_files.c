@@ -40,17 +40,27 @@ enum err kv_group_remove(const char *data_dir, uint32_t group)
     ASSERT(group != 0);
     uint64_t generation = 0;
     enum err error = kv_generation_find(data_dir, group, 0, &generation);
-    for (uint32_t slot = 0; error == OK && slot < KV_SNAPSHOT_SLOTS; slot++) {
-        error = kv_snapshot_remove(data_dir, group, slot);
+    if (error != OK) {
+        return error;
     }
-    error = error == OK ? kv_damage_forget(data_dir, group) : error;
+    for (uint32_t slot = 0; slot < KV_SNAPSHOT_SLOTS; slot++) {
+        error = kv_snapshot_remove(data_dir, group, slot);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = kv_damage_forget(data_dir, group);
+    if (error != OK) {
+        return error;
+    }
     /* The table goes last, so that a start after a crash finds the other files by it. */
     const uint64_t order[] = {KV_GENERATION_EMPTY, generation + 1, generation > 0 ? generation - 1 : 0, generation};
-    for (size_t i = 0; error == OK && i < ARRAY_COUNT(order); i++) {
+    for (size_t i = 0; i < ARRAY_COUNT(order); i++) {
         error = kv_generation_remove(data_dir, group, order[i]);
+        if (error != OK) {
+            return error;
+        }
     }
-    if (error == OK) {
-        remove_folder(data_dir, group);
-    }
-    return error;
+    remove_folder(data_dir, group);
+    return OK;
 }

@@ -160,9 +160,12 @@ static enum err look(struct kv_compact *c)
                             c->superseded.count + c->deletions.count < c->bounds.window_max;
          rows++) {
         error = kv_cursor_next(&c->rows);
+        if (error != OK) {
+            break;
+        }
         const struct kv_history row = kv_cursor_history(&c->rows);
-        if (error != OK || row.change >= after_last) {
-            error = error == OK ? ERR_NOT_FOUND : error;
+        if (row.change >= after_last) {
+            error = ERR_NOT_FOUND;
             break;
         }
         if (row.previous_change != 0) {
@@ -212,7 +215,10 @@ static enum err delete_deletion(struct kv_compact *c, uint64_t change)
         error = db_run(c->rows.db, c->current_delete);
     }
     kv_cursor_end(&c->rows);
-    return error == OK ? delete_change(c, change) : error == ERR_NOT_FOUND ? OK : error;
+    if (error != OK) {
+        return error == ERR_NOT_FOUND ? OK : error;
+    }
+    return delete_change(c, change);
 }
 
 /* The window is empty, so it is done. Its progress becomes durable with the next write. */

@@ -37,12 +37,17 @@ static enum err line_read(const char *path, char line[LINE_BYTES], bool *found)
     memset(line, 0, LINE_BYTES);
     enum err error = vfs_file_open_read(path, &file);
     *found = error == OK;
-    error = error == OK ? vfs_file_size(file, &size) : error;
-    error = error == OK ? vfs_file_read(file, 0, line, MIN(size, (uint64_t)LINE_BYTES - 1)) : error;
+    if (error != OK) {
+        return error == ERR_NOT_FOUND ? OK : error;
+    }
+    error = vfs_file_size(file, &size);
+    if (error == OK) {
+        error = vfs_file_read(file, 0, line, MIN(size, (uint64_t)LINE_BYTES - 1));
+    }
     vfs_file_close(&file);
     line[strcspn(line, "\r\n")] = '\0';
     db_make_printable(line);
-    return error == ERR_NOT_FOUND ? OK : error;
+    return error;
 }
 
 static enum err line_write(const char *path, const char *line)
@@ -125,14 +130,23 @@ enum err kv_damage_read(const char *data_dir, uint32_t group, uint64_t generatio
     struct repairs repairs;
     char line[LINE_BYTES];
     enum err error = paths_of(data_dir, group, generation, &paths);
-    error = error == OK ? line_read(paths.mark, line, &out->marked) : error;
-    error = error == OK ? repairs_read(&paths, &repairs) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = line_read(paths.mark, line, &out->marked);
+    if (error != OK) {
+        return error;
+    }
+    error = repairs_read(&paths, &repairs);
     if (error != OK) {
         return error;
     }
     (void)snprintf(out->reason, sizeof(out->reason), "%.*s", DAMAGE_TEXT_MAX - 1, out->marked ? line : repairs.reason);
     out->repairs = repairs.count;
-    out->wait_s = repairs_per_day == 0 ? UINT64_MAX : repairs.day_count >= repairs_per_day ? day_left_s(&repairs) : 0;
+    out->wait_s = repairs.day_count >= repairs_per_day ? day_left_s(&repairs) : 0;
+    if (repairs_per_day == 0) {
+        out->wait_s = UINT64_MAX;
+    }
     return OK;
 }
 
@@ -142,10 +156,12 @@ void kv_damage_members(const char *data_dir, uint32_t group, uint64_t generation
     struct paths paths;
     struct problem problem;
     struct kv_meta *meta = mem_zalloc(sizeof(*meta));
-    enum err error = paths_of(data_dir, group, generation, &paths);
-    error = error == OK ? kv_connect(&db, paths.table, "damaged kv.db", MEMBERS_CACHE_KIB, &problem) : error;
-    error = error == OK ? kv_meta_read(&db, meta, NULL) : error;
-    *out = error == OK ? meta->configuration : (struct configuration){0};
+    *out = (struct configuration){0};
+    if (paths_of(data_dir, group, generation, &paths) == OK &&
+        kv_connect(&db, paths.table, "damaged kv.db", MEMBERS_CACHE_KIB, &problem) == OK &&
+        kv_meta_read(&db, meta, NULL) == OK) {
+        *out = meta->configuration;
+    }
     db_close(&db);
     mem_free(meta);
 }
@@ -188,21 +204,38 @@ enum err kv_damage_keep(const char *data_dir, uint32_t group, uint64_t generatio
     char reason[LINE_BYTES];
     bool marked = false, there = false;
     enum err error = paths_of(data_dir, group, generation, &paths);
-    error = error == OK ? line_read(paths.mark, reason, &marked) : error;
-    error = error == OK && marked ? vfs_file_exists(paths.table, &there) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = line_read(paths.mark, reason, &marked);
+    if (error != OK || !marked) {
+        return error;
+    }
+    error = vfs_file_exists(paths.table, &there);
     if (error != OK || !there) {
         return error;
     }
     error = count_repair(&paths, reason);
-    error = error == ERR_DISK_FULL ? OK : error; /* the node must be able to start */
-    error = error == OK ? db_files_remove(paths.kept) : error;
-    return error == OK ? host_database_rename(paths.table, paths.kept) : error;
+    if (error != OK && error != ERR_DISK_FULL) { /* a node with a full disk must be able to start */
+        return error;
+    }
+    error = db_files_remove(paths.kept);
+    if (error != OK) {
+        return error;
+    }
+    return host_database_rename(paths.table, paths.kept);
 }
 
 enum err kv_damage_forget(const char *data_dir, uint32_t group)
 {
     struct paths paths;
     enum err error = paths_of(data_dir, group, 0, &paths);
-    error = error == OK ? db_files_remove(paths.kept) : error;
-    return error == OK ? vfs_file_remove(paths.repairs) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = db_files_remove(paths.kept);
+    if (error != OK) {
+        return error;
+    }
+    return vfs_file_remove(paths.repairs);
 }

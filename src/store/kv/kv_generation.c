@@ -155,14 +155,20 @@ enum err kv_generation_find(const char *data_dir, uint32_t group, uint64_t named
         return error;
     }
     error = is_whole(data_dir, group, named + 1, &next);
-    if (error == OK && next) {
-        *out = named + 1;
-    } else if (error == OK) {
-        uint64_t newest = 0;
-        error = search_newest(data_dir, group, &newest);
-        error = error == OK ? is_whole(data_dir, group, newest, &there) : error;
-        *out = there ? newest : named;
+    if (error != OK) {
+        return error;
     }
+    if (next) {
+        *out = named + 1;
+        return OK;
+    }
+    uint64_t newest = 0;
+    error = search_newest(data_dir, group, &newest);
+    if (error != OK) {
+        return error;
+    }
+    error = is_whole(data_dir, group, newest, &there);
+    *out = there ? newest : named;
     return error;
 }
 
@@ -185,12 +191,21 @@ enum err kv_generations_clean(const char *data_dir, uint32_t group, uint64_t cur
 {
     bool part = false;
     enum err error = is_part(data_dir, group, current + 1, &part);
-    if (error == OK && !part) { /* a partly received table is continued or overwritten */
+    if (error != OK) {
+        return error;
+    }
+    if (!part) { /* a partly received table is continued or overwritten */
         error = kv_generation_remove(data_dir, group, current + 1);
+        if (error != OK) {
+            return error;
+        }
     }
-    if (error == OK && current > 0) {
-        error = kv_damage_keep(data_dir, group, current - 1);
-        error = error == OK ? kv_generation_remove(data_dir, group, current - 1) : error;
+    if (current == 0) {
+        return OK;
     }
-    return error;
+    error = kv_damage_keep(data_dir, group, current - 1);
+    if (error != OK) {
+        return error;
+    }
+    return kv_generation_remove(data_dir, group, current - 1);
 }

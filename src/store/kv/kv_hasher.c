@@ -54,8 +54,14 @@ enum err kv_hasher_open(const char *data_dir, uint32_t group, uint64_t generatio
         goto out;
     }
     error = kv_connect(&h->db, path, "kv.db", KV_HASHER_CACHE_KIB, problem);
-    error = error == OK ? db_prepare(&h->db, "BEGIN", &h->begin) : error;
-    error = error == OK ? db_prepare(&h->db, "COMMIT", &h->end) : error;
+    if (error != OK) {
+        goto out;
+    }
+    error = db_prepare(&h->db, "BEGIN", &h->begin);
+    if (error != OK) {
+        goto out;
+    }
+    error = db_prepare(&h->db, "COMMIT", &h->end);
     h->meta = (struct kv_cursor){.db = &h->db, .table = TABLE_META};
     h->system = (struct kv_cursor){.db = &h->db, .table = TABLE_SYSTEM};
     h->rows = h->row = (struct kv_cursor){.db = &h->db, .table = TABLE_HISTORY};
@@ -102,34 +108,49 @@ void kv_hasher_close(struct kv_hasher **h)
     mem_free(freed);
 }
 
-enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermark, enum kv_hash_form form)
+/* Begins the read transaction, and the walk over the history. */
+static enum err begin_reading(struct kv_hasher *h, int64_t revision, bool at_watermark)
 {
     struct kv_state state = {0};
     bool row = false;
-    release(h);
     enum err error = db_step(&h->db, h->begin, &row);
     db_done(h->begin);
-    h->held = error == OK;
-    error = error == OK ? kv_state_read(&h->meta, &state) : error;
-    error = error == OK ? kv_bounds_read(&h->system, &state, &h->bounds) : error;
-    if (error == OK && h->bounds.partitioned && !at_watermark) {
-        error = ERR_MOVED;
+    if (error != OK) {
+        return error;
     }
-    if (error == OK && revision > state.revision && !at_watermark) {
-        error = ERR_FUTURE_REVISION;
+    h->held = true;
+    error = kv_state_read(&h->meta, &state);
+    if (error != OK) {
+        return error;
+    }
+    error = kv_bounds_read(&h->system, &state, &h->bounds);
+    if (error != OK) {
+        return error;
+    }
+    if (h->bounds.partitioned && !at_watermark) {
+        return ERR_MOVED;
+    }
+    if (revision > state.revision && !at_watermark) {
+        return ERR_FUTURE_REVISION;
     }
     h->revision = revision > 0 ? revision : state.revision;
-    if (error == OK && h->revision < state.compact_revision) {
-        error = ERR_COMPACTED;
+    if (h->revision < state.compact_revision) {
+        return ERR_COMPACTED;
     }
-    error = error == OK ? kv_cursor_seek(&h->rows, (union kv_cell){0}) : error;
+    h->compact_revision = state.compact_revision;
+    h->progress = state.compact_progress;
+    return kv_cursor_seek(&h->rows, (union kv_cell){0});
+}
+
+enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermark, enum kv_hash_form form)
+{
+    release(h);
+    enum err error = begin_reading(h, revision, at_watermark);
     if (error != OK) {
         release(h);
         return error;
     }
     h->form = form;
-    h->compact_revision = state.compact_revision;
-    h->progress = state.compact_progress;
     h->compact_change = change_id(h->compact_revision, (uint32_t)CHANGE_SUB_MAX);
     h->sum = 0;
     h->count = 0;
@@ -195,7 +216,9 @@ enum err kv_hasher_step(struct kv_hasher *h, uint64_t rows_max, bool *done)
     ASSERT(h->scanning);
     for (uint64_t i = 0; error == OK && i < rows_max; i++) {
         error = kv_cursor_next(&h->rows);
-        error = error == OK ? take_row(h) : error;
+        if (error == OK) {
+            error = take_row(h);
+        }
     }
     if (error != OK) {
         release(h);

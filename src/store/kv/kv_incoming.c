@@ -99,40 +99,61 @@ static enum err resume(struct kv_incoming *in)
     return error;
 }
 
+/* Opens the file with the bytes that have come from this source before, or else an empty one. */
+static enum err open_file(struct kv_incoming *in, const char *data_dir, uint32_t group,
+                          const struct kv_incoming_source *source)
+{
+    bool same = false;
+    enum err error = kv_path(data_dir, group, in->generation, &in->path);
+    if (error != OK) {
+        return error;
+    }
+    error = kv_part_path(data_dir, group, in->generation, &in->part_path);
+    if (error != OK) {
+        return error;
+    }
+    error = part_is_of(in->part_path, source, &same);
+    if (error != OK) {
+        return error;
+    }
+    if (!same) {
+        error = kv_generation_remove(data_dir, group, in->generation);
+        if (error != OK) {
+            return error;
+        }
+        error = part_write(in->part_path, source);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = vfs_file_open_write(in->path, &in->file);
+    if (error != OK) {
+        return error;
+    }
+    return same ? resume(in) : OK;
+}
+
+static enum err check_room(const struct kv_incoming *in, const char *data_dir)
+{
+    uint64_t free_bytes = 0;
+    enum err error = host_free_bytes(data_dir, &free_bytes);
+    if (error != OK) {
+        return error;
+    }
+    bool fits = free_bytes >= KV_INCOMING_ROOM_BYTES && free_bytes - KV_INCOMING_ROOM_BYTES >= in->bytes - in->received;
+    return fits ? OK : ERR_DISK_FULL;
+}
+
 enum err kv_incoming_begin(const char *data_dir, uint32_t group, uint64_t generation,
                            const struct kv_incoming_source *source, struct kv_incoming **out)
 {
     struct kv_incoming *in = mem_zalloc(sizeof(*in));
-    uint64_t free_bytes = 0;
-    bool same = false;
     in->generation = generation;
     in->bytes = source->bytes;
     sha256_start(&in->digest);
-    enum err error = kv_path(data_dir, group, generation, &in->path);
+    enum err error = open_file(in, data_dir, group, source);
     if (error == OK) {
-        error = kv_part_path(data_dir, group, generation, &in->part_path);
-    }
-    if (error == OK) {
-        error = part_is_of(in->part_path, source, &same);
-    }
-    if (error == OK && !same) {
-        error = kv_generation_remove(data_dir, group, generation);
-    }
-    if (error == OK && !same) {
-        error = part_write(in->part_path, source);
-    }
-    if (error == OK) {
-        error = vfs_file_open_write(in->path, &in->file);
-    }
-    if (error == OK && same) {
-        error = resume(in);
-    }
-    if (error == OK) {
-        error = host_free_bytes(data_dir, &free_bytes);
-    }
-    if (error == OK &&
-        (free_bytes < KV_INCOMING_ROOM_BYTES || free_bytes - KV_INCOMING_ROOM_BYTES < in->bytes - in->received)) {
-        error = ERR_DISK_FULL;
+        error = check_room(in, data_dir);
     }
     if (error != OK) {
         kv_incoming_close(&in);
@@ -150,15 +171,16 @@ enum err kv_incoming_write(struct kv_incoming *in, uint64_t offset, struct view 
         return ERR_INVALID;
     }
     enum err error = vfs_file_write(in->file, offset, chunk.data, chunk.size);
-    if (error == OK) {
-        sha256_add(&in->digest, chunk);
-        in->received += chunk.size;
+    if (error != OK) {
+        return error;
     }
-    if (error == OK && in->received - in->synced >= KV_COPY_SYNC_BYTES) {
-        in->synced = in->received;
-        error = vfs_file_sync(in->file);
+    sha256_add(&in->digest, chunk);
+    in->received += chunk.size;
+    if (in->received - in->synced < KV_COPY_SYNC_BYTES) {
+        return OK;
     }
-    return error;
+    in->synced = in->received;
+    return vfs_file_sync(in->file);
 }
 
 uint64_t kv_incoming_received(const struct kv_incoming *in)

@@ -152,18 +152,26 @@ static enum err read_zones(struct db *db, struct configuration *out)
 
 static enum err read_configuration(struct db *db, struct configuration *out)
 {
-    enum err error = read_members(db, out);
-    if (error == OK) {
-        error = read_removed(db, out);
-    }
-    if (error == OK) {
-        error = read_policy(db, out);
-    }
     out->feature_level = db->format > DB_FORMAT_0_1 ? (unsigned)(db->format - DB_FORMAT_0_1) : 0;
-    if (error == OK && db->format >= DB_FORMAT_0_1 + FEATURE_LEVEL_0_3) {
-        error = read_zones(db, out);
+    enum err error = read_members(db, out);
+    if (error != OK) {
+        return error;
     }
-    return error == OK ? read_declared(db, out) : error;
+    error = read_removed(db, out);
+    if (error != OK) {
+        return error;
+    }
+    error = read_policy(db, out);
+    if (error != OK) {
+        return error;
+    }
+    if (db->format >= DB_FORMAT_0_1 + FEATURE_LEVEL_0_3) {
+        error = read_zones(db, out);
+        if (error != OK) {
+            return error;
+        }
+    }
+    return read_declared(db, out);
 }
 
 uint32_t kv_members_checksum(const struct configuration *c)
@@ -253,10 +261,10 @@ enum err kv_meta_transaction(struct kv_meta_row *row, bool synced, enum err (*wo
         return error;
     }
     error = db_begin(db);
-    error = error == OK ? work(context) : error;
-    error = error == OK ? db_commit(db) : error;
+    if (error == OK) {
+        error = db_end(db, work(context));
+    }
     if (error != OK) {
-        db_rollback(db);
         row->state = before;
     }
     enum err restored = db_set_sync(db, true);
@@ -268,8 +276,14 @@ enum err kv_meta_read(struct db *db, struct kv_meta *out, struct kv_state *state
     struct kv_cursor cursor = {.db = db, .table = TABLE_META};
     struct kv_state s = {0};
     enum err error = db_check_header(db);
-    error = error == OK ? kv_rows_check_columns(db) : error;
-    error = error == OK ? kv_state_read(&cursor, &s) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = kv_rows_check_columns(db);
+    if (error != OK) {
+        return error;
+    }
+    error = kv_state_read(&cursor, &s);
     if (error != OK) {
         return error;
     }

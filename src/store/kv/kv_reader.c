@@ -43,12 +43,14 @@ enum err kv_reader_open(const char *data_dir, uint32_t group, uint64_t generatio
     r->leases = (struct kv_cursor){.db = &r->db, .table = TABLE_LEASES};
     r->system = (struct kv_cursor){.db = &r->db, .table = TABLE_SYSTEM};
     r->meta = (struct kv_cursor){.db = &r->db, .table = TABLE_META};
-    if (error == OK) {
-        error = db_prepare(&r->db, "BEGIN", &r->begin);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = db_prepare(&r->db, "COMMIT", &r->end);
+    error = db_prepare(&r->db, "BEGIN", &r->begin);
+    if (error != OK) {
+        goto out;
     }
+    error = db_prepare(&r->db, "COMMIT", &r->end);
 out:
     if (error != OK) {
         if (problem->text[0] == '\0') {
@@ -127,7 +129,10 @@ enum err kv_reader_current(struct kv_reader *r, struct view key, struct kv_curre
 {
     ASSERT(!r->scanning);
     enum err error = hold(r);
-    error = error == OK ? kv_cursor_find(&r->current, (union kv_cell){.bytes = key}) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = kv_cursor_find(&r->current, (union kv_cell){.bytes = key});
     if (error == OK) {
         *out = kv_cursor_current(&r->current);
         out->key = view_of(r->current.start.data, key.size);
@@ -139,7 +144,10 @@ enum err kv_reader_current(struct kv_reader *r, struct view key, struct kv_curre
 enum err kv_reader_history(struct kv_reader *r, uint64_t change, struct kv_history *out)
 {
     enum err error = hold(r);
-    error = error == OK ? kv_cursor_find(&r->history, (union kv_cell){change}) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = kv_cursor_find(&r->history, (union kv_cell){change});
     if (error == OK) {
         *out = kv_cursor_history(&r->history);
         r->history_row.size = 0;
@@ -171,9 +179,10 @@ enum err kv_reader_value_size(struct kv_reader *r, uint64_t change, size_t *out)
 {
     enum err error = hold(r);
     bool row = false;
-    if (error == OK) {
-        error = prepare_size(r, "", &r->value_size);
+    if (error != OK) {
+        return error;
     }
+    error = prepare_size(r, "", &r->value_size);
     if (error != OK) {
         return error;
     }
@@ -193,7 +202,10 @@ enum err kv_reader_row_size(struct kv_reader *r, struct view key, uint64_t chang
 {
     bool row = false;
     enum err error = hold(r);
-    error = error == OK ? prepare_size(r, " AND key = ?2 AND previous_change < change", &r->row_size) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = prepare_size(r, " AND key = ?2 AND previous_change < change", &r->row_size);
     if (error != OK) {
         return error;
     }
@@ -212,7 +224,10 @@ enum err kv_reader_scan_start(struct kv_reader *r, struct view start)
 {
     ASSERT(!r->scanning);
     enum err error = hold(r);
-    error = error == OK ? kv_cursor_seek(&r->current, (union kv_cell){.bytes = start}) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = kv_cursor_seek(&r->current, (union kv_cell){.bytes = start});
     r->scanning = error == OK;
     return error;
 }
@@ -237,7 +252,10 @@ enum err kv_reader_history_start(struct kv_reader *r, uint64_t from_change)
 {
     ASSERT(!r->scanning_changes);
     enum err error = hold(r);
-    error = error == OK ? kv_cursor_seek(&r->changes, (union kv_cell){from_change}) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = kv_cursor_seek(&r->changes, (union kv_cell){from_change});
     r->scanning_changes = error == OK;
     return error;
 }
@@ -296,7 +314,9 @@ enum err kv_reader_leases(struct kv_reader *r, struct kv_lease **out, size_t *co
     size_t capacity = 0;
     size_t found = 0;
     enum err error = read_state(r, &state);
-    error = error == OK ? kv_cursor_seek(&r->leases, (union kv_cell){(uint64_t)INT64_MIN}) : error;
+    if (error == OK) {
+        error = kv_cursor_seek(&r->leases, (union kv_cell){(uint64_t)INT64_MIN});
+    }
     while (error == OK && (error = kv_cursor_next(&r->leases)) == OK) {
         const union kv_cell *cells = r->leases.cells;
         ARRAY_RESERVE(leases, capacity, found + 1);
@@ -370,9 +390,10 @@ static enum err count(struct kv_reader *r, sqlite3_stmt **s, const char *sql, st
 {
     bool row = false;
     enum err error = hold(r);
-    if (error == OK) {
-        error = db_prepare_once(&r->db, sql, s);
+    if (error != OK) {
+        return error;
     }
+    error = db_prepare_once(&r->db, sql, s);
     if (error != OK) {
         return error;
     }
@@ -411,9 +432,10 @@ enum err kv_reader_key_at(struct kv_reader *r, uint64_t place, struct buffer *ou
 {
     bool row = false;
     enum err error = hold(r);
-    if (error == OK) {
-        error = db_prepare_once(&r->db, "SELECT key FROM current ORDER BY key LIMIT 1 OFFSET ?1", &r->key_at);
+    if (error != OK) {
+        return error;
     }
+    error = db_prepare_once(&r->db, "SELECT key FROM current ORDER BY key LIMIT 1 OFFSET ?1", &r->key_at);
     if (error != OK) {
         return error;
     }
@@ -432,8 +454,14 @@ static enum err begin_system(struct kv_reader *r, struct kv_state *state)
 {
     bool there = r->system.from != NULL;
     enum err error = read_state(r, state);
-    error = error == OK && !there ? kv_has_system(&r->db, state, &there) : error;
-    return error == OK && !there ? ERR_NOT_FOUND : error;
+    if (error != OK || there) {
+        return error;
+    }
+    error = kv_has_system(&r->db, state, &there);
+    if (error != OK) {
+        return error;
+    }
+    return there ? OK : ERR_NOT_FOUND;
 }
 
 enum err kv_reader_system(struct kv_reader *r, struct buffer *out)
@@ -441,7 +469,9 @@ enum err kv_reader_system(struct kv_reader *r, struct buffer *out)
     struct kv_state state = {0};
     uint64_t found = 0;
     enum err error = begin_system(r, &state);
-    error = error == OK ? kv_cursor_seek(&r->system, (union kv_cell){.bytes = {0}}) : error;
+    if (error == OK) {
+        error = kv_cursor_seek(&r->system, (union kv_cell){.bytes = {0}});
+    }
     for (; error == OK && (error = kv_cursor_next(&r->system)) == OK; found++) {
         buffer_view(out, r->system.cells[0].bytes);
         buffer_view(out, r->system.cells[1].bytes);
@@ -453,7 +483,9 @@ enum err kv_reader_map_version(struct kv_reader *r, uint64_t *out)
 {
     struct kv_state state = {0};
     enum err error = begin_system(r, &state);
-    error = error == OK ? kv_cursor_find(&r->system, (union kv_cell){.bytes = view_of_text(KV_RANGES_ROW)}) : error;
+    if (error == OK) {
+        error = kv_cursor_find(&r->system, (union kv_cell){.bytes = view_of_text(KV_RANGES_ROW)});
+    }
     const struct view *digits = &r->system.cells[1].bytes;
     *out = 0;
     for (size_t i = 0; error == OK && i < digits->size; i++) {

@@ -74,7 +74,8 @@ enum err kv_rows_check_columns(struct db *db)
         char sql[KV_SQL_MAX];
         int64_t count = 0;
         bool absent = l == &layouts[TABLE_SYSTEM] && db->format < DB_FORMAT_0_1 + FEATURE_LEVEL_PARTITIONS;
-        int wanted = absent ? 0 : db->format >= KV_FORMAT_CHECKSUMS ? l->count + 1 : l->plain_count;
+        int columns = db->format >= KV_FORMAT_CHECKSUMS ? l->count + 1 : l->plain_count;
+        int wanted = absent ? 0 : columns;
         (void)snprintf(sql, sizeof(sql), "SELECT count(*) FROM pragma_table_info('%s')", l->name);
         error = db_number(db, sql, &count);
         if (error == OK && count != wanted) {

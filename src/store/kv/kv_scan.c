@@ -84,7 +84,9 @@ static enum err read_disk(struct kv_scan *s, uint64_t *bytes)
     sqlite3_file *file = NULL;
     sqlite3_int64 size = 0;
     int rc = sqlite3_file_control(s->db->handle, "main", SQLITE_FCNTL_FILE_POINTER, &file);
-    rc = rc == SQLITE_OK ? file->pMethods->xFileSize(file, &size) : rc;
+    if (rc == SQLITE_OK) {
+        rc = file->pMethods->xFileSize(file, &size);
+    }
     s->file_bytes = s->disk_bytes == 0 ? (uint64_t)size : s->file_bytes;
     *bytes = MIN(s->file_bytes - s->disk_bytes, (uint64_t)SCAN_DISK_BYTES);
     if (rc == SQLITE_OK && *bytes > 0) {
@@ -133,27 +135,51 @@ static enum err check_small_tables(struct kv_scan *s)
 
 static enum err check_structure(struct kv_scan *s, uint64_t *bytes)
 {
-    struct kv_meta *meta = mem_zalloc(sizeof(*meta));
     int64_t format = 0, pages = 0;
-    enum err error = db_number(s->db, "PRAGMA user_version", &format);
-    s->db->format = (int)format; /* it may have risen since the file was opened */
-    error = error == OK ? kv_meta_read(s->db, meta, NULL) : error;
-    mem_free(meta);
-    if (error == OK && s->structure_bytes_max == KV_STRUCTURE_STOPPED) {
-        error = kv_damage_check_wal(s->db, s->state.applied_index);
-    }
-    error = error == OK ? check_count(s, "SELECT count(*) FROM leases", s->state.lease_count, "leases") : error;
-    error = error == OK ? check_count(s, "SELECT count(*) FROM system", s->state.system_count, "system rows") : error;
-    error = error == OK ? db_number(s->db, "PRAGMA page_count", &pages) : error;
-    s->file_bytes = (uint64_t)pages * DB_PAGE_BYTES;
-    if (error == OK && s->file_bytes <= s->structure_bytes_max) {
-        *bytes = s->file_bytes;
-        error = db_check_structure(s->db, NULL);
-    }
-    error = error == OK ? check_small_tables(s) : error;
     s->had_checksums = s->state.has_checksums && !s->state.lacks_checksums;
     s->last_change = change_id(s->state.revision, CHANGE_SUB_MAX);
-    return error == OK ? ERR_NOT_FOUND : error;
+    enum err error = db_number(s->db, "PRAGMA user_version", &format);
+    if (error != OK) {
+        return error;
+    }
+    s->db->format = (int)format; /* it may have risen since the file was opened */
+    struct kv_meta *meta = mem_zalloc(sizeof(*meta));
+    error = kv_meta_read(s->db, meta, NULL);
+    mem_free(meta);
+    if (error != OK) {
+        return error;
+    }
+    if (s->structure_bytes_max == KV_STRUCTURE_STOPPED) {
+        error = kv_damage_check_wal(s->db, s->state.applied_index);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = check_count(s, "SELECT count(*) FROM leases", s->state.lease_count, "leases");
+    if (error != OK) {
+        return error;
+    }
+    error = check_count(s, "SELECT count(*) FROM system", s->state.system_count, "system rows");
+    if (error != OK) {
+        return error;
+    }
+    error = db_number(s->db, "PRAGMA page_count", &pages);
+    if (error != OK) {
+        return error;
+    }
+    s->file_bytes = (uint64_t)pages * DB_PAGE_BYTES;
+    if (s->file_bytes <= s->structure_bytes_max) {
+        *bytes = s->file_bytes;
+        error = db_check_structure(s->db, NULL);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = check_small_tables(s);
+    if (error != OK) {
+        return error;
+    }
+    return ERR_NOT_FOUND; /* the phase is done */
 }
 
 /* ---- 3. the rows ----------------------------------------------------------------------------------- */
@@ -287,7 +313,10 @@ static enum err work(struct kv_scan *s, uint64_t *bytes)
         return check_structure(s, bytes);
     case SYSTEM:
         error = kv_has_system(s->db, &s->state, &has_system);
-        return error != OK ? error : has_system ? check_rows(s, TABLE_SYSTEM, bytes) : ERR_NOT_FOUND;
+        if (error != OK) {
+            return error;
+        }
+        return has_system ? check_rows(s, TABLE_SYSTEM, bytes) : ERR_NOT_FOUND;
     case LEASES:
         return check_rows(s, TABLE_LEASES, bytes);
     case CURRENT:
@@ -310,7 +339,9 @@ static enum err read_slice(struct kv_scan *s, uint64_t *bytes)
         return error;
     }
     error = kv_state_read(&s->meta, &s->state);
-    error = error == OK ? kv_bounds_read(&s->system, &s->state, &s->bounds) : error;
+    if (error == OK) {
+        error = kv_bounds_read(&s->system, &s->state, &s->bounds);
+    }
     while (error == OK && s->phase != DONE && *bytes < SCAN_ROWS_BYTES) {
         error = work(s, bytes);
         if (error == ERR_NOT_FOUND) {
@@ -329,7 +360,9 @@ static enum err connect_own(struct kv_scan *s)
     struct problem problem = {""};
     char *path = NULL;
     enum err error = kv_path(s->data_dir, s->group, s->generation, &path);
-    error = error == OK ? kv_connect(s->db, path, "kv.db", SCAN_CACHE_KIB, &problem) : error;
+    if (error == OK) {
+        error = kv_connect(s->db, path, "kv.db", SCAN_CACHE_KIB, &problem);
+    }
     mem_free(path);
     return error;
 }

@@ -96,9 +96,18 @@ static enum err read_facts(struct kv_snapshot *s)
     struct kv_bounds bounds = {0};
     int64_t pages = 0;
     enum err error = db_execute(&s->source, "BEGIN");
-    error = error == OK ? kv_state_read(&meta, &state) : error;
-    error = error == OK ? kv_bounds_read(&system, &state, &bounds) : error;
-    error = error == OK ? db_number(&s->source, "PRAGMA page_count", &pages) : error;
+    if (error != OK) {
+        goto out;
+    }
+    error = kv_state_read(&meta, &state);
+    if (error != OK) {
+        goto out;
+    }
+    error = kv_bounds_read(&system, &state, &bounds);
+    if (error != OK) {
+        goto out;
+    }
+    error = db_number(&s->source, "PRAGMA page_count", &pages);
     s->has_checksums = state.has_checksums;
     s->facts = (struct kv_snapshot_facts){.applied_index = state.applied_index,
                                           .applied_term = state.applied_term,
@@ -106,6 +115,7 @@ static enum err read_facts(struct kv_snapshot *s)
                                           .compact_revision = state.compact_revision,
                                           .bytes = (uint64_t)pages * DB_PAGE_BYTES,
                                           .partitioned = bounds.partitioned};
+out:
     kv_bounds_free(&bounds);
     kv_cursor_free(&system);
     return error;
@@ -144,6 +154,33 @@ static enum err copy_open(struct kv_snapshot *s)
     return s->backup != NULL ? OK : copy_error(sqlite3_errcode(s->copy));
 }
 
+static enum err begin_copy(struct kv_snapshot *s, const char *data_dir, uint32_t group, const char *table_path,
+                           uint32_t slot, struct problem *problem)
+{
+    s->folder = mem_strdup(data_dir);
+    enum err error = slot_path(data_dir, group, slot, &s->path);
+    if (error != OK) {
+        return error;
+    }
+    error = kv_snapshot_remove(data_dir, group, slot);
+    if (error != OK) {
+        return error;
+    }
+    error = kv_connect(&s->source, table_path, "kv.db", KV_SNAPSHOT_CACHE_KIB, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = read_facts(s);
+    if (error != OK) {
+        return error;
+    }
+    error = check_room(s);
+    if (error != OK) {
+        return error;
+    }
+    return copy_open(s);
+}
+
 enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t generation, uint32_t slot,
                            struct kv_snapshot **out, struct problem *problem)
 {
@@ -152,23 +189,7 @@ enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t genera
     problem->text[0] = '\0';
     enum err error = kv_path(data_dir, group, generation, &path);
     if (error == OK) {
-        error = slot_path(data_dir, group, slot, &s->path);
-    }
-    if (error == OK) {
-        s->folder = mem_strdup(data_dir);
-        error = kv_snapshot_remove(data_dir, group, slot);
-    }
-    if (error == OK) {
-        error = kv_connect(&s->source, path, "kv.db", KV_SNAPSHOT_CACHE_KIB, problem);
-    }
-    if (error == OK) {
-        error = read_facts(s);
-    }
-    if (error == OK) {
-        error = check_room(s);
-    }
-    if (error == OK) {
-        error = copy_open(s);
+        error = begin_copy(s, data_dir, group, path, slot, problem);
     }
     if (error != OK) {
         if (problem->text[0] == '\0') {
@@ -224,28 +245,46 @@ static enum err complete(struct kv_snapshot *s)
 {
     sources_close(s);
     enum err error = vfs_file_open_write(s->path, &s->file);
-    error = error == OK ? vfs_file_sync(s->file) : error;
-    return error == OK ? vfs_file_size(s->file, &s->facts.bytes) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = vfs_file_sync(s->file);
+    if (error != OK) {
+        return error;
+    }
+    return vfs_file_size(s->file, &s->facts.bytes);
 }
 
 static enum err begin_scan(struct kv_snapshot *s)
 {
     struct problem problem;
     enum err error = end_writing(s);
-    error = error == OK ? kv_connect(&s->source, s->path, "copy of kv.db", KV_SNAPSHOT_SCAN_KIB, &problem) : error;
-    s->scan = error == OK ? kv_scan_on(&s->source, KV_STRUCTURE_FAST_BYTES) : NULL;
-    return error;
+    if (error != OK) {
+        return error;
+    }
+    error = kv_connect(&s->source, s->path, "copy of kv.db", KV_SNAPSHOT_SCAN_KIB, &problem);
+    if (error != OK) {
+        return error;
+    }
+    s->scan = kv_scan_on(&s->source, KV_STRUCTURE_FAST_BYTES);
+    return OK;
 }
 
 static enum err scan_some(struct kv_snapshot *s, uint32_t pages, bool *done)
 {
-    enum err error = OK;
     uint64_t bytes = 0;
-    for (uint64_t all = 0; error == OK && !*done && all < (uint64_t)pages * DB_PAGE_BYTES; all += bytes) {
-        error = kv_scan_step(s->scan, &bytes, done);
+    bool scanned = false;
+    for (uint64_t all = 0; !scanned && all < (uint64_t)pages * DB_PAGE_BYTES; all += bytes) {
+        enum err error = kv_scan_step(s->scan, &bytes, &scanned);
+        if (error != OK) {
+            return error;
+        }
     }
-    error = error == OK && *done ? complete(s) : error;
-    *done = *done && error == OK;
+    if (!scanned) {
+        return OK;
+    }
+    enum err error = complete(s);
+    *done = error == OK;
     return error;
 }
 
@@ -273,7 +312,10 @@ enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done)
     ASSERT(s->backup != NULL);
     errno = 0;
     int rc = sqlite3_backup_step(s->backup, (int)pages);
-    return rc == SQLITE_OK ? sync_some(s, pages) : rc == SQLITE_DONE ? begin_scan(s) : copy_error(rc);
+    if (rc == SQLITE_DONE) {
+        return begin_scan(s);
+    }
+    return rc == SQLITE_OK ? sync_some(s, pages) : copy_error(rc);
 }
 
 /* ---- the keys of all groups ---------------------------------------------------------------------- */

@@ -24,7 +24,10 @@
 static size_t number_bytes(uint64_t n)
 {
     size_t bytes = n < 2 ? 0 : (size_t)(64 - __builtin_clzll(n)) / 8 + 1;
-    return bytes <= 4 ? bytes : bytes <= 6 ? 6 : 8;
+    if (bytes <= 4) {
+        return bytes;
+    }
+    return bytes <= 6 ? 6 : 8; /* SQLite has no integers of 5 or 7 bytes */
 }
 
 /* The part of the row that stays in the leaf. The rest fills overflow pages. */

@@ -150,8 +150,14 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
         goto out;
     }
     error = kv_generation_remove(data_dir, group, KV_GENERATION_EMPTY);
-    error = error == OK ? kv_path(data_dir, group, generation, &path) : error;
-    error = error == OK ? wal_rewrite(path) : error;
+    if (error != OK) {
+        goto out;
+    }
+    error = kv_path(data_dir, group, generation, &path);
+    if (error != OK) {
+        goto out;
+    }
+    error = wal_rewrite(path);
     if (error != OK) {
         goto out;
     }
@@ -176,25 +182,33 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
         .warn_bytes = KV_WAL_WARN_BYTES,
     };
     error = db_open(&w->db, &settings, &created, problem);
-    if (error == OK) {
-        error = prepare_all(w);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = kv_meta_read(&w->db, &found, &w->meta.state);
-        w->db.is_new = found.applied_index == 0;
+    error = prepare_all(w);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK && !created) {
+    error = kv_meta_read(&w->db, &found, &w->meta.state);
+    w->db.is_new = found.applied_index == 0;
+    if (error != OK) {
+        goto out;
+    }
+    if (!created) {
         error = kv_damage_check_wal(&w->db, found.applied_index);
+        if (error != OK) {
+            goto out;
+        }
     }
-    if (error == OK) {
-        error = kv_compact_open(&w->compact, &w->meta);
+    error = kv_compact_open(&w->compact, &w->meta);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = db_checkpoint_all(&w->db);
+    error = db_checkpoint_all(&w->db);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        error = db_remember_names(&w->db);
-    }
+    error = db_remember_names(&w->db);
 out:
     if (error != OK) {
         if (error == ERR_CORRUPT && w->db.damage[0] != '\0') {
@@ -296,15 +310,17 @@ static enum err write_draining(struct kv_writer *w, size_t position)
 static enum err write_zones(struct kv_writer *w, const struct configuration *c)
 {
     enum err error = db_prepare_once(&w->db, "UPDATE wish SET remove_after_s = ?1", &w->removal_write);
-    if (error == OK) {
-        db_bind_u64(w->removal_write, 1, c->policy.remove_after_s);
-        error = db_run(&w->db, w->removal_write);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = db_prepare_once(
-            &w->db, "UPDATE members SET zone = ?2, leader_priority = ?3, joined_as = ?4 WHERE position = ?1",
-            &w->zone_write);
+    db_bind_u64(w->removal_write, 1, c->policy.remove_after_s);
+    error = db_run(&w->db, w->removal_write);
+    if (error != OK) {
+        return error;
     }
+    error = db_prepare_once(&w->db,
+                            "UPDATE members SET zone = ?2, leader_priority = ?3, joined_as = ?4 WHERE position = ?1",
+                            &w->zone_write);
     for (size_t i = 0; error == OK && i < c->count; i++) {
         db_bind_u64(w->zone_write, 1, i + 1);
         db_bind_text(w->zone_write, 2, c->members[i].zone);
@@ -337,23 +353,26 @@ static enum err write_members(struct kv_writer *w, const struct configuration *c
             error = write_draining(w, i + 1);
         }
     }
-    if (error == OK) {
-        error = db_run(&w->db, w->removed_clear);
+    if (error != OK) {
+        return error;
     }
+    error = db_run(&w->db, w->removed_clear);
     for (size_t i = 0; error == OK && i < c->removed_count; i++) {
         db_bind_u64(w->removed_insert, 1, i + 1);
         db_bind_u64(w->removed_insert, 2, c->removed[i]);
         error = db_run(&w->db, w->removed_insert);
     }
-    if (error == OK) {
-        db_bind_u64(w->policy_write, 1, c->policy.voters);
-        db_bind_u64(w->policy_write, 2, c->policy.heal_after_s);
-        db_bind_u64(w->policy_write, 3, c->policy.paused ? 1 : 0);
-        error = db_run(&w->db, w->policy_write);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = db_run(&w->db, w->declared_clear);
+    db_bind_u64(w->policy_write, 1, c->policy.voters);
+    db_bind_u64(w->policy_write, 2, c->policy.heal_after_s);
+    db_bind_u64(w->policy_write, 3, c->policy.paused ? 1 : 0);
+    error = db_run(&w->db, w->policy_write);
+    if (error != OK) {
+        return error;
     }
+    error = db_run(&w->db, w->declared_clear);
     for (size_t i = 0; error == OK && i < c->declared_count; i++) {
         db_bind_u64(w->declared_insert, 1, i + 1);
         db_bind_u64(w->declared_insert, 2, c->declared[i].id);
@@ -361,7 +380,10 @@ static enum err write_members(struct kv_writer *w, const struct configuration *c
         db_bind_u64(w->declared_insert, 4, c->declared[i].learner ? 1 : 0);
         error = db_run(&w->db, w->declared_insert);
     }
-    return error == OK && c->feature_level >= FEATURE_LEVEL_0_3 ? write_zones(w, c) : error;
+    if (error != OK) {
+        return error;
+    }
+    return c->feature_level >= FEATURE_LEVEL_0_3 ? write_zones(w, c) : OK;
 }
 
 /* Runs a deletion of one row, and then writes the new row unless `cells` is NULL. *count follows. */
@@ -442,21 +464,50 @@ static enum err write_batch(void *context)
 {
     struct kv_writer *w = context;
     const struct kv_batch *batch = w->batch;
-    enum err error = batch->members != NULL ? raise_format(w, batch->members->feature_level) : OK;
-    error = error == OK ? write_history(w, batch) : error;
-    error = error == OK ? write_deleted(w, batch) : error;
-    error = error == OK ? write_current(w, batch) : error;
-    error = error == OK ? write_dropped(w, &batch->dropped) : error;
-    error = error == OK ? write_leases(w, batch) : error;
-    error = error == OK && batch->members != NULL ? write_members(w, batch->members) : error;
-    error = error == OK ? write_system(w, batch) : error;
+    enum err error = OK;
+    if (batch->members != NULL) {
+        error = raise_format(w, batch->members->feature_level);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = write_history(w, batch);
+    if (error != OK) {
+        return error;
+    }
+    error = write_deleted(w, batch);
+    if (error != OK) {
+        return error;
+    }
+    error = write_current(w, batch);
+    if (error != OK) {
+        return error;
+    }
+    error = write_dropped(w, &batch->dropped);
+    if (error != OK) {
+        return error;
+    }
+    error = write_leases(w, batch);
+    if (error != OK) {
+        return error;
+    }
+    if (batch->members != NULL) {
+        error = write_members(w, batch->members);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = write_system(w, batch);
+    if (error != OK) {
+        return error;
+    }
     w->meta.state.applied_index = batch->applied_index;
     w->meta.state.applied_term = batch->applied_term;
     w->meta.state.revision = batch->revision;
     w->meta.state.compact_revision = batch->compact_revision;
     w->meta.state.cluster_time_us = batch->cluster_time_us;
     w->meta.state.digest = batch->digest;
-    return error == OK ? kv_meta_write(&w->meta) : error;
+    return kv_meta_write(&w->meta);
 }
 
 /* If a batch had clearly more keys than pages, the next one may change many of these pages again. Then they stay in the cache.

@@ -208,7 +208,10 @@ enum err log_blocks_read(struct log_blocks *b, uint64_t number, struct log_block
 {
     bool row = false;
     enum err error = log_blocks_flush(b);
-    error = error == OK ? db_prepare_once(b->db, SELECT_BLOCKS " WHERE slot = ?", &b->read) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = db_prepare_once(b->db, SELECT_BLOCKS " WHERE slot = ?", &b->read);
     if (error != OK) {
         return error;
     }
@@ -331,9 +334,8 @@ enum err log_blocks_delete_free(struct log_blocks *b, size_t count)
     for (size_t i = 0; error == OK && i < count; i++) {
         error = delete_row(b, b->free_slots[i]);
     }
-    error = error == OK ? db_commit(b->db) : error;
+    error = db_end(b->db, error);
     if (error != OK) {
-        db_rollback(b->db);
         return error;
     }
     b->free_count -= count;

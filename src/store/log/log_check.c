@@ -35,18 +35,25 @@ static enum err check_group(struct log_db *log, uint32_t group, uint64_t trimmed
                       c.fails ? "fails its checksum" : "is missing, or its block fails its checksum");
 }
 
+/* It reads in one transaction, because the node may be running. */
 static enum err check_entries(struct log_db *log)
 {
     sqlite3_stmt *s = NULL;
     bool row = true;
     log->entries.blocks.db = &log->db;
-    enum err error = db_execute(&log->db, "BEGIN"); /* the node may run */
-    error = error == OK ? log_entries_load(&log->entries) : error;
-    error = error == OK ? db_prepare(&log->db, "SELECT group_id, trimmed_index, last_log_index FROM hard_state", &s)
-                        : error;
+    enum err error = db_execute(&log->db, "BEGIN");
+    if (error != OK) {
+        goto out;
+    }
+    error = log_entries_load(&log->entries);
+    if (error != OK) {
+        goto out;
+    }
+    error = db_prepare(&log->db, "SELECT group_id, trimmed_index, last_log_index FROM hard_state", &s);
     while (error == OK && (error = db_step(&log->db, s, &row)) == OK && row) {
         error = check_group(log, (uint32_t)db_column_u64(s, 0), db_column_u64(s, 1), db_column_u64(s, 2));
     }
+out:
     log_entries_free(&log->entries);
     return error;
 }

@@ -51,12 +51,22 @@ static enum err copy_file(struct db *db, int pointer, const char *to_path, const
     }
     uint8_t *piece = mem_alloc(COPY_PIECE_BYTES);
     error = vfs_file_open_write(to_path, &to);
-    for (sqlite3_int64 at = 0; error == OK && at < size; at += COPY_PIECE_BYTES) {
+    if (error != OK) {
+        goto out;
+    }
+    for (sqlite3_int64 at = 0; at < size; at += COPY_PIECE_BYTES) {
         int count = (int)MIN(size - at, COPY_PIECE_BYTES);
         error = vfs_error(from->pMethods->xRead(from, piece, count, at));
-        error = error == OK ? vfs_file_write(to, (uint64_t)at, piece, (size_t)count) : error;
+        if (error != OK) {
+            goto out;
+        }
+        error = vfs_file_write(to, (uint64_t)at, piece, (size_t)count);
+        if (error != OK) {
+            goto out;
+        }
     }
-    error = error == OK ? vfs_file_sync(to) : error;
+    error = vfs_file_sync(to);
+out:
     vfs_file_close(&to);
     mem_free(piece);
     return error;
@@ -66,8 +76,15 @@ static enum err copy_with_wal(struct log_db *db, const char *kept)
 {
     char *kept_wal = db_path_with(kept, "-wal");
     enum err error = db_files_remove(kept);
-    error = error == OK ? copy_file(&db->db, SQLITE_FCNTL_FILE_POINTER, kept, db->data_dir) : error;
-    error = error == OK ? copy_file(&db->db, SQLITE_FCNTL_JOURNAL_POINTER, kept_wal, db->data_dir) : error;
+    if (error != OK) {
+        goto out;
+    }
+    error = copy_file(&db->db, SQLITE_FCNTL_FILE_POINTER, kept, db->data_dir);
+    if (error != OK) {
+        goto out;
+    }
+    error = copy_file(&db->db, SQLITE_FCNTL_JOURNAL_POINTER, kept_wal, db->data_dir);
+out:
     mem_free(kept_wal);
     if (error != OK && db_files_remove(kept) != OK) {
         return ERR_IO;
@@ -83,7 +100,9 @@ void log_keep_copy(struct log_db *db)
     }
     db->replaced_or_copied = true;
     enum err error = vfs_path(db->data_dir, LOG_KEPT_NAME, &kept);
-    error = error == OK ? copy_with_wal(db, kept) : error;
+    if (error == OK) {
+        error = copy_with_wal(db, kept);
+    }
     if (error == OK) {
         log_event(LOG_WARNING, "damaged raft.db is kept", "file=\"%s\"", kept);
     } else {
@@ -108,10 +127,23 @@ enum err log_db_set_aside(const char *data_dir)
 {
     char *path = NULL, *kept = NULL;
     enum err error = vfs_path(data_dir, "raft.db", &path);
-    error = error == OK ? vfs_path(data_dir, LOG_KEPT_NAME, &kept) : error;
-    error = error == OK ? db_files_remove(kept) : error;
-    error = error == OK ? host_database_rename(path, kept) : error;
-    error = error == OK ? db_files_remove(path) : error;
+    if (error != OK) {
+        goto out;
+    }
+    error = vfs_path(data_dir, LOG_KEPT_NAME, &kept);
+    if (error != OK) {
+        goto out;
+    }
+    error = db_files_remove(kept);
+    if (error != OK) {
+        goto out;
+    }
+    error = host_database_rename(path, kept);
+    if (error != OK) {
+        goto out;
+    }
+    error = db_files_remove(path);
+out:
     mem_free(path);
     mem_free(kept);
     return error;
@@ -159,7 +191,9 @@ static enum err sync_file(const char *path)
 {
     struct vfs_file *file = NULL;
     enum err error = vfs_file_open_write(path, &file);
-    error = error == OK ? vfs_file_sync(file) : error;
+    if (error == OK) {
+        error = vfs_file_sync(file);
+    }
     vfs_file_close(&file);
     return error;
 }
@@ -171,9 +205,21 @@ static enum err clear_damage_note(const char *data_dir)
     enum raft_mark_note note = RAFT_MARK_NO_NOTE;
     char *path = NULL;
     enum err error = vfs_path(data_dir, "raft.mark", &path);
-    error = error == OK ? raft_mark_open(path, true, &mark) : error;
-    error = error == OK ? raft_mark_read_note(mark, &note) : error;
-    error = error == OK && note == RAFT_MARK_DAMAGE_SEEN ? raft_mark_write_note(mark, RAFT_MARK_NO_NOTE) : error;
+    if (error != OK) {
+        goto out;
+    }
+    error = raft_mark_open(path, true, &mark);
+    if (error != OK) {
+        goto out;
+    }
+    error = raft_mark_read_note(mark, &note);
+    if (error != OK) {
+        goto out;
+    }
+    if (note == RAFT_MARK_DAMAGE_SEEN) {
+        error = raft_mark_write_note(mark, RAFT_MARK_NO_NOTE);
+    }
+out:
     raft_mark_close(&mark);
     mem_free(path);
     return error;

@@ -78,7 +78,8 @@ enum err log_group_write(struct log_db *db, const struct log_group *g)
     db_bind_u64(s, 2, g->current_term);
     db_bind_u64(s, 3, g->voted_for);
     db_bind_u64(s, 4, g->persist_sequence);
-    db_bind_u64(s, 5, !g->may_not_vote ? LOG_DOUBT_NONE : g->lost_entries ? LOG_DOUBT_LOST_ENTRIES : LOG_DOUBT_OTHER);
+    enum log_doubt doubt = g->lost_entries ? LOG_DOUBT_LOST_ENTRIES : LOG_DOUBT_OTHER;
+    db_bind_u64(s, 5, g->may_not_vote ? doubt : LOG_DOUBT_NONE);
     db_bind_u64(s, 6, g->trimmed_index);
     db_bind_u64(s, 7, g->trimmed_term);
     db_bind_u64(s, 8, g->last_log_index);
@@ -149,12 +150,14 @@ static enum err truncate(struct log_db *db, struct log_group *g, uint64_t from)
         return OK;
     }
     enum err error = log_entries_cut(&db->entries, g->group, from, UINT64_MAX);
-    if (error == OK) {
-        error = term_at(db, g, from - 1, &g->last_log_term);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        g->last_log_index = from - 1;
+    error = term_at(db, g, from - 1, &g->last_log_term);
+    if (error != OK) {
+        return error;
     }
+    g->last_log_index = from - 1;
     return error;
 }
 
@@ -207,6 +210,38 @@ static enum err begin_again(struct log_db *db, struct log_group *g, uint64_t ind
     return OK;
 }
 
+static enum err write_entries(struct log_db *db, struct log_group *g, const struct raft_persist *persist)
+{
+    if (persist->truncate_from != 0) {
+        enum err error = truncate(db, g, persist->truncate_from);
+        if (error != OK) {
+            return error;
+        }
+    }
+    if (persist->reset_index != 0) {
+        enum err error = begin_again(db, g, persist->reset_index, persist->reset_term);
+        if (error != OK) {
+            return error;
+        }
+    }
+    size_t count = persist->entries != NULL ? persist->entries->count : 0;
+    for (size_t i = 0; i < count; i++) {
+        enum err error = append(db, g, &persist->entries->items[i]);
+        if (error != OK) {
+            return error;
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (persist->entries->items[i].type == ENTRY_CONFIG) {
+            enum err error = raise_format(db, &persist->entries->items[i]);
+            if (error != OK) {
+                return error;
+            }
+        }
+    }
+    return log_follow_level(db, persist->feature_level); /* a snapshot brings the level without its entry */
+}
+
 enum err log_db_persist(struct log_db *db, uint32_t group, const struct raft_persist *persist)
 {
     if (db->db.failed) {
@@ -219,25 +254,7 @@ enum err log_db_persist(struct log_db *db, uint32_t group, const struct raft_per
     ASSERT(persist->current_term >= g->current_term);
     ASSERT(persist->current_term > g->current_term || g->voted_for == 0 || persist->voted_for == g->voted_for);
 
-    enum err error = OK;
-    if (persist->truncate_from != 0) {
-        error = truncate(db, g, persist->truncate_from);
-    }
-    if (error == OK && persist->reset_index != 0) {
-        error = begin_again(db, g, persist->reset_index, persist->reset_term);
-    }
-    size_t count = persist->entries != NULL ? persist->entries->count : 0;
-    for (size_t i = 0; error == OK && i < count; i++) {
-        error = append(db, g, &persist->entries->items[i]);
-    }
-    for (size_t i = 0; error == OK && i < count; i++) {
-        if (persist->entries->items[i].type == ENTRY_CONFIG) {
-            error = raise_format(db, &persist->entries->items[i]);
-        }
-    }
-    if (error == OK) { /* a snapshot brings the level without its entry */
-        error = log_follow_level(db, persist->feature_level);
-    }
+    enum err error = write_entries(db, g, persist);
     g->persist_sequence = persist->sequence;
     g->current_term = persist->current_term;
     g->voted_for = persist->voted_for;

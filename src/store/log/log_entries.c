@@ -426,17 +426,24 @@ static enum err shrink(struct log_entries *l, size_t *count)
         set_needed(l, run, false);
     }
     buffer_free(&w.data);
-    return error == OK && *count > 0
-               ? log_blocks_set_start(b, *count < l->run_count ? l->runs[*count].position : b->end)
-               : error;
+    if (error != OK || *count == 0) {
+        return error;
+    }
+    return log_blocks_set_start(b, *count < l->run_count ? l->runs[*count].position : b->end);
 }
 
 enum err log_entries_commit(struct log_entries *l)
 {
     size_t left = 0;
     enum err error = log_blocks_flush(&l->blocks);
-    error = error == OK ? shrink(l, &left) : error;
-    error = error == OK ? db_commit(l->blocks.db) : error;
+    if (error != OK) {
+        return error;
+    }
+    error = shrink(l, &left);
+    if (error != OK) {
+        return error;
+    }
+    error = db_commit(l->blocks.db);
     if (error != OK) {
         return error;
     }

@@ -49,18 +49,19 @@ static enum err write_node(struct log_db *db)
 {
     const struct node_identity *id = &db->identity;
     enum err error = log_unseal(db);
-    if (error == OK) {
-        error = db_prepare_once(&db->db, "UPDATE node SET member_id = ?1, cluster_id = ?2, boot_number = ?3",
-                                &db->node_write);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        sqlite3_stmt *update = db->node_write;
-        db_bind_u64(update, 1, id->member_id);
-        db_bind_u64(update, 2, id->cluster_id);
-        db_bind_u64(update, 3, id->boot_number);
-        error = db_run(&db->db, update);
+    error =
+        db_prepare_once(&db->db, "UPDATE node SET member_id = ?1, cluster_id = ?2, boot_number = ?3", &db->node_write);
+    if (error != OK) {
+        return error;
     }
-    return error;
+    sqlite3_stmt *update = db->node_write;
+    db_bind_u64(update, 1, id->member_id);
+    db_bind_u64(update, 2, id->cluster_id);
+    db_bind_u64(update, 3, id->boot_number);
+    return db_run(&db->db, update);
 }
 
 enum err log_mark_start(struct log_db *db)
@@ -111,13 +112,11 @@ enum err log_identity_restore(struct log_db *db, uint32_t group, const struct kv
     if (error != OK) {
         return error;
     }
-    error = write_node(db);
+    error = db_end(&db->db, write_node(db));
     if (error != OK) {
-        db_rollback(&db->db);
         return error;
     }
-    error = db_commit(&db->db);
-    return error == OK ? log_mark_start(db) : error;
+    return log_mark_start(db);
 }
 
 /* Reads the data of the newest configuration in the log. ERR_NOT_FOUND: it holds none. */
@@ -183,12 +182,11 @@ enum err log_db_renew(struct log_db *db, uint64_t given_id, uint64_t seed)
     if (error == OK) {
         error = db_execute(&db->db, "UPDATE hard_state SET voted_for = 0");
     }
+    error = db_end(&db->db, error);
     if (error != OK) {
-        db_rollback(&db->db);
         return error;
     }
-    error = db_commit(&db->db);
-    return error == OK ? log_mark_start(db) : error;
+    return log_mark_start(db);
 }
 
 enum err log_db_member_starts(struct log_db *db, struct member_starts *out)

@@ -76,19 +76,20 @@ static enum err identity_create(struct log_db *db, uint64_t seed)
     id->boot_number = 0;
     sqlite3_stmt *insert = NULL;
     enum err error = log_unseal(db);
-    if (error == OK) {
-        error = db_prepare(&db->db,
-                           "INSERT INTO node(one, cluster, name, member_id, cluster_id, "
-                           "boot_number) VALUES(1, ?1, ?2, ?3, 0, 0)",
-                           &insert);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        db_bind_text(insert, 1, id->cluster);
-        db_bind_text(insert, 2, id->name);
-        db_bind_u64(insert, 3, id->member_id);
-        error = db_run(&db->db, insert);
+    error = db_prepare(&db->db,
+                       "INSERT INTO node(one, cluster, name, member_id, cluster_id, "
+                       "boot_number) VALUES(1, ?1, ?2, ?3, 0, 0)",
+                       &insert);
+    if (error != OK) {
+        return error;
     }
-    return error;
+    db_bind_text(insert, 1, id->cluster);
+    db_bind_text(insert, 2, id->name);
+    db_bind_u64(insert, 3, id->member_id);
+    return db_run(&db->db, insert);
 }
 
 /* Reads the node row into the identity and compares the names. *there: the file has such a row. */
@@ -209,41 +210,82 @@ static enum err write_doubt(struct log_db *db)
     return error;
 }
 
-/* Step 4. */
-static enum err boot(struct log_db *db, bool there, bool wal_spoiled, uint64_t seed)
+/* The work of step 4. has_identity: the table `node` has its row. */
+static enum err write_start(struct log_db *db, bool has_identity, bool wal_spoiled, uint64_t seed)
 {
-    enum err error = there ? take_greater_boot(db) : OK;
-    if (error == OK) {
-        error = db_begin(&db->db);
-    }
+    db->entries.blocks.db = &db->db;
+    enum err error = log_renew_views(&db->db);
     if (error != OK) {
         return error;
     }
-    db->entries.blocks.db = &db->db;
-    error = log_renew_views(&db->db);
-    if (error == OK) {
-        error = log_entries_load(&db->entries);
+    error = log_entries_load(&db->entries);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK && (wal_spoiled || db->entries.blocks.found_damage)) {
+    if (wal_spoiled || db->entries.blocks.found_damage) {
         log_keep_copy(db);
     }
     db->checkpointed_end = db->entries.blocks.end;
     db->checkpointed_slot = db->entries.blocks.greatest_slot;
-    if (error == OK && !there) {
+    if (!has_identity) {
         error = identity_create(db, seed);
+        if (error != OK) {
+            return error;
+        }
     }
     db->identity.boot_number++;
-    if (error == OK) {
-        error = write_boot(db);
-    }
-    if (error == OK && db->damage_text[0] != '\0') {
-        error = write_doubt(db);
-    }
+    error = write_boot(db);
     if (error != OK) {
-        db_rollback(&db->db);
         return error;
     }
-    return db_commit(&db->db);
+    return db->damage_text[0] != '\0' ? write_doubt(db) : OK;
+}
+
+/* The checks of step 3, and steps 4 to 6. */
+static enum err verify_and_start(struct log_db *db, const struct raft_mark_seal *seal, bool wal_spoiled, uint64_t seed,
+                                 struct problem *problem)
+{
+    bool has_identity = false;
+    enum err error = log_verify(&db->db, seal);
+    if (error != OK) {
+        return error;
+    }
+    error = prepare_all(db);
+    if (error != OK) {
+        return error;
+    }
+    error = identity_read(db, seal, &has_identity, problem);
+    if (error != OK) {
+        return error;
+    }
+    db->db.is_new = db->identity.cluster_id == 0;
+    if (has_identity) {
+        error = take_greater_boot(db);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = db_begin(&db->db);
+    if (error != OK) {
+        return error;
+    }
+    error = db_end(&db->db, write_start(db, has_identity, wal_spoiled, seed));
+    if (error != OK) {
+        return error;
+    }
+    error = db_checkpoint_all(&db->db);
+    if (error != OK) {
+        return error;
+    }
+    error = db_remember_names(&db->db);
+    if (error != OK) {
+        return error;
+    }
+    error = note_start(db);
+    if (error != OK) {
+        return error;
+    }
+    return raft_mark_write_note(db->mark, RAFT_MARK_NO_NOTE);
 }
 
 static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed, struct problem *problem)
@@ -252,7 +294,6 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
     char *wal_path = NULL;
     char *mark_path = NULL;
     bool created = false;
-    bool there = false;
     bool wal_spoiled = false;
     struct raft_mark_seal seal = {0};
     enum err error = vfs_path(data_dir, "raft.db", &path);
@@ -317,29 +358,7 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
     db_keep_wal(&db->db);
     db->replaced_or_copied = created;
     db->sealed = seal.member_id != 0;
-    error = log_verify(&db->db, &seal);
-    if (error == OK) {
-        error = prepare_all(db);
-    }
-    if (error == OK) {
-        error = identity_read(db, &seal, &there, problem);
-        db->db.is_new = db->identity.cluster_id == 0;
-    }
-    if (error == OK) {
-        error = boot(db, there, wal_spoiled, seed);
-    }
-    if (error == OK) {
-        error = db_checkpoint_all(&db->db);
-    }
-    if (error == OK) {
-        error = db_remember_names(&db->db);
-    }
-    if (error == OK) {
-        error = note_start(db);
-    }
-    if (error == OK) {
-        error = raft_mark_write_note(db->mark, RAFT_MARK_NO_NOTE);
-    }
+    error = verify_and_start(db, &seal, wal_spoiled, seed, problem);
     if (error != OK && problem->text[0] == '\0') {
         problem_set(problem, "%s cannot be used: %s", path, db->db.damage[0] != '\0' ? db->db.damage : err_text(error));
     }

@@ -264,30 +264,32 @@ static enum err delete_outside(struct recovery *r)
     return error;
 }
 
+static enum err write_repaired_rows(struct recovery *r)
+{
+    if (r->damaged) {
+        enum err error = delete_outside(r);
+        if (error != OK) {
+            return error;
+        }
+    }
+    enum err error = log_db_set_generation(r->db, r->group.group, r->kv->generation);
+    if (error != OK) {
+        return error;
+    }
+    error = log_group_write(r->db, &r->group);
+    if (error != OK) {
+        return error;
+    }
+    return log_follow_level(r->db, r->kv->configuration.feature_level);
+}
+
 static enum err write_repaired(struct recovery *r)
 {
-    struct log_group *g = &r->group;
     enum err error = db_begin(&r->db->db);
     if (error != OK) {
         return error;
     }
-    if (r->damaged) {
-        error = delete_outside(r);
-    }
-    if (error == OK) {
-        error = log_db_set_generation(r->db, g->group, r->kv->generation);
-    }
-    if (error == OK) {
-        error = log_group_write(r->db, g);
-    }
-    if (error == OK) {
-        error = log_follow_level(r->db, r->kv->configuration.feature_level);
-    }
-    if (error != OK) {
-        db_rollback(&r->db->db);
-        return error;
-    }
-    return db_commit(&r->db->db);
+    return db_end(&r->db->db, write_repaired_rows(r));
 }
 
 static enum err repair(struct recovery *r)
@@ -381,26 +383,37 @@ enum err log_db_was_dropped(struct log_db *db, uint32_t group, bool *out)
     return log_db_note(db, error);
 }
 
-static enum err write_dropped(struct log_db *db, const struct log_group *g)
+static enum err write_dropped_rows(struct log_db *db, const struct log_group *g)
 {
     char forget_table[64];
     (void)snprintf(forget_table, sizeof(forget_table), "DELETE FROM groups WHERE group_id = %" PRIu32, g->group);
+    enum err error = log_entries_cut(&db->entries, g->group, 0, 0);
+    if (error != OK) {
+        return error;
+    }
+    error = db_execute(&db->db, forget_table);
+    if (error != OK) {
+        return error;
+    }
+    return log_group_write(db, g);
+}
+
+/* Writes raft.db and then the mark, both durably. */
+static enum err write_dropped(struct log_db *db, struct log_group *g)
+{
     enum err error = db_begin(&db->db);
     if (error != OK) {
         return error;
     }
-    error = log_entries_cut(&db->entries, g->group, 0, 0);
-    if (error == OK) {
-        error = db_execute(&db->db, forget_table);
-    }
-    if (error == OK) {
-        error = log_group_write(db, g);
-    }
+    error = db_end(&db->db, write_dropped_rows(db, g));
     if (error != OK) {
-        db_rollback(&db->db);
         return error;
     }
-    return db_commit(&db->db);
+    error = log_group_mark(db, g);
+    if (error != OK) {
+        return error;
+    }
+    return raft_mark_sync(db->mark);
 }
 
 enum err log_db_drop_group(struct log_db *db, uint32_t group)
@@ -426,10 +439,7 @@ enum err log_db_drop_group(struct log_db *db, uint32_t group)
     if (error == OK) {
         error = write_dropped(db, &dropped);
     }
-    if (error == OK) {
-        error = log_group_mark(db, &dropped);
-    }
-    return note_step(db, group, error == OK ? raft_mark_sync(db->mark) : error);
+    return note_step(db, group, error);
 }
 
 /* ---- the whole --------------------------------------------------------------------------------- */
@@ -548,6 +558,51 @@ static enum err read_all(struct recovery *r)
     return error;
 }
 
+static enum err read_and_repair(struct recovery *r, struct log_recovered *found)
+{
+    struct log_db *db = r->db;
+    uint32_t group = r->group.group;
+    uint64_t generation = 0;
+    bool dropped = false;
+    enum err error = log_db_generation(db, group, &generation);
+    if (error != OK) {
+        return error;
+    }
+    if (group != 0) {
+        error = log_db_was_dropped(db, group, &dropped);
+        if (error != OK) {
+            return error;
+        }
+    }
+    r->other_generation = dropped || generation != r->kv->generation;
+    /* A table of another cluster must be refused before anything is changed. */
+    error = log_identity_check_table(db, group, r->kv);
+    if (error != OK) {
+        return error;
+    }
+    if (group != 0) { /* the slots of group 0 share a block of the disk with the head of the mark */
+        error = raft_mark_reserve(db->mark, group);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = read_all(r);
+    if (error != OK) {
+        return error;
+    }
+    if (group == 0) { /* the seal must be there before the file gets a newer format */
+        error = log_seal(db);
+        if (error != OK) {
+            return error;
+        }
+    }
+    error = repair(r);
+    if (error != OK) {
+        return error;
+    }
+    return find_configuration(r, found);
+}
+
 enum err log_db_recover(struct log_db *db, uint32_t group, const struct kv_meta *kv, struct log_recovered *out)
 {
     ASSERT(group < RAFT_MARK_GROUPS_MAX);
@@ -561,31 +616,7 @@ enum err log_db_recover(struct log_db *db, uint32_t group, const struct kv_meta 
         r.kv = r.stand_in = mem_dup(kv, sizeof(*kv));
     }
     r.group.group = group;
-    uint64_t generation = 0;
-    enum err error = log_db_generation(db, group, &generation);
-    bool dropped = false;
-    if (error == OK && group != 0) {
-        error = log_db_was_dropped(db, group, &dropped);
-    }
-    r.other_generation = dropped || generation != kv->generation;
-    if (error == OK) { /* before anything is changed */
-        error = log_identity_check_table(db, group, kv);
-    }
-    if (error == OK && group != 0) { /* the slots of group 0 are in the block that has the head */
-        error = raft_mark_reserve(db->mark, group);
-    }
-    if (error == OK) {
-        error = read_all(&r);
-    }
-    if (error == OK && group == 0) { /* before the file gets a newer format */
-        error = log_seal(db);
-    }
-    if (error == OK) {
-        error = repair(&r);
-    }
-    if (error == OK) {
-        error = find_configuration(&r, &found);
-    }
+    enum err error = read_and_repair(&r, &found);
     if (error == OK) {
         ARRAY_RESERVE(db->groups, db->group_capacity, db->group_count + 1);
         db->groups[db->group_count++] = r.group;

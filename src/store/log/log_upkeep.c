@@ -61,7 +61,9 @@ enum err log_db_give_back(struct log_db *db, bool scarce, bool *more)
     }
     if (log_entries_can_shrink(&db->entries)) {
         error = log_db_begin(db);
-        error = error == OK ? log_db_commit(db) : error;
+        if (error == OK) {
+            error = log_db_commit(db);
+        }
     } else if (b->free_count > kept) {
         error = note(db, log_blocks_delete_free(b, MIN(b->free_count - kept / 2, slice)));
     } else {

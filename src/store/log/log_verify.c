@@ -146,11 +146,26 @@ enum err log_verify(struct db *db, const struct raft_mark_seal *seal)
 {
     int64_t wrong_rows = 0;
     enum err error = db_check_header(db);
-    error = error == OK ? db_check_structure(db, NULL) : error;
-    error = error == OK ? verify_tables(db) : error;
-    error = error == OK ? db_number(db, COUNT_WRONG_ROWS, &wrong_rows) : error;
-    if (error == OK && wrong_rows > 0) {
+    if (error != OK) {
+        return error;
+    }
+    error = db_check_structure(db, NULL);
+    if (error != OK) {
+        return error;
+    }
+    error = verify_tables(db);
+    if (error != OK) {
+        return error;
+    }
+    error = db_number(db, COUNT_WRONG_ROWS, &wrong_rows);
+    if (error != OK) {
+        return error;
+    }
+    if (wrong_rows > 0) {
         return db_damaged(db, "the tables node, groups and hard_state have numbers that holdfast does not write");
     }
-    return error == OK && seal->member_id != 0 ? verify_ids(db, seal) : error;
+    if (error != OK) {
+        return error;
+    }
+    return seal->member_id != 0 ? verify_ids(db, seal) : OK;
 }

@@ -106,24 +106,32 @@ static enum err mark_begin(struct raft_mark *mark, bool missed)
     return error == OK ? raft_mark_sync(mark) : error;
 }
 
-enum err raft_mark_open(const char *path, bool expected, struct raft_mark **out)
+static enum err open_file(struct raft_mark *mark, const char *path, bool expected)
 {
     uint8_t sector[RAFT_MARK_SECTOR_BYTES];
-    struct raft_mark *mark = mem_zalloc(sizeof(*mark));
     enum err error = vfs_file_open_write(path, &mark->file);
-    if (error == OK) {
-        error = sector_read(mark, 1, mark->note_and_seal);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = sector_read(mark, 0, sector);
+    error = sector_read(mark, 1, mark->note_and_seal);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK && sector_valid(sector, MARK_HEAD_WORDS) && word_get(sector, 1) > RAFT_MARK_FORMAT) {
-        error = ERR_NEWER_FORMAT;
+    error = sector_read(mark, 0, sector);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK && !sector_valid(sector, MARK_HEAD_WORDS)) {
-        /* The file is new, or its head is spoiled. The slots have checksums of their own. */
-        error = mark_begin(mark, expected && sector_blank(sector));
+    if (sector_valid(sector, MARK_HEAD_WORDS)) {
+        return word_get(sector, 1) > RAFT_MARK_FORMAT ? ERR_NEWER_FORMAT : OK;
     }
+    /* The file is new, or its head is spoiled. The slots have checksums of their own. */
+    return mark_begin(mark, expected && sector_blank(sector));
+}
+
+enum err raft_mark_open(const char *path, bool expected, struct raft_mark **out)
+{
+    struct raft_mark *mark = mem_zalloc(sizeof(*mark));
+    enum err error = open_file(mark, path, expected);
     if (error != OK) {
         raft_mark_close(&mark);
         return error;
@@ -185,10 +193,12 @@ enum err raft_mark_load(struct raft_mark *mark, uint64_t member_id, uint32_t gro
         }
         found = true;
     }
-    if (found) {
-        *out = newest;
+    if (!found) {
+        *state = spoiled ? RAFT_MARK_SPOILED : RAFT_MARK_NONE;
+        return OK;
     }
-    *state = found ? RAFT_MARK_FOUND : spoiled ? RAFT_MARK_SPOILED : RAFT_MARK_NONE;
+    *state = RAFT_MARK_FOUND;
+    *out = newest;
     return OK;
 }
 
@@ -246,10 +256,12 @@ enum err raft_mark_read_note(struct raft_mark *mark, enum raft_mark_note *note)
     if (error != OK) {
         return error;
     }
-    /* A spoiled note counts as written: a crash interrupted writing or clearing it. */
-    uint64_t found = sector_valid(sector, MARK_NOTE_WORDS) ? word_get(sector, 1)
-                     : sector_blank(sector)                ? RAFT_MARK_NO_NOTE
-                                                           : RAFT_MARK_WRITE_FAILED;
+    if (!sector_valid(sector, MARK_NOTE_WORDS)) {
+        /* A spoiled note counts as written: a crash interrupted writing or clearing it. */
+        *note = sector_blank(sector) ? RAFT_MARK_NO_NOTE : RAFT_MARK_WRITE_FAILED;
+        return OK;
+    }
+    uint64_t found = word_get(sector, 1);
     *note = found <= RAFT_MARK_DAMAGE_SEEN ? (enum raft_mark_note)found : RAFT_MARK_WRITE_FAILED;
     return OK;
 }
@@ -291,10 +303,21 @@ enum err raft_mark_read_seal(const char *data_dir, struct raft_mark_seal *out)
     uint8_t sector[RAFT_MARK_SECTOR_BYTES];
     struct raft_mark mark = {0};
     char *path = NULL;
+    *out = (struct raft_mark_seal){0};
     enum err error = vfs_path(data_dir, "raft.mark", &path);
-    error = error == OK ? vfs_file_open_read(path, &mark.file) : error;
-    error = error == OK ? sector_read(&mark, 1, sector) : error;
-    *out = error == OK ? seal_in(sector) : (struct raft_mark_seal){0};
+    if (error != OK) {
+        goto out;
+    }
+    error = vfs_file_open_read(path, &mark.file);
+    if (error != OK) {
+        goto out;
+    }
+    error = sector_read(&mark, 1, sector);
+    if (error != OK) {
+        goto out;
+    }
+    *out = seal_in(sector);
+out:
     vfs_file_close(&mark.file);
     mem_free(path);
     return error == ERR_NOT_FOUND ? OK : error;
