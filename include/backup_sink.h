@@ -19,7 +19,7 @@ struct backup_sink {
     /* For the operator. Only the reader of etcd's files calls it. */
     void (*warn)(struct backup_sink *sink, const char *text);
 
-    /* The reader sets these. The store's revision is the greatest of both and 1. */
+    /* The reader sets these. The store's revision is the greatest of revision, compact_revision and 1. */
     int64_t revision, compact_revision;
     uint64_t members; /* of etcd's cluster */
 };

@@ -30,8 +30,8 @@ MUST_USE enum err backup_writer_fill(struct backup_writer *w, backup_pair_fn *ne
 MUST_USE enum err backup_writer_put(struct backup_writer *w, const struct key_value *pair);
 MUST_USE enum err backup_writer_delete(struct backup_writer *w, struct view key);
 MUST_USE enum err backup_writer_lease(struct backup_writer *w, int64_t id, int64_t ttl_s); /* ttl_s 0: it has ended */
-MUST_USE enum err backup_writer_row(struct backup_writer *w, struct view name,
-                                    const struct view *value); /* NULL: remove */
+/* value NULL: the system row is removed. */
+MUST_USE enum err backup_writer_row(struct backup_writer *w, struct view name, const struct view *value);
 /* Removes all leases and system rows. */
 MUST_USE enum err backup_writer_forget_state(struct backup_writer *w);
 

@@ -34,7 +34,7 @@ struct inspect_cell {
     struct view bytes; /* a number as text. A text need not be UTF-8 */
 };
 
-/* Of the last answer. There are 0 after an empty statement. */
+/* The columns of the last answer. There are none after an empty statement. */
 size_t inspect_column_count(const struct inspect *s);
 const char *inspect_column_name(const struct inspect *s, size_t column);
 /* The next cell of that answer, row by row; borrowed until the next call. ERR_NOT_FOUND after the last; then it begins again.

@@ -29,16 +29,16 @@ struct kv_scan;
 #define KV_STRUCTURE_FAST_BYTES (UINT64_C(256) << 20) /* for one that a client or member waits for */
 #define KV_STRUCTURE_STOPPED    UINT64_MAX            /* for a node that does not run; its WAL is checked, too */
 
-/* The first step opens the file. structure_bytes_max: see above. */
+/* The first step opens the file. structure_bytes_max is one of the limits above. */
 struct kv_scan *kv_scan_create(const char *data_dir, uint32_t group, uint64_t generation, uint64_t structure_bytes_max);
 /* Reads one slice. *bytes: about how much that was. ERR_CORRUPT: kv_scan_damage says why. ERR_IO, ERR_BUSY_FILE. After an error
- * or the end, only ask and close. */
+ * or the end, do not step again. */
 MUST_USE enum err kv_scan_step(struct kv_scan *s, uint64_t *bytes, bool *done);
 /* An estimate of what is done, below 1000. */
 uint32_t kv_scan_permille(const struct kv_scan *s);
-/* All rows had a checksum. */
+/* Whether all rows had a checksum. */
 bool kv_scan_had_checksums(const struct kv_scan *s);
-/* Borrowed. */
+/* What the scan has found wrong; borrowed from the scan. */
 const char *kv_scan_damage(const struct kv_scan *s);
 /* NULL is fine. */
 void kv_scan_close(struct kv_scan **s);
@@ -59,8 +59,8 @@ MUST_USE enum err kv_damage_mark(const char *data_dir, uint32_t group, uint64_t 
 struct kv_damage {
     bool marked;
     char reason[DAMAGE_TEXT_MAX]; /* of the mark, or else of the last repair. Printable, without quotes */
-    uint64_t repairs;             /* of this replica so far */
-    uint64_t wait_s;              /* until the limit allows the next one; UINT64_MAX: never */
+    uint64_t repairs;             /* how often this replica's table was replaced so far */
+    uint64_t wait_s;              /* until the limit allows the next repair; UINT64_MAX: never */
 };
 /* repairs_per_day: the limit. A day begins with its first repair. ERR_IO. */
 MUST_USE enum err kv_damage_read(const char *data_dir, uint32_t group, uint64_t generation, uint32_t repairs_per_day,

@@ -17,7 +17,7 @@ struct kv_hash {
     int64_t revision;         /* the hashed revision */
     int64_t compact_revision; /* at that time; if there is none: -1, or 0 in KV_HASH_HISTORY */
     uint64_t sum, row_count;  /* of the hashed rows, for kv_hash_join */
-    uint64_t bounds;          /* stands for the range of keys that the table served; only on this node */
+    uint64_t bounds;          /* a checksum of the range of keys that the table served; it is not sent */
 };
 
 /* The forms cover different data. Members can be compared only if they use the same form. */

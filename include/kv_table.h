@@ -152,7 +152,7 @@ struct kv_writer;
 MUST_USE enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_writer **out,
                                  struct kv_meta *meta, struct problem *problem);
 void kv_writer_close(struct kv_writer **w);
-/* The same when the node stops. It leaves the files that sqlite3 needs if its user may only read. */
+/* Closes the writer of a node that stops. It leaves the -wal and -shm, which sqlite3 needs if its user may only read. */
 void kv_writer_leave(struct kv_writer **w);
 /* Frees cached pages. */
 void kv_writer_release_idle(struct kv_writer *w);
@@ -167,13 +167,13 @@ MUST_USE enum err kv_writer_write_once(const char *data_dir, uint32_t group, uin
  * (src/store/kv/kv_compact.h). Runs one slice of some milliseconds; call it between batches. ERR_BUSY_FILE as
  * kv_writer_write. */
 MUST_USE enum err kv_writer_compact_slice(struct kv_writer *w);
-/* All rows have a checksum. */
+/* Whether all rows have a checksum. */
 bool kv_writer_has_checksums(const struct kv_writer *w);
-/* The format has checksums, but some older rows have none yet. */
+/* Whether the format has checksums, but some older rows have none yet. */
 bool kv_writer_lacks_checksums(const struct kv_writer *w);
-/* Gives checksums to some of them. Errors as kv_writer_write. */
+/* Gives checksums to a slice of these rows. Errors as kv_writer_write. */
 MUST_USE enum err kv_writer_backfill_slice(struct kv_writer *w);
-/* The writer has found damage within the file. */
+/* Whether the writer has found damage within the file. */
 bool kv_writer_is_damaged(const struct kv_writer *w);
 /* As kv_reader_mark_damaged. */
 MUST_USE enum err kv_writer_mark_damaged(const struct kv_writer *w, const char **reason);
@@ -185,7 +185,7 @@ struct kv_compact_bounds {
     uint64_t window_max, look_rows, rows_max;
 };
 void kv_writer_set_compact_bounds(struct kv_writer *w, const struct kv_compact_bounds *bounds);
-/* Rows are left to remove. */
+/* Whether a compaction has rows left to remove. */
 bool kv_writer_compacting(const struct kv_writer *w);
 /* All rows that a compaction at or below this revision removes are gone; 0 until this process has checked it. */
 int64_t kv_writer_compacted(const struct kv_writer *w);
@@ -222,7 +222,7 @@ MUST_USE enum err kv_reader_current(struct kv_reader *r, struct view key, struct
 MUST_USE enum err kv_reader_history(struct kv_reader *r, uint64_t change, struct kv_history *out);
 /* The size of this row's value, without reading the value. So it is not checked. */
 MUST_USE enum err kv_reader_value_size(struct kv_reader *r, uint64_t change, size_t *out);
-/* The same with the link to the row before, which is less than `change`. ERR_NOT_FOUND: the key has no such row. */
+/* Like kv_reader_value_size, and also reads the link to the key's row before. ERR_NOT_FOUND: the key has no such row. */
 struct kv_row_size {
     uint64_t value_size, previous_change;
 };

@@ -168,7 +168,7 @@ MUST_USE enum err log_db_sync_mark(struct log_db *db);
 
 /* The newest starts of other members that this node has seen. ERR_IO */
 MUST_USE enum err log_db_member_starts(struct log_db *db, struct member_starts *out);
-/* Durable at return; not in a transaction. ERR_IO, ERR_DISK_FULL */
+/* Records these starts, durably. Do not call it in a transaction. ERR_IO, ERR_DISK_FULL */
 MUST_USE enum err log_db_set_member_starts(struct log_db *db, const struct member_starts *starts);
 /* Gives the node a new member id, durably: given_id, or if that is 0 one that is drawn from the seed. Not in a
  * transaction; afterwards the handle can only be closed. ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL */
@@ -185,8 +185,8 @@ MUST_USE enum err log_db_note_damage(struct log_db *db);
 bool log_db_new_start_has_not_helped(struct log_db *db);
 /* Whether raft.mark says that raft.db is this node's. ERR_IDENTITY: it is another node's. ERR_NOT_FOUND: it does not say. ERR_IO */
 MUST_USE enum err log_db_find_owner(const char *data_dir, const char *cluster, const char *node);
-/* *done: only the structure of the closed raft.db was damaged. A new file has all its rows now, and the old one is LOG_KEPT_NAME.
- * ERR_IO. ERR_DISK_FULL: there is no room to try it, and nothing has changed. */
+/* Copies the rows of the closed raft.db into a new file, if only its structure is damaged. *done: that has worked, and the old file
+ * is LOG_KEPT_NAME now. ERR_IO. ERR_DISK_FULL: there is no room to try it, and nothing has changed. */
 MUST_USE enum err log_db_rebuild(const char *data_dir, bool *done);
 /* Renames a closed raft.db to LOG_KEPT_NAME, durably. The next log_db_open finds it lost. ERR_IO */
 MUST_USE enum err log_db_set_aside(const char *data_dir);

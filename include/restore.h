@@ -55,7 +55,7 @@ struct backup;
  * ERR_CORRUPT: damaged. ERR_NEWER_FORMAT.
  */
 MUST_USE enum err backup_open(const char *path, struct backup **out, struct problem *problem);
-/* The same for a file that this process has just written or received. It leaves out the checks that read all rows. */
+/* Opens a backup that this process has just written or received. It leaves out the checks that read all rows. */
 MUST_USE enum err backup_open_own(const char *path, struct backup **out, struct problem *problem);
 void backup_close(struct backup **b); /* NULL is fine */
 const struct backup_facts *backup_facts(const struct backup *b);
@@ -93,7 +93,7 @@ MUST_USE enum err backup_history_end(struct backup *b, int64_t revision, int64_t
 
 /* ---- restoring ----------------------------------------------------------------------------------- */
 
-/* What is to be made. All borrowed. */
+/* The node that a restore makes. All pointers are borrowed. */
 struct restore_settings {
     const char *data_dir;
     const char *cluster;             /* names and addresses, as of the configuration file */
@@ -102,7 +102,7 @@ struct restore_settings {
     int64_t bump_revision;           /* added to the revision, and everything before is marked compacted; 0: neither */
     uint64_t seed;                   /* randomness for the member id */
     uint64_t cluster_id;             /* new, random, never 0 */
-    const struct backup_origin *origin; /* without its heir. NULL: the cluster and the revision of the backup */
+    const struct backup_origin *origin; /* heir_id is ignored. NULL: the backup's cluster and revision */
 };
 
 struct restored {
@@ -129,7 +129,7 @@ MUST_USE enum err restore_check_bump(const struct backup *b, int64_t bump_revisi
 MUST_USE enum err restore_run(struct backup *b, const struct restore_settings *settings, struct restored *out,
                               struct problem *problem);
 
-/* The file that is there as long as a directory is not whole. */
+/* This file exists as long as a restore into the directory is incomplete. */
 #define RESTORE_MARKER "restoring"
 
 /* Before a data directory is opened: ERR_CORRUPT if a restore into it was interrupted. */

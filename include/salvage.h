@@ -30,11 +30,11 @@ struct salvage {
 
     /* What salvage_copy has left out, because it is damaged. */
     size_t gap_count, gap_capacity;
-    struct salvage_range
-        *gaps;          /* `from` is the last key that is saved, or where a range begins; `to` is the next one */
-    bool lacks_users;   /* all users and roles */
-    bool lacks_leases;  /* some of them */
-    uint64_t key_count; /* that it has saved */
+    /* In a gap, `from` is the last key that is saved or the start of a range, and `to` is the next such key or the end. */
+    struct salvage_range *gaps;
+    bool lacks_users;   /* all users and roles are left out */
+    bool lacks_leases;  /* some leases are left out */
+    uint64_t key_count; /* the keys that were saved */
 };
 
 /* Finds the table for each key. Call salvage_free also after an error, which `problem` explains. ERR_NOT_FOUND: the directory

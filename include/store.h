@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * store.h: how holdfast keeps data on a disk. Only src/store uses SQLite. The contracts are in
+ * store.h: how holdfast keeps data on a disk. Only src/store and src/files use SQLite. The contracts of src/store are in
  *
  *   log_db.h        raft.db: log, term, vote and identity of the node
  *   kv_table.h      kv.db: keys, revisions and leases; written in batches, read by key and by range
  *   kv_snapshot.h   copies of kv.db for backups and other nodes, and hashes to compare members
  *   kv_check.h      scans of kv.db for damage, and what becomes of a damaged file
  *   space.h         free space on the disk
+ *   data_dir.h      the lock on a data directory
  *
  * This header has what they share. The files in a data directory:
  *
@@ -50,7 +51,7 @@ struct kv_meta {
     int64_t revision;          /* 1 when empty */
     int64_t compact_revision;  /* 0: never compacted */
     uint64_t cluster_time_us;  /* greatest time stamp of an applied entry */
-    uint64_t compact_progress; /* up to this change, history is free of rows that compaction removes */
+    uint64_t compact_progress; /* a digest of all changes (digests.h); 0: the group keeps none yet */
     uint64_t digest;           /* of what all entries have changed (digests.h); 0: the group keeps none yet */
     bool has_checksums;        /* all rows have one */
     bool damaged;              /* the table cannot be used. Only generation and perhaps configuration describe it */

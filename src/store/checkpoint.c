@@ -98,7 +98,8 @@ static int copy_wal(struct db *db, int mode, int *frames, int *copied)
     return rc;
 }
 
-/* Copies what the readers allow, and waits for no lock. Unlike PASSIVE, FULL keeps other writers out meanwhile (write_gather.h). */
+/* Copies as much of the WAL as the readers allow, and waits for no lock. The mode FULL, unlike PASSIVE, keeps other
+ * writers out meanwhile, which write_gather.h needs. */
 enum err db_checkpoint(struct db *db)
 {
     int frames = 0;
@@ -281,7 +282,7 @@ enum err db_checkpoint_all(struct db *db)
     return OK;
 }
 
-/* ---- is it still our file? --------------------------------------------------------------------- */
+/* ---- files that were replaced or deleted while in use ------------------------------------------ */
 
 enum err db_remember_names(struct db *db)
 {

@@ -77,7 +77,7 @@ static bool make_directory(const char *data_dir)
         log_event(LOG_WARNING, "the data directory stays with root", "data_dir=%s reason=\"%s\"", data_dir,
                   strerrordesc_np(errno));
     }
-    /* A parent that this user may not read cannot be synced by itself. */
+    /* If this user may not read the parent, the whole file system is synced instead. */
     bool synced = host_folder_sync(parent) == OK || syncfs(fd) == 0;
     int number = errno;
     (void)close(fd);

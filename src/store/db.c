@@ -687,7 +687,7 @@ enum err db_check_structure(struct db *db, const char *table)
     if (error != ERR_CORRUPT || db->failed) {
         return error;
     }
-    /* SQLite reports a failed read in the same way. Damage gives the same text again. */
+    /* SQLite's check also reports a failed read as damage. Only real damage gives the same text a second time. */
     memcpy(first, db->damage, sizeof(first));
     error = check_structure_once(db, sql);
     return error == ERR_CORRUPT && strcmp(first, db->damage) == 0 ? ERR_CORRUPT : ERR_IO;

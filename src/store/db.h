@@ -35,12 +35,12 @@
 #define DB_WAL_HEADER_BYTES 32
 #define DB_WAL_FRAME_BYTES  (DB_PAGE_BYTES + 24)
 #define DB_WAL_SCARCE_BYTES (8 << 20) /* db_shorten_wal truncates a longer WAL file */
-#define DB_WAL_SHRINK_BYTES (2 << 20) /* at each checkpoint, after postponed ones */
+#define DB_WAL_SHRINK_BYTES (2 << 20) /* the WAL file shrinks by so much at each checkpoint */
 #define DB_WAL_RETRY_FRAMES 256       /* frames between two attempts while a reader pins the WAL */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define DB_VACUUM_FREE_MIN   2048 /* when idle, give free pages back from this number on ... */
 #define DB_VACUUM_FREE_KEPT  1024 /* ... and keep this many for the next writes */
-#define DB_VACUUM_SCARCE_MIN 64   /* the same threshold while the disk is short of space */
+#define DB_VACUUM_SCARCE_MIN 64   /* replaces DB_VACUUM_FREE_MIN while the disk is short of space */
 #define DB_VACUUM_PAGES_MAX  256  /* in one slice */
 #else                             /* the simulator: small files */
 #define DB_VACUUM_FREE_MIN   16
@@ -88,13 +88,13 @@ struct db {
     bool full_logged;     /* a full disk was logged; cleared when the failed operation succeeds */
     bool checkpoint_full; /* the operation that failed was a checkpoint */
     bool giving_back;     /* free pages are being given back until DB_VACUUM_FREE_KEPT are left */
-    bool keeps_wal;       /* db_keep_wal */
+    bool keeps_wal;       /* closing leaves the -wal and -shm (db_keep_wal) */
     bool is_new;          /* it had no data when it was opened, so a newer format is not logged as an upgrade */
     bool in_transaction;
     bool unsynced;                /* transactions are committed without a sync (db_set_sync) */
     char damage[DAMAGE_TEXT_MAX]; /* why ERR_CORRUPT was returned last; it outlasts db_close */
     int64_t data_version;
-    int format, format_before; /* of the file; of its last committed state */
+    int format, format_before; /* format_before: at the start of the open transaction */
 
     sqlite3_stmt *statements[DB_STATEMENTS_MAX]; /* all prepared statements, to finalize them */
     size_t statement_count;
@@ -106,7 +106,7 @@ struct db {
     uint64_t wal_frames_before; /* at the last checkpoint */
     bool wal_copied;
     uint64_t postponed_bytes; /* set by the owner: db_maintain leaves a shorter WAL alone */
-    uint64_t wal_extra_bytes; /* that the WAL file keeps beyond settings.keep_bytes */
+    uint64_t wal_extra_bytes; /* the WAL file keeps so many bytes beyond settings.keep_bytes */
     uint64_t wal_inode, file_inode;
     bool pin_reported;
     uint64_t pinned_since_us;
@@ -133,7 +133,7 @@ void db_release_idle(struct db *db);
 
 /* Opens a file without its WAL and without locks, for reading. Returns a result code of SQLite. Close *out also after an error. */
 int db_open_immutable(const char *path, sqlite3 **out);
-/* The same with another parameter of SQLite's URIs than immutable=1. */
+/* Opens a file for reading, with a parameter of SQLite's URIs such as "immutable=1". The result is as above. */
 int db_open_read_only(const char *path, const char *parameter, sqlite3 **out);
 /* path + suffix, such as "-wal"; free with mem_free. */
 char *db_path_with(const char *path, const char *suffix);
@@ -143,16 +143,16 @@ MUST_USE enum err db_files_remove(const char *path);
 /* Maps an SQLite result code to an error. Except for SQLITE_BUSY it marks the handle failed, and logs the error. Damage
  * is only noted, as by db_damaged. */
 MUST_USE enum err db_error(struct db *db, int rc, const char *what);
-/* The error for each further call on a failed handle: ERR_CORRUPT if damage failed it, else ERR_IO. The call that found
- * the damage may have had no way to report it, as db_figures. */
+/* The error for each further call on a failed handle: ERR_CORRUPT if damage made it fail, otherwise ERR_IO. So damage is
+ * reported even if a call without a result, such as db_figures, has found it. */
 MUST_USE enum err db_failure(const struct db *db);
 /* Notes what is wrong with the file, and returns ERR_CORRUPT. The text must not have keys or values. */
 MUST_USE enum err db_damaged(struct db *db, const char *format, ...) PRINTF_LIKE(2, 3);
-/* Replaces what does not belong into a quoted value of a log line. */
+/* Replaces the characters that must not be in a quoted value of a log line. */
 void db_make_printable(char *text);
 /* Prepares a statement that lives as long as the connection. */
 MUST_USE enum err db_prepare(struct db *db, const char *sql, sqlite3_stmt **out);
-/* The same, unless *statement is prepared already. */
+/* Calls db_prepare, unless *statement is prepared already. */
 MUST_USE enum err db_prepare_once(struct db *db, const char *sql, sqlite3_stmt **statement);
 /* Like db_prepare_once, with names of tables or columns put in by `format`. Values are bound, never formatted. */
 MUST_USE enum err db_prepare_formatted(struct db *db, sqlite3_stmt **statement, const char *format, ...)
@@ -190,7 +190,7 @@ MUST_USE enum err db_raise_format(struct db *db, int format);
 /* Sets whether the next commits are synced; after opening they are. A commit without a sync becomes durable with the
  * next synced one; a crash before that may lose it, but only as a whole. Call it only between transactions. */
 MUST_USE enum err db_set_sync(struct db *db, bool synced);
-/* Rolls back after an error; the handle is already marked failed. */
+/* Rolls the open transaction back. Does nothing if there is none. */
 void db_rollback(struct db *db);
 
 /* Call between transactions: runs at most one checkpoint (checkpoint.c). */
@@ -208,15 +208,15 @@ MUST_USE enum err db_give_back(struct db *db, bool scarce, bool *more);
 MUST_USE enum err db_checkpoint(struct db *db);
 /* Copies the whole WAL into the database and truncates it, durably. If a connection reads, it copies as much as possible. */
 MUST_USE enum err db_checkpoint_all(struct db *db);
-/* The same, but only if the WAL file is long. */
+/* Calls db_checkpoint_all if the WAL file is longer than DB_WAL_SCARCE_BYTES. */
 MUST_USE enum err db_shorten_wal(struct db *db);
 /* Checks that the names of the database and its WAL still refer to the open files. ERR_CORRUPT if not (trap 57). */
 MUST_USE enum err db_check_names(struct db *db);
-/* Takes the files that the names refer to now as the right ones. */
+/* Remembers the files that the names refer to now, for db_check_names. */
 MUST_USE enum err db_remember_names(struct db *db);
 /* db_commit calls this after each commit. */
 void db_count_commit(struct db *db, uint64_t took_us);
-/* Checks a byte of the header that SQLite accepts until the first write. ERR_CORRUPT. */
+/* ERR_CORRUPT: a byte of the header forbids writing. SQLite itself would not notice that before the first write. */
 MUST_USE enum err db_check_header(struct db *db);
 /* Lets SQLite check the structure of one table with its indexes, or of the whole file (NULL). ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err db_check_structure(struct db *db, const char *table);

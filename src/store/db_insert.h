@@ -25,8 +25,8 @@ struct db_insert {
 };
 
 /*
- * table     perhaps with the names of its columns, as in "log(id, term)"
- * replaces  a row takes the place of one with its key. Such rows are inserted one by one: rows_left must be 1
+ * table     the name of the table, perhaps with the names of its columns, as in "log(id, term)"
+ * replaces  a row takes the place of one with its key. Such rows are inserted one by one, so rows_left must be 1
  */
 MUST_USE enum err db_insert_prepare(struct db *db, const char *table, int columns, bool replaces,
                                     struct db_insert *out);
@@ -37,7 +37,7 @@ sqlite3_stmt *db_insert_next(struct db_insert *insert, size_t rows_left, int *be
 /* Errors are those of db_run. Some rows may be inserted then, so the transaction must not be committed. */
 MUST_USE enum err db_insert_bound(struct db *db, struct db_insert *insert);
 
-/* Stops before the last row. The rows that are bound do not come with the next attempt. */
+/* Stops before the last row, and drops the rows that are bound but not yet inserted. */
 void db_insert_abandon(struct db_insert *insert);
 
 #endif

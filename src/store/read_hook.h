@@ -5,6 +5,7 @@
 
 #include <stdint.h>
 
+/* The hook gets the size of the read. */
 typedef void read_hook_fn(void *context, uint64_t bytes);
 
 /* hook NULL: none. context: borrowed until the next call. Does nothing if SQLite does not read with pread64. */

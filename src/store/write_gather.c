@@ -119,7 +119,7 @@ static int checkpoint_control(sqlite3_file *file, int operation, void *argument)
     return g->original->xFileControl(file, operation, argument);
 }
 
-/* which: the file control that returns the file. */
+/* Replaces the methods of a file of the connection. `which` is the SQLITE_FCNTL_ code that returns this file. */
 static void attach(struct write_gather *g, sqlite3 *handle, int which)
 {
     ASSERT(g->file == NULL);

@@ -21,7 +21,7 @@
 
 #include <sqlite3.h>
 
-/* Of one write. SQLite's unix VFS uses only the low 17 bits of a count. */
+/* The limit of one write. SQLite's unix VFS uses only the low 17 bits of a count. */
 #define WRITE_GATHER_BYTES_MAX ((size_t)(128 * 1024 - 1))
 
 /* A zeroed struct is ready for use. */
@@ -30,7 +30,7 @@ struct write_gather {
     const sqlite3_io_methods *original;
     sqlite3_file *file; /* NULL: writes go to the file directly */
     struct buffer held;
-    sqlite3_int64 offset;             /* of `held` in the file */
+    sqlite3_int64 offset;             /* where the bytes of `held` belong in the file */
     bool last_frame;                  /* the header of the commit frame has come */
     int unreported, unreported_errno; /* the last write of a checkpoint failed, and SQLite does not know yet */
 };

@@ -33,7 +33,7 @@ static ssize_t write_and_send(int fd, const void *data, size_t size, off64_t off
 void writeback_install(void)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
-    /* A filter of system calls gives another error, which could not be told from one of the disk later. */
+    /* A sandbox may forbid the call. Its error could later be taken for one of the disk, so the call is tried first. */
     if (vfs != NULL && sync_file_range(-1, 0, 0, 0) != 0 && errno == EBADF) {
         (void)vfs->xSetSystemCall(vfs, "pwrite64", (sqlite3_syscall_ptr)write_and_send);
     }

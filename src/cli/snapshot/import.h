@@ -8,8 +8,8 @@
 #include "restore.h"
 
 struct import {
-    struct backup_sink
-        sink; /* ERR_CORRUPT; ERR_TOO_LARGE: holdfast cannot hold something; ERR_DISK_FULL: no temporary file */
+    /* Its errors: ERR_CORRUPT; ERR_TOO_LARGE: holdfast cannot hold something; ERR_DISK_FULL: the temporary file failed. */
+    struct backup_sink sink;
 
     /* private to import.c */
     struct problem *problem;

@@ -88,10 +88,11 @@ static enum err check_log(struct source *s, struct etcd_log *log, bool force, st
         fprintf(stderr, "holdfastctl: warning: %s\n", doubt.text);
         return OK;
     }
-    problem_set(
-        problem,
-        "%s. Start etcd again, and use the file of etcdctl snapshot save. --force takes the database as it is. That is safe after a clean stop of a healthy etcd 3.4, which does not record all entries that it has applied",
-        doubt.text);
+    problem_set(problem,
+                "%s. Start etcd again, and use the file of etcdctl snapshot save. --force takes the database as it is. "
+                "That is safe after a clean stop of a healthy etcd 3.4, which does not record "
+                "all entries that it has applied",
+                doubt.text);
     return ERR_TOO_FAR_BEHIND;
 }
 

@@ -17,7 +17,7 @@ struct source {
     char path[PATH_MAX]; /* of the file; for etcd's data directory that of its database */
     enum source_kind kind;
 
-    /* Only of etcd and kine. */
+    /* These are set only for a file of etcd or kine. */
     uint64_t bytes;   /* without the digest */
     uint64_t members; /* of etcd's cluster */
     bool has_digest, digest_right;

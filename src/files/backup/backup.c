@@ -218,7 +218,8 @@ static enum err text_of(struct backup *b, const char *sql, char *out, size_t out
     return error;
 }
 
-/* holdfast 0.2 restores the file without partitions, and leaves the row in it. So it counts only until the first write. */
+/* Reads the partitions that a restore creates. holdfast 0.2 restores such a file without partitions, and leaves the saved map
+ * in the table. So the map counts only while the table has had no write since the backup. */
 static enum err read_partitions(struct backup *b)
 {
     sqlite3_stmt *s = NULL;

@@ -12,10 +12,10 @@
 struct backup {
     char *path; /* in full, links resolved */
     struct vfs_file *file;
-    struct db db; /* not from db_open */
+    struct db db; /* opened by db_open_immutable, so it has no statements of db_open */
     sqlite3_stmt *scan, *lease, *first, *add;
     bool has_added;               /* the table of backup_history.c replaces the history of the file */
-    struct view prefix;           /* of the scan */
+    struct view prefix;           /* the scan returns only keys that begin so */
     uint8_t sha256[SHA256_BYTES]; /* of the database, as computed when the backup was checked */
     struct backup_facts facts;
 };
@@ -31,7 +31,8 @@ MUST_USE enum err backup_read_all(const struct backup *b, backup_piece_fn *piece
 MUST_USE enum err backup_check_whole(const struct backup *b, struct problem *problem);
 
 typedef enum err backup_row_fn(sqlite3_stmt *row, struct backup_sink *sink);
-/* Calls `take` for each row, and returns its error. ?1 is the sink's compact_revision. ERR_CORRUPT: the connection has the reason. */
+/* Calls `take` for each row, and returns its error. The parameter ?1 gets the sink's compact_revision. ERR_CORRUPT: the
+ * statement has failed, and sqlite3_errmsg says why. */
 MUST_USE enum err backup_each_row(sqlite3 *db, const char *sql, backup_row_fn *take, struct backup_sink *sink);
 
 #endif

@@ -6,20 +6,22 @@
 #include "kv_table.h"
 
 /* clang-format off */
-/* etcd serves watches from each revision that it can read. So a revision with incomplete events counts as compacted. */
+/* etcd serves watches from each revision that it can read. So a revision whose events are incomplete counts as compacted. */
 #define EVENTS_FROM "SELECT CAST(value AS INTEGER) FROM system WHERE name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"
 #define AUTH_ROWS \
     "SELECT name, value FROM system" \
     " WHERE name >= CAST('" AUTH_ROW_PREFIX "' AS BLOB) AND name < CAST('" AUTH_ROW_PREFIX "0' AS BLOB) ORDER BY name"
 #define LEASES "SELECT lease_id, ttl_s FROM leases ORDER BY lease_id < 0, lease_id"
-/* Without the rows that a compaction has still to remove (kv_compact.h). */
+/* All changes, without the rows that a compaction has still to remove (kv_compact.h). */
 #define CHANGES \
     "SELECT change >> 20, deleted, key, value, create_revision, version, lease, change & 1048575 FROM history" \
-    " WHERE change NOT IN (SELECT previous_change FROM history WHERE change < (?1 + 1) << 20 AND previous_change <> 0)" \
+    " WHERE change NOT IN" \
+    " (SELECT previous_change FROM history WHERE change < (?1 + 1) << 20 AND previous_change <> 0)" \
     " AND NOT (deleted AND change < ?1 << 20) ORDER BY change"
-/* Of backup_history.c. The numbers within a revision need only ascend. */
+/* The changes of backup_history.c. The rowid orders those of one revision: these numbers need only ascend. */
 #define ADDED_CHANGES \
-    "SELECT revision, deleted, key, value, create_revision, version, lease, rowid FROM temp.added ORDER BY revision, rowid"
+    "SELECT revision, deleted, key, value, create_revision, version, lease, rowid" \
+    " FROM temp.added ORDER BY revision, rowid"
 /* clang-format on */
 
 enum err backup_each_row(sqlite3 *db, const char *sql, backup_row_fn *take, struct backup_sink *sink)

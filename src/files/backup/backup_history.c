@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup_history.c: a history from outside for a backup (restore.h). It is a temporary table, which SQLite keeps in a file without a name.
+ * backup_history.c: gives a backup a history that was read from the cluster (restore.h). The history is a temporary table, which
+ * SQLite keeps in a file without a name.
  */
 #include "backup.h"
 
@@ -12,7 +13,8 @@
 #define COUNT_KEYS \
     "SELECT count(*), count(c.key) FROM" \
     " (SELECT key, revision, version, deleted, max(rowid * (revision >= ?1)) FROM temp.added GROUP BY key) a" \
-    " LEFT JOIN current c ON c.key = a.key AND c.change >> 20 = a.revision AND c.version = a.version WHERE NOT a.deleted"
+    " LEFT JOIN current c ON c.key = a.key AND c.change >> 20 = a.revision AND c.version = a.version" \
+    " WHERE NOT a.deleted"
 /* clang-format on */
 
 static enum err written(int rc, struct problem *problem)

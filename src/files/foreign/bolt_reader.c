@@ -35,7 +35,7 @@ struct frame {
 
 struct order {
     struct buffer key; /* the last one of the tree */
-    bool may_repeat;   /* it is from a branch */
+    bool may_repeat;   /* the key is from a branch, so the first key of its child may be equal */
 };
 
 struct walk {

@@ -14,13 +14,13 @@ struct etcd_state {
     void *context;
 };
 
-/* The last three are about a lease that the database does not have. */
+/* The last three values are for requests about a lease that the database does not have. */
 enum etcd_effect {
     ETCD_NO_EFFECT,
     ETCD_MAY_WRITE, /* keys, leases or users; also if the request cannot be judged */
     ETCD_GRANTS,
     ETCD_REVOKES,
-    ETCD_NEEDS_LEASE, /* a put */
+    ETCD_NEEDS_LEASE, /* a put with that lease, which writes only if an earlier entry has granted it */
 };
 
 enum etcd_effect etcd_request_effect(const struct etcd_state *state, struct view request, int64_t *lease);

@@ -10,7 +10,7 @@ struct etcd_users {
     struct backup_sink *sink;
     struct problem *problem;
     struct auth *auth; /* the caller creates and frees it */
-    bool enabled;      /* the caller sets both before the first role */
+    bool enabled;      /* the caller sets this and `revision` before the first role */
     uint64_t revision;
     enum err sink_error;
 };

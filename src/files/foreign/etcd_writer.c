@@ -161,7 +161,7 @@ static void add_auth(struct writing *w)
 
 static void add_revisions(struct writing *w, int64_t revision, int64_t compact_revision)
 {
-    /* etcdutl takes the revision from the last row. No client can see this deletion of the empty key. */
+    /* etcdutl takes the revision from the last row. So a deletion of the empty key is added, which no client can see. */
     if (revision > w->last_revision) {
         put_revision(&w->key, revision, 0);
         add_row(w, ETCD_KEY, "t");
@@ -176,7 +176,7 @@ static void add_revisions(struct writing *w, int64_t revision, int64_t compact_r
 
 /* ---- the whole ------------------------------------------------------------------------------------- */
 
-/* *pages: the number for bolt_begin, and afterwards the real one. */
+/* *pages is the number of pages for bolt_begin. Afterwards it is the number that was written. */
 static enum err write_database(struct backup *backup, struct stream *stream, uint64_t *pages,
                                struct etcd_output *output, struct problem *problem)
 {

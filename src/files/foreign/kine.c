@@ -26,7 +26,7 @@
     " FROM kine NOT INDEXED" \
     " WHERE name IS NOT 'compact_rev_key' AND NOT (deleted IS 1 AND name IS 'gap-' || id) ORDER BY id"
 /* clang-format on */
-/* A generated column could compute for hours. */
+/* A generated column could compute for hours, so a file with one is refused. */
 #define COLUMNS   "SELECT iif(hidden, '', 'ok') FROM pragma_table_xinfo('kine')"
 #define LEASES    "SELECT DISTINCT CAST(lease AS INTEGER) AS ttl FROM kine WHERE ttl > 0"
 #define REVISIONS "SELECT max(id), (SELECT max(prev_revision) FROM kine WHERE name = 'compact_rev_key') FROM kine"
@@ -47,10 +47,10 @@ static int connect_to(const char *path, sqlite3 **db)
         return rc;
     }
     (void)sqlite3_limit(*db, SQLITE_LIMIT_LENGTH, ROW_BYTES_MAX);
-    return sqlite3_exec(
-        *db,
-        "PRAGMA locking_mode=EXCLUSIVE; PRAGMA trusted_schema=OFF; PRAGMA cell_size_check=ON; PRAGMA ignore_check_constraints=ON",
-        NULL, NULL, NULL);
+    return sqlite3_exec(*db,
+                        "PRAGMA locking_mode=EXCLUSIVE; PRAGMA trusted_schema=OFF;"
+                        " PRAGMA cell_size_check=ON; PRAGMA ignore_check_constraints=ON",
+                        NULL, NULL, NULL);
 }
 
 bool kine_is_file(const char *path)
@@ -95,7 +95,7 @@ static enum err take_change(sqlite3_stmt *row, struct backup_sink *sink)
     return sink->change(sink, &c);
 }
 
-/* SQLite would silently end at a damaged frame. */
+/* Refuses a damaged WAL, because SQLite would silently ignore all frames from the damaged one on. */
 static enum err check_wal(const char *path, struct problem *problem)
 {
     struct wal_scan scan;

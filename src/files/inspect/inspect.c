@@ -55,7 +55,7 @@ static void node_has(sqlite3_context *context, int count, sqlite3_value **values
                        node_files_have(sqlite3_user_data(context), view_of_value(values[0]), view_of_value(values[1])));
 }
 
-/* error: of the work with the files. */
+/* Returns `error`, the result of the work with the files, unless a node has started meanwhile and has changed them. */
 static enum err close_files(struct inspect *s, enum err error, struct problem *problem)
 {
     enum err spoiled = node_files_check(&s->context.files, problem);

@@ -81,7 +81,7 @@ static void key_of(sqlite3_context *context, int count, sqlite3_value **values)
     json_decref(json);
 }
 
-/* src/kv/group writes these rows. Returns SQLITE_ROW or an error. */
+/* Reads the file's claims, and from group 0 the map. Returns SQLITE_ROW or an error. */
 static int read_system(struct node_files *f, struct group_file *g, sqlite3_stmt **row)
 {
     enum { MAP_VERSION, FROM, TO, TRANSFER, PREPARED, MAP };

@@ -12,7 +12,7 @@
 #include "partition.h"
 #include "read_only.h"
 
-#define INTERRUPT_STEPS 10000 /* of SQLite's virtual machine between two questions for an interruption */
+#define INTERRUPT_STEPS 10000 /* SQLite asks for an interruption after so many steps of its virtual machine */
 
 /* A range of keys that a file has. It owns the bounds that a struct key_claim borrows. */
 struct claim {
@@ -35,7 +35,7 @@ struct group_file {
 struct file_span {
     const struct group_file *group;
     struct view from, to;
-    int64_t given_revision; /* of its claim */
+    int64_t given_revision; /* as in the claim that has won these keys */
 };
 
 struct node_files {
@@ -57,7 +57,7 @@ struct node_files {
  * A damaged replica, or none of group 0, is a note. ERR_IO: a file cannot be read. Call node_files_close in any case. */
 MUST_USE enum err node_files_open(struct node_files *f, const char *data_dir, struct problem *problem);
 void node_files_close(struct node_files *f);
-/* ERR_IO: see read_only_is_spoiled. */
+/* ERR_IO: a node has started and has written to a file while it was read (read_only_is_spoiled). */
 MUST_USE enum err node_files_check(const struct node_files *f, struct problem *problem);
 /* Whether the files have all keys between these bounds. */
 bool node_files_have(const struct node_files *f, struct view from, struct view to);

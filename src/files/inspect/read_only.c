@@ -46,7 +46,7 @@ int read_only_ask(const struct read_only *file, const char *sql, sqlite3_stmt **
     return rc == SQLITE_OK ? sqlite3_step(*statement) : rc;
 }
 
-/* NULL, or why this program cannot read the file. */
+/* Returns why this program cannot read the file, or NULL if it can. */
 static const char *check_kind(struct read_only *file, int application_id)
 {
     sqlite3_stmt *row = NULL;

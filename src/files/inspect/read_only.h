@@ -27,7 +27,7 @@ struct read_only {
 /* ERR_NOT_FOUND, ERR_IO; then the struct is closed. */
 MUST_USE enum err read_only_open(struct read_only *file, const char *path, int application_id, struct problem *problem);
 void read_only_close(struct read_only *file);
-/* A node has started and has written to a file that was read without locks. The rows that were read may be wrong. */
+/* Whether a node has started and has written to a file that was read without locks. The rows that were read may then be wrong. */
 bool read_only_is_spoiled(const struct read_only *file);
 /* Prepares *statement, after finalizing the one before, and steps it once. Returns SQLITE_ROW, SQLITE_DONE or an error. */
 int read_only_ask(const struct read_only *file, const char *sql, sqlite3_stmt **statement);

@@ -265,7 +265,7 @@ static int begin_part(struct cursor *c)
     return sqlite3_step(*statement);
 }
 
-/* rc: of a step in the present part. Goes on to the next part that has a row. */
+/* Goes on to the next part that has a row, if the present part is done. rc is the result of its last step. */
 static int settle(struct cursor *c, int rc)
 {
     while (rc == SQLITE_DONE) {

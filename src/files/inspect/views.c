@@ -66,7 +66,12 @@ const struct source views_sources[] = {
     {.name = "members",
      .scope = SCOPE_GROUP_0,
      .rows = "members_readable WHERE true",
-     .columns = {{SAME_TEXT("name")}, {SAME_TEXT("member_id_hex")}, {SAME_TEXT("peer")}, {SAME_TEXT("client")}, {SAME_TEXT("role")}}},
+     .columns = {
+         {SAME_TEXT("name")},
+         {SAME_TEXT("member_id_hex")},
+         {SAME_TEXT("peer")},
+         {SAME_TEXT("client")},
+         {SAME_TEXT("role")}}},
 
     {.name = "users",
      .scope = SCOPE_GROUP_0,
@@ -169,7 +174,8 @@ const char views_joined[] =
     "CREATE VIEW status AS WITH t AS MATERIALIZED (SELECT * FROM _tables)"
     " SELECT cluster, node, group_id, t.partition,"
     " (SELECT name FROM members WHERE member_id_hex = leader_id_hex) AS leader,"
-    " current_term, may_vote, first_index, last_log_index, max(commit_index, coalesce(applied_index, 0)) AS commit_index,"
+    " current_term, may_vote, first_index, last_log_index,"
+    " max(commit_index, coalesce(applied_index, 0)) AS commit_index,"
     " applied_index, revision, compact_revision, file_bytes"
     " FROM _raft LEFT JOIN t USING(group_id)"
     " WHERE group_id = 0 OR last_log_index > 0 OR applied_index IS NOT NULL;"; /* a former replica keeps its term */

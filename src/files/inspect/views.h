@@ -20,7 +20,7 @@ struct source_column {
     /* Conditions that save work, for rows whose column is equal to, at least or at most the parameter `?`. They may let more rows
      * pass. NULL: there is none. */
     const char *equal, *least, *most;
-    bool is_bound; /* of a range of keys. It has the type that a key has, so that they can be compared */
+    bool is_bound; /* a bound of a range of keys. It has the type of a key, so that both can be compared */
 };
 
 /* The SQL may use :group, :partition and :last_change (later changes are not shown). */
@@ -29,7 +29,8 @@ struct source {
     enum source_scope scope;
     int feature_level; /* older files have no rows */
     const char *rows;  /* FROM and WHERE */
-    /* A number that no other row has in any file. SQLite needs it for OR. NULL: all scans have the same rows, so their place will do. */
+    /* An expression for a number that no other row has in any file, which SQLite needs for OR. NULL: all scans have the same rows,
+     * so the place of a row in the scan serves as that number. */
     const char *row_id;
     struct source_column columns[SOURCE_COLUMNS_MAX + 1]; /* the last has no name */
 };

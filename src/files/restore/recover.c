@@ -119,10 +119,11 @@ static enum err refuse_partitions(struct recover *r, const char *data_dir, struc
     if (error != OK) {
         problem_set(problem, "%s: the partitions cannot be read: %s", data_dir, err_text(error));
     } else if (found) {
-        problem_set(
-            problem,
-            "%s belongs to a cluster with several Raft groups, which cannot be recovered in place; start a majority of the voters again, or make a backup with holdfastctl snapshot salvage and restore it with holdfastctl snapshot restore",
-            data_dir);
+        problem_set(problem,
+                    "%s belongs to a cluster with several Raft groups, which cannot be recovered in place; start a "
+                    "majority of the voters again, or make a backup with holdfastctl snapshot salvage and "
+                    "restore it with holdfastctl snapshot restore",
+                    data_dir);
         error = ERR_UNIMPLEMENTED;
     }
     return error;

@@ -116,7 +116,7 @@ bool restore_folder_has_cluster(const char *data_dir)
     return has_row(data_dir, "raft.db", "SELECT 1 FROM node WHERE cluster_id != 0");
 }
 
-/* A node has started here, but has never belonged to a cluster. It may have refused to create one beside an archive. */
+/* Whether a node has started here but has never belonged to a cluster. It may have refused to create one beside an archive. */
 static bool is_blank(const char *data_dir)
 {
     return has_row(data_dir, "raft.db", "SELECT 1 FROM node WHERE cluster_id = 0 AND NOT EXISTS(SELECT 1 FROM log)") &&
@@ -125,8 +125,9 @@ static bool is_blank(const char *data_dir)
 }
 
 /*
- * The package's first node and those of holdfastd@.service have their data directories inside the default one. That is also
- * the home of the service's user, where programs leave hidden files. Neither a restore nor the node touches any of these.
+ * Whether the entry is the data directory of another node, or a hidden file. The package's first node and those of
+ * holdfastd@.service have their directories inside the default one. That is also the home of the service's user, where programs
+ * leave hidden files. Neither a restore nor the node touches any of these.
  */
 static bool is_foreign(const char *data_dir, const char *name)
 {

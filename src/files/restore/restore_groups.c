@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* restore_groups.c: see restore_groups.h. src/kv/group/ranges.h and group_lease.h describe the system rows. */
+/* restore_groups.c: see restore_groups.h. system_rows.h describes the system rows. */
 #include "restore_groups.h"
 
 #include "feature.h"
@@ -55,8 +55,9 @@ static enum err begin_table(const char *data_dir, const struct partition *p, con
     return error;
 }
 
-/* ?1 and ?2 are the bounds, ?3 is the group as a u32, ?4 the path of its table. An interrupted restore begins again, so there
- * are no journals. A backup has one row of history for each key, and no tails. %s is the table of these rows. */
+/* The statements that move the keys of a partition from the table of group 0 to its own. ?1 and ?2 are its bounds, ?3 is its group
+ * as a u32, and ?4 the path of its table. %s is the table with the rows of history. Such a backup has one of these rows for each
+ * key, and no tails. An interrupted restore begins again, so no journals are needed. */
 static const char *const moves[] = {
     "ATTACH ?4 AS other",
     "PRAGMA main.journal_mode=OFF",

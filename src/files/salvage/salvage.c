@@ -18,8 +18,8 @@
 
 struct table {
     struct salvage_range range; /* missing: the group has no table here, or one that never had a state */
-    bool serves;                /* the keys of `range` */
-    uint64_t map_version;       /* with which they have changed last */
+    bool serves;                /* the table serves the keys of `range` */
+    uint64_t map_version;       /* of the map with which these keys have changed last */
     uint64_t cluster_id;        /* 0: not known */
     bool has_state;
 };
@@ -241,9 +241,10 @@ struct walk {
     struct salvage *s;
     const struct salvage_range *range;
     struct sound_rows rows;
-    struct buffer saved; /* the last key that was */
+    struct buffer saved; /* the last key that was saved */
 };
 
+/* Call it with each key that is saved. If damage was passed since the last one, it records the gap between the two. */
 static void note_gap(struct walk *w, struct view next)
 {
     struct salvage *s = w->s;
@@ -319,7 +320,7 @@ static enum err copy_range(struct salvage *s, const struct salvage_range *range,
     return error;
 }
 
-/* A lease that is damaged counts as unknown (kv_snapshot_facts). */
+/* Reads the sound leases. A damaged one is left out, and later counts among the unknown_leases of kv_snapshot_facts. */
 static enum err read_leases(struct sound_rows *rows, struct kv_batch *batch)
 {
     const union kv_cell *cells = rows->cursor.cells;

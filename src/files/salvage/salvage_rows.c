@@ -85,8 +85,9 @@ static unsigned first_working(struct sound_rows *r, unsigned first)
 }
 
 /*
- * A search fails for all keys that belong into a damaged page. So this looks for the least key after r->last for which it works:
- * with ever shorter beginnings of r->last until one works, and then byte by byte just before that one.
+ * Goes on behind a damaged page. A search fails for all keys that belong into that page. So this looks for the least key after
+ * r->last for which a search works. It shortens r->last until a greater last byte works. Then it refines that key byte by byte,
+ * to come as close to the damaged page as it can.
  */
 static enum err pass_page(struct sound_rows *r)
 {

@@ -15,8 +15,8 @@
 struct multi_backup {
     struct multi_job job;
     uint64_t number;
-    uint32_t group;    /* that is being scanned */
-    uint64_t until_us; /* for the part that is being read */
+    uint32_t group;    /* the group that is being scanned */
+    uint64_t until_us; /* the deadline of the part that is being read */
     bool complete;     /* the snapshot actor has got the last part */
 };
 

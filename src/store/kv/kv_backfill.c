@@ -9,7 +9,7 @@
 #else                                      /* the simulator: many slices */
 #define BACKFILL_BYTES ((size_t)1 << 10)
 #endif
-#define BACKFILL_ROW_BYTES 96 /* a row counts so much besides its key and value */
+#define BACKFILL_ROW_BYTES 96 /* a row counts as so many bytes plus its key and value */
 
 /* The rows of one slice. */
 struct slice {

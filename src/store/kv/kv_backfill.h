@@ -16,7 +16,7 @@ struct kv_backfill {
     bool in_current;      /* `history` is done */
     uint64_t from_change; /* where the next slice begins */
     struct buffer from_key;
-    struct kv_cursor rows[2]; /* by in_current */
+    struct kv_cursor rows[2]; /* for `history` and `current`; in_current is the index */
     sqlite3_stmt *updates[2];
 };
 

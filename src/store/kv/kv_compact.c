@@ -120,7 +120,7 @@ static bool list_take(struct change_list *l, uint64_t *out)
     return true;
 }
 
-/* ---- what to do -------------------------------------------------------------------------------------- */
+/* ---- the revision to compact to ------------------------------------------------------------------------ */
 
 void kv_compact_free(struct kv_compact *c)
 {
@@ -148,7 +148,7 @@ void kv_compact_hold(struct kv_compact *c, int64_t revision)
     want(c);
 }
 
-/* ---- looking ---------------------------------------------------------------------------------------- */
+/* ---- collecting the rows of a window ------------------------------------------------------------------ */
 
 /* It reads whole rows for their checksums: a damaged previous_change would delete the value of another key. */
 static enum err look(struct kv_compact *c)

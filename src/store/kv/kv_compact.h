@@ -51,9 +51,9 @@ struct kv_compact {
     struct kv_meta_row *meta; /* the writer's */
     struct kv_compact_bounds bounds;
     enum kv_compact_phase phase;
-    int64_t durable; /* compact_revision; 0: none */
+    int64_t durable; /* the compact_revision in the file; 0: none */
     int64_t held;    /* rows that a read at this revision needs stay; INT64_MAX: no such read */
-    int64_t wanted;  /* the lesser of both */
+    int64_t wanted;  /* the lesser of `durable` and `held` */
     int64_t target;  /* the revision that the current pass compacts to */
     int64_t done;    /* at or below it nothing is left to remove */
     uint64_t looked; /* rows up to here were read for `target` */

@@ -93,7 +93,7 @@ static enum err repairs_read(const struct paths *paths, struct repairs *out)
     return error;
 }
 
-/* Seconds until the day of the repairs is over. A clock that was set back ends it. */
+/* The limit of repairs counts 24 hours from the first one. Returns the seconds that are left; 0 if the clock was set back. */
 static uint64_t day_left_s(const struct repairs *r)
 {
     uint64_t passed_s = vfs_time_s() - r->day_began_s;

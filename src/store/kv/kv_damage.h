@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_damage.h: the parts of kv_check.h about damaged tables that only src/store uses. */
+/* kv_damage.h: the parts of kv_check.h about damaged tables that only src/store and src/files use. */
 #ifndef HOLDFAST_STORE_KV_DAMAGE_H
 #define HOLDFAST_STORE_KV_DAMAGE_H
 
@@ -11,8 +11,9 @@
 
 /* Marks the connection's file. *reason is replaced if the connection has found the damage itself. ERR_IO, ERR_DISK_FULL. */
 MUST_USE enum err kv_damage_mark_db(const struct db *db, const char **reason);
-/* SQLite ends a WAL before its first damaged frame. If a checkpoint has copied later frames, the table then mixes old and new pages,
- * whose rows are all sound. Call this for a file that no process writes; applied_index: with its WAL. ERR_CORRUPT. */
+/* Checks that the WAL has not lost frames that a checkpoint has copied. SQLite ends a WAL before its first damaged frame. The
+ * table would then mix old and new pages, although all its rows are sound. Call this for a file that no process writes.
+ * applied_index is the one that the file shows together with its WAL. ERR_CORRUPT. */
 MUST_USE enum err kv_damage_check_wal(struct db *db, uint64_t applied_index);
 /* Call it before a replaced table is removed. If that is marked, it counts the repair, and renames the file to damaged.db. ERR_IO. */
 MUST_USE enum err kv_damage_keep(const char *data_dir, uint32_t group, uint64_t generation);

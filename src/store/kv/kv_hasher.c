@@ -180,6 +180,7 @@ static bool counts(const struct kv_hasher *h, const struct kv_history *row)
     return row->change > h->compact_change || !row->deleted || change_revision(row->change) == h->compact_revision;
 }
 
+/* Subtracts a superseded row from the hash, if it still exists. */
 static enum err take_back(struct kv_hasher *h, uint64_t change)
 {
     enum err error = kv_cursor_find(&h->row, (union kv_cell){change});

@@ -125,7 +125,7 @@ static enum err read_declared(struct db *db, struct configuration *out)
     return error;
 }
 
-/* The columns of format 5. */
+/* Reads the columns that format 5 has added to `members` and `wish`. */
 static enum err read_zones(struct db *db, struct configuration *out)
 {
     sqlite3_stmt *s = NULL;

@@ -8,7 +8,7 @@
 
 #include "kv_rows.h"
 
-/* The row of the table `meta`; kv_schema.h explains its columns. */
+/* The row of the table `meta`; docs/schema.sql explains its columns. */
 struct kv_state {
     uint64_t applied_index, applied_term;
     int64_t revision, compact_revision;
@@ -19,28 +19,29 @@ struct kv_state {
     uint32_t members_checksum;
 };
 
-/* c: a cursor of TABLE_META. ERR_CORRUPT, ERR_IO. */
+/* Reads the row with `c`, a cursor of TABLE_META. ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err kv_state_read(struct kv_cursor *c, struct kv_state *out);
-/* Checks the columns of all tables, and fills *out except for generation. Call it once for a connection, whose statements it
- * adds to. state may be NULL. ERR_CORRUPT, ERR_IO. */
+/* Checks the columns of all tables, and fills *out except for its generation. It prepares statements that stay with the
+ * connection, so call it only once for each connection. state may be NULL. ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err kv_meta_read(struct db *db, struct kv_meta *out, struct kv_state *state);
-/* For meta.members_checksum. It covers the tables members, removed_members, declared_members and wish. */
+/* The value of meta.members_checksum. It covers the tables members, removed_members, declared_members and wish. */
 uint32_t kv_members_checksum(const struct configuration *c);
 
 /* The keys that a table serves. During a split or merge it also has rows of other keys. */
 struct kv_bounds {
-    bool partitioned; /* the table is that of one group in a cluster with partitions */
-    bool none;
+    bool partitioned;      /* the table is that of one group in a cluster with partitions */
+    bool none;             /* it serves no keys at all */
     struct bytes from, to; /* as in partition.h */
 };
-/* c: a cursor of TABLE_SYSTEM. *out is zeroed or from an earlier call. ERR_CORRUPT, ERR_IO. */
+/* Reads the bounds with `c`, a cursor of TABLE_SYSTEM. *out must be zeroed, or come from an earlier call. ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err kv_bounds_read(struct kv_cursor *c, const struct kv_state *state, struct kv_bounds *out);
 bool kv_bounds_have(const struct kv_bounds *bounds, struct view key);
 void kv_bounds_free(struct kv_bounds *bounds);
 /* Whether the file has the table `system`, which the writer may add while a reader is open. ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err kv_has_system(struct db *db, const struct kv_state *state, bool *out);
 
-/* The writer's copy of the row. It always writes the whole row from here, so that no checksum covers damage. */
+/* The writer's copy of the row of `meta`. The writer always writes the whole row from this copy. If it took columns from the
+ * file, it could give a damaged one a valid checksum. */
 struct kv_meta_row {
     struct kv_state state;
     struct kv_inserter writes;

@@ -160,7 +160,7 @@ enum err kv_reader_history(struct kv_reader *r, uint64_t change, struct kv_histo
     return error;
 }
 
-/* The view `history` would read the whole value for its length. */
+/* Prepares a statement for the size of a value. It avoids the view `history`, which would read the whole value. */
 static enum err prepare_size(struct kv_reader *r, const char *condition, sqlite3_stmt **s)
 {
     int64_t format = 0;

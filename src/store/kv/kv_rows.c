@@ -35,7 +35,7 @@ static uint64_t word_of(bool bytes, union kv_cell cell)
     return htole64(bytes ? checksum64(cell.bytes) : cell.number);
 }
 
-/* With a sign, because SQLite then stores it in four bytes. */
+/* The checksum is a signed number, because SQLite then stores it in four bytes. */
 static int32_t checksum_of(const uint64_t *words, int count)
 {
     return (int32_t)checksum32(view_of(words, (size_t)count * sizeof(*words)));
@@ -87,6 +87,7 @@ enum err kv_rows_check_columns(struct db *db)
 
 /* ---- reading --------------------------------------------------------------------------------------- */
 
+/* For a row without a checksum. That is damage, unless `meta` says that old rows still lack theirs. */
 static enum err check_may_lack(struct kv_cursor *c)
 {
     bool row = false;
@@ -193,7 +194,7 @@ enum err kv_cursor_seek(struct kv_cursor *c, union kv_cell start)
     return begin_search(c, &c->from, ">=", "ASC");
 }
 
-/* Steps to the next row. *order: of that row, as of order_of. */
+/* Steps to the next row. *order is the result of order_of for that row. */
 static enum err advance(struct kv_cursor *c, int *order)
 {
     bool row = false;

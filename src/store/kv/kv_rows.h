@@ -11,7 +11,7 @@
  * A search in a tree with a damaged key ends beside that key, and would report that its row does not exist. So a cursor that
  * finds no exact match checks the rows on both sides of the gap.
  *
- * All functions report damage with db_damaged. A file may get the checksums while a cursor or inserter exists.
+ * All functions report damage with db_damaged. A file may be upgraded to that format while a cursor or inserter exists.
  */
 #ifndef HOLDFAST_STORE_KV_ROWS_H
 #define HOLDFAST_STORE_KV_ROWS_H
@@ -42,7 +42,7 @@ struct kv_cursor {
     struct db *db;
     enum kv_table table;
     union kv_cell cells[KV_CELLS_MAX]; /* the row; its bytes are valid until the next call */
-    bool ignores_row_before;           /* for one who wants the sound rows of a damaged table */
+    bool ignores_row_before;           /* set by a salvage: damage in the row before a gap is no error */
     bool has_checksum;                 /* the row has one */
 
     sqlite3_stmt *from, *before, *lacks;

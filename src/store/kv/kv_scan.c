@@ -6,13 +6,13 @@
  *   2. SQLite checks the structure. The members and the numbers of leases and system rows are compared with `meta`.
  *   3. Each row of each table is read with its checksum.
  *
- * A damaged page can hide a row that is sound itself. So in phase 3 each row that is visible vouches for others:
+ * A damaged page can hide a row that is sound itself. So phase 3 checks that the rows exist to which each visible row refers:
  *
- *   - a row of `current` for its row in `history`, and for its entry in the index of leases
- *   - a row of `history` for its key in `current`, and for the key's revision before, unless compaction may have removed that
- *   - an entry in the index of leases for its row in `current`
+ *   - for a row of `current`: its row in `history`, and its entry in the index of leases
+ *   - for a row of `history`: its key in `current`, and the key's revision before, unless compaction may have removed that
+ *   - for an entry in the index of leases: its row in `current`
  *
- * This holds only for the keys that the table serves. The others arrive or go in windows.
+ * This holds only for the keys that the table serves. A split or merge adds or removes the rows of other keys in steps.
  */
 #include "kv_scan.h"
 
@@ -31,10 +31,10 @@
 #define SCAN_DISK_BYTES (64 << 10)
 #define SCAN_ROWS_BYTES (16 << 10)
 #endif
-#define SCAN_ROW_BYTES    24  /* that a row has in the file, besides its key and value */
-#define SCAN_SEARCH_BYTES 232 /* that a row counts for its searches */
+#define SCAN_ROW_BYTES    24  /* a row takes about so many bytes in the file, besides its key and value */
+#define SCAN_SEARCH_BYTES 232 /* the searches for one row take as long as reading so many bytes */
 #define SCAN_CACHE_KIB    1024
-#define SCAN_ROWS_WEIGHT  4 /* rows take so many times as long as the disk, for the progress */
+#define SCAN_ROWS_WEIGHT  4 /* for the progress: phase 3 takes so many times as long as phase 1 */
 
 enum phase { DISK, STRUCTURE, SYSTEM, LEASES, CURRENT, HISTORY, LEASE_INDEX, DONE };
 
@@ -51,7 +51,7 @@ struct kv_scan {
     uint64_t file_bytes, disk_bytes, row_bytes;
     bool had_checksums;
 
-    struct kv_state state; /* as of the slice, like the bounds */
+    struct kv_state state; /* read again for each slice, as are the bounds */
     struct kv_bounds bounds;
     struct kv_cursor meta, system, rows[TABLE_META];
     sqlite3_stmt *history_key, *current_of, *indexed, *index_from;
@@ -59,7 +59,7 @@ struct kv_scan {
 
 /* ---- 1. the disk ----------------------------------------------------------------------------------- */
 
-/* The node must not open a descriptor of its own for a database (trap 57). So it steps into SQLite's call. */
+/* The node must not open a descriptor of its own for a database (trap 57). So it replaces the function with which SQLite reads. */
 static _Thread_local bool bypasses_cache;
 
 static ssize_t read_from_disk(int fd, void *out, size_t size, off64_t offset)
@@ -116,7 +116,7 @@ static enum err check_count(struct kv_scan *s, const char *sql, uint64_t wanted,
     return error;
 }
 
-/* The tables that phase 3 does not read. With sqlite_schema SQLite also checks the list of free pages. */
+/* Checks the tables that phase 3 does not read. With sqlite_schema SQLite also checks the list of free pages. */
 static enum err check_small_tables(struct kv_scan *s)
 {
     static const char *const small[] = {"sqlite_schema",    "meta", "members", "removed_members",
@@ -184,7 +184,8 @@ static enum err check_structure(struct kv_scan *s, uint64_t *bytes)
 
 /* ---- 3. the rows ----------------------------------------------------------------------------------- */
 
-/* Whether a statement about a key and a number has a row. It does not check that row, which has its own turn. */
+/* Reports `missing` as damage unless the statement finds a row for this key and number. The checksum of that row is checked when
+ * the scan reaches it. */
 static enum err exists(struct kv_scan *s, sqlite3_stmt **statement, const char *sql, struct view key, uint64_t number,
                        const char *missing)
 {
@@ -270,14 +271,16 @@ static enum err check_rows(struct kv_scan *s, enum kv_table table, uint64_t *byt
     return error;
 }
 
-/* Errors as check_rows. These two searches do not filter what they find, so they return damaged entries, too. */
+/* Checks the index of leases; errors are those of check_rows. The two searches do not filter what they find, so they return
+ * damaged entries, too. */
 static enum err check_index(struct kv_scan *s, uint64_t *bytes)
 {
     struct bytes from_key = bytes_copy(view_of(s->from_key.data, s->from_key.size));
     bool row = true;
     enum err error = db_prepare_once(
         s->db,
-        "SELECT lease, key FROM current INDEXED BY current_lease WHERE lease <> 0 AND lease = ?1 AND key >= ?2 UNION ALL "
+        "SELECT lease, key FROM current INDEXED BY current_lease WHERE lease <> 0 AND lease = ?1 AND key >= ?2 "
+        "UNION ALL "
         "SELECT lease, key FROM current INDEXED BY current_lease WHERE lease <> 0 AND lease > ?1",
         &s->index_from);
     if (error == OK) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_scan.h: scans of copies and backups, for src/store. The rest is in kv_check.h. */
+/* kv_scan.h: scans of copies and backups, for src/store and src/files. The rest is in kv_check.h. */
 #ifndef HOLDFAST_STORE_KV_SCAN_H
 #define HOLDFAST_STORE_KV_SCAN_H
 

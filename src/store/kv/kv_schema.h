@@ -104,7 +104,7 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " AND name < CAST('range0' AS BLOB)"                                   \
     " ORDER BY name;"
 
-/* These need kv_rows_add_function. */
+/* The SQL function `checksum` in these texts exists only after kv_rows_add_function. */
 #define KV_HISTORY_CHECKSUM \
     "checksum(change, key, create_revision, version, lease, deleted, previous_change, jump_change, value)"
 #define KV_CURRENT_CHECKSUM "checksum(key, change, create_revision, version, lease, depth, deleted)"
@@ -118,7 +118,7 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     "UPDATE meta SET checksum = checksum(one, applied_index, applied_term, revision, compact_revision, cluster_id," \
     " cluster_time_us, compact_progress, digest, lease_count, system_count, lacks_checksums, members_checksum);"
 
-/* The marks of src/kv/times.h. They are many, so system_readable leaves them out. */
+/* A time mark says when the cluster had a revision (src/kv/times.h). There are many, so system_readable leaves them out. */
 #define KV_IS_MARK "name > CAST('time/' AS BLOB) AND name < CAST('time0' AS BLOB)"
 #define KV_MARK_MS_0_3 "CAST(value AS INTEGER)"
 #define KV_MARK_MS     "CAST(value AS INTEGER) % 10000000000000" /* stamp_time_ms */
@@ -142,7 +142,7 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     "DROP VIEW IF EXISTS system_readable;" \
     KV_SYSTEM_READABLE(" AND NOT (" KV_IS_MARK ")")
 
-/* of_keys, of_history: further conditions. */
+/* Creates kv_readable and history_readable. of_keys and of_history are further conditions on their rows. */
 #define KV_KEY_VIEWS(more_columns, of_keys, of_history) \
     "CREATE VIEW kv_readable AS" \
     " SELECT " SQL_PRINTABLE("c.key") " AS key," \
@@ -188,8 +188,9 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " AND " key " >= substr(name, 7) AND (s.value = x'' OR " key " < s.value)))"
 #define KV_NOTE ", CASE WHEN " KV_HAS_ROW("'ranges'") " THEN 'one group only; see holdfastctl sql' END AS note"
 
-/* Only group 0 knows the times of a lease, and its row lease/ID says that other groups may have keys (src/kv/group/group_lease.h).
- * A row only for the note would count as a key. So `status` has the note, too, for a group without keys. */
+/* The views of format 5, which show only the keys that the group serves. Only group 0 knows the times of a lease, and its row
+ * lease/ID says that other groups may have keys (src/kv/group/group_lease.h). The column `note` warns that the file has only a
+ * part of the keys. `status` has that column too, because a group without keys has no row in kv_readable. */
 #define KV_VIEWS_OF_A_GROUP \
     "DROP VIEW IF EXISTS status;" \
     KV_STATUS(KV_NOTE) \
@@ -210,18 +211,20 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " WHERE has_times OR key_count > 0" \
     " ORDER BY deadline_us;"
 
-/* The checksum covers the whole value. With legacy_alter_table, other views go on to read `history`. */
+/* Splits `history` into two tables and a view. The checksum covers the whole value, with its tail. Because of
+ * legacy_alter_table, other views go on to read `history`. */
 #define KV_TAILS \
     "PRAGMA legacy_alter_table=ON; ALTER TABLE history RENAME TO history_rows;" \
     "ALTER TABLE history_rows ADD COLUMN has_tail INTEGER DEFAULT 0;" \
     "CREATE TABLE history_tails(change INTEGER PRIMARY KEY, tail BLOB NOT NULL);" \
     "CREATE VIEW history AS" \
     " SELECT change, key, create_revision, version, lease, deleted, previous_change, jump_change," \
-    " CASE WHEN has_tail THEN CAST(value || (SELECT tail FROM history_tails WHERE change = h.change) AS BLOB) ELSE value END AS value," \
+    " CASE WHEN has_tail THEN CAST(value || (SELECT tail FROM history_tails WHERE change = h.change) AS BLOB)" \
+    " ELSE value END AS value," \
     " checksum" \
     " FROM history_rows h;"
 
-/* A row p for each permission of each role s, and one for a role without any. */
+/* A FROM clause with a row p for each permission of each role s, and one row for a role without permissions. */
 #define KV_FROM_PERMISSIONS \
     " FROM (SELECT substr(name, 11) AS role, value FROM system" \
     "  WHERE substr(name, 1, 10) = CAST('auth/role/' AS BLOB)" \

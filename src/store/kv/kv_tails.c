@@ -13,7 +13,7 @@
 #endif
 #define TAIL_BYTES_MAX (PAGE_BYTES / 3 - 20) /* longer tails would leave gaps in their own pages */
 
-/* From SQLite's file format, for a leaf of a table. */
+/* These numbers are from SQLite's file format, for a leaf page of a table. */
 #define LEAF_BYTES      (PAGE_BYTES - 8)
 #define LOCAL_BYTES_MAX (PAGE_BYTES - 35)
 #define LOCAL_BYTES_MIN ((PAGE_BYTES - 12) * 32 / 255 - 23)

@@ -43,7 +43,7 @@ struct kv_writer {
     struct kv_compact compact;
     struct kv_backfill backfill;
     struct kv_meta_row meta;
-    struct kv_cursor meta_reads; /* after an upgrade, which adds columns */
+    struct kv_cursor meta_reads; /* reads `meta` again after an upgrade, which adds columns */
     struct kv_inserter history, current, leases, system;
     const struct kv_batch *batch; /* that is being written */
     sqlite3_stmt *members_clear, *member_insert;
@@ -306,7 +306,7 @@ static enum err write_draining(struct kv_writer *w, size_t position)
     return error;
 }
 
-/* The columns of format 5. */
+/* Writes the columns that format 5 has added to `members` and `wish`. */
 static enum err write_zones(struct kv_writer *w, const struct configuration *c)
 {
     enum err error = db_prepare_once(&w->db, "UPDATE wish SET remove_after_s = ?1", &w->removal_write);
@@ -386,7 +386,7 @@ static enum err write_members(struct kv_writer *w, const struct configuration *c
     return c->feature_level >= FEATURE_LEVEL_0_3 ? write_zones(w, c) : OK;
 }
 
-/* Runs a deletion of one row, and then writes the new row unless `cells` is NULL. *count follows. */
+/* Runs a deletion of one row, and then writes the new row unless `cells` is NULL. Keeps *count equal to the number of rows. */
 static enum err replace_counted(struct kv_inserter *in, sqlite3_stmt *deletion, const union kv_cell *cells,
                                 uint64_t *count)
 {

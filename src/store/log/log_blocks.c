@@ -9,7 +9,7 @@
 #define SELECT_BLOCKS "SELECT slot, number, next_slot, first_at, checksum, data FROM log_blocks"
 enum block_column { BLOCK_SLOT, BLOCK_NUMBER, BLOCK_NEXT_SLOT, BLOCK_FIRST_AT, BLOCK_CHECKSUM, BLOCK_DATA };
 
-#define BLOCKS_MAX (UINT64_C(1) << 28) /* from the start to the end: a terabyte */
+#define BLOCKS_MAX (UINT64_C(1) << 28) /* between the start and the end of the queue: a terabyte */
 
 /* The number of blocks that have bytes before this position. */
 static uint64_t blocks_before(uint64_t position)
@@ -84,7 +84,7 @@ void log_blocks_check(const struct log_blocks *b)
 
 /* ---- rows ------------------------------------------------------------------------------------------ */
 
-/* With a sign, because SQLite then stores it in four bytes. */
+/* The checksum is a signed number, because SQLite then stores it in four bytes. */
 static int32_t checksum_of(const struct log_block *block)
 {
     const uint64_t words[] = {htole64(block->number), htole64(block->next_slot), htole64(block->first_at),
@@ -304,7 +304,7 @@ void log_blocks_committed(struct log_blocks *b)
     ASSERT(!b->db->in_transaction);
     size_t freed = b->start_to_come / LOG_BLOCK_BYTES - b->start / LOG_BLOCK_BYTES;
     ASSERT(freed <= b->slot_count);
-    for (size_t i = freed; i-- > 0;) { /* so they are used in the same order again */
+    for (size_t i = freed; i-- > 0;) { /* in this order, the slots are used again in their old order */
         free_slot(b, b->slots[i]);
     }
     if (freed > 0) {

@@ -27,8 +27,8 @@
 
 struct log_block {
     uint64_t number;
-    uint64_t next_slot; /* of the following block, if a record goes on there; only the view `log` uses it */
-    uint64_t first_at;  /* of the first header; LOG_BLOCK_BYTES: there is none */
+    uint64_t next_slot; /* the slot of the following block, if a record goes on there; only the view `log` uses it */
+    uint64_t first_at;  /* the offset of the first header; LOG_BLOCK_BYTES: there is none */
     uint8_t data[LOG_BLOCK_BYTES];
 };
 
@@ -42,7 +42,7 @@ struct log_blocks {
     size_t free_count, free_capacity;
     uint64_t greatest_slot;
     struct log_block tail;
-    bool tail_changed;      /* since it was written */
+    bool tail_changed;      /* the tail has bytes that its row does not have yet */
     bool found_damage;      /* log_blocks_load has met a damaged row */
     uint64_t committed_end; /* `end` as of the last commit */
     uint64_t start_to_come; /* `start` after the next commit */
@@ -50,7 +50,7 @@ struct log_blocks {
 };
 
 /* Finds the blocks in the file. If the connection is in a write transaction, damaged rows are deleted.
- * ERR_CORRUPT: the table is broken, or outside such a transaction log_start is damaged. */
+ * ERR_CORRUPT: log_blocks is broken, or log_start is damaged and the connection is in no write transaction. */
 MUST_USE enum err log_blocks_load(struct log_blocks *b);
 void log_blocks_free(struct log_blocks *b);
 /* Asserts the invariants that need no read of the file. Its time grows with the number of slots. */
@@ -63,13 +63,13 @@ bool log_blocks_has(const struct log_blocks *b, uint64_t from, uint64_t to);
 
 /* ---- in a transaction ------------------------------------------------------------------------------ */
 
-/* Appends a record. *position: of its header. */
+/* Appends a record. *position becomes the position of its header. */
 MUST_USE enum err log_blocks_append(struct log_blocks *b, struct view header, struct view data, uint64_t *position);
 /* Writes a block that the caller has just read and changed. A rollback needs no log_blocks_undo for this. */
 MUST_USE enum err log_blocks_rewrite(struct log_blocks *b, const struct log_block *block);
 /* The bytes before this position do not count any more. */
 MUST_USE enum err log_blocks_set_start(struct log_blocks *b, uint64_t position);
-/* Call it before COMMIT. */
+/* Writes the tail if it has changed. Call it before COMMIT. */
 MUST_USE enum err log_blocks_flush(struct log_blocks *b);
 /* Call one of these after the transaction. */
 void log_blocks_committed(struct log_blocks *b);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* log_check.c: log_db_check of log_db.h. */
+/* log_check.c: checks a raft.db and all its entries without writing to it (log_db_check in log_db.h). */
 #include "log_schema.h"
 #include "log_state.h"
 #include "log_verify.h"

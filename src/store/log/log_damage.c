@@ -18,7 +18,7 @@
 #define COPY_PIECE_BYTES 65536
 #define REBUILT_NAME     "raft-rebuilt.db"
 
-/* ERR_DISK_FULL: the disk has no room for twice that size. Besides a copy, the repair needs room. */
+/* ERR_DISK_FULL: the disk has no room for twice file_bytes. The copy takes one half, and the repair may need the other. */
 static enum err check_room(const char *data_dir, uint64_t file_bytes)
 {
     uint64_t free_bytes = 0;
@@ -31,7 +31,7 @@ static enum err check_room(const char *data_dir, uint64_t file_bytes)
 
 /* ---- a copy before a repair ------------------------------------------------------------------------ */
 
-/* Reads through SQLite's own descriptor (trap 57). */
+/* Copies the database or its WAL, as the SQLITE_FCNTL_ code `pointer` says. It reads through SQLite's own descriptor (trap 57). */
 static enum err copy_file(struct db *db, int pointer, const char *to_path, const char *data_dir)
 {
     sqlite3_file *from = NULL;
@@ -161,7 +161,8 @@ static bool has_room_for_copy(struct db *db, const char *data_dir)
     return check_room(data_dir, (uint64_t)(pages * page_bytes)) == OK;
 }
 
-/* ERR_CORRUPT: a copy would not help. It would also hide a spoiled WAL from the next start. */
+/* Copies all rows into a new file, if only the structure is damaged. ERR_CORRUPT: a copy would not help, or it would hide a
+ * spoiled WAL from the next start. */
 static enum err copy_rows(const char *data_dir, const char *path, const char *to_path)
 {
     struct db db = {0};
@@ -179,7 +180,7 @@ static enum err copy_rows(const char *data_dir, const char *path, const char *to
         error = broken && !scan.damaged ? db_execute(&db, vacuum) : ERR_CORRUPT;
     }
     if (error == ERR_DISK_FULL && has_room_for_copy(&db, data_dir)) {
-        error = ERR_CORRUPT; /* SQLite also says "full" of some cells that are no rows */
+        error = ERR_CORRUPT; /* SQLite also reports a full disk for some damaged cells */
     }
     db_close(&db);
     sqlite3_free(vacuum);
@@ -198,7 +199,7 @@ static enum err sync_file(const char *path)
     return error;
 }
 
-/* The damage that the last run has met is found and gone. */
+/* Removes the note of the last run that it has met damage, because the new file is free of that damage. */
 static enum err clear_damage_note(const char *data_dir)
 {
     struct raft_mark *mark = NULL;
@@ -240,7 +241,7 @@ static enum err make_sound_copy(const char *data_dir, const char *path, const ch
     return sound ? OK : ERR_CORRUPT;
 }
 
-/* After a crash between the two renames, raft.db is lost. */
+/* Replaces raft.db by the rebuilt file. After a crash between the two renames, the next start finds raft.db lost. */
 static enum err put_in_place(const char *data_dir, const char *path, const char *rebuilt)
 {
     enum err error = clear_damage_note(data_dir);

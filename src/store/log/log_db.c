@@ -315,7 +315,7 @@ enum err log_db_set_cluster_id(struct log_db *db, uint64_t cluster_id)
     return log_db_note(db, error);
 }
 
-/* *rows: how many of the entries were rows. */
+/* *rows becomes the number of trimmed entries that were rows, and not records in blocks. */
 static enum err trim(struct log_db *db, struct log_group *g, uint64_t through, uint64_t *rows)
 {
     enum err error = term_at(db, g, through, &g->trimmed_term);

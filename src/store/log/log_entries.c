@@ -13,7 +13,7 @@
 #define SPARSE_BYTES       (256 << 10)
 #define UNNEEDED_BYTES_MAX (16 << 20)
 #define RUNS_MAX           (120 << 10)
-#define MOVED_BYTES_MAX    (256 << 10) /* become rows in one commit, besides twice the bytes that it appends */
+#define MOVED_BYTES_MAX    (256 << 10) /* one commit makes rows of so much, plus twice what it appends */
 #else                                  /* the simulator: short logs */
 #define SPARSE_PARTS       4
 #define SPARSE_BYTES       (8 << 10)
@@ -66,7 +66,7 @@ static enum err prepare(struct log_entries *l, sqlite3_stmt **s, const char *bef
 static enum err insert_row(struct log_entries *l, const struct log_record *r)
 {
     sqlite3_stmt **s = &l->rows[has_blocks(l)].insert;
-    /* A damaged file may have an entry twice until its group is recovered. As there, the first one counts. */
+    /* A damaged file may have an entry twice until its group is recovered. As in log_recover.c, the first one counts. */
     enum err error =
         prepare(l, s, has_blocks(l) ? "INSERT OR IGNORE INTO" : "INSERT INTO", "VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?)");
     if (error != OK) {
@@ -183,7 +183,8 @@ static void add_to_runs(struct log_entries *l, uint64_t id, uint64_t position, u
     set_needed(l, run, true);
 }
 
-/* Sets *id to that of the newest trimmed entry of the run's group, unless it belongs to this group already. Begin with UINT64_MAX. */
+/* Sets *id to the id of the newest trimmed entry of the run's group. *id also serves as a cache: if it belongs to this group
+ * already, nothing is read. Set it to UINT64_MAX before the first call. */
 static enum err find_trimmed(struct log_entries *l, const struct log_run *run, uint64_t *id)
 {
     uint32_t group = log_row_group(run->greatest_id);
@@ -409,7 +410,7 @@ static enum err move_to_rows(struct log_entries *l, struct walk *w, const struct
     return error;
 }
 
-/* *count: the runs that have left. */
+/* Moves the start of the queue behind the runs that should leave it. *count becomes their number. */
 static enum err shrink(struct log_entries *l, size_t *count)
 {
     struct log_blocks *b = &l->blocks;
@@ -456,7 +457,8 @@ enum err log_entries_commit(struct log_entries *l)
     return OK;
 }
 
-/* The last run may stay too long. A walk over it ends at the zeros behind its last record. */
+/* The last run may still cover records of the undone transaction. That is harmless: a walk over it ends at the zeros behind
+ * its last committed record. */
 void log_entries_undo(struct log_entries *l)
 {
     uint64_t end = l->blocks.committed_end;

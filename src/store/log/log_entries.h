@@ -50,7 +50,8 @@ void log_entries_free(struct log_entries *l);
  * transaction. */
 void log_entries_check(const struct log_entries *l);
 
-/* Gets each entry, borrowed. position: where the record ends, and 0 for a row. sound: the checksum is right. False: stop. */
+/* Is called with each entry, which it borrows. `position` is where the record ends, and 0 for a row. `sound` says that the
+ * checksum is right. Returning false ends the reading. */
 typedef bool log_entry_visit(void *context, const struct entry *e, uint64_t position, bool sound);
 /* Visits the entries of a group from this index on, which must not be trimmed. In a damaged file they may have gaps or come twice. */
 MUST_USE enum err log_entries_read(struct log_entries *l, uint32_t group, uint64_t from, log_entry_visit *visit,

@@ -71,8 +71,8 @@ enum err log_mark_start(struct log_db *db)
 }
 
 /*
- * Boot numbers must not fall, or the other nodes take this node for a copy. A mark of an earlier version has no boot
- * number. A start seldom passes without a persist, so the number of persists takes its place.
+ * The boot number of this start. Boot numbers must not fall, or the other nodes take this node for a copy. A mark of an
+ * earlier version has no boot number. Nearly every start has a persist, so the number of persists then takes its place.
  */
 static uint64_t next_boot(const struct raft_mark_start *start, uint64_t member_id, const struct raft_mark_slot *slot)
 {

@@ -92,7 +92,7 @@ static enum err identity_create(struct log_db *db, uint64_t seed)
     return db_run(&db->db, insert);
 }
 
-/* Reads the node row into the identity and compares the names. *there: the file has such a row. */
+/* Reads the row of `node` into the identity, and compares its names with the configured ones. *there: the file has that row. */
 static enum err identity_read(struct log_db *db, const struct raft_mark_seal *seal, bool *there,
                               struct problem *problem)
 {
@@ -171,8 +171,8 @@ static enum err take_greater_boot(struct log_db *db)
 }
 
 /*
- * A new raft.db has drawn an id, but the node may still find in kv.db that it is the member of the mark. That member's
- * starts are kept until then (log_identity_restore). The node's own starts always count, also before it has a cluster.
+ * Records this start in the mark, with one exception. A new raft.db has drawn an id, but the node may still find in kv.db
+ * that it is the member of the mark. The mark keeps that member's start until then (log_identity_restore).
  */
 static enum err note_start(struct log_db *db)
 {
@@ -197,7 +197,8 @@ static enum err write_boot(struct log_db *db)
     return error;
 }
 
-/* The damage found here counts for every group. Later findings can only add to it. */
+/* Takes the vote from every group, because the damage was found before any group was read. A group that is known to have lost
+ * entries stays so. */
 static enum err write_doubt(struct log_db *db)
 {
     sqlite3_stmt *update = NULL;

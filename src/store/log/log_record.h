@@ -18,7 +18,7 @@
 #define LOG_RECORD_VALID  '+'
 #define LOG_RECORD_ERASED '-'
 
-/* A row has the data in place of its size. */
+/* The fields of a header. A row of the table has the same columns, with the data in place of its size. */
 enum log_field {
     LOG_FIELD_ID,
     LOG_FIELD_TERM,
@@ -45,7 +45,7 @@ bool log_record_entry(const struct log_record *r, struct entry *out);
 
 /* Returns the header, which lies at the end of `room`. */
 struct view log_record_write_header(const struct log_record *r, uint8_t room[LOG_HEADER_BYTES_MAX]);
-/* Sets all but the data, and returns the size of the header; 0: the bytes do not begin with one. */
+/* Reads all fields except the data. Returns the size of the header, or 0 if the bytes do not begin with one. */
 size_t log_record_read_header(struct view bytes, struct log_record *out);
 
 #endif

@@ -34,7 +34,7 @@
 struct recovery {
     struct log_db *db;
     const struct kv_meta *kv;
-    struct kv_meta *stand_in; /* for a damaged table; `kv` points to it */
+    struct kv_meta *stand_in; /* replaces the kv_meta of a damaged table; `kv` then points to it */
     struct log_group group;
     bool known;          /* the file has a hard_state row for the group */
     bool led_by_another; /* another member was the leader when the row was written */
@@ -43,7 +43,7 @@ struct recovery {
     uint64_t expected_index; /* the log ended at this index or later */
     bool differs;            /* two sources contradict each other about the same entries */
     size_t finding_count;
-    bool spoiled; /* the file itself is wrong, and not only kv.db or the run before */
+    bool spoiled; /* raft.db itself is wrong, so a copy is kept before the repair */
     bool damaged;
     char damage_text[DAMAGE_TEXT_MAX];
 
@@ -51,7 +51,7 @@ struct recovery {
     struct raft_term_run *runs;
     size_t run_count, run_capacity;
     uint64_t last_index, last_term;
-    uint64_t last_position;     /* as of log_entry_visit */
+    uint64_t last_position;     /* where the last entry ends, as log_entry_visit gets it */
     uint64_t bad_index;         /* the first entry that cannot be used; 0: none */
     struct bytes configuration; /* data of the newest CONFIG entry */
     uint64_t configuration_index;
@@ -327,7 +327,8 @@ static enum err repair(struct recovery *r)
     return error;
 }
 
-/* Groups other than 0 begin and end while the node runs. After a full disk the caller repeats the step. */
+/* Like log_db_note, except that a full disk is not final for a data group. Such groups begin and end while the node runs, and
+ * the caller repeats the step. */
 static enum err note_step(struct log_db *db, uint32_t group, enum err error)
 {
     return error == ERR_DISK_FULL && group != 0 ? error : log_db_note(db, error);
@@ -478,8 +479,8 @@ static void fill(struct recovery *r, struct log_recovered *out)
     out->observed_commit_index = g->commit_index;
 }
 
-/* The KV table ends before the log begins. If there are other members, the node gets both from them. Without them, the
- * log is kept until the operator puts the right table back. */
+/* *apart: the KV table ends before the log begins. If there are other members, the node gets table and log from them.
+ * Otherwise this is an error, and the log is kept until the operator puts the right table back. */
 static enum err compare_table(struct recovery *r, bool *apart)
 {
     const struct log_group *g = &r->group;
@@ -532,7 +533,8 @@ static enum err read_all(struct recovery *r)
     if (restored) {
         damage(r, "raft.db is gone or empty");
     }
-    if (begun_behind_table) { /* holdfast 0.1 did so where raft.db was gone, and ended at each start */
+    /* holdfast 0.1 wrote such a log after it had lost raft.db, and then failed at each start. */
+    if (begun_behind_table) {
         damage(r, "the log is of term %" PRIu64 ", the node of term %" PRIu64, g->last_log_term, g->current_term);
     }
     if (r->db->damage_text[0] != '\0' && !was_begun(r)) {

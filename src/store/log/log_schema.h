@@ -58,7 +58,7 @@ static inline uint64_t log_row_index(uint64_t id)
     "  WHEN 2 THEN 'configuration'" \
     "  ELSE 'type ' || type END"
 
-/* names: of operations beyond the first nine. */
+/* The name of the operation of an entry. `names` has the cases for operations beyond the first nine. */
 #define LOG_OP_NAME(names) \
     " CASE WHEN type <> 1 THEN '' ELSE CASE op" \
     "  WHEN 1 THEN 'put'" \
@@ -95,7 +95,7 @@ static inline uint64_t log_row_index(uint64_t id)
 /* An entry with operation 10 or 41 contains another command after its header of 20 bytes; op and key_size are those of that command. */
 #define LOG_KEY_AT "CASE substr(data, 2, 1) WHEN x'0a' THEN 41 WHEN x'29' THEN 41 ELSE 21 END"
 
-/* key_at: where the key of a command begins. */
+/* The columns of log_readable after group_id and idx. key_at is the expression for where the key of a command begins. */
 #define LOG_READABLE_COLUMNS(key_at, size, names) \
     " term," \
     LOG_TYPE_NAME " AS type," \
@@ -108,7 +108,7 @@ static inline uint64_t log_row_index(uint64_t id)
 #define LOG_READABLE(key_at, names) \
     "CREATE VIEW log_readable AS SELECT group_id, idx," LOG_READABLE_COLUMNS(key_at, "length(data)", names) " FROM log;"
 
-/* no_vote: further cases of may_not_vote. */
+/* no_vote has further cases for the column may_vote. */
 #define LOG_STATUS(no_vote) \
     "CREATE VIEW status AS" \
     " SELECT h.group_id," \
@@ -132,7 +132,8 @@ static inline uint64_t log_row_index(uint64_t id)
     " CROSS JOIN node n" \
     " LEFT JOIN groups g USING(group_id);"
 
-#define LOG_STATUS_0_3 LOG_STATUS(" WHEN h.group_id <> 0 AND h.last_log_index = 0 THEN 'no: this node has no log of the group'")
+#define LOG_STATUS_0_3 \
+    LOG_STATUS(" WHEN h.group_id <> 0 AND h.last_log_index = 0 THEN 'no: this node has no log of the group'")
 
 #define LOG_READABLE_VIEW LOG_READABLE("21", "")
 
@@ -142,7 +143,7 @@ static inline uint64_t log_row_index(uint64_t id)
 /* From format 3 to 4, with feature level 2. */
 #define LOG_UPGRADE_3 "DROP VIEW log_readable; " LOG_READABLE(LOG_KEY_AT, LOG_NAMES_0_2)
 
-/* inverted is ~position, and shows damage. */
+/* The column `inverted` is ~position, so that damage shows. */
 #define LOG_START_ROW "INSERT INTO log_start VALUES(0, ~0);"
 #define LOG_TABLE_BLOCKS \
     "CREATE TABLE log_blocks(" \
@@ -157,7 +158,8 @@ static inline uint64_t log_row_index(uint64_t id)
 /* The header at this place of the block b, as text; empty if there is none. */
 #define LOG_HEADER_AT(at) "CAST(substr(b.data, " at " + 1, instr(substr(b.data, " at " + 1, 192), x'5d')) AS TEXT)"
 
-/* The column `header` from its nth number on, and that number. With trusted_schema=OFF, a view cannot use the JSON functions. */
+/* LOG_FROM_n is the column `header` from its nth number on, and LOG_FIELD(n) is that number. JSON functions would be shorter,
+ * but with trusted_schema=OFF a view cannot use them. */
 #define LOG_SKIP(text) "substr(ltrim(" text ", '-0123456789'), 2)"
 #define LOG_FROM_0 "substr(header, 3)"
 #define LOG_FROM_1 LOG_SKIP(LOG_FROM_0)
@@ -181,17 +183,19 @@ static inline uint64_t log_row_index(uint64_t id)
     "  FROM headers JOIN log_blocks b USING(slot) WHERE header <> ''" \
     "  ORDER BY 2 DESC LIMIT " #count ")"
 
-/* Rule 1 of log_entries.h, for a row of `headers`. */
+/* Whether a row of `headers` is an entry of the log, by invariant 1 of log_entries.h. */
 #define LOG_IS_ENTRY \
     "header GLOB '+*' AND number * 4032 + at >= (SELECT position FROM log_start)" \
-    " AND " LOG_FIELD(0) " & 281474976710655 > (SELECT trimmed_index FROM hard_state WHERE group_id = " LOG_FIELD(0) " >> 48)"
+    " AND " LOG_FIELD(0) " & 281474976710655" \
+    " > (SELECT trimmed_index FROM hard_state WHERE group_id = " LOG_FIELD(0) " >> 48)"
 
 /* The data of the record e, which has the columns slot, at and size. `parts` follows it through its blocks. */
 #define LOG_DATA \
     "CASE WHEN at + size <= 4032 THEN (SELECT substr(data, e.at + 1, e.size) FROM log_blocks WHERE slot = e.slot)" \
     " ELSE (WITH RECURSIVE parts(slot, at, rest) AS (SELECT e.slot, e.at, e.size" \
     "  UNION ALL SELECT next_slot, 0, at + rest - 4032 FROM parts JOIN log_blocks USING(slot) WHERE at + rest > 4032)" \
-    "  SELECT CAST(group_concat(substr(data, at + 1, rest), '') AS BLOB) FROM parts CROSS JOIN log_blocks USING(slot)) END"
+    "  SELECT CAST(group_concat(substr(data, at + 1, rest), '') AS BLOB)" \
+    " FROM parts CROSS JOIN log_blocks USING(slot)) END"
 
 #define LOG_OF_ROW_OR(name, of_record) \
     " CASE WHEN slot IS NULL THEN (SELECT " name " FROM log_rows WHERE id = e.id) ELSE " of_record " END AS " name
@@ -203,7 +207,8 @@ static inline uint64_t log_row_index(uint64_t id)
     "  SELECT " LOG_FIELD(0) ", header, " LOG_FIELD(8) ", slot, at + length(header) FROM headers WHERE " LOG_IS_ENTRY \
     "  UNION ALL SELECT id, NULL, NULL, NULL, NULL FROM log_rows" \
     "  ORDER BY 1 LIMIT -1)" \
-    " SELECT CAST(id AS INTEGER) AS id, CAST(id >> 48 AS INTEGER) AS group_id, CAST(id & 281474976710655 AS INTEGER) AS idx," \
+    " SELECT CAST(id AS INTEGER) AS id, CAST(id >> 48 AS INTEGER) AS group_id," \
+    " CAST(id & 281474976710655 AS INTEGER) AS idx," \
     LOG_OF_ROW_OR("term", LOG_FIELD(1)) "," \
     LOG_OF_ROW_OR("type", LOG_FIELD(2)) "," \
     LOG_OF_ROW_OR("origin", LOG_FIELD(3)) "," \
@@ -214,15 +219,16 @@ static inline uint64_t log_row_index(uint64_t id)
     LOG_OF_ROW_OR("data", LOG_DATA) \
     " FROM entries e;"
 
-/* The block seems to have a header of another group than the one with the longest log. Above group 0, the ids of a group begin with
- * the same digits for a long time. A wrong guess only costs time. */
+/* A condition: the block seems to have a header of another group than the one with the longest log. It compares digits: above
+ * group 0, the ids of a group begin with the same digits for a long time. A wrong guess only costs time. */
 #define LOG_HAS_QUIET_GROUP \
     " AND instr(replace(data, (SELECT '+[' || substr((group_id << 48) + last_log_index, 1, 7) FROM hard_state" \
     "  ORDER BY last_log_index - trimmed_index DESC LIMIT 1), ''), '+[')"
 
-/* The entry is among the last ones of its group. */
+/* A condition: the entry is among the last 200 of its group. */
 #define LOG_ENDS_GROUP \
-    " AND " LOG_FIELD(0) " & 281474976710655 > (SELECT last_log_index - 200 FROM hard_state WHERE group_id = " LOG_FIELD(0) " >> 48)"
+    " AND " LOG_FIELD(0) " & 281474976710655" \
+    " > (SELECT last_log_index - 200 FROM hard_state WHERE group_id = " LOG_FIELD(0) " >> 48)"
 
 /* The entries among the newest `count` headers, as log_readable shows them. Their data is read only up to the end of the key.
  * of_block, of_entry: further conditions. */
@@ -250,7 +256,8 @@ static inline uint64_t log_row_index(uint64_t id)
 #define LOG_READABLE_OF_BLOCKS(names) \
     "CREATE VIEW log_readable AS WITH RECURSIVE" \
     " newest AS " LOG_PART(200, "", "", names) "," \
-    " in_rows AS (SELECT id," LOG_READABLE_COLUMNS(LOG_KEY_AT, "length(data)", names) " FROM log_rows LIMIT -1 OFFSET 0)," \
+    " in_rows AS (SELECT id," LOG_READABLE_COLUMNS(LOG_KEY_AT, "length(data)", names) \
+    " FROM log_rows LIMIT -1 OFFSET 0)," \
     " newer AS " LOG_PART(2000, "", "", names) "," \
     " quiet AS " LOG_PART(-1, LOG_HAS_QUIET_GROUP, LOG_ENDS_GROUP, names) "," \
     " in_blocks AS " LOG_PART(-1, "", "", names) "," \
@@ -326,7 +333,8 @@ static inline uint64_t log_row_index(uint64_t id)
     " crc INTEGER NOT NULL," \
     " data BLOB NOT NULL);"
 
-#define LOG_SCHEMA LOG_TABLE_NODE LOG_TABLE_GROUPS LOG_TABLE_HARD_STATE LOG_TABLE_ROWS("log") LOG_READABLE_VIEW LOG_STATUS("")
+#define LOG_SCHEMA \
+    LOG_TABLE_NODE LOG_TABLE_GROUPS LOG_TABLE_HARD_STATE LOG_TABLE_ROWS("log") LOG_READABLE_VIEW LOG_STATUS("")
 
 /* clang-format on */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * log_state.h: shared by log_db.c, log_open.c and log_recover.c: the open raft.db, its mark, and the state of each
+ * log_state.h: shared by the files that implement log_db.h: the open raft.db, its mark, and the state of each
  * group as of the newest transaction.
  *
  * Invariants
@@ -78,7 +78,7 @@ enum log_doubt {
  * takes the node's identity from the table and the mark.
  *
  * mark_is_newest  nothing has been written to the mark since raft.db was lost, so it has the newest vote
- * found           set to whether it did
+ * found           becomes true if the identity was taken from the table
  *
  * ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL
  */
@@ -90,24 +90,26 @@ MUST_USE enum err log_identity_restore(struct log_db *db, uint32_t group, const 
  * were removed. ERR_CORRUPT: the cluster id of a file without a seal is damaged.
  */
 MUST_USE enum err log_identity_check_table(struct log_db *db, uint32_t group, const struct kv_meta *kv);
-/* Never 0. */
+/* A random member id, which is never 0. */
 uint64_t log_draw_member_id(uint64_t seed);
 /* Records the start in the mark, without a sync. */
 MUST_USE enum err log_mark_start(struct log_db *db);
 
-/* Call it before a transaction that changes the identity. Errors as raft_mark_write_seal. */
+/* Removes the seal from the mark (raft_mark.h). Call it before a transaction that changes the identity. Errors as
+ * raft_mark_write_seal. */
 MUST_USE enum err log_unseal(struct log_db *db);
-/* Call it when the file has `identity`, and no check has found it wrong. */
+/* Writes the seal of `identity` into the mark. Call it when the file has that identity, and no check has found it wrong. */
 MUST_USE enum err log_seal(struct log_db *db);
 
-/* Errors as db_open. */
+/* Opens a raft.db for reading. Errors as db_open. */
 MUST_USE enum err log_open_read_only(struct db *db, const char *path, struct problem *problem);
 /* log_db_check for a file of another name. */
 MUST_USE enum err log_check_file(const char *data_dir, const char *name, struct problem *problem);
 /* Call it before a repair commits. Copies the file to LOG_KEPT_NAME, once in a run. A failure is only logged. */
 void log_keep_copy(struct log_db *db);
 
-/* Returns the error unchanged. Records a write or sync error in the mark, for the next start (trap 20). */
+/* Returns the error unchanged, after acting on it. A full disk undoes the open group commit. Other errors except ERR_BUSY_FILE
+ * make the handle fail, and one of a write or sync is recorded in the mark for the next start (trap 20). */
 enum err log_db_note(struct log_db *db, enum err error);
 
 #endif

@@ -22,7 +22,7 @@ MUST_USE enum err log_verify(struct db *db, const struct raft_mark_seal *seal);
 MUST_USE enum err log_renew_views(struct db *db);
 
 struct raft_mark_seal log_seal_of(const struct node_identity *identity);
-/* As `names` of a seal. */
+/* The checksum of both names, for the field `names` of a seal. */
 uint64_t log_seal_names(const char *cluster, const char *node);
 
 #endif

@@ -369,7 +369,7 @@ enum err raft_mark_write_start(struct raft_mark *mark, const struct raft_mark_st
     return sector_write(mark, 0, sector);
 }
 
-/* The sector that has the starts from this place on. */
+/* The sector that has the starts of the members from the index `first` on. */
 static uint64_t members_sector(size_t first)
 {
     return first == 0 ? 0 : MARK_FIRST_GROUP + 2 * (uint64_t)RAFT_MARK_GROUPS_MAX + first / MARK_SECTOR_MEMBERS - 1;

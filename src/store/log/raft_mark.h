@@ -13,7 +13,7 @@
  *                     members
  *   sector 1          a note that tells the next start to treat the log as damaged; then the seal
  *   sector 2 + 2g     first slot of group g
- *   sector 3 + 2g     second slot. The two slots are written in turn, so one of them is always intact
+ *   sector 3 + 2g     second slot. Writes alternate between the two slots, so one of them is always intact
  *   after all groups  the starts of members beyond the first 16. Only a node that has met so many writes them
  * Each used sector has a checksum. The slots also carry the member id: a mark of another member id is ignored.
  *
@@ -52,14 +52,14 @@ enum raft_mark_note {
 };
 
 /*
- * What raft.db has without a checksum. The seal is removed before the identity changes, and written again afterwards. Versions up to
- * 0.3 clear its sector at each start, so it does not outlast their changes either.
+ * The seal is a copy of the values that raft.db keeps without a checksum, so that their damage shows. It is removed before the
+ * identity changes, and written again afterwards. Versions up to 0.3 clear its sector at each start, so they leave no stale seal.
  */
 struct raft_mark_seal {
     uint64_t member_id; /* 0: there is no seal */
     uint64_t cluster_id;
     uint64_t names;         /* a checksum of the names of cluster and node */
-    uint64_t newest_format; /* that the program knew */
+    uint64_t newest_format; /* the newest format of raft.db that the writing program knew */
 };
 
 /* The newest start of this data directory. member_id 0: none is recorded. */
@@ -92,24 +92,24 @@ MUST_USE enum err raft_mark_store(struct raft_mark *mark, uint64_t member_id, ui
 /* fdatasync, if anything was written since the last one. ERR_IO */
 MUST_USE enum err raft_mark_sync(struct raft_mark *mark);
 
-/* ERR_IO */
+/* Reads the note of the last run. ERR_IO */
 MUST_USE enum err raft_mark_read_note(struct raft_mark *mark, enum raft_mark_note *note);
 /* Writes or clears the note, with a sync. Writing may fail, because the disk may be gone. */
 MUST_USE enum err raft_mark_write_note(struct raft_mark *mark, enum raft_mark_note note);
 
 /* Opens the mark only for this call, and only for reading. Without a mark there is no seal. ERR_IO */
 MUST_USE enum err raft_mark_read_seal(const char *data_dir, struct raft_mark_seal *out);
-/* With a sync, unless the mark has this seal already. ERR_IO, ERR_DISK_FULL */
+/* Writes the seal with a sync, unless the mark has it already. ERR_IO, ERR_DISK_FULL */
 MUST_USE enum err raft_mark_write_seal(struct raft_mark *mark, const struct raft_mark_seal *seal);
 
-/* ERR_IO */
+/* Reads the newest start of this node. ERR_IO */
 MUST_USE enum err raft_mark_read_start(struct raft_mark *mark, struct raft_mark_start *out);
-/* Without a sync. ERR_IO, ERR_DISK_FULL */
+/* Writes that start, without a sync. ERR_IO, ERR_DISK_FULL */
 MUST_USE enum err raft_mark_write_start(struct raft_mark *mark, const struct raft_mark_start *start);
 
-/* The newest starts of the other members. ERR_IO */
+/* Reads the newest starts of the other members. ERR_IO */
 MUST_USE enum err raft_mark_read_members(struct raft_mark *mark, struct member_starts *out);
-/* Without a sync. ERR_IO, ERR_DISK_FULL */
+/* Writes those starts, without a sync. ERR_IO, ERR_DISK_FULL */
 MUST_USE enum err raft_mark_write_members(struct raft_mark *mark, const struct member_starts *starts);
 
 #endif
