@@ -55,6 +55,11 @@ $(OUT)/$(1)/all: $(addprefix $(OUT)/,$(addsuffix .o,$(call tests_in,$(1)))) $(if
 endef
 $(foreach folder,$(TEST_FOLDERS),$(eval $(call test_folder_rule,$(folder))))
 
+# Writes docs/schema.sql again, after a change of the schema or of src/store/schema_comments.txt.
+.PHONY: schema
+schema: $(OUT)/tests/unit/store/test_schema_doc
+	WRITE_SCHEMA=1 $<
+
 # ---- items of tests/run ----
 # Unit tests keep their files in memory if it has 2 GiB of room. Their crashes and disk faults are simulated.
 # AddressSanitizer reuses freed memory after 32 MiB, which is much faster than after its default of 256.
