@@ -38,7 +38,7 @@ MUST_USE enum err kv_scan_step(struct kv_scan *s, uint64_t *bytes, bool *done);
 uint32_t kv_scan_permille(const struct kv_scan *s);
 /* Whether all rows had a checksum. */
 bool kv_scan_had_checksums(const struct kv_scan *s);
-/* What the scan has found wrong; borrowed from the scan. */
+/* Describes the damage that the scan has found. The text is borrowed from the scan. */
 const char *kv_scan_damage(const struct kv_scan *s);
 /* NULL is fine. */
 void kv_scan_close(struct kv_scan **s);
