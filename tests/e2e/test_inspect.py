@@ -15,6 +15,7 @@ import cluster as e2e
 import isolation
 
 DOCUMENT = os.path.join(e2e.ROOT, "docs", "inspect.md")
+SCHEMA = os.path.join(e2e.ROOT, "docs", "schema.sql")
 PARTITION_VIEWS = {"partitions_readable", "ranges_readable", "system_readable"}
 
 
@@ -42,23 +43,16 @@ def sqlite(node, file, sql):
 
 
 def documented_tables():
-    with open(DOCUMENT, encoding="utf-8") as file:
-        text = file.read()
-    rows = re.findall(r"^\| `(\w+)` \| [^|\n]* \| (.*) \|$", text, re.MULTILINE)
-    documented = {}
-    for table, columns in rows:
-        without = re.sub(r"\([^)]*\)", "", columns.replace("\\|", "/"))
-        documented[table] = {w for w in re.findall(r"\b[a-z_]+\b", without) if w != "and"}
-    return documented
+    with open(SCHEMA, encoding="utf-8") as file:
+        found = re.findall(r"^CREATE TABLE (\w+)\($(.*?)^\)", file.read(), re.MULTILINE | re.DOTALL)
+    return {table: set(re.findall(r"^ +(\w+)", columns, re.MULTILINE)) for table, columns in found}
 
 
 def tables(node):
     there = {}
     for file in ("raft.db", "group-0/kv.db"):
-        for table in sqlite(node, file, "select name from sqlite_schema where (type = 'table' or name in ('log', 'history')) "
-                            "and name not like 'sqlite_%'").split():
+        for table in sqlite(node, file, "select name from sqlite_schema where type = 'table' and name not like 'sqlite_%'").split():
             there[table] = set(sqlite(node, file, f"select name from pragma_table_xinfo('{table}')").split())
-            there[table].discard("one")  # what keeps a table of one row to one row
     return there
 
 
@@ -160,7 +154,7 @@ class Inspect(e2e.ClusterTest):
             e2e.wait_until(lambda n=node: agrees(n), f"raft.db of {node.name} names leader and commit index")
 
     def test_schema_is_as_documented(self):
-        """Each table and column of the document is there, and no other."""
+        """Each table and column of docs/schema.sql is there, and no other."""
         self.maxDiff = None
         self.in_the_table()  # the first batch brings kv.db to the newest format
         self.assertEqual(tables(self.cluster["n1"]), documented_tables())
