@@ -23,14 +23,6 @@ bool cli_parse_lease(const char *text, int64_t *out)
     return true;
 }
 
-bool cli_take_lease(const char *value, void *values, char *problem)
-{
-    struct cli_arguments *a = values;
-    (void)snprintf(problem, USAGE_PROBLEM_MAX,
-                   "is no id of a lease; expected hexadecimal digits, as lease grant prints them");
-    return cli_parse_lease(value, &a->lease);
-}
-
 /* ---- endpoints ------------------------------------------------------------------------------------------- */
 
 #define ENDPOINT_BLANKS " \t\r\n"
@@ -110,6 +102,7 @@ int cli_arguments_parse(int argc, char **argv, struct cli_arguments *out)
 {
     struct usage_line line;
     int code = usage_parse(&cli_program, argc, argv, out, &line);
+    memcpy(out->set_values, line.set_values, sizeof(out->set_values));
     if (code != USAGE_GO_ON) {
         return code;
     }
@@ -118,6 +111,26 @@ int cli_arguments_parse(int argc, char **argv, struct cli_arguments *out)
     memcpy(out->words, line.words, sizeof(out->words));
     out->command = line.user_command;
     return USAGE_GO_ON;
+}
+
+void cli_arguments_free(struct cli_arguments *a)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(a->set_values); i++) {
+        mem_free(a->set_values[i]);
+        a->set_values[i] = NULL;
+    }
+    password_free(&a->password);
+    password_free(&a->new_password);
+}
+
+const void *cli_arguments_of_set(const struct cli_arguments *a, const struct usage_set *set)
+{
+    size_t i = 0;
+    while (i < cli_program.set_count && cli_program.sets[i] != set) {
+        i++;
+    }
+    ASSERT(i < cli_program.set_count && a->set_values[i] != NULL);
+    return a->set_values[i];
 }
 
 /* `value` is that of an option, and `password` its end or NULL. The environment stays as it is, for child processes. */

@@ -1,53 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * commands.c: the table of holdfastctl's commands and options, one row each. The parser, --help, the manual page and the
- * completions use it; usage/usage.h explains the columns. To add a command, write its function and its row, and show its example
- * in docs/holdfastctl.md, which the tests compare with this table.
+ * commands.c: the table of holdfastctl's commands, and of the options that several of them share. The parser, --help, the
+ * manual page and the completions use it; usage/usage.h explains the columns. To add a command, write its function and
+ * its row, and show its example in docs/holdfastctl.md, which the tests compare with this table.
  */
 #include "commands.h"
 
-#include "api/rpc/rpc_survey.h"
+#include "cli/options.h"
 #include "usage/usage.h"
 
 #include <string.h>
 
 /* ---- options --------------------------------------------------------------------------------------------- */
 
-/* The offset of a field in struct cli_arguments. A field of another type does not compile. */
-#define FIELD(type, field) \
-    (offsetof(struct cli_arguments, field) + 0 * sizeof(_Generic(((struct cli_arguments *)0)->field, type : 0)))
-
-#define FLAG(name_, field_, text_)                                                          \
-    {                                                                                       \
-        .name = (name_), .kind = USAGE_FLAG, .offset = FIELD(bool, field_), .text = (text_) \
-    }
-#define NUMBER(name_, field_, value_, text_)                                                                        \
-    {                                                                                                               \
-        .name = (name_), .kind = USAGE_NUMBER, .offset = FIELD(int64_t, field_), .value = (value_), .text = (text_) \
-    }
-#define TIME(name_, field_, text_)                                                                               \
-    {                                                                                                            \
-        .name = (name_), .kind = USAGE_TIME, .offset = FIELD(uint32_t, field_), .value = "TIME", .text = (text_) \
-    }
-/* most_ 0: the field's maximum */
-#define COUNT(name_, field_, value_, least_, most_, fallback_, text_)                                                  \
+#define CREDENTIAL(field_, name_, kind_, value_, environment_, text_)                                                  \
     {                                                                                                                  \
-        .name = (name_), .kind = USAGE_COUNT, .offset = FIELD(uint32_t, field_), .value = (value_), .least = (least_), \
-        .most = (most_), .fallback = (fallback_), .text = (text_)                                                      \
-    }
-#define CHOICE(name_, field_, value_, text_)                                                                    \
-    {                                                                                                           \
-        .name = (name_), .kind = USAGE_CHOICE, .offset = FIELD(int, field_), .value = (value_), .text = (text_) \
-    }
-#define TEXT(name_, kind_, field_, value_, fallback_, text_)                                        \
-    {                                                                                               \
-        .name = (name_), .kind = (kind_), .offset = FIELD(const char *, field_), .value = (value_), \
-        .fallback = (fallback_), .text = (text_)                                                    \
-    }
-#define CREDENTIAL(name_, kind_, field_, value_, environment_, text_)                                \
-    {                                                                                                \
-        .name = (name_), .kind = (kind_), .everywhere = true, .offset = FIELD(const char *, field_), \
-        .value = (value_), .environment = (environment_), .text = (text_)                            \
+        .name = (name_), .kind = (kind_), .everywhere = true,                                                          \
+        .offset = OPTION_FIELD(cli_arguments, field_, const char *), .value = (value_), .environment = (environment_), \
+        .text = (text_)                                                                                                \
     }
 
 static const struct usage_option options[] = {
@@ -65,209 +35,84 @@ static const struct usage_option options[] = {
      .letter = 'o',
      .kind = USAGE_CHOICE,
      .everywhere = true,
-     .offset = FIELD(enum output_format, output),
+     .offset = OPTION_FIELD(cli_arguments, output, enum output_format),
      .value = "simple|json|table",
      .fallback = "simple",
      .text = "How answers are printed"},
     {.name = "timeout",
      .kind = USAGE_TIME,
      .everywhere = true,
-     .offset = FIELD(uint32_t, timeout_ms),
+     .offset = OPTION_FIELD(cli_arguments, timeout_ms, uint32_t),
      .value = "TIME",
      .most = TIMEOUT_MS_MAX,
      .fallback = "10s",
      .text = "For each try: 500ms, 5s, 2m"},
-    CREDENTIAL("cacert", USAGE_FILE, ca_file, "FILE", "HOLDFASTCTL_CACERT",
+    CREDENTIAL(ca_file, "cacert", USAGE_FILE, "FILE", "HOLDFASTCTL_CACERT",
                "Use TLS, and trust these CAs instead of the system's"),
-    CREDENTIAL("cert", USAGE_FILE, cert_file, "FILE", "HOLDFASTCTL_CERT", "Use TLS, and show this client certificate"),
-    CREDENTIAL("key", USAGE_FILE, key_file, "FILE", "HOLDFASTCTL_KEY", "The key of --cert"),
-    CREDENTIAL("server-name", USAGE_TEXT, server_name, "NAME", "HOLDFASTCTL_SERVER_NAME",
+    CREDENTIAL(cert_file, "cert", USAGE_FILE, "FILE", "HOLDFASTCTL_CERT", "Use TLS, and show this client certificate"),
+    CREDENTIAL(key_file, "key", USAGE_FILE, "FILE", "HOLDFASTCTL_KEY", "The key of --cert"),
+    CREDENTIAL(server_name, "server-name", USAGE_TEXT, "NAME", "HOLDFASTCTL_SERVER_NAME",
                "Expect this name in the certificates of nodes, instead of the host that is dialled"),
-    CREDENTIAL("config", USAGE_FILE, user_config, "FILE", "HOLDFASTCTL_CONFIG",
+    CREDENTIAL(user_config, "config", USAGE_FILE, "FILE", "HOLDFASTCTL_CONFIG",
                "Take endpoints and TLS files that are not given from this file of the user"),
-    CREDENTIAL("node-config", USAGE_FILE, node_config, "FILE", "HOLDFASTCTL_NODE_CONFIG",
+    CREDENTIAL(node_config, "node-config", USAGE_FILE, "FILE", "HOLDFASTCTL_NODE_CONFIG",
                "Take endpoint and TLS files that are not given from this configuration of a node"),
-    CREDENTIAL("user", USAGE_TEXT, user, "NAME", "HOLDFASTCTL_USER", "Log in as this user; NAME:PASSWORD works too"),
-    CREDENTIAL("password-file", USAGE_FILE, password_file, "FILE", "HOLDFASTCTL_PASSWORD_FILE",
+    CREDENTIAL(user, "user", USAGE_TEXT, "NAME", "HOLDFASTCTL_USER", "Log in as this user; NAME:PASSWORD works too"),
+    CREDENTIAL(password_file, "password-file", USAGE_FILE, "FILE", "HOLDFASTCTL_PASSWORD_FILE",
                "Its first line is the password of --user; - is standard input"),
-    CREDENTIAL("password", USAGE_TEXT, password_option, "TEXT", "HOLDFASTCTL_PASSWORD",
+    CREDENTIAL(password_option, "password", USAGE_TEXT, "TEXT", "HOLDFASTCTL_PASSWORD",
                "The password of --user; without one the terminal asks"),
 
-    /* keys */
+    /* for several commands */
     {.name = "prefix",
      .kind = USAGE_FLAG,
-     .offset = FIELD(bool, prefix),
-     .place = FIELD(size_t, prefix_at),
+     .offset = OPTION_FIELD(cli_arguments, prefix, bool),
+     .place = OPTION_FIELD(cli_arguments, prefix_at, size_t),
      .text = "All keys that begin with KEY"},
-    FLAG("from-key", from_key, "All keys from KEY on"),
-    NUMBER("rev", revision, "REVISION", "As of this revision of the store"),
-    TEXT("at", USAGE_TEXT, at, "TIME", NULL,
-         "As of this time: 14:05, 'yesterday 14:05:30', '2026-12-28 14:05 UTC', '10 minutes ago'"),
-    NUMBER("limit", limit, "N", "At most N keys"),
-    FLAG("keys-only", keys_only, "Without values"),
-    FLAG("count-only", count_only, "Only how many keys there are"),
-    FLAG("value-only", value_only, "Print values without their keys"),
-    FLAG("serializable", serializable, "Answer from the asked node's own state: may be stale, needs no leader"),
-    TIME("max-staleness", max_staleness_ms,
-         "Answer from the asked node's own state if it is certainly not older than this"),
-    CHOICE("order", sort_order, CLI_SORT_ORDERS, "Order of the result"),
-    CHOICE("sort-by", sort_target, CLI_SORT_TARGETS, "What the order goes by"),
-    NUMBER("min-mod-rev", min_mod_revision, "REVISION", "Only keys changed at it or later"),
-    NUMBER("max-mod-rev", max_mod_revision, "REVISION", "Only keys changed at it or earlier"),
-    NUMBER("min-create-rev", min_create_revision, "REVISION", "Only keys created at it or later"),
-    NUMBER("max-create-rev", max_create_revision, "REVISION", "Only keys created at it or earlier"),
-    FLAG("prev-kv", previous, "Also print what was there before"),
-    {.name = "lease",
-     .kind = USAGE_OTHER,
-     .value = "ID",
-     .take = cli_take_lease,
-     .text = "Attach the key to this lease (hexadecimal); 0: to none"},
-    FLAG("ignore-value", ignore_value, "Keep the key's value"),
-    FLAG("ignore-lease", ignore_lease, "Keep the key's lease"),
-    FLAG("physical", physical, "Wait until the history is gone from the disk"),
-    TEXT("separator", USAGE_TEXT, separator, "TEXT", "/", "What ends the name of a folder"),
-
-    /* top */
-    {.name = "last",
-     .kind = USAGE_TIME,
-     .offset = FIELD(uint32_t, top_last_ms),
-     .value = "TIME",
-     .most = SURVEY_SECONDS_MAX * 1000,
-     .fallback = "5s",
-     .text = "Take the mean of this time, at most 5m"},
-
-    /* txn */
-    FLAG("json", json_request, "Read a TxnRequest as etcd's JSON (keys and values in base64)"),
-    {.name = "interactive",
-     .letter = 'i',
-     .kind = USAGE_FLAG,
-     .offset = FIELD(bool, interactive),
-     .text = "Ask for each part"},
-
-    /* watch */
-    FLAG("from-now", from_now, "Only what happens from now on (the default without --rev)"),
-    FLAG("progress-notify", progress_notify, "Also print the revision that a quiet watch has reached"),
-    FLAG("no-put", no_put, "Without puts"),
-    FLAG("no-delete", no_delete, "Without deletes"),
-    FLAG("exec", exec, "Run COMMAND for every event, as -- COMMAND alone does"),
-
-    /* leases, locks, elections */
-    FLAG("keys", lease_keys, "Also print the keys attached"),
-    FLAG("once", once, "Renew once and end"),
-    COUNT("ttl", ttl_s, "SECONDS", 1, 1000000000, "10", "Time after which a dead holder loses the lock or election"),
-    TIME("wait", wait_ms, "Give up after this time"),
-    FLAG("listen", listen, "Print the leader and each later one, without being a candidate"),
-
-    /* partitions */
-    {.name = "name",
-     .kind = USAGE_TEXT,
-     .offset = FIELD(const char *, partition_name),
-     .value = "NAME",
-     .text = "Name of the new partition"},
-    {.name = "to",
-     .kind = USAGE_TEXT,
-     .offset = FIELD(const char *, partition_nodes),
-     .value = "NAME,...",
-     .text = "Members that have the partition, or any"},
-    {.name = "voters",
-     .kind = USAGE_TEXT,
-     .offset = FIELD(const char *, partition_voters),
-     .value = "N",
-     .text = "How many of them vote: 1, 3, 5, 7, or cluster for as many as in the cluster"},
-    COUNT("replicas", partition_replicas, "N", 1, POLICY_VOTERS_MAX, NULL,
-          "Let the cluster choose so many members for the partition: 1, 3, 5 or 7"),
-    FLAG("hex", partition_hex, "AT is in hexadecimal digits"),
-    FLAG("lower", partition_lower, "The new partition gets the keys before AT"),
-
-    /* files */
+    OPTION_FLAG(cli_arguments, from_key, "from-key", "All keys from KEY on"),
+    OPTION_NUMBER(cli_arguments, revision, "rev", "REVISION", "As of this revision of the store"),
+    OPTION_TEXT(cli_arguments, at, "at", USAGE_TEXT, "TIME", NULL,
+                "As of this time: 14:05, 'yesterday 14:05:30', '2026-12-28 14:05 UTC', '10 minutes ago'"),
+    OPTION_NUMBER(cli_arguments, limit, "limit", "N", "At most N keys"),
+    OPTION_FLAG(cli_arguments, keys_only, "keys-only", "Without values"),
+    OPTION_FLAG(cli_arguments, value_only, "value-only", "Print values without their keys"),
+    OPTION_FLAG(cli_arguments, serializable, "serializable",
+                "Answer from the asked node's own state: may be stale, needs no leader"),
+    OPTION_FLAG(cli_arguments, previous, "prev-kv", "Also print what was there before"),
+    OPTION_FLAG(cli_arguments, once, "once", "Renew once and end"),
+    OPTION_COUNT(cli_arguments, ttl_s, "ttl", "SECONDS", 1, 1000000000, "10",
+                 "Time after which a dead holder loses the lock or election"),
+    OPTION_TIME(cli_arguments, wait_ms, "wait", "Give up after this time"),
     {.name = "file",
      .letter = 'f',
      .kind = USAGE_FILE,
-     .offset = FIELD(const char *, file),
+     .offset = OPTION_FIELD(cli_arguments, file, const char *),
      .value = "FILE",
      .text = "Configuration of a node"},
-    FLAG("plan", plan, "Print what a new cluster of only this node would contain; change nothing"),
-    TEXT("cluster-id", USAGE_TEXT, cluster_id, "ID", NULL,
-         "Use the backups of this cluster, if the archive has several or it has another name"),
-    TEXT("identity-file", USAGE_FILE, identity_file, "FILE", NULL,
-         "The private key of an encrypted archive, instead of backup.identity_file; - is standard input"),
-    TEXT("s3-credentials-file", USAGE_FILE, s3_credentials_file, "FILE", NULL,
-         "The credentials for S3, instead of backup.s3_credentials_file; - is standard input"),
-    TEXT("s3-ca-file", USAGE_FILE, s3_ca_file, "FILE", NULL, "The CAs of the S3 server, instead of backup.s3_ca_file"),
-    TEXT("drill", USAGE_FILE, drill_dir, "DIR", NULL,
-         "Restore into DIR, as a single node that can run beside the cluster and never writes to the archive"),
-    FLAG("force", force, "Make this node a cluster of its own"),
-    TEXT("replace", USAGE_TEXT, replace_group, "GROUP", NULL,
-         "With -f: treat the kv.db of this group as damaged, so that the node fetches a copy at its start"),
-    FLAG("offline", offline, "Ask no node: print what a new cluster would have"),
-    NUMBER("bump-revision", bump_revision, "N",
-           "Add N to the revision and mark all before as compacted, so that watchers and caches notice"),
-    TEXT("etcd", USAGE_FILE, etcd_file, "FILE", NULL, "Write a snapshot of etcd into this file"),
-    TEXT("from", USAGE_FILE, from_file, "BACKUP", NULL, "Convert this backup, and ask no node"),
-    FLAG("exact", exact, "With --prefix: also delete the keys that FILE does not have"),
-    NUMBER("seen-rev", seen_revision, "REVISION",
-           "Leave alone what clients changed after this revision, which --plan prints"),
+    OPTION_FLAG(cli_arguments, plan, "plan",
+                "Print what a new cluster of only this node would contain; change nothing"),
+    OPTION_FLAG(cli_arguments, force, "force", "Make this node a cluster of its own"),
 
-    /* sql */
-    FLAG("csv", csv, "Print comma-separated values, with a line of titles"),
-    FLAG("raw", raw, "With --csv: leave text as it is, also if a spreadsheet would run it as a formula"),
-    TEXT("save", USAGE_FILE, save_file, "FILE", NULL,
-         "Write all views into a new SQLite file, with the keys of one revision"),
+    /* for `user add` and `user passwd`. cli_arguments_take_passwords needs them before the command runs */
+    OPTION_TEXT(cli_arguments, new_password_file, "new-password-file", USAGE_FILE, "FILE", NULL,
+                "Its first line is the new password"),
+    OPTION_TEXT(cli_arguments, new_password_option, "new-user-password", USAGE_TEXT, "TEXT", NULL, "The new password"),
+    OPTION_FLAG(cli_arguments, no_password, "no-password", "The user is known only by a client certificate"),
+};
 
-    /* config */
-    TEXT("cluster", USAGE_TEXT, cluster_name, "NAME", NULL, "Name of the cluster"),
-    TEXT("nodes", USAGE_TEXT, cluster_nodes, "HOST,...", NULL, "Host names or IPv4 addresses of the machines"),
-    TEXT("dns", USAGE_TEXT, cluster_dns, "NAME", NULL,
-         "Instead of --nodes: a DNS name that has the addresses of all machines"),
-    COUNT("expect", cluster_expect, "N", CONFIG_EXPECT_MIN, MEMBERS_MAX, "3",
-          "With --dns: the machines that create the cluster"),
-    FLAG("tls", tls, "Also make a private CA, and certificates for the machines and for the user root"),
-    FLAG("partitions", partitions, "Keep each key on three machines, in partitions that split as they grow"),
-
-    /* certs */
-    TEXT("dir", USAGE_FILE, certs_dir, "DIR", "certs", "Directory of the CA and its certificates"),
-    COUNT("days", days, "N", 1, 36500, "365", "How long new certificates are valid"),
-    TEXT("hosts", USAGE_TEXT, hosts, "HOST,...", NULL,
-         "More names and IP addresses that clients dial, such as a load balancer's"),
-    TEXT("install-dir", USAGE_TEXT, install_dir, "DIR", "/etc/holdfast/tls",
-         "Where the printed lines expect a node's files"),
-    CHOICE("mode", certs_mode, "require|accept",
-           "The mode in the printed lines; accept is the first step for a running cluster"),
-
-    /* users */
-    TEXT("new-password-file", USAGE_FILE, new_password_file, "FILE", NULL, "Its first line is the new password"),
-    TEXT("new-user-password", USAGE_TEXT, new_password_option, "TEXT", NULL, "The new password"),
-    FLAG("no-password", no_password, "The user is known only by a client certificate"),
-    FLAG("detail", detail, "Also print the permissions of each role"),
-
-    /* bench */
-    COUNT("connections", bench_connections, "N", 1, 1000, "10", "Connections"),
-    COUNT("streams", bench_streams, "N", 1, 0, "10", "Calls under way on each connection"),
-    {.name = "requests",
-     .kind = USAGE_NUMBER,
-     .offset = FIELD(uint64_t, bench_requests),
-     .value = "N",
-     .least = 1,
-     .most = 1000000000,
-     .fallback = "100000",
-     .text = "Calls in all"},
-    COUNT("key-count", bench_keys, "N", 1, 0, "100000", "Random keys to draw from"),
-    COUNT("first-key", bench_first_key, "N", 0, 0, "0", "put, get, txn: the keys begin with bench/N, in ten digits"),
-    COUNT("value-size", bench_value_bytes, "BYTES", 0, 0, "256", "Size of a value"),
-    {.name = "seed",
-     .kind = USAGE_NUMBER,
-     .offset = FIELD(uint64_t, bench_seed),
-     .value = "N",
-     .fallback = "1",
-     .text = "Seed of the random keys"},
-    COUNT("rate", bench_rate, "N", 0, 0, NULL,
-          "Calls a second at fixed times, from which latency counts; without it, each call follows the one before"),
-    TIME("duration", bench_duration_ms, "How long the load lasts, instead of --requests"),
-    TIME("warm-up", bench_warm_up_ms, "Load before anything is counted"),
-    COUNT("operations", bench_operations, "N", 0, 0, "10", "txn: puts in one transaction"),
-    COUNT("watchers", bench_watchers, "N", 0, 0, "10000",
-          "watch: watchers, each on one of the --key-count keys, or with --prefix on all"),
-    FLAG("hold", bench_hold, "watch: wait for a line on standard input before the first put"),
+/* The options that belong to one command, or to one group. options.h explains them. */
+static const struct usage_set *const sets[] = {
+    &get_options,           &put_options,
+    &compact_options,       &du_options,
+    &top_options,           &txn_options,
+    &watch_command_options, &lease_options,
+    &elect_options,         &partition_options,
+    &archive_options,       &backup_restore_options,
+    &check_options,         &snapshot_restore_options,
+    &export_options,        &undo_options,
+    &sql_options,           &config_options,
+    &certs_options,         &user_get_options,
+    &bench_options,
 };
 
 /* ---- commands -------------------------------------------------------------------------------------------- */
@@ -1039,6 +884,8 @@ const struct usage_program cli_program = {
     .command_count = ARRAY_COUNT(commands),
     .options = options,
     .option_count = ARRAY_COUNT(options),
+    .sets = sets,
+    .set_count = ARRAY_COUNT(sets),
     .harmless = "serializable|max-staleness|force|physical|detail|prev-kv|keys-only|value-only|order|sort-by|"
                 "progress-notify|from-now|exec",
     .exits = exits,

@@ -66,7 +66,6 @@ int command_hash(const struct cli_arguments *arguments);
 int command_compare(const struct cli_arguments *arguments);
 int command_doctor(const struct cli_arguments *arguments);
 int command_check(const struct cli_arguments *arguments);
-int command_check_files(const struct cli_arguments *arguments); /* check --file */
 int command_config_new(const struct cli_arguments *arguments);
 int command_config_bundle(const struct cli_arguments *arguments);
 int command_config_from_etcd(const struct cli_arguments *arguments);
@@ -93,5 +92,11 @@ int command_role_list(const struct cli_arguments *arguments);
 int command_role_grant_permission(const struct cli_arguments *arguments);
 int command_role_revoke_permission(const struct cli_arguments *arguments);
 int command_bench(const struct cli_arguments *arguments);
+
+/* The options of single commands or groups (options.h). */
+extern const struct usage_set get_options, put_options, compact_options, du_options, top_options, txn_options,
+    watch_command_options, lease_options, elect_options, partition_options, archive_options, backup_restore_options,
+    check_options, snapshot_restore_options, export_options, undo_options, sql_options, config_options, certs_options,
+    user_get_options, bench_options;
 
 #endif

@@ -4,7 +4,6 @@
  * and work with any server that has it.
  */
 #include "cli/connection/credentials.h"
-#include "cli/connection/password.h"
 
 static int run(struct cli_arguments *arguments)
 {
@@ -14,8 +13,6 @@ static int run(struct cli_arguments *arguments)
         code = arguments->usage->run(arguments);
     }
     credentials_free(&arguments->credentials);
-    password_free(&arguments->password);
-    password_free(&arguments->new_password);
     return code;
 }
 
@@ -29,6 +26,7 @@ int main(int argc, char **argv)
     if (fflush(stdout) != 0 && code == CLI_OK) {
         code = CLI_FAILED;
     }
+    cli_arguments_free(arguments);
     mem_free(arguments);
     return code;
 }

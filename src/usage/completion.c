@@ -20,9 +20,10 @@ struct said {
 
 static const struct usage_option *option_with_letter(const struct usage_program *program, char letter)
 {
-    for (size_t i = 0; i < program->option_count; i++) {
-        if (program->options[i].letter == letter) {
-            return &program->options[i];
+    const struct usage_option *option = NULL;
+    for (size_t i = 0; (option = usage_option_at(program, i)) != NULL; i++) {
+        if (option->letter == letter) {
+            return option;
         }
     }
     return NULL;

@@ -80,8 +80,9 @@ void usage_unknown_option(const struct usage_program *program, const char *word,
         return;
     }
     (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(word + 2, "="), word + 2);
-    for (size_t i = 0; i < program->option_count; i++) {
-        const char *known = program->options[i].name;
+    const struct usage_option *option = NULL;
+    for (size_t i = 0; (option = usage_option_at(program, i)) != NULL; i++) {
+        const char *known = option->name;
         beginnings += strncmp(known, name, strlen(name)) == 0;
         consider(&nearest, known);
     }

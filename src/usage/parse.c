@@ -14,13 +14,20 @@
 /* Values that getopt_long returns: OPTION_TABLE + index for the table's options. */
 enum { OPTION_WORD = 1, OPTION_HELP = 500, OPTION_USAGE, OPTION_VERSION, OPTION_TABLE = 1000 };
 
+/* An option of the program, or of one of its sets. */
+struct known_option {
+    const struct usage_option *row;
+    void *values; /* the struct that has its field */
+    bool given;
+};
+
 struct parse {
     const struct usage_program *program;
-    void *values;
+    struct known_option options[USAGE_OPTIONS_MAX];
+    size_t option_count;
     struct usage_line *line;
     bool help, synopsis, version;
-    bool all; /* --all was given. It is an option only together with help */
-    bool given[USAGE_OPTIONS_MAX];
+    bool all;                             /* --all was given. It is an option only together with help */
     char problem[USAGE_MESSAGE_MAX + 64]; /* the first mistake; "" if there is none */
     const char *dashed;                   /* an unknown option that may be meant as an argument, or NULL */
     size_t dashed_at;                     /* number of words before it */
@@ -28,21 +35,40 @@ struct parse {
 
 /* ---- options --------------------------------------------------------------------------------------------- */
 
+static void add_options(struct parse *p, const struct usage_option *rows, size_t count, void *values)
+{
+    ASSERT(p->option_count + count <= USAGE_OPTIONS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        p->options[p->option_count++] = (struct known_option){.row = &rows[i], .values = values};
+    }
+}
+
+/* values: the program's struct. Those of the sets are made here. */
+static void collect_options(struct parse *p, void *values)
+{
+    ASSERT(p->program->set_count <= USAGE_SETS_MAX);
+    add_options(p, p->program->options, p->program->option_count, values);
+    for (size_t i = 0; i < p->program->set_count; i++) {
+        const struct usage_set *set = p->program->sets[i];
+        p->line->set_values[i] = mem_zalloc(set->values_size);
+        add_options(p, set->options, set->option_count, p->line->set_values[i]);
+    }
+}
+
 /* The options in the form that getopt_long takes. */
 struct getopt_table {
     struct option names[USAGE_OPTIONS_MAX + 4];
     char letters[2 * USAGE_OPTIONS_MAX + 8];
 };
 
-static void fill_getopt_table(const struct usage_program *program, struct getopt_table *out)
+static void fill_getopt_table(const struct parse *p, struct getopt_table *out)
 {
-    ASSERT(program->option_count <= USAGE_OPTIONS_MAX);
     memset(out, 0, sizeof(*out));
     size_t letters = 0;
     out->letters[letters++] = '-'; /* return other words in their order, too */
     out->letters[letters++] = ':'; /* distinguish a missing value from an unknown option */
-    for (size_t i = 0; i < program->option_count; i++) {
-        const struct usage_option *option = &program->options[i];
+    for (size_t i = 0; i < p->option_count; i++) {
+        const struct usage_option *option = p->options[i].row;
         bool value = option->kind != USAGE_FLAG;
         out->names[i].name = option->name;
         out->names[i].has_arg = value ? required_argument : no_argument;
@@ -55,47 +81,50 @@ static void fill_getopt_table(const struct usage_program *program, struct getopt
         }
     }
     memcpy(out->letters + letters, "hV", 2);
-    struct option *own = &out->names[program->option_count];
+    struct option *own = &out->names[p->option_count];
     own[0] = (struct option){.name = "help", .val = OPTION_HELP};
     own[1] = (struct option){.name = "usage", .val = OPTION_USAGE};
     own[2] = (struct option){.name = "version", .val = OPTION_VERSION};
 }
 
-static const struct usage_option *option_of(const struct usage_program *program, int found)
+/* found: what getopt_long has returned. NULL: it is no option of the table. */
+static struct known_option *option_of(struct parse *p, int found)
 {
     if (found >= OPTION_TABLE) {
-        return &program->options[found - OPTION_TABLE];
+        return &p->options[found - OPTION_TABLE];
     }
-    for (size_t i = 0; i < program->option_count; i++) {
-        if (program->options[i].letter != '\0' && program->options[i].letter == found) {
-            return &program->options[i];
+    for (size_t i = 0; i < p->option_count; i++) {
+        if (p->options[i].row->letter != '\0' && p->options[i].row->letter == found) {
+            return &p->options[i];
         }
     }
     return NULL;
 }
 
-static void take_value(struct parse *p, const struct usage_option *option, const char *source, const char *value)
+static void take_value(struct parse *p, const struct known_option *known, const char *source, const char *value)
 {
     char message[USAGE_MESSAGE_MAX];
-    if (!usage_value_take(option, value, p->values, message) && p->problem[0] == '\0') {
+    if (!usage_value_take(known->row, value, known->values, message) && p->problem[0] == '\0') {
         (void)snprintf(p->problem, sizeof(p->problem), "%.48s: %s", source, message);
     }
 }
 
-static void take_option(struct parse *p, const struct usage_option *option, const char *value)
+static void take_option(struct parse *p, struct known_option *known, const char *value)
 {
+    ASSERT(known != NULL);
+    const struct usage_option *option = known->row;
     char source[64];
-    p->given[option - p->program->options] = true;
+    known->given = true;
     if (option->place != 0) {
-        memcpy((uint8_t *)p->values + option->place, &p->line->word_count, sizeof(p->line->word_count));
+        memcpy((uint8_t *)known->values + option->place, &p->line->word_count, sizeof(p->line->word_count));
     }
     if (option->kind == USAGE_FLAG) {
         const bool set = true;
-        memcpy((uint8_t *)p->values + option->offset, &set, sizeof(set));
+        memcpy((uint8_t *)known->values + option->offset, &set, sizeof(set));
         return;
     }
     (void)snprintf(source, sizeof(source), "--%s", option->name);
-    take_value(p, option, source, value);
+    take_value(p, known, source, value);
 }
 
 static void take_word(struct parse *p, const char *word)
@@ -113,7 +142,8 @@ static void refuse_option(struct parse *p, int found, const char *word)
     if (p->problem[0] != '\0') {
         return;
     }
-    const struct usage_option *option = option_of(p->program, optopt);
+    const struct known_option *known = option_of(p, optopt);
+    const struct usage_option *option = known != NULL ? known->row : NULL;
     if (found == ':' && option != NULL) {
         (void)snprintf(p->problem, sizeof(p->problem), "--%s: a value is missing; expected %s", option->name,
                        option->value);
@@ -129,7 +159,7 @@ static void refuse_option(struct parse *p, int found, const char *word)
 static void read_words(struct parse *p, int argc, char **argv)
 {
     struct getopt_table table;
-    fill_getopt_table(p->program, &table);
+    fill_getopt_table(p, &table);
     opterr = 0;
     optind = 0; /* start again: getopt_long keeps its position between calls */
     for (;;) {
@@ -164,17 +194,17 @@ static void read_words(struct parse *p, int argc, char **argv)
             refuse_option(p, found, argv[at]);
             break;
         default:
-            take_option(p, option_of(p->program, found), optarg);
+            take_option(p, option_of(p, found), optarg);
         }
     }
 }
 
 static void take_fallbacks(struct parse *p)
 {
-    for (size_t i = 0; i < p->program->option_count; i++) {
-        const struct usage_option *option = &p->program->options[i];
+    for (size_t i = 0; i < p->option_count; i++) {
+        const struct usage_option *option = p->options[i].row;
         if (option->fallback != NULL) {
-            take_value(p, option, option->name, option->fallback);
+            take_value(p, &p->options[i], option->name, option->fallback);
         }
     }
     ASSERT(p->problem[0] == '\0');
@@ -183,11 +213,11 @@ static void take_fallbacks(struct parse *p)
 /* An empty variable counts as one that is not set. */
 static void take_environment(struct parse *p)
 {
-    for (size_t i = 0; i < p->program->option_count; i++) {
-        const struct usage_option *option = &p->program->options[i];
-        const char *value = option->environment != NULL && !p->given[i] ? getenv(option->environment) : NULL;
+    for (size_t i = 0; i < p->option_count; i++) {
+        const struct usage_option *option = p->options[i].row;
+        const char *value = option->environment != NULL && !p->options[i].given ? getenv(option->environment) : NULL;
         if (value != NULL && value[0] != '\0') {
-            take_value(p, option, option->environment, value);
+            take_value(p, &p->options[i], option->environment, value);
         }
     }
 }
@@ -235,9 +265,9 @@ static bool takes_option(const struct usage_program *program, const struct usage
 static void check_unused_options(struct parse *p)
 {
     const char *command = p->line->command->name;
-    for (size_t i = 0; p->problem[0] == '\0' && i < p->program->option_count; i++) {
-        const struct usage_option *option = &p->program->options[i];
-        if (!p->given[i] || takes_option(p->program, p->line->command, option)) {
+    for (size_t i = 0; p->problem[0] == '\0' && i < p->option_count; i++) {
+        const struct usage_option *option = p->options[i].row;
+        if (!p->options[i].given || takes_option(p->program, p->line->command, option)) {
             continue;
         }
         if (p->program->harmless != NULL && usage_choice(option->name, p->program->harmless) >= 0) {
@@ -353,7 +383,7 @@ static int check_line(struct parse *p)
 
 int usage_parse(const struct usage_program *program, int argc, char **argv, void *values, struct usage_line *out)
 {
-    struct parse p = {.program = program, .values = values, .line = out};
+    struct parse p = {.program = program, .line = out};
     memset(out, 0, sizeof(*out));
     if (argc > 1 && strcmp(argv[1], "__complete") == 0) {
         usage_complete(program, argc - 2, argv + 2);
@@ -363,6 +393,7 @@ int usage_parse(const struct usage_program *program, int argc, char **argv, void
     while (own < argc && strcmp(argv[own], "--") != 0) {
         own++;
     }
+    collect_options(&p, values);
     take_fallbacks(&p);
     read_words(&p, own, argv);
     take_help_command(&p);
@@ -373,7 +404,9 @@ int usage_parse(const struct usage_program *program, int argc, char **argv, void
     }
     if (own < argc) {
         take_rest(&p, argv + own + 1);
-        out->command = out->command != NULL ? out->command : usage_command_of(program, out);
+    }
+    if (out->command == NULL) { /* its name may follow "--" */
+        out->command = usage_command_of(program, out);
     }
     if (out->command == NULL || !out->command->offline) {
         take_environment(&p);

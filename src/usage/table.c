@@ -33,10 +33,25 @@ bool usage_takes_user_command(const struct usage_command *command)
     return strstr(command->arguments, USER_COMMAND) != NULL;
 }
 
+const struct usage_option *usage_option_at(const struct usage_program *program, size_t i)
+{
+    if (i < program->option_count) {
+        return &program->options[i];
+    }
+    i -= program->option_count;
+    for (size_t set = 0; set < program->set_count; set++) {
+        if (i < program->sets[set]->option_count) {
+            return &program->sets[set]->options[i];
+        }
+        i -= program->sets[set]->option_count;
+    }
+    return NULL;
+}
+
 const struct usage_option *usage_option_find(const struct usage_program *program, const char *name, size_t name_size)
 {
-    for (size_t i = 0; i < program->option_count; i++) {
-        const struct usage_option *option = &program->options[i];
+    const struct usage_option *option = NULL;
+    for (size_t i = 0; (option = usage_option_at(program, i)) != NULL; i++) {
         if (strlen(option->name) == name_size && memcmp(option->name, name, name_size) == 0) {
             return option;
         }

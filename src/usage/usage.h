@@ -2,7 +2,7 @@
 /*
  * usage.h: the command line of a program as one table. The parser, --help, the error messages, the man page and the
  * completions of bash, zsh and fish all read it. A command or an option is one row: holdfastctl's rows are in
- * cli/commands.c, holdfastd's in usage/holdfastd.c.
+ * cli/commands.c and in the sets of options that it lists, holdfastd's in usage/holdfastd.c.
  *
  * The text that users read also describes which arguments a command accepts:
  *
@@ -24,6 +24,7 @@
 
 #define USAGE_WORDS_MAX   8
 #define USAGE_OPTIONS_MAX 128 /* of a program */
+#define USAGE_SETS_MAX    32
 #define USAGE_PROBLEM_MAX 512
 
 struct cli_arguments;
@@ -40,7 +41,7 @@ enum usage_kind {
 };
 
 /*
- * Read an option's value into the program's struct. On error return false and write what is wrong and what is
+ * Read an option's value into its struct of values. On error return false and write what is wrong and what is
  * expected to `problem` (USAGE_PROBLEM_MAX bytes).
  */
 typedef bool usage_take_fn(const char *value, void *values, char *problem);
@@ -50,7 +51,7 @@ struct usage_option {
     char letter;      /* '\0': none */
     bool everywhere;  /* every command takes it */
     enum usage_kind kind;
-    size_t offset;           /* of its field in the program's struct of values */
+    size_t offset;           /* of its field in the struct of values: that of its set, or the program's */
     size_t place;            /* offset of a size_t that gets the number of words before the option; 0: none */
     const char *value;       /* name of the value in texts, such as "TIME"; the words of a choice */
     int64_t least, most;     /* range of a number, count or time in ms; most 0: the type's maximum */
@@ -58,6 +59,16 @@ struct usage_option {
     const char *fallback;    /* default value as text; NULL: the field stays zero */
     usage_take_fn *take;
     const char *text; /* what it does: a sentence without its full stop */
+};
+
+/*
+ * Options with a struct of values of their own, so that the file of a command can define both. Options may stand before
+ * the name of the command, so all options of a program share one set of names.
+ */
+struct usage_set {
+    const struct usage_option *options;
+    size_t option_count;
+    size_t values_size; /* of the struct */
 };
 
 struct usage_command {
@@ -90,9 +101,11 @@ struct usage_program {
     const char *text;        /* a sentence */
     const char *description; /* paragraphs */
     const struct usage_command *commands;
-    size_t command_count; /* 0: the program has options only */
-    const struct usage_option *options;
+    size_t command_count;               /* 0: the program has options only */
+    const struct usage_option *options; /* those outside of sets. Only they may be `everywhere` */
     size_t option_count;
+    const struct usage_set *const *sets;
+    size_t set_count;
     /* Options that a command may ignore, because they cannot change its result: "force|detail". Others are refused. May be NULL. */
     const char *harmless;
     const struct usage_exit *exits;               /* the last has no text; may be NULL */
@@ -107,7 +120,8 @@ struct usage_line {
     const struct usage_command *command; /* NULL if the program has none */
     size_t word_count;                   /* includes the words of the command's name */
     const char *words[USAGE_WORDS_MAX];
-    char *const *user_command; /* the command after "--", ended by NULL; NULL if there is none */
+    char *const *user_command;        /* the command after "--", ended by NULL; NULL if there is none */
+    void *set_values[USAGE_SETS_MAX]; /* the struct of each set of the program; owned */
 };
 
 #define USAGE_GO_ON (-1)
@@ -117,6 +131,7 @@ struct usage_line {
  *
  * argv    its words are reordered: options first
  * values  the struct that the options' offsets count in, zeroed; it points into argv afterwards
+ * out     if the program has sets, the caller frees its set_values with mem_free, after any result
  *
  * USAGE_GO_ON, or the code to exit with: 0 when help or the version was asked for, EXIT_CODE_USAGE when a mistake has
  * been printed to standard error.
@@ -143,6 +158,8 @@ struct usage_argument {
 bool usage_argument_next(const char **text, struct usage_argument *out);
 bool usage_takes_user_command(const struct usage_command *command);
 
+/* Option `i` of a program: first those outside of sets, then those of each set. NULL after the last. */
+const struct usage_option *usage_option_at(const struct usage_program *program, size_t i);
 const struct usage_option *usage_option_find(const struct usage_program *program, const char *name, size_t name_size);
 /* Option `i` of a command, with its text for this command. NULL after the last. */
 const struct usage_option *usage_command_option(const struct usage_program *program,

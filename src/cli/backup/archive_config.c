@@ -3,10 +3,24 @@
 #include "archive_config.h"
 
 #include "cli/backup/storage/secret_file.h"
+#include "cli/commands.h"
+#include "cli/options.h"
 #include "text.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+static const struct usage_option option_rows[] = {
+    OPTION_TEXT(archive_options, cluster_id, "cluster-id", USAGE_TEXT, "ID", NULL,
+                "Use the backups of this cluster, if the archive has several or it has another name"),
+    OPTION_TEXT(archive_options, identity_file, "identity-file", USAGE_FILE, "FILE", NULL,
+                "The private key of an encrypted archive, instead of backup.identity_file; - is standard input"),
+    OPTION_TEXT(archive_options, s3_credentials_file, "s3-credentials-file", USAGE_FILE, "FILE", NULL,
+                "The credentials for S3, instead of backup.s3_credentials_file; - is standard input"),
+    OPTION_TEXT(archive_options, s3_ca_file, "s3-ca-file", USAGE_FILE, "FILE", NULL,
+                "The CAs of the S3 server, instead of backup.s3_ca_file"),
+};
+const struct usage_set archive_options = OPTION_SET(archive_options, option_rows);
 
 /* path: the value of the option, or NULL. A secret is read now: a mistake shows early, and children of fork() get what a pipe had. */
 static enum err replace_key(const char *option, const char *path, bool is_secret, char key[PATH_TEXT_MAX + 1],
@@ -40,19 +54,23 @@ static int reads_input(const char *path)
 
 static enum err apply_options(const struct cli_arguments *a, struct config_backup *backup, struct problem *problem)
 {
-    if (reads_input(a->identity_file) + reads_input(a->s3_credentials_file) + reads_input(a->password_file) > 1) {
+    const struct archive_options *options = CLI_OPTIONS(a, archive_options);
+    if (reads_input(options->identity_file) + reads_input(options->s3_credentials_file) +
+            reads_input(a->password_file) >
+        1) {
         problem_set(problem, "only one of --identity-file, --s3-credentials-file and --password-file can be -");
         return ERR_CONFIG;
     }
-    enum err error = replace_key("--identity-file", a->identity_file, true, backup->identity_file, problem);
+    enum err error = replace_key("--identity-file", options->identity_file, true, backup->identity_file, problem);
     if (error != OK) {
         return error;
     }
-    error = replace_key("--s3-credentials-file", a->s3_credentials_file, true, backup->s3_credentials_file, problem);
+    error =
+        replace_key("--s3-credentials-file", options->s3_credentials_file, true, backup->s3_credentials_file, problem);
     if (error != OK) {
         return error;
     }
-    return replace_key("--s3-ca-file", a->s3_ca_file, false, backup->s3_ca_file, problem);
+    return replace_key("--s3-ca-file", options->s3_ca_file, false, backup->s3_ca_file, problem);
 }
 
 enum err archive_config_load(const struct cli_arguments *arguments, enum archive_machine *machine, struct config *out,
@@ -77,7 +95,7 @@ enum err archive_config_load(const struct cli_arguments *arguments, enum archive
 
 enum err archive_config_cluster_id(const struct cli_arguments *arguments, uint64_t *out, struct problem *problem)
 {
-    const char *id = arguments->cluster_id;
+    const char *id = CLI_OPTIONS(arguments, archive_options)->cluster_id;
     *out = id != NULL ? strtoull(id, NULL, 16) : 0;
     if (id != NULL && (*out == 0 || strlen(id) > 16 || id[strspn(id, "0123456789abcdefABCDEF")] != '\0')) {
         problem_set(problem, "--cluster-id is no id of a cluster; expected 16 hexadecimal digits");

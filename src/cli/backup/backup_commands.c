@@ -4,6 +4,7 @@
 #include "archive_list.h"
 #include "backup_report.h"
 #include "cli/commands.h"
+#include "cli/options.h"
 #include "cli/output/listing.h"
 #include "cli/snapshot/restore_command.h"
 #include "cli/connection/credentials.h"
@@ -15,6 +16,16 @@
 
 #include <stdlib.h>
 #include <string.h>
+
+struct backup_restore_options {
+    const char *drill_dir; /* NULL: not given */
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_TEXT(backup_restore_options, drill_dir, "drill", USAGE_FILE, "DIR", NULL,
+                "Restore into DIR, as a single node that can run beside the cluster and never writes to the archive"),
+};
+const struct usage_set backup_restore_options = OPTION_SET(backup_restore_options, option_rows);
 
 struct setup {
     struct cli_arguments arguments; /* with the configuration's endpoint and credentials */
@@ -102,8 +113,9 @@ static enum cli_exit read_family(struct setup *s)
             return CLI_OK;
         }
     }
+    const char *given_id = CLI_OPTIONS(&s->arguments, archive_options)->cluster_id;
     fprintf(stderr, "holdfastctl: %s has no backup of the cluster \"%s\"\n", s->config.backup.to,
-            s->arguments.cluster_id != NULL ? s->arguments.cluster_id : s->config.cluster);
+            given_id != NULL ? given_id : s->config.cluster);
     tell_of_other_clusters(s);
     return CLI_NOT_FOUND;
 }
@@ -289,6 +301,8 @@ static enum cli_exit restore_file(const struct restoring *r, const struct extrac
                                           .hash = file->hash,
                                           .time_ms = time_ms,
                                           .origin = &origin,
+                                          .is_drill =
+                                              CLI_OPTIONS(&s->arguments, backup_restore_options)->drill_dir != NULL,
                                           .bump = origin.revision + revisions_to_skip(r) - file->point.revision};
     ASSERT(source.bump >= FAMILY_SKIP_MIN);
     return restore_node(&s->arguments, node, &source);
@@ -309,7 +323,8 @@ static enum cli_exit restore_into(struct restoring *r, const struct config *node
                                         .bucket = s->bucket,
                                         .catalog = &r->choice.cluster->catalog,
                                         .target = r->choice.target,
-                                        .without_log_in = s->arguments.drill_dir != NULL,
+                                        .without_log_in =
+                                            CLI_OPTIONS(&s->arguments, backup_restore_options)->drill_dir != NULL,
                                         .announce = s->arguments.output != OUTPUT_JSON ? announce : NULL,
                                         .context = r};
     struct extracted file = {0};
@@ -325,7 +340,7 @@ static enum cli_exit restore_into(struct restoring *r, const struct config *node
 static enum cli_exit restore_into_drill(struct restoring *r, struct drill *drill)
 {
     struct setup *s = r->setup;
-    if (drill_begin(s->arguments.drill_dir, drill, &s->problem) != OK) {
+    if (drill_begin(CLI_OPTIONS(&s->arguments, backup_restore_options)->drill_dir, drill, &s->problem) != OK) {
         return failed(s);
     }
     return restore_into(r, &drill->config);
@@ -356,10 +371,11 @@ static enum cli_exit restore(struct setup *s)
     if (a->at != NULL && !wall_time_parse(a->at, r.request.now_ms, &r.request.time_ms, &s->problem)) {
         return cli_misuse(a, s->problem.text);
     }
-    return a->drill_dir != NULL ? restore_drill(&r) : restore_into(&r, &s->config);
+    return CLI_OPTIONS(a, backup_restore_options)->drill_dir != NULL ? restore_drill(&r) : restore_into(&r, &s->config);
 }
 
 int command_backup_restore(const struct cli_arguments *arguments)
 {
-    return with_setup(arguments, arguments->drill_dir != NULL ? ANYWHERE : ON_NODE, restore);
+    return with_setup(arguments, CLI_OPTIONS(arguments, backup_restore_options)->drill_dir != NULL ? ANYWHERE : ON_NODE,
+                      restore);
 }

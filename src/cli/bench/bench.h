@@ -33,6 +33,15 @@
 #define BENCH_KEY_SIZE_MAX   32
 #define BENCH_FIRST_LEASE    INT64_C(0x62656e6300000000) /* id of the first lease */
 
+struct bench_options {
+    uint32_t connections, streams, keys, first_key, value_bytes;
+    uint32_t rate;                    /* calls a second of an open loop; 0: a closed loop */
+    uint32_t duration_ms, warm_up_ms; /* duration 0: the run ends after `requests` */
+    uint32_t operations, watchers;
+    bool hold;
+    uint64_t requests, seed;
+};
+
 /* Latencies, in microseconds. Zero-initialised is empty. */
 struct bench_samples {
     uint32_t *us;
@@ -69,8 +78,9 @@ struct bench_kind {
 
 struct bench {
     const struct cli_arguments *arguments;
+    const struct bench_options *options;
     const struct bench_kind *kind;
-    /* The first arguments->bench_connections carry the calls, the others the watchers, if any. */
+    /* The first options->connections carry the calls, the others the watchers, if any. */
     struct grpc_channel **channels;
     struct pollfd *ready; /* one for each channel, then one for signals */
     size_t channel_count;
@@ -80,7 +90,7 @@ struct bench {
     size_t call_count;
     struct bench_watchers *watchers; /* watch */
     uint64_t random_state;
-    uint8_t *value; /* arguments->bench_value_bytes */
+    uint8_t *value; /* options->value_bytes */
     FILE *log;
 
     uint64_t began_us, count_from_us, end_us; /* end_us UINT64_MAX: ends after a number of calls */
@@ -116,7 +126,7 @@ extern const struct bench_kind bench_put, bench_get, bench_txn, bench_swap, benc
 
 /* Streams with watchers on them (bench_watch.c): on one prefix (--prefix) or one key each. */
 struct bench_watchers;
-/* Create arguments->bench_watchers, spread over `streams` streams on each of these channels, and wait until all exist.
+/* Create options->watchers, spread over `streams` streams on each of these channels, and wait until all exist.
  * Sets bench->watchers. False after an error, which has been printed. */
 bool bench_watchers_open(struct bench *bench, struct grpc_channel **channels, size_t channel_count);
 /* Note a put on that key: its events are now expected. */

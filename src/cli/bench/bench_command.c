@@ -5,6 +5,7 @@
  */
 #include "bench.h"
 #include "cli/commands.h"
+#include "cli/options.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -16,6 +17,39 @@
 
 #define BENCH_TIMER_SLACK_NS 1000 /* the largest delay of a call in an open loop */
 #define BENCH_HOLD_ROUND_US  UINT64_C(100000)
+
+static const struct usage_option option_rows[] = {
+    OPTION_COUNT(bench_options, connections, "connections", "N", 1, 1000, "10", "Connections"),
+    OPTION_COUNT(bench_options, streams, "streams", "N", 1, 0, "10", "Calls under way on each connection"),
+    {.name = "requests",
+     .kind = USAGE_NUMBER,
+     .offset = OPTION_FIELD(bench_options, requests, uint64_t),
+     .value = "N",
+     .least = 1,
+     .most = 1000000000,
+     .fallback = "100000",
+     .text = "Calls in all"},
+    OPTION_COUNT(bench_options, keys, "key-count", "N", 1, 0, "100000", "Random keys to draw from"),
+    OPTION_COUNT(bench_options, first_key, "first-key", "N", 0, 0, "0",
+                 "put, get, txn: the keys begin with bench/N, in ten digits"),
+    OPTION_COUNT(bench_options, value_bytes, "value-size", "BYTES", 0, 0, "256", "Size of a value"),
+    {.name = "seed",
+     .kind = USAGE_NUMBER,
+     .offset = OPTION_FIELD(bench_options, seed, uint64_t),
+     .value = "N",
+     .fallback = "1",
+     .text = "Seed of the random keys"},
+    OPTION_COUNT(
+        bench_options, rate, "rate", "N", 0, 0, NULL,
+        "Calls a second at fixed times, from which latency counts; without it, each call follows the one before"),
+    OPTION_TIME(bench_options, duration_ms, "duration", "How long the load lasts, instead of --requests"),
+    OPTION_TIME(bench_options, warm_up_ms, "warm-up", "Load before anything is counted"),
+    OPTION_COUNT(bench_options, operations, "operations", "N", 0, 0, "10", "txn: puts in one transaction"),
+    OPTION_COUNT(bench_options, watchers, "watchers", "N", 0, 0, "10000",
+                 "watch: watchers, each on one of the --key-count keys, or with --prefix on all"),
+    OPTION_FLAG(bench_options, hold, "hold", "watch: wait for a line on standard input before the first put"),
+};
+const struct usage_set bench_options = OPTION_SET(bench_options, option_rows);
 
 static const struct bench_kind *const kinds[] = {
     &bench_put, &bench_get, &bench_txn, &bench_swap, &bench_grant, &bench_keep_alive, &bench_watched_put,
@@ -37,16 +71,16 @@ static enum cli_exit refuse(const char *why)
     return CLI_USAGE;
 }
 
-static enum cli_exit check(const struct cli_arguments *a, const struct bench_kind *kind)
+static enum cli_exit check(const struct bench_options *options, const struct bench_kind *kind)
 {
-    if (a->bench_rate > 0 && !kind->open_loop) {
+    if (options->rate > 0 && !kind->open_loop) {
         return refuse("no --rate for that kind of load");
     }
-    if (kind == &bench_txn && (a->bench_operations == 0 || a->bench_operations > BENCH_OPERATIONS_MAX ||
-                               a->bench_operations > a->bench_keys)) {
+    if (kind == &bench_txn && (options->operations == 0 || options->operations > BENCH_OPERATIONS_MAX ||
+                               options->operations > options->keys)) {
         return refuse("operations are 1 to 100, and no more than there are keys");
     }
-    if (kind == &bench_watched_put && (a->bench_watchers == 0 || a->bench_value_bytes < sizeof(uint64_t))) {
+    if (kind == &bench_watched_put && (options->watchers == 0 || options->value_bytes < sizeof(uint64_t))) {
         return refuse("at least one watcher, and values of 8 bytes or more");
     }
     return CLI_OK;
@@ -132,15 +166,15 @@ static void print_result(struct bench *bench, double processor_s)
 /* Run the load over the open connections and print the result. */
 static enum cli_exit run(struct bench *bench)
 {
-    const struct cli_arguments *arguments = bench->arguments;
+    const struct bench_options *options = bench->options;
     if (bench->kind == &bench_watched_put) {
-        size_t own = arguments->bench_connections;
+        size_t own = options->connections;
         if (!bench_watchers_open(bench, bench->channels + own, bench->channel_count - own)) {
             return CLI_FAILED;
         }
         bench_watchers_print_created(bench);
         (void)fflush(stdout);
-        if (arguments->bench_hold) {
+        if (options->hold) {
             hold(bench);
         }
     }
@@ -156,21 +190,23 @@ static enum cli_exit run(struct bench *bench)
 int command_bench(const struct cli_arguments *arguments)
 {
     const struct bench_kind *kind = find_kind(arguments);
-    enum cli_exit code = check(arguments, kind);
+    const struct bench_options *options = CLI_OPTIONS(arguments, bench_options);
+    enum cli_exit code = check(options, kind);
     if (code != CLI_OK) {
         return code;
     }
-    size_t own = arguments->bench_connections;
+    size_t own = options->connections;
     struct bench bench = {.arguments = arguments,
+                          .options = options,
                           .kind = kind,
-                          .random_state = arguments->bench_seed,
+                          .random_state = options->seed,
                           .channel_count = kind == &bench_watched_put ? 2 * own : own,
-                          .call_count = own * arguments->bench_streams};
+                          .call_count = own * options->streams};
     bench.channels = mem_zalloc(bench.channel_count * sizeof(struct grpc_channel *));
     bench.ready = mem_zalloc((bench.channel_count + 1) * sizeof(*bench.ready));
     bench.calls = mem_zalloc(bench.call_count * sizeof(*bench.calls));
-    bench.value = mem_alloc(arguments->bench_value_bytes);
-    for (size_t i = 0; i < arguments->bench_value_bytes; i++) {
+    bench.value = mem_alloc(options->value_bytes);
+    for (size_t i = 0; i < options->value_bytes; i++) {
         bench.value[i] = (uint8_t)('a' + random_below(&bench.random_state, 26));
     }
     catch_signals(&bench);

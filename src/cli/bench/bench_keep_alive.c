@@ -39,7 +39,7 @@ static void begin_keep_alive(struct bench *bench, struct bench_call *call)
         call->stream = grpc_channel_stream(call->channel, &settings);
     }
     Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
-    call->key = call->number % bench->arguments->bench_keys;
+    call->key = call->number % bench->options->keys;
     request.id = BENCH_FIRST_LEASE + (int64_t)call->key;
     grpc_call_send(call->stream, &request.base);
 }

@@ -13,7 +13,7 @@ static ProtobufCBinaryData key_data(uint64_t number, char bytes[BENCH_KEY_SIZE_M
 
 static ProtobufCBinaryData value_data(const struct bench *bench)
 {
-    return (ProtobufCBinaryData){.len = bench->arguments->bench_value_bytes, .data = bench->value};
+    return (ProtobufCBinaryData){.len = bench->options->value_bytes, .data = bench->value};
 }
 
 /* ---- put, get -------------------------------------------------------------------------------------- */
@@ -22,7 +22,7 @@ static void begin_put(struct bench *bench, struct bench_call *call)
 {
     char key[BENCH_KEY_SIZE_MAX];
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    call->key = bench->arguments->bench_first_key + random_below(&bench->random_state, bench->arguments->bench_keys);
+    call->key = bench->options->first_key + random_below(&bench->random_state, bench->options->keys);
     request.key = key_data(call->key, key);
     request.value = value_data(bench);
     bench_unary(call, METHOD_PUT, &request.base);
@@ -34,7 +34,7 @@ static void begin_get(struct bench *bench, struct bench_call *call)
 {
     char key[BENCH_KEY_SIZE_MAX];
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    call->key = bench->arguments->bench_first_key + random_below(&bench->random_state, bench->arguments->bench_keys);
+    call->key = bench->options->first_key + random_below(&bench->random_state, bench->options->keys);
     request.key = key_data(call->key, key);
     request.serializable = bench->arguments->serializable;
     bench_unary(call, METHOD_RANGE, &request.base);
@@ -46,17 +46,17 @@ const struct bench_kind bench_get = {.name = "get", .open_loop = true, .begin = 
 
 static void begin_txn(struct bench *bench, struct bench_call *call)
 {
-    const struct cli_arguments *a = bench->arguments;
+    const struct bench_options *options = bench->options;
     char keys[BENCH_OPERATIONS_MAX][BENCH_KEY_SIZE_MAX];
     Etcdserverpb__PutRequest puts[BENCH_OPERATIONS_MAX];
     Etcdserverpb__RequestOp operations[BENCH_OPERATIONS_MAX];
     Etcdserverpb__RequestOp *success[BENCH_OPERATIONS_MAX];
     /* The keys are evenly spaced, so that the transaction writes none of them twice. */
-    uint64_t start = random_below(&bench->random_state, a->bench_keys);
-    uint64_t step = a->bench_keys / a->bench_operations;
-    for (uint32_t i = 0; i < a->bench_operations; i++) {
+    uint64_t start = random_below(&bench->random_state, options->keys);
+    uint64_t step = options->keys / options->operations;
+    for (uint32_t i = 0; i < options->operations; i++) {
         etcdserverpb__put_request__init(&puts[i]);
-        puts[i].key = key_data(a->bench_first_key + (start + i * step) % a->bench_keys, keys[i]);
+        puts[i].key = key_data(options->first_key + (start + i * step) % options->keys, keys[i]);
         puts[i].value = value_data(bench);
         etcdserverpb__request_op__init(&operations[i]);
         operations[i].request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
@@ -74,7 +74,7 @@ static void begin_txn(struct bench *bench, struct bench_call *call)
     Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
     request.n_compare = 1;
     request.compare = compares;
-    request.n_success = a->bench_operations;
+    request.n_success = options->operations;
     request.success = success;
     bench_unary(call, METHOD_TXN, &request.base);
 }
@@ -156,7 +156,7 @@ static void begin_watched_put(struct bench *bench, struct bench_call *call)
 {
     char key[BENCH_KEY_SIZE_MAX];
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    call->key = random_below(&bench->random_state, bench->arguments->bench_keys);
+    call->key = random_below(&bench->random_state, bench->options->keys);
     size_t size = bench_key(true, call->key, key);
     request.key = cli_binary(view_of(key, size));
     memcpy(bench->value, &call->due_us, sizeof(call->due_us));

@@ -71,20 +71,20 @@ size_t bench_key(bool watched, uint64_t number, char out[BENCH_KEY_SIZE_MAX])
 
 bool bench_counts(const struct bench *bench, uint64_t due_us, uint64_t now_us)
 {
-    uint64_t at = bench->arguments->bench_rate > 0 ? due_us : now_us;
+    uint64_t at = bench->options->rate > 0 ? due_us : now_us;
     return at >= bench->count_from_us && at < bench->end_us;
 }
 
 /* When the next call of an open loop is due. */
 static uint64_t next_due_us(const struct bench *bench)
 {
-    return bench->began_us + bench->begun * MICROSECONDS / bench->arguments->bench_rate;
+    return bench->began_us + bench->begun * MICROSECONDS / bench->options->rate;
 }
 
 static bool is_over(const struct bench *bench, uint64_t due_us)
 {
     if (bench->end_us == UINT64_MAX) {
-        return bench->interrupted || bench->begun == bench->arguments->bench_requests;
+        return bench->interrupted || bench->begun == bench->options->requests;
     }
     return due_us >= bench->end_us; /* calls that were due before a signal are still started */
 }
@@ -93,7 +93,7 @@ static bool is_over(const struct bench *bench, uint64_t due_us)
 static bool begin_next(struct bench_call *call, uint64_t now_us)
 {
     struct bench *bench = call->bench;
-    uint64_t due_us = bench->arguments->bench_rate > 0 ? next_due_us(bench) : now_us;
+    uint64_t due_us = bench->options->rate > 0 ? next_due_us(bench) : now_us;
     if (due_us > now_us || is_over(bench, due_us)) {
         return false;
     }
@@ -183,7 +183,7 @@ void bench_poll(struct bench *bench, uint64_t wait_us)
 /* Start the calls that are due. Return the time until the next one is due. */
 static uint64_t begin_due(struct bench *bench)
 {
-    if (bench->arguments->bench_rate == 0) {
+    if (bench->options->rate == 0) {
         return MICROSECONDS; /* the end of a call starts the next one */
     }
     uint64_t now_us = bench_now_us();
@@ -209,21 +209,20 @@ static bool goes_on(const struct bench *bench)
     if (bench->ended < bench->begun) {
         return true;
     }
-    return bench->arguments->bench_rate > 0 && bench->free != NULL && !is_over(bench, next_due_us(bench));
+    return bench->options->rate > 0 && bench->free != NULL && !is_over(bench, next_due_us(bench));
 }
 
 bool bench_run(struct bench *bench)
 {
-    const struct cli_arguments *arguments = bench->arguments;
+    const struct bench_options *options = bench->options;
     bench->began_us = bench_now_us();
-    bench->count_from_us = bench->began_us + (uint64_t)arguments->bench_warm_up_ms * 1000;
-    bench->end_us = arguments->bench_duration_ms == 0
-                        ? UINT64_MAX
-                        : bench->count_from_us + (uint64_t)arguments->bench_duration_ms * 1000;
+    bench->count_from_us = bench->began_us + (uint64_t)options->warm_up_ms * 1000;
+    bench->end_us =
+        options->duration_ms == 0 ? UINT64_MAX : bench->count_from_us + (uint64_t)options->duration_ms * 1000;
     bench->free = NULL;
     for (size_t i = bench->call_count; i > 0; i--) {
         struct bench_call *call = &bench->calls[i - 1];
-        if (arguments->bench_rate > 0 || !begin_next(call, bench_now_us())) {
+        if (options->rate > 0 || !begin_next(call, bench_now_us())) {
             call->next_free = bench->free;
             bench->free = call;
         }

@@ -104,7 +104,7 @@ static void create(struct bench_watchers *watchers, struct grpc_call *stream, ui
         one.key = cli_binary(view_of_text(BENCH_WATCHED_PREFIX));
         one.range_end = cli_binary(view_of_text(BENCH_WATCHED_END));
     } else {
-        size_t size = bench_key(true, number % bench->arguments->bench_keys, key);
+        size_t size = bench_key(true, number % bench->options->keys, key);
         one.key = cli_binary(view_of(key, size));
     }
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
@@ -132,12 +132,12 @@ static bool wait_for(struct bench *bench, const uint64_t *count, uint64_t wanted
 
 bool bench_watchers_open(struct bench *bench, struct grpc_channel **channels, size_t channel_count)
 {
-    const struct cli_arguments *arguments = bench->arguments;
+    const struct bench_options *options = bench->options;
     struct bench_watchers *watchers = mem_zalloc(sizeof(*watchers));
     bench->watchers = watchers;
     watchers->bench = bench;
-    watchers->wanted = arguments->bench_watchers;
-    watchers->stream_count = channel_count * arguments->bench_streams;
+    watchers->wanted = options->watchers;
+    watchers->stream_count = channel_count * options->streams;
     ASSERT(watchers->stream_count > 0);
     watchers->streams = mem_zalloc(watchers->stream_count * sizeof(watchers->streams[0]));
     uint64_t began_us = bench_now_us();
@@ -163,7 +163,8 @@ bool bench_watchers_open(struct bench *bench, struct grpc_channel **channels, si
 void bench_watchers_expect(struct bench_watchers *watchers, uint64_t key)
 {
     const struct cli_arguments *arguments = watchers->bench->arguments;
-    uint64_t keys = arguments->bench_keys;
+    const struct bench_options *options = watchers->bench->options;
+    uint64_t keys = options->keys;
     if (arguments->prefix) {
         watchers->expected += watchers->wanted;
     } else {

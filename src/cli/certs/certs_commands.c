@@ -10,6 +10,7 @@
 #include "certs_files.h"
 #include "certs_revoked.h"
 #include "cli/commands.h"
+#include "cli/options.h"
 #include "cli/output/escape.h"
 #include "cli/output/listing.h"
 
@@ -18,8 +19,22 @@
 
 #define CA_DAYS 3650 /* longer than the certificates that it signs first */
 
+static const struct usage_option option_rows[] = {
+    OPTION_TEXT(certs_options, directory, "dir", USAGE_FILE, "DIR", "certs",
+                "Directory of the CA and its certificates"),
+    OPTION_COUNT(certs_options, days, "days", "N", 1, 36500, "365", "How long new certificates are valid"),
+    OPTION_TEXT(certs_options, hosts, "hosts", USAGE_TEXT, "HOST,...", NULL,
+                "More names and IP addresses that clients dial, such as a load balancer's"),
+    OPTION_TEXT(certs_options, install_dir, "install-dir", USAGE_TEXT, "DIR", "/etc/holdfast/tls",
+                "Where the printed lines expect a node's files"),
+    OPTION_CHOICE(certs_options, mode, "mode", "require|accept",
+                  "The mode in the printed lines; accept is the first step for a running cluster"),
+};
+const struct usage_set certs_options = OPTION_SET(certs_options, option_rows);
+
 struct authority {
-    const struct cli_arguments *arguments;
+    const struct certs_options *options;
+    const char *only; /* `certs renew` renews only the certificate with this name; NULL: all */
     struct file_set files;
     struct certs_place place;
     struct certs_pair pair;
@@ -66,7 +81,7 @@ static bool write_ca(struct authority *ca, const char *what)
 /* cluster: create a CA for it if there is none; NULL: there must be one. */
 static bool open_ca(struct authority *ca, const char *cluster, bool with_key)
 {
-    const char *directory = ca->arguments->certs_dir;
+    const char *directory = ca->options->directory;
     if (strlen(directory) > PATH_TEXT_MAX) {
         fprintf(stderr, "holdfastctl: --dir is too long; expected %d bytes at most\n", PATH_TEXT_MAX);
         return false;
@@ -89,7 +104,7 @@ static bool open_ca(struct authority *ca, const char *cluster, bool with_key)
     }
     char name[CERTS_NAME_MAX + 1]; /* the number tells two CAs of one cluster apart */
     (void)snprintf(name, sizeof(name), "holdfast CA %.40s %08" PRIx32, cluster, (uint32_t)random_id());
-    ca->pair = certs_issue(CERTS_CA, name, NULL, ca->arguments->days + CA_DAYS, NULL);
+    ca->pair = certs_issue(CERTS_CA, name, NULL, ca->options->days + CA_DAYS, NULL);
     return write_ca(ca, "created");
 }
 
@@ -114,14 +129,14 @@ static bool outlast(struct authority *ca, uint32_t days)
 /* Issue a certificate. old: the one that it replaces, or NULL. */
 static bool issue(struct authority *ca, const struct certs_place *place, GENERAL_NAMES *hosts, X509 *old)
 {
-    if (!check_name(place->name) || !outlast(ca, ca->arguments->days)) {
+    if (!check_name(place->name) || !outlast(ca, ca->options->days)) {
         return false;
     }
     if (old != NULL) {
         certs_keep_replaced(&ca->files, ca->place.folder, old);
     }
     const char *what = file_set_exists(&ca->files, place->certificate) ? "renewed" : "created";
-    struct certs_pair made = certs_issue(place->kind, place->name, hosts, ca->arguments->days, &ca->pair);
+    struct certs_pair made = certs_issue(place->kind, place->name, hosts, ca->options->days, &ca->pair);
     bool good = certs_write(&ca->files, place, &made, ca->place.certificate);
     if (place->kind == CERTS_NODE && ca->revoked != NULL) {
         certs_write_list(&ca->files, place->folder, ca->revoked);
@@ -199,13 +214,13 @@ static bool create_node(struct authority *ca, const struct config *config, const
 {
     struct certs_place place;
     struct certs_pair old = {0};
-    certs_locate(ca->arguments->certs_dir, CERTS_NODE, member->name, &place);
+    certs_locate(ca->options->directory, CERTS_NODE, member->name, &place);
     bool good = !file_set_exists(&ca->files, place.certificate) || certs_read(&ca->files, &place, false, &old);
     GENERAL_NAMES *hosts = hosts_of(old.certificate);
     hosts = hosts != NULL ? hosts : GENERAL_NAMES_new();
     int before = sk_GENERAL_NAME_num(hosts);
     good = good && add_address(hosts, member->client) && add_address(hosts, member->peer) &&
-           add_hosts(hosts, ca->arguments->hosts) && add_hosts(hosts, "localhost,127.0.0.1,::1") &&
+           add_hosts(hosts, ca->options->hosts) && add_hosts(hosts, "localhost,127.0.0.1,::1") &&
            names_no_other(config, member, hosts);
     if (good && sk_GENERAL_NAME_num(hosts) == before && is_current(ca, &place, old.certificate)) {
         report(ca, "kept", &place, old.certificate);
@@ -233,12 +248,12 @@ static bool create_nodes(struct authority *ca, const struct config *config)
     return good;
 }
 
-void certs_print_groups(const struct cli_arguments *arguments, bool with_list, const char *shared_name, FILE *out)
+void certs_print_groups(const struct certs_options *options, bool with_list, const char *shared_name, FILE *out)
 {
-    const char *at = arguments->install_dir;
+    const char *at = options->install_dir;
     for (int peers = 0; peers <= 1; peers++) {
         fprintf(out, "\n%s = {\n    mode = \"%s\";\n", peers ? "peer_tls" : "client_tls",
-                arguments->certs_mode == 0 ? "require" : "accept");
+                options->mode == 0 ? "require" : "accept");
         fprintf(out,
                 "    cert_file = \"%s/node.crt\";\n    key_file = \"%s/node.key\";\n    ca_file = \"%s/ca.crt\";\n", at,
                 at, at);
@@ -261,12 +276,12 @@ bool certs_check_hosts(const char *list)
     return good;
 }
 
-bool certs_create_all(struct file_set *set, const struct cli_arguments *arguments, const struct config *config,
+bool certs_create_all(struct file_set *set, const struct certs_options *options, const struct config *config,
                       const char *user)
 {
-    struct authority ca = {.arguments = arguments, .files = *set};
+    struct authority ca = {.options = options, .files = *set};
     struct certs_place place;
-    certs_locate(arguments->certs_dir, CERTS_CLIENT, user, &place);
+    certs_locate(options->directory, CERTS_CLIENT, user, &place);
     bool good = open_ca(&ca, config->cluster, true);
     if (good) {
         ca.revoked = certs_revoked_create(&ca.pair);
@@ -283,12 +298,12 @@ int command_certs_create(const struct cli_arguments *arguments)
 {
     struct problem problem = {""};
     struct config config;
-    struct authority ca = {.arguments = arguments};
+    struct authority ca = {.options = CLI_OPTIONS(arguments, certs_options)};
     const char *path = arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT;
-    if (!certs_check_hosts(arguments->hosts)) {
+    if (!certs_check_hosts(ca.options->hosts)) {
         return CLI_USAGE;
     }
-    if (strpbrk(arguments->install_dir, "\"\\\n") != NULL) {
+    if (strpbrk(ca.options->install_dir, "\"\\\n") != NULL) {
         return cli_misuse(arguments, "--install-dir: expected a path without quotes, backslashes and line ends");
     }
     if (config_load_declared(path, &config, &problem) != OK) {
@@ -304,8 +319,8 @@ int command_certs_create(const struct cli_arguments *arguments)
         fprintf(stderr,
                 "Keep %s secret; no node needs it. Copy the files in %s/nodes/NAME to %s on each machine,\n"
                 "for the user of holdfastd. Every configuration file gets the same lines.\n",
-                ca.place.key, arguments->certs_dir, arguments->install_dir);
-        certs_print_groups(arguments, false, config.peer_tls.shared_name, stdout);
+                ca.place.key, ca.options->directory, ca.options->install_dir);
+        certs_print_groups(ca.options, false, config.peer_tls.shared_name, stdout);
     }
     config_free(&config);
     return finish(&ca, good);
@@ -329,13 +344,13 @@ static void print_export(const char *variable, const char *path)
 
 int command_certs_client(const struct cli_arguments *arguments)
 {
-    struct authority ca = {.arguments = arguments};
+    struct authority ca = {.options = CLI_OPTIONS(arguments, certs_options)};
     struct certs_place place;
     struct certs_pair old = {0};
     if (!check_name(arguments->words[2])) {
         return CLI_USAGE;
     }
-    certs_locate(arguments->certs_dir, CERTS_CLIENT, arguments->words[2], &place);
+    certs_locate(ca.options->directory, CERTS_CLIENT, arguments->words[2], &place);
     bool good = open_ca(&ca, NULL, true) &&
                 (!file_set_exists(&ca.files, place.certificate) || certs_read(&ca.files, &place, false, &old));
     if (good && is_current(&ca, &place, old.certificate)) {
@@ -359,12 +374,12 @@ static bool renew(void *context, const struct certs_place *place)
 {
     struct authority *ca = context;
     struct certs_pair old = {0};
-    if (ca->arguments->word_count > 2 && strcmp(ca->arguments->words[2], place->name) != 0) {
+    if (ca->only != NULL && strcmp(ca->only, place->name) != 0) {
         return true;
     }
     bool good = certs_read(&ca->files, place, false, &old);
     GENERAL_NAMES *hosts = hosts_of(old.certificate);
-    if (good && ca->arguments->word_count == 2 && certs_revoked_has(ca->revoked, old.certificate)) {
+    if (good && ca->only == NULL && certs_revoked_has(ca->revoked, old.certificate)) {
         file_set_report(&ca->files, "left out %s, which is revoked", place->certificate);
     } else {
         good = good && issue(ca, place, hosts, old.certificate);
@@ -377,11 +392,12 @@ static bool renew(void *context, const struct certs_place *place)
 
 int command_certs_renew(const struct cli_arguments *arguments)
 {
-    struct authority ca = {.arguments = arguments};
-    bool good = open_ca(&ca, NULL, true) && certs_visit(arguments->certs_dir, renew, &ca);
+    struct authority ca = {.options = CLI_OPTIONS(arguments, certs_options),
+                           .only = arguments->word_count > 2 ? arguments->words[2] : NULL};
+    bool good = open_ca(&ca, NULL, true) && certs_visit(ca.options->directory, renew, &ca);
     if (good && ca.renewed == 0) {
         fprintf(stderr, "holdfastctl: %s has no such node or client; see: holdfastctl certs list\n",
-                arguments->certs_dir);
+                ca.options->directory);
         good = false;
     }
     return finish(&ca, good && file_set_write(&ca.files));
@@ -447,7 +463,7 @@ static bool hand_out_list(void *context, const struct certs_place *place)
 
 int command_certs_revoke(const struct cli_arguments *arguments)
 {
-    struct authority ca = {.arguments = arguments};
+    struct authority ca = {.options = CLI_OPTIONS(arguments, certs_options)};
     if (!open_ca(&ca, NULL, true)) {
         return finish(&ca, false);
     }
@@ -501,13 +517,13 @@ static bool list(void *context, const struct certs_place *place)
 
 int command_certs_list(const struct cli_arguments *arguments)
 {
-    struct authority ca = {.arguments = arguments};
+    struct authority ca = {.options = CLI_OPTIONS(arguments, certs_options)};
     if (!open_ca(&ca, NULL, false)) {
         return finish(&ca, false);
     }
     struct overview all = {.listing = {.json = arguments->output == OUTPUT_JSON}, .ca = &ca};
     listing_array(&all.listing, NULL);
-    bool good = list(&all, &ca.place) && certs_visit(arguments->certs_dir, list, &all);
+    bool good = list(&all, &ca.place) && certs_visit(ca.options->directory, list, &all);
     listing_end(&all.listing);
     return finish(&ca, good);
 }

@@ -17,6 +17,7 @@
 #include "cli/certs/certs_files.h"
 #include "cli/commands.h"
 #include "cli/connection/session.h"
+#include "cli/options.h"
 #include "cli/output/kv_output.h"
 #include "dropin/dropin.h"
 #include "holdfast.pb-c.h"
@@ -34,8 +35,29 @@
 #define TLS_FOLDER  "/etc/holdfast/tls"
 #define WAIT_TRIES  "20" /* of the operator's bundle, while the nodes create the cluster */
 
+struct config_options {
+    const char *cluster, *nodes, *dns; /* NULL: not given */
+    uint32_t expect;
+    bool tls, partitions;
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_TEXT(config_options, cluster, "cluster", USAGE_TEXT, "NAME", NULL, "Name of the cluster"),
+    OPTION_TEXT(config_options, nodes, "nodes", USAGE_TEXT, "HOST,...", NULL,
+                "Host names or IPv4 addresses of the machines"),
+    OPTION_TEXT(config_options, dns, "dns", USAGE_TEXT, "NAME", NULL,
+                "Instead of --nodes: a DNS name that has the addresses of all machines"),
+    OPTION_COUNT(config_options, expect, "expect", "N", CONFIG_EXPECT_MIN, MEMBERS_MAX, "3",
+                 "With --dns: the machines that create the cluster"),
+    OPTION_FLAG(config_options, tls, "tls",
+                "Also make a private CA, and certificates for the machines and for the user root"),
+    OPTION_FLAG(config_options, partitions, "partitions",
+                "Keep each key on three machines, in partitions that split as they grow"),
+};
+const struct usage_set config_options = OPTION_SET(config_options, option_rows);
+
 struct setup {
-    struct cli_arguments arguments; /* with certs_dir below `directory` */
+    struct certs_options certs; /* of `config new`, with certs_dir as their directory */
     const char *directory;
     char certs_dir[PATH_TEXT_MAX + 1];
     char *text; /* of holdfast.conf; from malloc */
@@ -88,53 +110,54 @@ static bool print_members(const char *nodes, FILE *out)
     return good;
 }
 
-/* The same. */
+/* Print holdfast.conf. False: a word of --nodes is no name. */
 static bool print_config(const struct cli_arguments *a, FILE *out)
 {
+    const struct config_options *options = CLI_OPTIONS(a, config_options);
     fprintf(out, "# The same file serves all machines. holdfast.conf(5) explains every key.\ncluster = \"%s\";\n",
-            a->cluster_name);
-    if (a->cluster_dns != NULL) {
-        fprintf(out, "discovery_dns = \"%s\";\nexpect = %" PRIu32 ";\n", a->cluster_dns, a->cluster_expect);
-    } else if (!print_members(a->cluster_nodes, out)) {
+            options->cluster);
+    if (options->dns != NULL) {
+        fprintf(out, "discovery_dns = \"%s\";\nexpect = %" PRIu32 ";\n", options->dns, options->expect);
+    } else if (!print_members(options->nodes, out)) {
         return false;
     }
-    if (a->partitions) {
+    if (options->partitions) {
         fprintf(
             out,
             "\n# Three machines have each key. More machines help when the keys are divided: at 1 GiB, or by holdfastctl partition split.\n"
             "kv = { split_bytes = 1073741824; };\n"
             "partitions = ({ name = \"main\"; replicas = 3; });\n");
     }
-    if (a->tls) {
-        certs_print_groups(a, true, a->cluster_dns != NULL ? a->cluster_dns : "", out);
+    if (options->tls) {
+        certs_print_groups(CLI_OPTIONS(a, certs_options), true, options->dns != NULL ? options->dns : "", out);
     }
     return true;
 }
 
 /* Makes the text, and reads it as a node will. Returns NULL, or what is wrong with the command line. */
-static const char *plan(struct setup *s, struct problem *problem)
+static const char *plan(struct setup *s, const struct cli_arguments *a, struct problem *problem)
 {
-    const struct cli_arguments *a = &s->arguments;
-    if (a->cluster_name == NULL || (a->cluster_nodes == NULL) == (a->cluster_dns == NULL)) {
+    const struct config_options *options = CLI_OPTIONS(a, config_options);
+    if (options->cluster == NULL || (options->nodes == NULL) == (options->dns == NULL)) {
         return "expected --cluster NAME, and either --nodes HOST,HOST,HOST or --dns NAME";
     }
-    if (a->cluster_dns != NULL && (!text_is_name(a->cluster_dns) || !isalnum((unsigned char)a->cluster_dns[0]))) {
+    if (options->dns != NULL && (!text_is_name(options->dns) || !isalnum((unsigned char)options->dns[0]))) {
         return "--dns: expected a host name without a port";
     }
-    if (a->cluster_dns == NULL && a->cluster_expect != CONFIG_EXPECT_MIN) {
+    if (options->dns == NULL && options->expect != CONFIG_EXPECT_MIN) {
         return "--expect counts the machines that DNS names; expected --dns";
     }
-    if (!text_is_name(a->cluster_name)) {
+    if (!text_is_name(options->cluster)) {
         return "--cluster: expected letters, digits, '.', '_' and '-' only";
     }
-    if (a->hosts != NULL && !a->tls) {
+    if (s->certs.hosts != NULL && !options->tls) {
         return "--hosts adds names to certificates; expected --tls";
     }
-    s->directory = a->word_count > 2 ? a->words[2] : a->cluster_name;
+    s->directory = a->word_count > 2 ? a->words[2] : options->cluster;
     if (snprintf(s->certs_dir, sizeof(s->certs_dir), "%s/certs", s->directory) > PATH_TEXT_MAX) {
         return "DIR is too long";
     }
-    s->arguments.certs_dir = s->certs_dir;
+    s->certs.directory = s->certs_dir;
     FILE *text = open_memstream(&s->text, &s->text_size);
     ASSERT(text != NULL);
     bool named = print_config(a, text);
@@ -315,7 +338,7 @@ static enum cli_exit write_directory(struct setup *s)
         return CLI_FAILED;
     }
     add_file(s, "holdfast.conf", view_of(s->text, s->text_size), 0644);
-    bool good = !has_tls(s) || certs_create_all(&s->files, &s->arguments, &s->config, OPERATOR);
+    bool good = !has_tls(s) || certs_create_all(&s->files, &s->certs, &s->config, OPERATOR);
     if (!good || !add_bundles(s) || !file_set_write(&s->files)) {
         return CLI_FAILED;
     }
@@ -339,10 +362,10 @@ int command_config_new(const struct cli_arguments *arguments)
 {
     struct setup *s = mem_zalloc(sizeof(*s));
     struct problem problem = {""};
-    s->arguments = *arguments;
-    const char *mistake = plan(s, &problem);
+    s->certs = *CLI_OPTIONS(arguments, certs_options);
+    const char *mistake = plan(s, arguments, &problem);
     int code = mistake != NULL ? cli_misuse(arguments, mistake) : CLI_USAGE;
-    if (mistake == NULL && certs_check_hosts(arguments->hosts)) {
+    if (mistake == NULL && certs_check_hosts(s->certs.hosts)) {
         code = write_directory(s);
     }
     setup_free(s);

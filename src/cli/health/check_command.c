@@ -8,6 +8,8 @@
 #include "cli/commands.h"
 #include "cli/connection/each_member.h"
 #include "cli/connection/grpc_channel.h"
+#include "cli/health/check_files.h"
+#include "cli/options.h"
 #include "cli/output/listing.h"
 #include "damage.h"
 #include "holdfast.pb-c.h"
@@ -20,6 +22,12 @@
 #define LOOK_MS    200
 #define SILENT_MS  30000 /* wait so long for a member that has answered before */
 #define STARTS_MAX 5     /* for each member. A compaction, a split or a repair can spoil a comparison */
+
+static const struct usage_option option_rows[] = {
+    OPTION_TEXT(check_options, replace_group, "replace", USAGE_TEXT, "GROUP", NULL,
+                "With -f: treat the kv.db of this group as damaged, so that the node fetches a copy at its start"),
+};
+const struct usage_set check_options = OPTION_SET(check_options, option_rows);
 
 enum outcome { UNDER_WAY, SOUND, REPAIRED, NOT_CHECKED, DAMAGED };
 
@@ -225,9 +233,9 @@ int command_check(const struct cli_arguments *arguments)
 {
     struct each_member all;
     if (arguments->file != NULL) {
-        return command_check_files(arguments);
+        return check_files(arguments);
     }
-    if (arguments->replace_group != NULL) {
+    if (CLI_OPTIONS(arguments, check_options)->replace_group != NULL) {
         return cli_misuse(arguments, "--replace works on the files of a stopped node, so it needs -f FILE");
     }
     enum cli_exit code = each_member_open(arguments, &all);

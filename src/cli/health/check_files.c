@@ -2,6 +2,8 @@
 /* check_files.c: check -f CONFIG scans the files of a stopped node (kv_check.h). With --replace it marks one table as damaged. */
 #include "cli/commands.h"
 #include "cli/connection/grpc_channel.h"
+#include "cli/health/check_files.h"
+#include "cli/options.h"
 #include "cli/output/listing.h"
 
 #include "kv_check.h"
@@ -158,10 +160,11 @@ static bool replace(const char *data_dir, uint32_t group, struct problem *proble
     return true;
 }
 
-int command_check_files(const struct cli_arguments *arguments)
+int check_files(const struct cli_arguments *arguments)
 {
+    const struct check_options *options = CLI_OPTIONS(arguments, check_options);
     uint32_t group = 0;
-    if (arguments->replace_group != NULL && !group_of(arguments->replace_group, &group)) {
+    if (options->replace_group != NULL && !group_of(options->replace_group, &group)) {
         return cli_misuse(arguments, "--replace expects the number of a group, such as 0");
     }
     struct config *config = mem_zalloc(sizeof(*config));
@@ -169,9 +172,8 @@ int command_check_files(const struct cli_arguments *arguments)
     bool good =
         config_load(arguments->file, config, &problem) == OK && data_dir_take(config->data_dir, false, &problem) == OK;
     if (good) {
-        good = arguments->replace_group != NULL
-                   ? replace(config->data_dir, group, &problem)
-                   : check_all(config->data_dir, arguments->output == OUTPUT_JSON, &problem);
+        good = options->replace_group != NULL ? replace(config->data_dir, group, &problem)
+                                              : check_all(config->data_dir, arguments->output == OUTPUT_JSON, &problem);
     }
     if (problem.text[0] != '\0') {
         (void)fflush(stdout);

@@ -3,6 +3,7 @@
 #include "base/go_quote.h"
 #include "cli/commands.h"
 #include "cli/connection/session.h"
+#include "cli/options.h"
 #include "cli/output/listing.h"
 #include "cli/output/progress.h"
 
@@ -12,6 +13,15 @@
 
 #define LINES_DEFAULT  50
 #define NAME_SHOWN_MAX 120 /* bytes of a name in the table */
+
+struct du_options {
+    const char *separator;
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_TEXT(du_options, separator, "separator", USAGE_TEXT, "TEXT", "/", "What ends the name of a folder"),
+};
+const struct usage_set du_options = OPTION_SET(du_options, option_rows);
 
 struct sum {
     uint64_t keys, live_bytes, history_rows, history_bytes;
@@ -85,7 +95,7 @@ static enum cli_exit fetch(const struct cli_arguments *arguments, struct tally *
     Holdfast__V1__GetSizesRequest request;
     holdfast__v1__get_sizes_request__init(&request);
     request.prefix = cli_binary(view_of_text(arguments->word_count > 1 ? arguments->words[1] : ""));
-    request.separator = cli_binary(view_of_text(arguments->separator));
+    request.separator = cli_binary(view_of_text(CLI_OPTIONS(arguments, du_options)->separator));
     do {
         Holdfast__V1__GetSizesResponse *response = NULL;
         request.resume = cli_binary(bytes_view(&resume));

@@ -4,6 +4,7 @@
 
 #include "base/go_quote.h"
 #include "cli/commands.h"
+#include "cli/options.h"
 #include "cli/output/listing.h"
 
 #include <editline/readline.h>
@@ -19,6 +20,20 @@
 
 #define BLANKS            " \t\r\n"
 #define HISTORY_LINES_MAX 1000
+
+struct sql_options {
+    bool csv, raw;
+    const char *save_file; /* NULL: not given */
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_FLAG(sql_options, csv, "csv", "Print comma-separated values, with a line of titles"),
+    OPTION_FLAG(sql_options, raw, "raw",
+                "With --csv: leave text as it is, also if a spreadsheet would run it as a formula"),
+    OPTION_TEXT(sql_options, save_file, "save", USAGE_FILE, "FILE", NULL,
+                "Write all views into a new SQLite file, with the keys of one revision"),
+};
+const struct usage_set sql_options = OPTION_SET(sql_options, option_rows);
 
 static const char help[] = "End a query with a semicolon. Ctrl-C stops it.\n"
                            "  .tables                 the views and their columns\n"
@@ -307,8 +322,9 @@ static void allow_many_files(void)
 
 static bool run(struct shell *shell, const struct cli_arguments *arguments, const char *data_dir)
 {
-    if (arguments->save_file != NULL) {
-        return save(shell, arguments->save_file);
+    const struct sql_options *options = CLI_OPTIONS(arguments, sql_options);
+    if (options->save_file != NULL) {
+        return save(shell, options->save_file);
     }
     if (arguments->word_count > 1) {
         return run_text(shell, arguments->words[1]);
@@ -318,22 +334,23 @@ static bool run(struct shell *shell, const struct cli_arguments *arguments, cons
 
 int command_sql(const struct cli_arguments *arguments)
 {
-    if (arguments->save_file != NULL && (arguments->word_count > 1 || arguments->csv)) {
+    const struct sql_options *options = CLI_OPTIONS(arguments, sql_options);
+    if (options->save_file != NULL && (arguments->word_count > 1 || options->csv)) {
         return cli_misuse(arguments, "--save writes all views into an SQLite file; expected no QUERY and no --csv");
     }
-    if (arguments->save_file != NULL && strcmp(arguments->save_file, "-") == 0) {
+    if (options->save_file != NULL && strcmp(options->save_file, "-") == 0) {
         return cli_misuse(arguments, "--save cannot write to standard output; expected the name of a new file");
     }
-    if (arguments->csv && arguments->output != OUTPUT_SIMPLE) {
+    if (options->csv && arguments->output != OUTPUT_SIMPLE) {
         return cli_misuse(arguments, "expected --csv or --output, not both");
     }
-    if (arguments->raw && !arguments->csv) {
+    if (options->raw && !options->csv) {
         return cli_misuse(arguments, "--raw is about the text in CSV; expected --csv");
     }
-    struct shell shell = {.format = arguments->csv                     ? SQL_CSV
+    struct shell shell = {.format = options->csv                       ? SQL_CSV
                                     : arguments->output == OUTPUT_JSON ? SQL_JSON
                                                                        : SQL_TABLE,
-                          .raw = arguments->raw};
+                          .raw = options->raw};
     struct problem problem = {""};
     bool good = false;
     char *data_dir = find_data_dir(arguments);

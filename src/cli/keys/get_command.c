@@ -9,6 +9,7 @@
 #include "cli/commands.h"
 #include "cli/connection/pager.h"
 #include "cli/keys/key_range.h"
+#include "cli/options.h"
 #include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 #include "cli/output/wall_time.h"
@@ -18,6 +19,26 @@
 
 #define FIRST_PAGE_KEYS 100
 #define PAGE_BYTES      ((int64_t)1 << 20)
+
+struct get_options {
+    bool count_only;
+    uint32_t max_staleness_ms; /* 0: linearizable */
+    int sort_order, sort_target;
+    int64_t min_mod_revision, max_mod_revision, min_create_revision, max_create_revision;
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_FLAG(get_options, count_only, "count-only", "Only how many keys there are"),
+    OPTION_TIME(get_options, max_staleness_ms, "max-staleness",
+                "Answer from the asked node's own state if it is certainly not older than this"),
+    OPTION_CHOICE(get_options, sort_order, "order", CLI_SORT_ORDERS, "Order of the result"),
+    OPTION_CHOICE(get_options, sort_target, "sort-by", CLI_SORT_TARGETS, "What the order goes by"),
+    OPTION_NUMBER(get_options, min_mod_revision, "min-mod-rev", "REVISION", "Only keys changed at it or later"),
+    OPTION_NUMBER(get_options, max_mod_revision, "max-mod-rev", "REVISION", "Only keys changed at it or earlier"),
+    OPTION_NUMBER(get_options, min_create_revision, "min-create-rev", "REVISION", "Only keys created at it or later"),
+    OPTION_NUMBER(get_options, max_create_revision, "max-create-rev", "REVISION", "Only keys created at it or earlier"),
+};
+const struct usage_set get_options = OPTION_SET(get_options, option_rows);
 
 struct get {
     const struct cli_arguments *arguments;
@@ -33,25 +54,27 @@ struct get {
 static void fill_request(const struct get *g, Etcdserverpb__RangeRequest *r)
 {
     const struct cli_arguments *arguments = g->arguments;
+    const struct get_options *options = CLI_OPTIONS(arguments, get_options);
     r->revision = arguments->at != NULL ? g->past.revision : arguments->revision;
     r->keys_only = arguments->keys_only;
-    r->count_only = arguments->count_only;
+    r->count_only = options->count_only;
     r->serializable = arguments->serializable;
-    r->sort_order = (Etcdserverpb__RangeRequest__SortOrder)arguments->sort_order;
-    r->sort_target = (Etcdserverpb__RangeRequest__SortTarget)arguments->sort_target;
-    r->min_mod_revision = arguments->min_mod_revision;
-    r->max_mod_revision = arguments->max_mod_revision;
-    r->min_create_revision = arguments->min_create_revision;
-    r->max_create_revision = arguments->max_create_revision;
+    r->sort_order = (Etcdserverpb__RangeRequest__SortOrder)options->sort_order;
+    r->sort_target = (Etcdserverpb__RangeRequest__SortTarget)options->sort_target;
+    r->min_mod_revision = options->min_mod_revision;
+    r->max_mod_revision = options->max_mod_revision;
+    r->min_create_revision = options->min_create_revision;
+    r->max_create_revision = options->max_create_revision;
 }
 
 static bool can_use_pages(const struct cli_arguments *arguments)
 {
-    bool by_key = arguments->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
-                  arguments->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
-    bool filtered = arguments->min_mod_revision != 0 || arguments->max_mod_revision != 0 ||
-                    arguments->min_create_revision != 0 || arguments->max_create_revision != 0;
-    return by_key && !filtered && !arguments->count_only && arguments->output != OUTPUT_TABLE;
+    const struct get_options *options = CLI_OPTIONS(arguments, get_options);
+    bool by_key = options->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY &&
+                  options->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    bool filtered = options->min_mod_revision != 0 || options->max_mod_revision != 0 ||
+                    options->min_create_revision != 0 || options->max_create_revision != 0;
+    return by_key && !filtered && !options->count_only && arguments->output != OUTPUT_TABLE;
 }
 
 static enum cli_exit find_time(struct get *g, struct view key, struct view end)
@@ -92,7 +115,7 @@ static void print_first(struct get *g, const Etcdserverpb__RangeResponse *page, 
 
 static void print_page(struct get *g, const Etcdserverpb__RangeResponse *page)
 {
-    if (g->arguments->output != OUTPUT_JSON && !g->arguments->count_only) {
+    if (g->arguments->output != OUTPUT_JSON && !CLI_OPTIONS(g->arguments, get_options)->count_only) {
         print_kvs(g->arguments, page->kvs, page->n_kvs);
     }
     for (size_t i = 0; g->arguments->output == OUTPUT_JSON && i < page->n_kvs; i++) {
@@ -105,7 +128,7 @@ static void print_end(struct get *g)
 {
     if (g->arguments->output == OUTPUT_JSON) {
         listing_end(&g->json);
-    } else if (g->arguments->count_only) {
+    } else if (CLI_OPTIONS(g->arguments, get_options)->count_only) {
         printf("%" PRId64 "\n", g->count);
     } else if (g->more) {
         fprintf(stderr, "holdfastctl: %zu of %" PRId64 " keys; raise --limit for more\n", g->printed, g->count);
@@ -158,10 +181,11 @@ static enum cli_exit read_in_pages(struct get *g, struct view key, struct view e
 static enum cli_exit get(struct get *g, struct view key, struct view end)
 {
     const struct cli_arguments *arguments = g->arguments;
-    if (arguments->serializable && arguments->max_staleness_ms > 0) {
+    const struct get_options *options = CLI_OPTIONS(arguments, get_options);
+    if (arguments->serializable && options->max_staleness_ms > 0) {
         return cli_misuse(arguments, "--serializable and --max-staleness exclude each other");
     }
-    g->session.max_staleness_ms = arguments->max_staleness_ms;
+    g->session.max_staleness_ms = options->max_staleness_ms;
     enum cli_exit code = arguments->at != NULL ? find_time(g, key, end) : CLI_OK;
     if (code != CLI_OK) {
         return code;

@@ -4,20 +4,55 @@
 #include "cli/connection/session.h"
 #include "cli/keys/input.h"
 #include "cli/keys/key_range.h"
+#include "cli/options.h"
 #include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 
 #include <string.h>
 
+struct put_options {
+    int64_t lease;
+    bool ignore_value, ignore_lease;
+};
+
+static bool take_lease(const char *value, void *values, char *problem)
+{
+    struct put_options *options = values;
+    (void)snprintf(problem, USAGE_PROBLEM_MAX,
+                   "is no id of a lease; expected hexadecimal digits, as lease grant prints them");
+    return cli_parse_lease(value, &options->lease);
+}
+
+static const struct usage_option put_rows[] = {
+    {.name = "lease",
+     .kind = USAGE_OTHER,
+     .value = "ID",
+     .take = take_lease,
+     .text = "Attach the key to this lease (hexadecimal); 0: to none"},
+    OPTION_FLAG(put_options, ignore_value, "ignore-value", "Keep the key's value"),
+    OPTION_FLAG(put_options, ignore_lease, "ignore-lease", "Keep the key's lease"),
+};
+const struct usage_set put_options = OPTION_SET(put_options, put_rows);
+
+struct compact_options {
+    bool physical;
+};
+
+static const struct usage_option compact_rows[] = {
+    OPTION_FLAG(compact_options, physical, "physical", "Wait until the history is gone from the disk"),
+};
+const struct usage_set compact_options = OPTION_SET(compact_options, compact_rows);
+
 /* ---- put ------------------------------------------------------------------------------------------- */
 
 int command_put(const struct cli_arguments *arguments)
 {
+    const struct put_options *options = CLI_OPTIONS(arguments, put_options);
     struct buffer value = {0};
     enum cli_exit code = CLI_OK;
     if (arguments->word_count == 3) {
         buffer_append(&value, arguments->words[2], strlen(arguments->words[2]));
-    } else if (!arguments->ignore_value && !cli_read_input(&value)) {
+    } else if (!options->ignore_value && !cli_read_input(&value)) {
         fprintf(stderr, "holdfastctl: the value cannot be read from standard input, or is too large\n");
         code = CLI_FAILED;
     }
@@ -26,10 +61,10 @@ int command_put(const struct cli_arguments *arguments)
         Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
         request.key = cli_binary(view_of_text(arguments->words[1]));
         request.value = cli_binary(view_of(value.data, value.size));
-        request.lease = arguments->lease;
+        request.lease = options->lease;
         request.prev_kv = arguments->previous;
-        request.ignore_value = arguments->ignore_value;
-        request.ignore_lease = arguments->ignore_lease;
+        request.ignore_value = options->ignore_value;
+        request.ignore_lease = options->ignore_lease;
         struct cli_session session = {.arguments = arguments};
         code = cli_call(&session, METHOD_PUT, &request.base, CLI_WRITE, &response);
         cli_session_close(&session);
@@ -110,7 +145,7 @@ int command_compact(const struct cli_arguments *arguments)
     if (!usage_number(arguments->words[1], 0, INT64_MAX, &request.revision)) {
         return cli_misuse(arguments, "REVISION is not a whole number");
     }
-    request.physical = arguments->physical;
+    request.physical = CLI_OPTIONS(arguments, compact_options)->physical;
     struct cli_session session = {.arguments = arguments};
     const struct cli_policy policy = {.repeat = REPEAT_IF_NOT_DONE, .settles_unknown = true};
     enum cli_exit code = cli_call(&session, METHOD_COMPACT, &request.base, policy, NULL);

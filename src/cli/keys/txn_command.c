@@ -8,6 +8,7 @@
 #include "cli/commands.h"
 #include "cli/connection/session.h"
 #include "cli/keys/input.h"
+#include "cli/options.h"
 #include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 
@@ -18,6 +19,20 @@
 
 #define NESTING_MAX 64 /* of printed answers */
 
+struct txn_options {
+    bool json, interactive;
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_FLAG(txn_options, json, "json", "Read a TxnRequest as etcd's JSON (keys and values in base64)"),
+    {.name = "interactive",
+     .letter = 'i',
+     .kind = USAGE_FLAG,
+     .offset = OPTION_FIELD(txn_options, interactive, bool),
+     .text = "Ask for each part"},
+};
+const struct usage_set txn_options = OPTION_SET(txn_options, option_rows);
+
 /* ---- input ----------------------------------------------------------------------------------------- */
 
 static void ask(const struct cli_arguments *arguments, enum txn_part part)
@@ -25,7 +40,7 @@ static void ask(const struct cli_arguments *arguments, enum txn_part part)
     static const char *const prompts[] = {"comparisons, e.g. mod(\"key\") > \"0\"; an empty line ends them:",
                                           "operations if they hold (put, get, del); an empty line ends them:",
                                           "operations if not; an empty line ends them:"};
-    if (arguments->interactive && part < TXN_COMPLETE) {
+    if (CLI_OPTIONS(arguments, txn_options)->interactive && part < TXN_COMPLETE) {
         fprintf(stderr, "%s\n", prompts[part]);
     }
 }
@@ -60,7 +75,7 @@ static enum cli_exit read_text(const struct cli_arguments *arguments, struct buf
             code = CLI_USAGE;
         } else if (txn_text_line(&text, content, &problem) != OK) {
             fprintf(stderr, "holdfastctl: line %u: %s\n", line_number, problem.text);
-            code = arguments->interactive ? CLI_OK : CLI_USAGE; /* the user may try again */
+            code = CLI_OPTIONS(arguments, txn_options)->interactive ? CLI_OK : CLI_USAGE; /* the user may try again */
         } else if (text.part != before) {
             ask(arguments, text.part);
         }
@@ -171,7 +186,7 @@ int command_txn(const struct cli_arguments *arguments)
 {
     struct buffer packed = {0};
     Etcdserverpb__TxnResponse *response = NULL;
-    enum cli_exit code = arguments->json_request ? read_json(&packed) : read_text(arguments, &packed);
+    enum cli_exit code = CLI_OPTIONS(arguments, txn_options)->json ? read_json(&packed) : read_text(arguments, &packed);
     if (code == CLI_OK) {
         code = send_txn(arguments, view_of(packed.data, packed.size), &response);
     }

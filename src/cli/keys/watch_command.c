@@ -8,6 +8,7 @@
 #include "watch_loop.h"
 #include "cli/commands.h"
 #include "cli/keys/key_range.h"
+#include "cli/options.h"
 #include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 
@@ -19,6 +20,21 @@
 
 #define ENVIRONMENT_VALUE_MAX (100 * 1024) /* the kernel's limit is 128 KiB for each string */
 #define ENVIRONMENT_COUNT_MAX 16
+
+struct watch_command_options {
+    bool from_now, progress_notify, no_put, no_delete, exec;
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_FLAG(watch_command_options, from_now, "from-now",
+                "Only what happens from now on (the default without --rev)"),
+    OPTION_FLAG(watch_command_options, progress_notify, "progress-notify",
+                "Also print the revision that a quiet watch has reached"),
+    OPTION_FLAG(watch_command_options, no_put, "no-put", "Without puts"),
+    OPTION_FLAG(watch_command_options, no_delete, "no-delete", "Without deletes"),
+    OPTION_FLAG(watch_command_options, exec, "exec", "Run COMMAND for every event, as -- COMMAND alone does"),
+};
+const struct usage_set watch_command_options = OPTION_SET(watch_command_options, option_rows);
 
 struct queued_event {
     struct queued_event *next;
@@ -297,7 +313,7 @@ static void on_progress(void *context, int64_t revision)
 {
     struct watch *watch = context;
     const struct cli_arguments *arguments = watch->arguments;
-    if (!arguments->progress_notify || arguments->command != NULL) {
+    if (!CLI_OPTIONS(arguments, watch_command_options)->progress_notify || arguments->command != NULL) {
         return;
     }
     if (arguments->output == OUTPUT_JSON) {
@@ -337,12 +353,13 @@ static void on_signal(void *context, int number, bool from_terminal)
 
 static int check(const struct cli_arguments *a)
 {
+    const struct watch_command_options *options = CLI_OPTIONS(a, watch_command_options);
     const char *problem = NULL;
-    if (a->from_now && a->revision > 0) {
+    if (options->from_now && a->revision > 0) {
         problem = "--from-now and --rev exclude each other";
-    } else if (a->exec && a->command == NULL) {
+    } else if (options->exec && a->command == NULL) {
         problem = "--exec wants a COMMAND: watch KEY --exec -- COMMAND...";
-    } else if (a->no_put && a->no_delete) {
+    } else if (options->no_put && options->no_delete) {
         problem = "--no-put and --no-delete leave nothing to watch";
     }
     return problem != NULL ? cli_misuse(a, problem) : CLI_OK;
@@ -350,6 +367,7 @@ static int check(const struct cli_arguments *a)
 
 int command_watch(const struct cli_arguments *arguments)
 {
+    const struct watch_command_options *options = CLI_OPTIONS(arguments, watch_command_options);
     static const struct cli_loop_user loop_user = {.up = on_up, .signal = on_signal, .child = on_child};
     static const struct watch_client_user client_user = {
         .created = on_created, .events = on_events, .progress = on_progress, .ended = on_ended};
@@ -371,9 +389,9 @@ int command_watch(const struct cli_arguments *arguments)
                                          .range_end = bytes_view(&end),
                                          .next_revision = arguments->revision,
                                          .previous = arguments->previous,
-                                         .progress_notify = arguments->progress_notify,
-                                         .no_put = arguments->no_put,
-                                         .no_delete = arguments->no_delete,
+                                         .progress_notify = options->progress_notify,
+                                         .no_put = options->no_put,
+                                         .no_delete = options->no_delete,
                                          .needs_leader = true};
 
     cli_loop_start(&watch.loop, arguments, &loop_user, &watch);

@@ -3,12 +3,22 @@
 #include "lease_keeper.h"
 #include "cli/commands.h"
 #include "cli/connection/session.h"
+#include "cli/options.h"
 #include "cli/output/escape.h"
 #include "cli/output/listing.h"
 
 #include "net/grpc.h"
 
 #include <string.h>
+
+struct lease_options {
+    bool keys;
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_FLAG(lease_options, keys, "keys", "Also print the keys attached"),
+};
+const struct usage_set lease_options = OPTION_SET(lease_options, option_rows);
 
 static enum cli_exit no_such_lease(int64_t lease)
 {
@@ -74,6 +84,7 @@ static enum cli_exit revoke_lease(const struct cli_arguments *arguments, int64_t
 static void print_time_to_live(const struct cli_arguments *arguments,
                                const Etcdserverpb__LeaseTimeToLiveResponse *response)
 {
+    const struct lease_options *options = CLI_OPTIONS(arguments, lease_options);
     uint64_t id = (uint64_t)response->id;
     if (arguments->output == OUTPUT_JSON) {
         struct listing l = {.json = true};
@@ -81,7 +92,7 @@ static void print_time_to_live(const struct cli_arguments *arguments,
         listing_id(&l, "lease", NULL, id);
         listing_value(&l, "granted_ttl_s", NULL, "%" PRId64, response->grantedttl);
         listing_value(&l, "ttl_s", NULL, "%" PRId64, response->ttl);
-        if (arguments->lease_keys) {
+        if (options->keys) {
             listing_array(&l, "keys");
             for (size_t i = 0; i < response->n_keys; i++) {
                 listing_object(&l, NULL);
@@ -94,7 +105,7 @@ static void print_time_to_live(const struct cli_arguments *arguments,
     }
     printf("lease %016" PRIx64 " granted with TTL(%" PRId64 "s), remaining(%" PRId64 "s)", id, response->grantedttl,
            response->ttl);
-    if (arguments->lease_keys) {
+    if (options->keys) {
         printf(", attached keys([");
         for (size_t i = 0; i < response->n_keys; i++) {
             printf("%s", i > 0 ? " " : "");
@@ -109,7 +120,7 @@ static enum cli_exit time_to_live(const struct cli_arguments *arguments, int64_t
 {
     Etcdserverpb__LeaseTimeToLiveRequest request = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
     request.id = lease;
-    request.keys = arguments->lease_keys;
+    request.keys = CLI_OPTIONS(arguments, lease_options)->keys;
     Etcdserverpb__LeaseTimeToLiveResponse *response = NULL;
     struct cli_session session = {.arguments = arguments};
     enum cli_exit code = cli_call(&session, METHOD_LEASE_TIME_TO_LIVE, &request.base, CLI_READ, &response);

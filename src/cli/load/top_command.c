@@ -3,7 +3,9 @@
 #include "ask_load.h"
 
 #include "api/load_table.h"
+#include "api/rpc/rpc_survey.h"
 #include "cli/commands.h"
+#include "cli/options.h"
 #include "cli/output/wall_time.h"
 #include "holdfast.pb-c.h"
 
@@ -16,6 +18,21 @@
 #define TEXT_COLUMNS 2    /* the last ones */
 #define SCREEN_BEGIN "\033[H\033[2J\033[?7l" /* clears it, and cuts long lines */
 #define SCREEN_END   "\033[?7h"
+
+struct top_options {
+    uint32_t last_ms;
+};
+
+static const struct usage_option option_rows[] = {
+    {.name = "last",
+     .kind = USAGE_TIME,
+     .offset = OPTION_FIELD(top_options, last_ms, uint32_t),
+     .value = "TIME",
+     .most = SURVEY_SECONDS_MAX * 1000,
+     .fallback = "5s",
+     .text = "Take the mean of this time, at most 5m"},
+};
+const struct usage_set top_options = OPTION_SET(top_options, option_rows);
 
 struct sums {
     struct load total;
@@ -133,7 +150,7 @@ static enum cli_exit look(const struct cli_arguments *arguments, bool is_live)
 {
     Holdfast__V1__GetLoadRequest request = HOLDFAST__V1__GET_LOAD_REQUEST__INIT;
     struct each_member all;
-    request.seconds = (arguments->top_last_ms + 999) / 1000;
+    request.seconds = (CLI_OPTIONS(arguments, top_options)->last_ms + 999) / 1000;
     enum cli_exit code = each_member_open(arguments, &all);
     if (code != CLI_OK) {
         return code;

@@ -9,6 +9,7 @@
  */
 #include "holder.h"
 #include "cli/commands.h"
+#include "cli/options.h"
 #include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 
@@ -17,6 +18,15 @@
 #define CHILD_GRACE_MS        5000
 #define ENVIRONMENT_LINE_MAX  4096
 #define ENVIRONMENT_LINES_MAX 6
+
+struct elect_options {
+    bool listen;
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_FLAG(elect_options, listen, "listen", "Print the leader and each later one, without being a candidate"),
+};
+const struct usage_set elect_options = OPTION_SET(elect_options, option_rows);
 
 struct hold {
     const struct cli_arguments *arguments;
@@ -204,7 +214,7 @@ int command_lock(const struct cli_arguments *arguments)
 
 int command_elect(const struct cli_arguments *arguments)
 {
-    if (arguments->listen) {
+    if (CLI_OPTIONS(arguments, elect_options)->listen) {
         return command_elect_listen(arguments);
     }
     if (arguments->word_count != 3 || arguments->words[1][0] == '\0') {

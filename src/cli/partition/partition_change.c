@@ -8,6 +8,7 @@
 #include "cli/cluster/upgrade_warning.h"
 #include "cli/commands.h"
 #include "cli/connection/members.h"
+#include "cli/options.h"
 #include "cli/output/kv_output.h"
 
 #include "feature.h"
@@ -19,6 +20,36 @@
 #define PROBLEM_TEXT_MAX 1024
 #define LOOK_EVERY_MS    100
 #define APPLY_STEPS_MAX  (8 * (size_t)PARTITIONS_MAX) /* more than any plan has */
+
+struct partition_options {
+    const char *name, *nodes, *voters; /* NULL: not given */
+    uint32_t replicas;                 /* 0: not given */
+    bool hex, lower, offline;
+};
+
+static const struct usage_option option_rows[] = {
+    {.name = "name",
+     .kind = USAGE_TEXT,
+     .offset = OPTION_FIELD(partition_options, name, const char *),
+     .value = "NAME",
+     .text = "Name of the new partition"},
+    {.name = "to",
+     .kind = USAGE_TEXT,
+     .offset = OPTION_FIELD(partition_options, nodes, const char *),
+     .value = "NAME,...",
+     .text = "Members that have the partition, or any"},
+    {.name = "voters",
+     .kind = USAGE_TEXT,
+     .offset = OPTION_FIELD(partition_options, voters, const char *),
+     .value = "N",
+     .text = "How many of them vote: 1, 3, 5, 7, or cluster for as many as in the cluster"},
+    OPTION_COUNT(partition_options, replicas, "replicas", "N", 1, POLICY_VOTERS_MAX, NULL,
+                 "Let the cluster choose so many members for the partition: 1, 3, 5 or 7"),
+    OPTION_FLAG(partition_options, hex, "hex", "AT is in hexadecimal digits"),
+    OPTION_FLAG(partition_options, lower, "lower", "The new partition gets the keys before AT"),
+    OPTION_FLAG(partition_options, offline, "offline", "Ask no node: print what a new cluster would have"),
+};
+const struct usage_set partition_options = OPTION_SET(partition_options, option_rows);
 
 struct change {
     struct cli_session session;
@@ -189,19 +220,20 @@ static enum cli_exit carry_out(struct change *c, const struct partition_request 
 /* Fill in the partition's present nodes and voters where the command line gives none. */
 static void complete_move(const struct cli_arguments *arguments, const struct partition_map *map, struct partition *p)
 {
+    const struct partition_options *options = CLI_OPTIONS(arguments, partition_options);
     const struct partition *old = partition_map_named(map, p->name);
     if (old == NULL || p->automatic) {
         return;
     }
     if (old->automatic) { /* --voters alone changes the number of replicas */
-        p->automatic = arguments->partition_nodes == NULL && p->voters != 0;
+        p->automatic = options->nodes == NULL && p->voters != 0;
         return;
     }
-    if (arguments->partition_nodes == NULL) {
+    if (options->nodes == NULL) {
         p->node_count = old->node_count;
         memcpy(p->nodes, old->nodes, sizeof(p->nodes));
     }
-    if (arguments->partition_voters == NULL) {
+    if (options->voters == NULL) {
         p->voters = old->voters;
     }
 }
@@ -230,13 +262,14 @@ static const char *read_name(const char *text, size_t size, char out[PARTITION_N
 
 static const char *read_place(const struct cli_arguments *arguments, struct partition_request *r)
 {
-    const char *nodes = arguments->partition_nodes, *voters = arguments->partition_voters;
+    const struct partition_options *options = CLI_OPTIONS(arguments, partition_options);
+    const char *nodes = options->nodes, *voters = options->voters;
     struct partition *p = &r->partition;
     r->place = nodes != NULL || voters != NULL;
-    if (arguments->partition_replicas != 0) {
+    if (options->replicas != 0) {
         bool alone = !r->place;
         r->place = p->automatic = true;
-        p->voters = arguments->partition_replicas;
+        p->voters = options->replicas;
         return alone && p->voters % 2 == 1 ? NULL : "--replicas: expected 1, 3, 5 or 7, without --to and --voters";
     }
     if (voters != NULL && strcmp(voters, "cluster") != 0) {
@@ -279,9 +312,10 @@ static const char *read_word(const char *word, char out[PARTITION_NAME_MAX + 1])
 
 int command_partition_split(const struct cli_arguments *arguments)
 {
-    struct partition_request r = {.action = PARTITION_SPLIT, .lower = arguments->partition_lower};
-    const char *problem = read_key(arguments->words[2], arguments->partition_hex, &r);
-    problem = problem != NULL ? problem : read_word(arguments->partition_name, r.partition.name);
+    const struct partition_options *options = CLI_OPTIONS(arguments, partition_options);
+    struct partition_request r = {.action = PARTITION_SPLIT, .lower = options->lower};
+    const char *problem = read_key(arguments->words[2], options->hex, &r);
+    problem = problem != NULL ? problem : read_word(options->name, r.partition.name);
     problem = problem != NULL ? problem : read_place(arguments, &r);
     return problem != NULL ? cli_misuse(arguments, problem) : run(arguments, &r);
 }
@@ -376,7 +410,7 @@ enum cli_exit partitions_plan(const struct cli_arguments *arguments, const struc
 
 static int plan(const struct cli_arguments *arguments, const struct config *declared)
 {
-    if (arguments->offline) {
+    if (CLI_OPTIONS(arguments, partition_options)->offline) {
         for (size_t i = 0; i < declared->partitions->count; i++) {
             const struct partition *p = &declared->partitions->items[i];
             char range[PARTITION_RANGE_TEXT_MAX];

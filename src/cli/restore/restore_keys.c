@@ -409,7 +409,7 @@ static void print_outcome(const struct restore_job *job, struct listing *l)
     }
 }
 
-enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix)
+enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix, bool exact)
 {
     struct problem problem = {""};
     struct listing l = {.json = arguments->output == OUTPUT_JSON};
@@ -417,7 +417,7 @@ enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *pa
                               .prefix = prefix,
                               .path = path,
                               .seen_revision = arguments->revision,
-                              .deletes = arguments->exact,
+                              .deletes = exact,
                               .keys = l.json && !arguments->plan ? NULL : &l};
     struct source file;
     if (source_open(path, arguments->force, &file, &problem) != OK) {

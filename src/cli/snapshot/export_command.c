@@ -3,6 +3,7 @@
 #include "backup_file.h"
 #include "cli/backup/scratch.h"
 #include "cli/commands.h"
+#include "cli/options.h"
 #include "cli/output/listing.h"
 #include "files/foreign/etcd_file.h"
 #include "cli/output/progress.h"
@@ -14,6 +15,16 @@
 
 #define ETCD_QUOTA_BYTES (UINT64_C(2) << 30) /* etcd's default */
 #define TRIES_MAX        4
+
+struct export_options {
+    const char *etcd_file, *from_file; /* NULL: not given */
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_TEXT(export_options, etcd_file, "etcd", USAGE_FILE, "FILE", NULL, "Write a snapshot of etcd into this file"),
+    OPTION_TEXT(export_options, from_file, "from", USAGE_FILE, "BACKUP", NULL, "Convert this backup, and ask no node"),
+};
+const struct usage_set export_options = OPTION_SET(export_options, option_rows);
 
 struct target {
     struct backup_file file;
@@ -75,7 +86,7 @@ static enum cli_exit convert(const struct cli_arguments *arguments, struct backu
     struct etcd_output output = {.write = write_piece, .context = &t};
     sigset_t before;
     block_stops(&t, &before);
-    bool done = backup_file_open(&t.file, arguments->etcd_file, &before) &&
+    bool done = backup_file_open(&t.file, CLI_OPTIONS(arguments, export_options)->etcd_file, &before) &&
                 etcd_write(backup, &output, problem) == OK && backup_file_finish(&t.file);
     if (done) {
         print_exported(arguments, &t.file, backup_facts(backup), &output);
@@ -114,7 +125,7 @@ static enum cli_exit open_cluster(const struct cli_arguments *arguments, struct 
 
 static enum cli_exit open_source(const struct cli_arguments *arguments, struct source *out, struct problem *problem)
 {
-    const char *from = arguments->from_file;
+    const char *from = CLI_OPTIONS(arguments, export_options)->from_file;
     if (from == NULL) {
         return open_cluster(arguments, out, problem);
     }
@@ -130,12 +141,13 @@ static bool is_same_file(const char *one, const char *other)
 
 int command_snapshot_export(const struct cli_arguments *arguments)
 {
+    const struct export_options *options = CLI_OPTIONS(arguments, export_options);
     struct source source = {0};
     struct problem problem = {""};
-    if (arguments->etcd_file == NULL || arguments->etcd_file[0] == '\0') {
+    if (options->etcd_file == NULL || options->etcd_file[0] == '\0') {
         return cli_misuse(arguments, "expected --etcd FILE");
     }
-    if (arguments->from_file != NULL && is_same_file(arguments->from_file, arguments->etcd_file)) {
+    if (options->from_file != NULL && is_same_file(options->from_file, options->etcd_file)) {
         return cli_misuse(arguments, "--from and --etcd name the same file");
     }
     (void)signal(SIGPIPE, SIG_IGN);

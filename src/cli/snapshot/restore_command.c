@@ -6,6 +6,7 @@
  */
 #include "restore_command.h"
 #include "cli/commands.h"
+#include "cli/options.h"
 #include "cli/output/listing.h"
 #include "cli/output/progress.h"
 
@@ -15,8 +16,21 @@
 #include <sys/stat.h>
 
 #define FILES_UMASK 0027 /* as in the systemd unit: all keys and values are in them */
-#define BUMP_ADVICE \
-    "100000000000" /* 100,000 revisions a second for 11 days, or a million changes of leader with partitions */
+/* 100,000 revisions a second for 11 days, or a million changes of leader with partitions */
+#define BUMP_ADVICE "100000000000"
+
+struct snapshot_restore_options {
+    int64_t bump_revision;
+    bool exact;
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_NUMBER(snapshot_restore_options, bump_revision, "bump-revision", "N",
+                  "Add N to the revision and mark all before as compacted, so that watchers and caches notice"),
+    OPTION_FLAG(snapshot_restore_options, exact, "exact",
+                "With --prefix: also delete the keys that FILE does not have"),
+};
+const struct usage_set snapshot_restore_options = OPTION_SET(snapshot_restore_options, option_rows);
 
 /* The number of voters in a cluster that is created from these files. */
 static struct membership_policy policy_of(const struct config *config)
@@ -214,7 +228,7 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     } else {
         printf("done           %s is the only member of a new cluster with the id %016" PRIx64 "\n", config->node,
                done->identity.cluster_id);
-        if (arguments->drill_dir == NULL) {
+        if (!source->is_drill) {
             print_next(config, is_foreign(source->file));
         }
     }
@@ -263,8 +277,10 @@ static enum cli_exit restore_file(const struct cli_arguments *arguments, const c
         restore_look(config->data_dir, &problem) == OK && source_open(path, arguments->force, &file, &problem) == OK &&
         check_founder(config, &file, &problem) == OK) {
         warn_of_fewer_voters(config, &file);
-        const struct restore_source source = {
-            .backup = file.backup, .file = &file, .name = path, .bump = arguments->bump_revision};
+        const struct restore_source source = {.backup = file.backup,
+                                              .file = &file,
+                                              .name = path,
+                                              .bump = CLI_OPTIONS(arguments, snapshot_restore_options)->bump_revision};
         code = restore_node(arguments, config, &source);
     } else {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
@@ -279,6 +295,7 @@ static enum cli_exit restore_file(const struct cli_arguments *arguments, const c
 
 int command_snapshot_restore(const struct cli_arguments *arguments)
 {
+    const struct snapshot_restore_options *options = CLI_OPTIONS(arguments, snapshot_restore_options);
     static const char needs_prefix[] = "expected --prefix PREFIX";
     size_t prefix_at = arguments->prefix_at;
     size_t file_at = 2;
@@ -299,12 +316,12 @@ int command_snapshot_restore(const struct cli_arguments *arguments)
         return CLI_FAILED;
     }
     if (!arguments->prefix) {
-        return arguments->exact || arguments->revision > 0 ? cli_misuse(arguments, needs_prefix)
-                                                           : (int)restore_file(arguments, path);
+        return options->exact || arguments->revision > 0 ? cli_misuse(arguments, needs_prefix)
+                                                         : (int)restore_file(arguments, path);
     }
-    if (arguments->file != NULL || arguments->bump_revision > 0) {
+    if (arguments->file != NULL || options->bump_revision > 0) {
         return cli_misuse(arguments,
                           "--file and --bump-revision do not go with --prefix, which changes a running cluster");
     }
-    return (int)restore_keys(arguments, path, view_of_text(arguments->words[prefix_at]));
+    return (int)restore_keys(arguments, path, view_of_text(arguments->words[prefix_at]), options->exact);
 }

@@ -7,14 +7,15 @@
 
 #include "source.h"
 
-/* Write the keys of a backup that begin with a prefix into the running cluster. */
-enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix);
+/* Write the keys of a backup that begin with a prefix into the running cluster. exact: delete all others there. */
+enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix, bool exact);
 
 /* All pointers are borrowed. */
 struct restore_source {
     struct backup *backup;
     const struct source *file; /* that it is from; NULL: an archive */
     const char *name;          /* for messages */
+    bool is_drill;             /* the caller prints how to start the node */
     int64_t bump;              /* see restore.h */
 
     /* If it was made from an archive. */

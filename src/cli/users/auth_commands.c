@@ -7,6 +7,7 @@
 #include "cli/connection/password.h"
 #include "cli/connection/session.h"
 #include "cli/keys/key_range.h"
+#include "cli/options.h"
 #include "cli/output/escape.h"
 #include "cli/output/listing.h"
 
@@ -15,6 +16,15 @@
 #include <unistd.h>
 
 #define SENTENCE_MAX 1024 /* with two names */
+
+struct user_get_options {
+    bool detail;
+};
+
+static const struct usage_option option_rows[] = {
+    OPTION_FLAG(user_get_options, detail, "detail", "Also print the permissions of each role"),
+};
+const struct usage_set user_get_options = OPTION_SET(user_get_options, option_rows);
 
 /* ---- names and keys ------------------------------------------------------------------------------------- */
 
@@ -389,7 +399,8 @@ static enum cli_exit show_roles(const struct cli_arguments *a, const char *name,
         if (!l.json) {
             putchar('\n');
         }
-        if (a->detail && strcmp(user->roles[i], "root") != 0) { /* the role root allows everything and need not exist */
+        if (CLI_OPTIONS(a, user_get_options)->detail &&
+            strcmp(user->roles[i], "root") != 0) { /* the role root allows everything and need not exist */
             code = show_role(a, &l, user->roles[i]);
         } else {
             print_role(&l, user->roles[i], NULL);
@@ -411,7 +422,7 @@ int command_user_get(const struct cli_arguments *a)
     if (code != CLI_OK) {
         return code;
     }
-    if (a->output == OUTPUT_JSON || a->detail) {
+    if (a->output == OUTPUT_JSON || CLI_OPTIONS(a, user_get_options)->detail) {
         code = show_roles(a, a->words[2], user);
     } else {
         print_role_names(a->words[2], user);

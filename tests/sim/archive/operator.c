@@ -11,7 +11,6 @@
 #include "world.h"
 
 #include "cli/backup/archive_config.h"
-#include "cli/commands.h"
 #include "cli/snapshot/restore_command.h"
 #include "cli/restore/restore_keys.h"
 #include "cli/connection/credentials.h"
@@ -25,6 +24,7 @@
 /* A mark comes at most so long after its revision. Stamps that must grow add some milliseconds. */
 #define MARK_LATE_MS (SECOND_MS + 50)
 #define RESTORED_MAX 4096
+#define WORDS_MAX    16 /* of a command line */
 
 /* What is asked for. Both 0: the newest point. */
 struct question {
@@ -93,35 +93,52 @@ enum cli_exit restore_job_run(struct restore_job *job)
     return CLI_OK;
 }
 
-static void run(int (*command)(const struct cli_arguments *), const struct cli_arguments *arguments,
-                struct outcome *out)
+/* Run a command of holdfastctl. line: its words, with one blank between them; '' is an empty word. */
+static void run(struct buffer *line, struct outcome *out)
 {
+    static struct cli_arguments arguments;
+    char *words[WORDS_MAX + 1] = {NULL};
+    int count = 0;
+    buffer_u8(line, '\0');
+    for (char *rest = (char *)line->data; rest != NULL; count++) {
+        ASSERT(count < WORDS_MAX);
+        char *word = strsep(&rest, " ");
+        words[count] = strcmp(word, "''") == 0 ? word + strlen(word) : word;
+    }
+    memset(&arguments, 0, sizeof(arguments));
+    int parsed = cli_arguments_parse(count, words, &arguments);
+    ASSERT(parsed == USAGE_GO_ON);
+
     FILE *real_out = stdout, *real_err = stderr;
     size_t size = 0;
     *out = (struct outcome){0};
     outcome = out;
     stdout = open_memstream(&out->said, &size);
-    stderr = arguments->output == OUTPUT_JSON ? stderr : stdout;
-    out->code = command(arguments);
+    stderr = arguments.output == OUTPUT_JSON ? stderr : stdout;
+    out->code = arguments.usage->run(&arguments);
     (void)fclose(stdout);
     stdout = real_out;
     stderr = real_err;
+    cli_arguments_free(&arguments);
+    buffer_free(line);
 }
 
 static void ask(struct question q, struct outcome *out)
 {
-    static struct cli_arguments arguments;
-    char at[64], id[32];
-    struct tm utc;
-    (void)gmtime_r(&(time_t){q.time_ms / 1000}, &utc);
-    (void)strftime(at, sizeof(at), "%Y-%m-%dT%H:%M:%SZ", &utc);
-    (void)snprintf(id, sizeof(id), "%" PRIx64, world.production->id);
-    arguments.file = "holdfast.conf";
-    arguments.words[1] = "";
-    arguments.at = q.time_ms != 0 ? at : NULL;
-    arguments.revision = q.revision;
-    arguments.cluster_id = q.by_id ? id : NULL;
-    run(q.undo ? command_undo : command_backup_restore, &arguments, out);
+    struct buffer line = {0};
+    buffer_printf(&line, "holdfastctl %s -f holdfast.conf --rev %" PRId64, q.undo ? "undo ''" : "backup restore",
+                  q.revision);
+    if (q.time_ms != 0) {
+        char at[64];
+        struct tm utc;
+        (void)gmtime_r(&(time_t){q.time_ms / 1000}, &utc);
+        (void)strftime(at, sizeof(at), "%Y-%m-%dT%H:%M:%SZ", &utc);
+        buffer_printf(&line, " --at %s", at);
+    }
+    if (q.by_id) {
+        buffer_printf(&line, " --cluster-id %" PRIx64, world.production->id);
+    }
+    run(&line, out);
     say("%s --rev %" PRId64 " --at %" PRId64 "%s ends with %d:\n%s", q.undo ? "undo" : "restore", q.revision, q.time_ms,
         q.by_id ? " --cluster-id" : "", out->code, out->said);
     world.restores++;
@@ -308,13 +325,10 @@ static void try_span(const json_t *span)
 
 static void try_list(void)
 {
-    static struct cli_arguments arguments = {.output = OUTPUT_JSON};
+    struct buffer line = {0};
     struct outcome o;
-    char id[32];
-    (void)snprintf(id, sizeof(id), "%" PRIx64, world.production->id);
-    arguments.cluster_id = id;
-    run(command_backup_list, &arguments, &o);
-    arguments.cluster_id = NULL;
+    buffer_printf(&line, "holdfastctl backup list -o json --cluster-id %" PRIx64, world.production->id);
+    run(&line, &o);
     json_t *listed = json_loads(o.said, 0, NULL);
     const json_t *spans = json_object_get(listed, "restorable");
     if (json_array_size(spans) > 0) {

@@ -59,6 +59,7 @@ static bool is_command(const char *line, const struct usage_command **command)
     struct cli_arguments *arguments = mem_zalloc(sizeof(*arguments));
     int code = cli_arguments_parse(argc, argv, arguments);
     *command = arguments->usage;
+    cli_arguments_free(arguments);
     mem_free(arguments);
     return code == USAGE_GO_ON;
 }
@@ -79,6 +80,35 @@ static void table_describes_each_command(void)
                 CU_ASSERT_TRUE(is_command(line, &shown));
                 CU_ASSERT_PTR_EQUAL(shown, c);
             }
+        }
+    }
+}
+
+static bool is_used_by_a_command(const struct usage_option *option)
+{
+    for (size_t i = 0; i < cli_program.command_count; i++) {
+        const struct usage_option *used = NULL;
+        const char *text = NULL;
+        for (size_t k = 0; (used = usage_command_option(&cli_program, &cli_program.commands[i], k, &text)) != NULL;
+             k++) {
+            if (used == option) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* The sets of options are in many files, but they share their names and letters. */
+static void each_option_is_unique_and_used(void)
+{
+    const struct usage_option *option = NULL;
+    for (size_t i = 0; (option = usage_option_at(&cli_program, i)) != NULL; i++) {
+        CU_ASSERT_TRUE(option->everywhere ? i < cli_program.option_count : is_used_by_a_command(option));
+        for (size_t k = 0; k < i; k++) {
+            const struct usage_option *earlier = usage_option_at(&cli_program, k);
+            CU_ASSERT_STRING_NOT_EQUAL(earlier->name, option->name);
+            CU_ASSERT_TRUE(option->letter == '\0' || earlier->letter != option->letter);
         }
     }
 }
@@ -185,6 +215,6 @@ static void endpoints_as_they_are_typed(void)
     mem_free(a);
 }
 
-SUITE("holdfastctl's commands", TEST(table_describes_each_command), TEST(document_has_every_command),
-      TEST(command_lines_of_all_documents_are_right), TEST(document_has_every_exit_code),
-      TEST(endpoints_as_they_are_typed))
+SUITE("holdfastctl's commands", TEST(table_describes_each_command), TEST(each_option_is_unique_and_used),
+      TEST(document_has_every_command), TEST(command_lines_of_all_documents_are_right),
+      TEST(document_has_every_exit_code), TEST(endpoints_as_they_are_typed))
