@@ -278,8 +278,8 @@ static const struct usage_command commands[] = {
      .daily = true,
      .text = "Show the busiest users, addresses, prefixes and keys",
      .options = {"last", "limit=Show N of each kind instead of 5", "once=Print once, also on a terminal"},
-     .details =
-         "On a terminal the table is renewed until Ctrl-C. All figures are per second, for the whole cluster. It needs the role root.",
+     .details = "On a terminal the table is renewed until Ctrl-C. All figures are per second, for the whole cluster. "
+                "It needs the role root.",
      .example = "holdfastctl top\n"
                 "holdfastctl top --once --last 5m --limit 20"},
     {.group = CLUSTER,
@@ -466,8 +466,8 @@ static const struct usage_command commands[] = {
      .run = command_snapshot_export,
      .text = "With --etcd FILE: write a snapshot that etcd can restore",
      .options = {"etcd", "from", "force=Take the database of etcd even if its log may have later writes"},
-     .details =
-         "It has keys, history, leases, users and roles. A backup of a cluster with partitions has no history. FILE is written as by snapshot save.",
+     .details = "It has keys, history, leases, users and roles. A backup of a cluster with partitions has no history. "
+                "FILE is written as by snapshot save.",
      .example = "holdfastctl snapshot export --etcd etcd.db\n"
                 "holdfastctl snapshot export --etcd etcd.db --from backup.db"},
     {.group = STORE,
@@ -478,8 +478,8 @@ static const struct usage_command commands[] = {
      .text = "Offline: make a backup from the files of a stopped node",
      .options = {"force=Leave out the keys that this node does not have, or that are damaged",
                  "file=Configuration of this node (default: " CLI_CONFIG_DEFAULT ")"},
-     .details =
-         "For a majority that is lost for good, or a damaged file without a copy. The last writes may be missing, also parts of a transaction.",
+     .details = "For a majority that is lost for good, or a damaged file without a copy. The last writes may be "
+                "missing, also parts of a transaction.",
      .example = "holdfastctl snapshot salvage salvaged.db -f /etc/holdfast/holdfast.conf"},
     {.group = STORE,
      .name = "snapshot status",
@@ -518,7 +518,8 @@ static const struct usage_command commands[] = {
                  ("file=Configuration that names the archive (default: " CLI_CONFIG_DEFAULT ")"), "cluster-id",
                  "identity-file", "s3-credentials-file", "s3-ca-file"},
      .details =
-         "It creates, changes and deletes keys by ordinary writes. The old keys come from the cluster's history, or from the "
+         "It creates, changes and deletes keys by ordinary writes. The old keys come from the cluster's "
+         "history, or from the "
          "archive if that is compacted. The PREFIX '' means all keys.\n\n"
          "A key that a client changes meanwhile stays as the client left it. It is named, and the exit code is 1.",
      .example = "holdfastctl undo config/ --at 14:05 --plan\n"
@@ -622,11 +623,12 @@ static const struct usage_command commands[] = {
      .offline = true,
      .text = "Write the configuration of a new cluster, and a bundle for each machine and for the operator",
      .options = {"cluster", "nodes", "dns", "expect", "tls", "partitions", "days", "hosts"},
-     .details =
-         "DIR must not exist; its default is the name of the cluster. A bundle is a shell script that has all its files in it. "
-         "node-NAME.sh installs them in /etc/holdfast and starts holdfastd. operator.sh installs them in ~/.config/holdfast. "
-         "With --dns there is one node.sh for all machines, which also serves as user data of cloud-init. "
-         "Without --partitions the cluster has one Raft group, and every machine has all keys.",
+     .details = "DIR must not exist; its default is the name of the cluster. A bundle is a shell script that has all "
+                "its files in it. "
+                "node-NAME.sh installs them in /etc/holdfast and starts holdfastd. operator.sh installs them in "
+                "~/.config/holdfast. "
+                "With --dns there is one node.sh for all machines, which also serves as user data of cloud-init. "
+                "Without --partitions the cluster has one Raft group, and every machine has all keys.",
      .example = "holdfastctl config new --cluster prod --nodes host1,host2,host3 --tls"},
     {.group = CERTS,
      .name = "config bundle",
@@ -641,9 +643,9 @@ static const struct usage_command commands[] = {
      .run = command_config_from_etcd,
      .offline = true,
      .text = "Print a configuration for etcd's flags, ETCD_* variables or YAML file",
-     .details =
-         "FILE has variables, as /etc/default/etcd does. They take precedence over those of the environment. Standard error says "
-         "what became of each setting. holdfast-etcd(8) starts a node from the same settings.",
+     .details = "FILE has variables, as /etc/default/etcd does. They take precedence over those of the environment. "
+                "Standard error says "
+                "what became of each setting. holdfast-etcd(8) starts a node from the same settings.",
      .example = "holdfastctl config from-etcd /etc/default/etcd\n"
                 "holdfastctl config from-etcd -- --name n1 --data-dir /var/lib/holdfast\n"
                 "holdfastctl config from-etcd -- --config-file etcd.yml"},
@@ -652,8 +654,8 @@ static const struct usage_command commands[] = {
      .arguments = "",
      .run = command_config_show,
      .text = "Print the configuration that a running node uses",
-     .details =
-         "It asks the first endpoint that answers. A comment at the top names the keys that have needed a restart since the last reload.",
+     .details = "It asks the first endpoint that answers. A comment at the top names the keys that have needed a "
+                "restart since the last reload.",
      .example = "holdfastctl config show -e host1:2379"},
     {.group = CERTS,
      .name = "certs create",
@@ -680,8 +682,8 @@ static const struct usage_command commands[] = {
      .offline = true,
      .text = "Make new keys and certificates for all nodes and clients, or for one",
      .options = {"dir", "days"},
-     .details =
-         "Names and hosts stay. Nodes use copied files without a restart. The old certificates remain valid until they expire.",
+     .details = "Names and hosts stay. Nodes use copied files without a restart. The old certificates remain valid "
+                "until they expire.",
      .example = "holdfastctl certs renew"},
     {.group = CERTS,
      .name = "certs revoke",
@@ -728,8 +730,8 @@ static const struct usage_command commands[] = {
      .run = command_user_add,
      .text = "Add a user",
      .options = {"new-password-file", "new-user-password", "no-password"},
-     .details =
-         "The password comes from the terminal, or from the first line of standard input if that is no terminal. NAME:PASSWORD works too.",
+     .details = "The password comes from the terminal, or from the first line of standard input if that is no "
+                "terminal. NAME:PASSWORD works too.",
      .example = "holdfastctl user add alice"},
     {.group = USERS,
      .name = "user passwd",
@@ -876,7 +878,8 @@ const struct usage_program cli_program = {
         "stay (watch, lease keep-alive, lock, elect) go on at another endpoint when a connection breaks.\n\n"
         "Without --config and --node-config, ~/.config/holdfast/" CLI_USER_CONFIG
         " counts as --config, unless an endpoint is "
-        "given that it does not list. Its keys are endpoints, cacert, cert, key and server_name. Without that file and without endpoints, "
+        "given that it does not list. Its keys are endpoints, cacert, cert, key and server_name. Without that "
+        "file and without endpoints, "
         "holdfastctl asks the node of " CLI_CONFIG_DEFAULT ".\n\n"
         "With -o json each answer or event is one JSON value in a line. Keys and values that are not UTF-8 are called "
         "key_base64 and value_base64.",

@@ -2,6 +2,9 @@
 /*
  * main.c: holdfastctl, the command line client. Runs one command of the table in commands.c. Most commands use etcd's v3 API
  * and work with any server that has it.
+ *
+ * Each other folder holds the commands of its name, except connection/ and output/, which all commands use. Read
+ * connection/session.h first, and then keys/kv_commands.c as an example of a command.
  */
 #include "cli/connection/credentials.h"
 

@@ -18,9 +18,13 @@ static void print_escaped(FILE *out, const char *text, size_t size)
             fprintf(out, "\\e");
             break;
         case '-':
+            fprintf(out, "\\-");
+            break;
         case '^':
+            fprintf(out, "\\(ha");
+            break;
         case '~':
-            fprintf(out, "\\%s", text[i] == '-' ? "-" : text[i] == '^' ? "(ha" : "(ti");
+            fprintf(out, "\\(ti");
             break;
         case '`':
             fprintf(out, "\\(ga");

@@ -33,9 +33,9 @@ static const struct usage_option options[] = {
     {.name = "accept-damaged-log",
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, accept_damaged_log),
-     .text =
-         "For the only voter of a cluster or partition: go on with what is left of a damaged log. Acknowledged writes in "
-         "the damaged part are lost"},
+     .text = "For the only voter of a cluster or partition: go on with what is left of a damaged log. Acknowledged "
+             "writes in "
+             "the damaged part are lost"},
 };
 
 static const struct usage_exit exits[] = {
@@ -70,9 +70,11 @@ const struct usage_program daemon_program = {
     .title = "node of a replicated key-value store",
     .text = "Run a node of a holdfast cluster: a strongly consistent key-value store with etcd's v3 API.",
     .description =
-        "A node keeps the cluster's replicated log and its keys in SQLite files under data_dir. Clients of etcd's v3 API "
+        "A node keeps the cluster's replicated log and its keys in SQLite files under data_dir. Clients of "
+        "etcd's v3 API "
         "and of HTTP talk to any node.\n\n"
-        "SIGHUP makes the node read its configuration again. It takes all keys that can change while it runs, or none if the file has a mistake. It logs each change, and the keys that need a restart.\n\n"
+        "SIGHUP makes the node read its configuration again. It takes all keys that can change while it runs, "
+        "or none if the file has a mistake. It logs each change, and the keys that need a restart.\n\n"
         "SIGTERM and SIGINT stop the node in order: a leader hands over first, and requests under way are answered. A "
         "second signal ends it at once; acknowledged writes are on the disk by then. SIGUSR1 and SIGUSR2 "
         "are logged and ignored.",

@@ -32,7 +32,7 @@ struct cli_arguments;
 enum usage_kind {
     USAGE_FLAG,   /* bool; takes no value */
     USAGE_TEXT,   /* const char *; not empty */
-    USAGE_FILE,   /* the same, and completions offer files */
+    USAGE_FILE,   /* as USAGE_TEXT, and completions offer files */
     USAGE_NUMBER, /* int64_t */
     USAGE_COUNT,  /* uint32_t */
     USAGE_TIME,   /* uint32_t, milliseconds: 500ms, 5s, 1m30s; a number alone is seconds */

@@ -105,8 +105,8 @@ static void choices_text(const char *choices, char *out, size_t out_size)
     while (*choices != '\0' && used < out_size) {
         size_t length = strcspn(choices, "|");
         const char *rest = choices + length;
-        const char *between = used == 0 ? "" : *rest == '\0' ? " or " : ", ";
-        int written = snprintf(out + used, out_size - used, "%s%.*s", between, (int)length, choices);
+        const char *between = *rest == '\0' ? " or " : ", ";
+        int written = snprintf(out + used, out_size - used, "%s%.*s", used > 0 ? between : "", (int)length, choices);
         used += written > 0 ? (size_t)written : 0;
         choices = *rest == '\0' ? rest : rest + 1;
     }

@@ -113,7 +113,7 @@ static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__
         followed->marked_revision = mark->revision;
         return;
     }
-    /* If the clock has jumped and returned between two marks, no mark has a flag. The chain may have the first jump all the same. */
+    /* If the clock has jumped and returned between two marks, no mark has a flag. The archiver may still have seen the first jump. */
     if (e->jump == JUMP_NONE && mark->time_ms > followed->jump_after_ms) {
         e->jump = stamp_jump_of_step(followed->jumped_ms);
     }

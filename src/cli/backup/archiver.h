@@ -30,7 +30,7 @@ struct followed {
     int64_t jumped_ms;        /* the sum of the jumps that it has seen since the chain's end */
     int64_t jump_after_ms;    /* a mark with a later time was made after these jumps */
     enum clock_jump own_jump; /* the chain has this jump, and no mark has told of it yet */
-    bool resumed;             /* and has made no file since. So the clock may have jumped before it looked */
+    bool resumed;             /* no file was made since archiver_resume, so a jump before that may be unseen */
 };
 
 /* A file of changes that waits for its upload. */

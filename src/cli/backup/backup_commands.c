@@ -6,7 +6,7 @@
 #include "cli/commands.h"
 #include "cli/options.h"
 #include "cli/output/listing.h"
-#include "cli/snapshot/restore_command.h"
+#include "cli/restore/restore_node.h"
 #include "cli/connection/credentials.h"
 #include "cli/output/wall_time.h"
 #include "drill.h"
@@ -66,7 +66,7 @@ static int with_setup(const struct cli_arguments *arguments, enum archive_machin
     return code;
 }
 
-/* Options take precedence over the group `backup`. Its files are only on the machines of nodes. */
+/* Options take precedence over the group `backup`. The files that this group names exist only on the machines of nodes. */
 static enum cli_exit connect_as_configured(struct setup *s)
 {
     struct cli_arguments *a = &s->arguments;
@@ -159,10 +159,10 @@ static enum cli_exit verify(struct setup *s)
         return v.unreachable ? CLI_UNREACHABLE : code;
     }
     if (!v.restored) {
-        problem_set(
-            &s->problem,
-            "the files of %s are whole, but encrypted; to restore them, use --identity-file, or set backup.identity_file",
-            point_text(v.point).text);
+        problem_set(&s->problem,
+                    "the files of %s are whole, but encrypted; to restore them, use --identity-file, or set "
+                    "backup.identity_file",
+                    point_text(v.point).text);
         return failed(s);
     }
     if (s->arguments.output != OUTPUT_JSON) {
@@ -215,6 +215,7 @@ int command_backup_list(const struct cli_arguments *arguments)
 
 struct restoring {
     struct setup *setup;
+    const char *drill_dir; /* NULL: the data go into the directory of the configuration */
     struct relative *head; /* the cluster that the new one replaces */
     struct choice choice;
     struct restore_request request;
@@ -301,9 +302,9 @@ static enum cli_exit restore_file(const struct restoring *r, const struct extrac
                                           .hash = file->hash,
                                           .time_ms = time_ms,
                                           .origin = &origin,
-                                          .is_drill =
-                                              CLI_OPTIONS(&s->arguments, backup_restore_options)->drill_dir != NULL,
+                                          .is_drill = r->drill_dir != NULL,
                                           .bump = origin.revision + revisions_to_skip(r) - file->point.revision};
+    ASSERT(file->cluster_id == r->choice.cluster->folder.cluster_id);
     ASSERT(source.bump >= FAMILY_SKIP_MIN);
     return restore_node(&s->arguments, node, &source);
 }
@@ -323,8 +324,7 @@ static enum cli_exit restore_into(struct restoring *r, const struct config *node
                                         .bucket = s->bucket,
                                         .catalog = &r->choice.cluster->catalog,
                                         .target = r->choice.target,
-                                        .without_log_in =
-                                            CLI_OPTIONS(&s->arguments, backup_restore_options)->drill_dir != NULL,
+                                        .without_log_in = r->drill_dir != NULL,
                                         .announce = s->arguments.output != OUTPUT_JSON ? announce : NULL,
                                         .context = r};
     struct extracted file = {0};
@@ -340,7 +340,7 @@ static enum cli_exit restore_into(struct restoring *r, const struct config *node
 static enum cli_exit restore_into_drill(struct restoring *r, struct drill *drill)
 {
     struct setup *s = r->setup;
-    if (drill_begin(CLI_OPTIONS(&s->arguments, backup_restore_options)->drill_dir, drill, &s->problem) != OK) {
+    if (drill_begin(r->drill_dir, drill, &s->problem) != OK) {
         return failed(s);
     }
     return restore_into(r, &drill->config);
@@ -364,6 +364,7 @@ static enum cli_exit restore(struct setup *s)
 {
     const struct cli_arguments *a = &s->arguments;
     struct restoring r = {.setup = s,
+                          .drill_dir = CLI_OPTIONS(a, backup_restore_options)->drill_dir,
                           .request = {.revision = a->revision, .now_ms = wall_time_now_ms(), .may_be_earlier = true}};
     if (a->at != NULL && a->revision != 0) {
         return cli_misuse(a, "--at and --rev do not go together");
@@ -371,11 +372,11 @@ static enum cli_exit restore(struct setup *s)
     if (a->at != NULL && !wall_time_parse(a->at, r.request.now_ms, &r.request.time_ms, &s->problem)) {
         return cli_misuse(a, s->problem.text);
     }
-    return CLI_OPTIONS(a, backup_restore_options)->drill_dir != NULL ? restore_drill(&r) : restore_into(&r, &s->config);
+    return r.drill_dir != NULL ? restore_drill(&r) : restore_into(&r, &s->config);
 }
 
 int command_backup_restore(const struct cli_arguments *arguments)
 {
-    return with_setup(arguments, CLI_OPTIONS(arguments, backup_restore_options)->drill_dir != NULL ? ANYWHERE : ON_NODE,
-                      restore);
+    bool is_drill = CLI_OPTIONS(arguments, backup_restore_options)->drill_dir != NULL;
+    return with_setup(arguments, is_drill ? ANYWHERE : ON_NODE, restore);
 }

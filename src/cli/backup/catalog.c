@@ -76,7 +76,7 @@ static uint32_t good_parts(const struct catalog *c, const struct listed *first)
     return count;
 }
 
-/* It looks only at the entries up to that point, so catalog_link can use it. */
+/* This reads `restorable` only of entries that end at `end`. So catalog_link can call it before later entries are linked. */
 const struct listed *catalog_ending_at(const struct catalog *c, struct point end)
 {
     size_t low = 0, high = c->count;
@@ -133,6 +133,7 @@ const struct listed *listed_base(const struct listed *e)
     while (e->before != NULL) {
         e = e->before;
     }
+    ASSERT(e->restorable && listed_is_copy(e));
     return e;
 }
 
@@ -169,7 +170,8 @@ bool catalog_target_at(const struct catalog *c, int64_t time_ms, int64_t now_ms,
     int64_t *stamps = mem_alloc(2 * c->count * sizeof(*stamps));
     size_t count = 0;
     for (const struct listed *e = c->entries; e < c->entries + c->count; e++) {
-        if (count == 0 || e->file.from.stamp > points[count - 1].stamp) { /* no file ends there */
+        if (count == 0 ||
+            e->file.from.stamp > points[count - 1].stamp) { /* no earlier file ends where this one begins */
             points[count++] = e->file.from;
         }
         points[count++] = e->file.until;
@@ -300,6 +302,8 @@ const struct listed *catalog_find(const struct catalog *c, struct target target,
     if (found == NULL) {
         explain_refusal(c, target, problem);
     }
+    ASSERT(found == NULL || found->restorable);
+    ASSERT(found == NULL || target.revision == 0 || target.revision <= found->file.until.revision);
     ASSERT(found == NULL || target.revision != 0 || found->file.from.stamp <= target.stamp);
     return found;
 }
@@ -315,13 +319,17 @@ size_t catalog_spans(const struct catalog *c, struct span **out)
         if (!e->restorable) {
             continue;
         }
-        bool same_point = previous != NULL && point_equal(previous->file.until, e->file.until);
-        const struct listed *link = e->before != NULL ? e->before : same_point ? previous : NULL;
+        const struct listed *link = e->before; /* an earlier entry of the same span; NULL: a new span begins */
+        if (link == NULL && previous != NULL && point_equal(previous->file.until, e->file.until)) {
+            link = previous;
+        }
+        ASSERT(link == NULL || (link < e && link->restorable));
         if (link == NULL) {
             spans[count] = (struct span){.from = e->file.until};
         }
         span_of[i] = link == NULL ? count++ : span_of[link - c->entries];
         spans[span_of[i]].until = e->file.until;
+        ASSERT(compare_points(spans[span_of[i]].from, e->file.until) <= 0);
         previous = e;
     }
     mem_free(span_of);

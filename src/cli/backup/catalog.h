@@ -15,10 +15,10 @@ struct listed {
     uint64_t bytes;
     bool bad; /* a reader has refused it. Call catalog_link after setting this */
 
-    /* Set by catalog_link. A full copy counts in its last part. */
+    /* Set by catalog_link. Of the parts of a full copy, only the last one can be restorable. */
     bool restorable;
-    const struct listed
-        *before; /* of restorable changes: an entry that ends where they begin; a full copy if there is one */
+    /* For restorable changes: an entry that ends where they begin, and a full copy if there is one. Otherwise NULL. */
+    const struct listed *before;
 };
 
 /*

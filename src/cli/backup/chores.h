@@ -18,7 +18,7 @@
 #include "survey.h"
 #include "troubles.h"
 
-/* They take turns in this order, so that a short period of one does not keep the others from running. */
+/* They run one after another in this order, so that a short period of one does not keep the others from running. */
 enum chore { CHORE_SURVEY, CHORE_COPY, CHORE_PRUNE, CHORE_VERIFY, CHORE_KINDS };
 
 struct chores {
@@ -43,8 +43,8 @@ struct chores {
     bool has_surveyed, wants_copy, wants_prune;
     bool copies_hurry; /* compaction has overtaken a copy. Kubernetes compacts every five minutes, and does not wait */
     uint64_t due_ms[CHORE_KINDS];
-    uint64_t ended_ms[CHORE_KINDS],
-        pause_ms[CHORE_KINDS]; /* of the last job, and the pause after it if it has failed */
+    uint64_t ended_ms[CHORE_KINDS]; /* of the last job */
+    uint64_t pause_ms[CHORE_KINDS]; /* after that job; 0: it has not failed */
 };
 
 /* The service has become the active one, and its archiver has resumed the chain if there is one. Arguments: as in struct Backup. */

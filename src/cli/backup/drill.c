@@ -22,7 +22,7 @@
 #define PEER_DAYS   365
 #define SOCKET_NAME "/kv.sock"
 #define FOLDER_MAX  (sizeof(((struct sockaddr_un *)NULL)->sun_path) - sizeof(SOCKET_NAME))
-/* These need no quotes in a shell, in a configuration or in a list of addresses. */
+/* These characters need no quotes in a shell, in a configuration or in a list of addresses. */
 #define FOLDER_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./+"
 
 struct path {

@@ -83,6 +83,7 @@ static enum err take_record(struct extraction *x, const struct record *r)
 
 static struct listed *next_entry(const struct extraction *x)
 {
+    ASSERT(x->left > 0);
     return &x->order->catalog->entries[x->route[x->left - 1]];
 }
 
@@ -102,7 +103,7 @@ static enum err open_entry(struct extraction *x)
     return error == ERR_NOT_FOUND ? ERR_IO : error;
 }
 
-/* ERR_NOT_FOUND: the route has ended, or with only_copy its full copy. */
+/* ERR_NOT_FOUND: the route has no further record. With only_copy, the route counts only up to the end of its full copy. */
 static enum err next_record(struct extraction *x, bool only_copy, struct record *r)
 {
     while (x->records.size == 0) {
@@ -183,7 +184,11 @@ static enum err hash_file(struct extraction *x, const char *folder, struct kv_ha
                                .bytes_per_second = x->progress.bytes_per_second * REREAD_SPEEDUP};
     struct kv_hasher *hasher = NULL;
     enum err error = kv_hasher_open(folder, 0, 0, &hasher, x->problem);
-    error = error == OK ? kv_hasher_begin(hasher, 0, false, KV_HASH_REVISIONS) : error;
+    if (error != OK) {
+        kv_hasher_close(&hasher);
+        return error;
+    }
+    error = kv_hasher_begin(hasher, 0, false, KV_HASH_REVISIONS);
     progress_follow_sqlite(&hashing);
     for (bool done = false; error == OK && !done;) {
         error = kv_hasher_step(hasher, HASH_ROWS, &done);
@@ -196,25 +201,40 @@ static enum err hash_file(struct extraction *x, const char *folder, struct kv_ha
     return error;
 }
 
+/* Hash and open the temporary file. ERR_IO: it does not hold what was written. */
+static enum err check_file(struct extraction *x, struct extracted *out)
+{
+    struct kv_hash hash = {0};
+    if (hash_file(x, out->folder, &hash) != OK || backup_open_own(scratch_file(), &out->backup, x->problem) != OK) {
+        return ERR_IO;
+    }
+    out->hash = hash.hash;
+    /* The hash reads only the table of values, so it would not show a missing key. */
+    if (backup_facts(out->backup)->key_count != hash.row_count) {
+        problem_set(x->problem, "the temporary file in %s has %" PRIu64 " keys, but %" PRIu64 " values", out->folder,
+                    backup_facts(out->backup)->key_count, hash.row_count);
+        return ERR_IO;
+    }
+    return OK;
+}
+
+static enum err write_and_check(struct extraction *x, struct extracted *out)
+{
+    enum err error = scratch_make(&out->folder, x->problem);
+    if (error != OK) {
+        return error;
+    }
+    error = write_file(x, out);
+    if (error != OK) {
+        return error;
+    }
+    return check_file(x, out);
+}
+
 /* ERR_CORRUPT: the file of x->entry is damaged, missing or foreign. */
 static enum err make_file(struct extraction *x, struct extracted *out)
 {
-    struct kv_hash hash = {0};
-    enum err error = scratch_make(&out->folder, x->problem);
-    error = error == OK ? write_file(x, out) : error;
-    if (error == OK) {
-        error =
-            hash_file(x, out->folder, &hash) == OK && backup_open_own(scratch_file(), &out->backup, x->problem) == OK
-                ? OK
-                : ERR_IO;
-    }
-    out->hash = hash.hash;
-    /* The hash reads only the table of values. */
-    if (error == OK && backup_facts(out->backup)->key_count != hash.row_count) {
-        problem_set(x->problem, "the temporary file in %s has %" PRIu64 " keys, but %" PRIu64 " values", out->folder,
-                    backup_facts(out->backup)->key_count, hash.row_count);
-        error = ERR_IO;
-    }
+    enum err error = write_and_check(x, out);
     if (error != OK && x->problem->text[0] == '\0') {
         problem_set(x->problem, "the temporary file in %s cannot be made: %s; name another folder in TMPDIR",
                     out->folder, err_text(error));
@@ -223,6 +243,26 @@ static enum err make_file(struct extraction *x, struct extracted *out)
 }
 
 /* ---- the whole ----------------------------------------------------------------------------------- */
+
+/* A route begins with all parts of one full copy. Each further file begins where the one before it ends. */
+static void route_check(const struct extraction *x)
+{
+    const struct catalog *c = x->order->catalog;
+    ASSERT(x->left > 0 && x->left <= c->count);
+    const struct listed *before = next_entry(x);
+    ASSERT(listed_is_copy(before) && before->file.part == 0 && !before->bad);
+    for (size_t i = x->left - 1; i > 0; i--) {
+        const struct listed *e = &c->entries[x->route[i - 1]];
+        ASSERT(!e->bad);
+        if (listed_is_copy(e)) {
+            ASSERT(listed_share_copy(before, e) && e->file.part == before->file.part + 1);
+        } else {
+            ASSERT(before->restorable && point_equal(before->file.until, e->file.from));
+        }
+        before = e;
+    }
+    ASSERT(before->restorable);
+}
 
 static void find_route(struct extraction *x, const struct listed *end)
 {
@@ -234,6 +274,7 @@ static void find_route(struct extraction *x, const struct listed *end)
     for (size_t i = 0; i <= end->file.part; i++) {
         x->route[x->left++] = (size_t)(end - c->entries) - i;
     }
+    route_check(x);
 }
 
 /* Inside a file of changes, its marks turn a time into a revision, or a revision into a time. */
@@ -280,7 +321,8 @@ static enum err read_route(struct extraction *x, struct extracted *out)
     }
     ASSERT(order->target.revision == 0 || x->target.revision == order->target.revision);
     ASSERT(order->target.revision != 0 || order->target.stamp == 0 || x->target.stamp <= order->target.stamp);
-    if (order->announce != NULL && !point_equal(x->target, out->point)) { /* another route may have told it */
+    if (order->announce != NULL &&
+        !point_equal(x->target, out->point)) { /* an earlier route may have announced this point */
         order->announce(order->context, x->target);
     }
     out->point = x->target;
@@ -309,7 +351,7 @@ enum err extract(const struct extract_order *order, struct extracted *out, struc
 {
     enum err error = ERR_CORRUPT;
     *out = (struct extracted){0};
-    while (error == ERR_CORRUPT) { /* each turn marks one more file */
+    while (error == ERR_CORRUPT) { /* each round marks one more file as bad, so the loop ends */
         const struct listed *end = catalog_find(order->catalog, order->target, problem);
         error = end != NULL ? follow(order, end, out, problem) : ERR_NOT_FOUND;
         if (error == ERR_CORRUPT) {

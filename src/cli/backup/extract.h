@@ -15,7 +15,7 @@
 
 #include "restore.h"
 
-/* Is told which point an extraction takes, before the long work begins. */
+/* This function learns which point an extraction takes, before the long work begins. */
 typedef void extract_announce_fn(void *context, struct point point);
 
 struct extract_order {
@@ -48,7 +48,7 @@ struct extracted {
  */
 MUST_USE enum err extract(const struct extract_order *order, struct extracted *out, struct problem *problem);
 /*
- * The same for the keys below a prefix, from the archive of one cluster and of those that it has replaced.
+ * As extract(), for the keys below a prefix, from the archive of one cluster and of those that it has replaced.
  * The errors are also those of family_choose.
  */
 MUST_USE enum err extract_prefix(const struct config_backup *settings, uint64_t cluster_id,

@@ -92,10 +92,11 @@ bool family_has_origin(const struct relative *r)
 
 /*
  * Holdfast 0.3 has recorded no origin. But its restore shows in the revisions: the new cluster begins far above the end of the old one,
- * and later. `r` gets the nearest such cluster.
+ * and later. Of the clusters that fit, the one with the greatest last revision becomes the origin of `r`.
  */
 static void guess_origin(const struct family *f, struct relative *r)
 {
+    ASSERT(!r->origin_is_recorded && r->catalog.count > 0);
     const struct point first = r->catalog.entries[0].file.from;
     for (const struct relative *old = f->clusters; old < f->clusters + f->count; old++) {
         const struct point end = catalog_end(&old->catalog);
@@ -268,6 +269,7 @@ static bool is_before(const struct relative *r, struct target target)
 static enum err choose_in(struct relative *r, struct restore_request request, struct choice *out,
                           struct problem *problem)
 {
+    ASSERT(r->catalog.count > 0);
     *out = (struct choice){.cluster = r, .target.revision = request.revision};
     if (request.revision != 0 || request.time_ms == 0) {
         return OK;
@@ -292,7 +294,7 @@ static enum err choose_in(struct relative *r, struct restore_request request, st
     return OK;
 }
 
-/* The writes of an origin after the restore are not the past of its successor. */
+/* Whether the choice has writes that an origin took after it was restored. Its successor never had them. */
 static bool is_after_restore(const struct choice *c, const struct relative *successor)
 {
     int64_t stamp = c->target.stamp != 0 ? c->target.stamp : catalog_end(&c->cluster->catalog).stamp;

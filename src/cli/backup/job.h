@@ -30,7 +30,7 @@ struct job {
 /* ERR_IO. */
 MUST_USE enum err job_start(struct job *j, const struct config_backup *archive, job_fn *work, void *context,
                             struct problem *problem);
-/* What the child does: open the archive, call the function, and close the archive. Errors are those of both. */
+/* The child runs this. It opens the archive, calls `work`, and closes the archive. Errors are those of bucket_open and `work`. */
 MUST_USE enum err job_do(const struct config_backup *archive, job_fn *work, void *context, struct problem *problem);
 /* True once, when the job has ended. Then *error and `problem` are those of the function. It waits for that at most wait_ms. */
 bool job_ended(struct job *j, uint32_t wait_ms, enum err *error, struct problem *problem);

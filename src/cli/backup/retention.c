@@ -5,7 +5,7 @@
 #define HOUR_MS      INT64_C(3600000)
 #define DAY_MS       (24 * HOUR_MS)
 #define WEEK_MS      (7 * DAY_MS)
-#define FAILURES_MAX 10 /* in a row; then all younger files are taken for locked */
+#define FAILURES_MAX 10 /* after so many in a row, the bucket probably locks all younger files too */
 
 /* ---- what stays ---------------------------------------------------------------------------------- */
 
@@ -152,6 +152,7 @@ struct removal {
     struct bucket *bucket;
     const struct catalog *catalog;
     const bool *keeps;
+    const struct listed *newest_copy; /* the newest point needs it; NULL: no point can be restored */
     size_t removed;
 };
 
@@ -174,6 +175,7 @@ static enum err remove_stretch(struct removal *r, size_t first, size_t end, stru
         if (r->keeps[i - 1]) {
             continue;
         }
+        ASSERT(&r->catalog->entries[i - 1] != r->newest_copy);
         enum err error = bucket_remove(r->bucket, archive_file_name(&r->catalog->entries[i - 1].file).text, problem);
         if (error != OK) {
             return error;
@@ -213,7 +215,12 @@ enum err retention_prune(struct bucket *bucket, const struct config_backup *sett
     enum err error = catalog_read(bucket, folder, &c, problem);
     if (error == OK) {
         bool *keeps = retention_keeps(&c, settings);
-        error = remove_others(&(struct removal){.bucket = bucket, .catalog = &c, .keeps = keeps}, problem);
+        const struct listed *newest = catalog_newest(&c);
+        struct removal removal = {.bucket = bucket,
+                                  .catalog = &c,
+                                  .keeps = keeps,
+                                  .newest_copy = newest != NULL ? listed_base(newest) : NULL};
+        error = remove_others(&removal, problem);
         mem_free(keeps);
     }
     catalog_free(&c);

@@ -48,7 +48,7 @@ struct service {
     Holdfast__V1__BackupReport report; /* without its texts */
     uint64_t reported_ms;              /* 0: the cluster lacks some news */
     uint64_t worked_ms;                /* when it last stored a file, or had nothing to store */
-    bool fails;                        /* since then, rather than being slow */
+    bool fails;                        /* its last attempt has failed, and was not only slow */
     struct job upload;
     struct chores chores;
 
@@ -195,7 +195,10 @@ static void collect_check(struct service *s)
 
 /* ---- while it is not active ---------------------------------------------------------------------- */
 
-/* A node with holdfast 0.3 refuses this call, and so does a node that does not know the user. The second one remembers that. */
+/*
+ * Tell the own node whether this service could take over. A failure is ignored: a node with holdfast 0.3 does not know the
+ * request, and a node that refuses the user remembers the refusal itself.
+ */
 static void tell_node(struct service *s)
 {
     Holdfast__V1__ReportBackupRequest request = HOLDFAST__V1__REPORT_BACKUP_REQUEST__INIT;
@@ -340,7 +343,7 @@ static enum err start_upload(struct service *s, uint64_t due_ms)
 static void note_stored(struct service *s)
 {
     uint64_t now_ms = grpc_channel_clock_ms();
-    if (!s->fails) { /* the usual pause between two files is no waiting */
+    if (!s->fails) { /* the usual pause between two files does not count as a delay */
         learn_patience(s, MAX(now_ms - s->worked_ms, (uint64_t)ARCHIVER_FILE_EVERY_MS) - ARCHIVER_FILE_EVERY_MS);
     }
     job_cancel(&s->check);
@@ -404,7 +407,8 @@ static void active_pass(struct service *s, uint64_t due_ms)
         enum err error = report(s, resigns, &problem);
         troubles_note(&s->troubles, TROUBLE_CLUSTER, error, &problem);
     }
-    if (s->active && s->reported_ms != 0) { /* only for a point that the next active service will know */
+    if (s->active &&
+        s->reported_ms != 0) { /* the cluster must know the chain's end, so that a successor continues there */
         chores_start(&s->chores);
     }
 }

@@ -37,6 +37,15 @@ void side_state_set(struct side_state *s, Holdfast__V1__GetBackupStateResponse *
     mem_free(records);
 }
 
+/* Which of two records comes first. NULL: that state has no further record, so the other one does. */
+static int order_of(const struct record *old, const struct record *new)
+{
+    if (old == NULL || new == NULL) {
+        return old != NULL ? -1 : 1;
+    }
+    return compare_records(old, new);
+}
+
 void side_state_difference(const struct side_state *from, const struct side_state *to, struct buffer *out)
 {
     struct reader old_records = {.data = from->records.data, .size = from->records.size};
@@ -47,7 +56,7 @@ void side_state_difference(const struct side_state *from, const struct side_stat
         record_append(out, &(struct record){.kind = RECORD_FORGET});
     }
     while (has_old || has_new) {
-        int order = !has_new ? -1 : !has_old ? 1 : compare_records(&old, &new);
+        int order = order_of(has_old ? &old : NULL, has_new ? &new : NULL);
         if (order < 0) {
             old.kind = old.kind == RECORD_ROW ? RECORD_ROW_GONE : RECORD_LEASE;
             old.numbers[1] = 0;
@@ -58,6 +67,7 @@ void side_state_difference(const struct side_state *from, const struct side_stat
         has_old = order <= 0 ? record_next(&old_records, &old) : has_old;
         has_new = order >= 0 ? record_next(&new_records, &new) : has_new;
     }
+    ASSERT(!old_records.failed && !new_records.failed); /* side_state_set has written them */
 }
 
 void side_state_free(struct side_state *s)

@@ -31,7 +31,10 @@ static void look_at_chain(const struct catalog *c, const struct survey_order *or
     out->floor_stamp = catalog_end(c).stamp;
 }
 
-/* A cluster that a restore has replaced is still running. One more file shows that, even if no client writes. */
+/*
+ * If a restore has replaced this cluster, the archive must show that it still runs. So the floor makes the service write one
+ * more file, even if no client writes.
+ */
 static void look_at_successors(const struct family *f, uint64_t cluster_id, struct survey *out)
 {
     for (const struct relative *r = f->clusters; r < f->clusters + f->count; r++) {
@@ -44,11 +47,13 @@ static void look_at_successors(const struct family *f, uint64_t cluster_id, stru
 static const char *advice_on(const struct family *f, const struct relative *own, const struct relative *rival)
 {
     if (family_descends(f, own, rival)) {
-        return "This cluster has replaced that one, which has run again. Stop that one. Remove its folder only when you no longer need "
+        return "This cluster has replaced that one, which has run again. Stop that one. Remove its folder only "
+               "when you no longer need "
                "the times before the restore";
     }
     if (family_descends(f, rival, own)) {
-        return "That cluster was restored from this one, and both have run. Stop the one that is not in use. If that cluster was only a "
+        return "That cluster was restored from this one, and both have run. Stop the one that is not in use. If "
+               "that cluster was only a "
                "trial, move its folder away";
     }
     return "If that cluster runs, give it another backup.to. Then move its folder away";
@@ -66,7 +71,7 @@ static void look_for_rivals(const struct family *f, const struct relative *own, 
     }
 }
 
-/* *written: the list is out of date now. */
+/* Write the file that names the origin, if it is missing. *written: the family was read without that file. */
 static enum err record_origin(struct bucket *bucket, const struct family *f, const struct survey_order *order,
                               bool *written, struct problem *problem)
 {

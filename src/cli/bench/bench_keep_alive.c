@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bench_keep_alive.c: leases that `bench grant` made (--key-count of them) are kept alive in turn. Each
+ * bench_keep_alive.c: leases that `bench grant` made (--key-count of them) are kept alive one after another. Each
  * call is a stream of its own that stays open; it has one keepalive under way at a time.
  */
 #include "bench.h"

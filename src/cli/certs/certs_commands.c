@@ -59,10 +59,10 @@ static bool check_name(const char *name)
     bool good = name[0] != '\0' && name[0] != '.' && strlen(name) <= CERTS_NAME_MAX && strchr(name, '/') == NULL &&
                 !go_quote_is_needed(view_of_text(name));
     if (!good) {
-        fprintf(
-            stderr,
-            "holdfastctl: \"%s\" cannot name a certificate; expected 1 to %d bytes of text without \"/\" and without \".\" at the start\n",
-            escape_line(name).text, CERTS_NAME_MAX);
+        fprintf(stderr,
+                "holdfastctl: \"%s\" cannot name a certificate; expected 1 to %d bytes of text without \"/\" and "
+                "without \".\" at the start\n",
+                escape_line(name).text, CERTS_NAME_MAX);
     }
     return good;
 }
@@ -96,10 +96,10 @@ static bool open_ca(struct authority *ca, const char *cluster, bool with_key)
         return good && certs_read_list(&ca->files, ca->place.folder, &ca->revoked);
     }
     if (cluster == NULL) {
-        fprintf(
-            stderr,
-            "holdfastctl: there is no CA in %s; name its directory with --dir, or run: holdfastctl certs create -f FILE\n",
-            directory);
+        fprintf(stderr,
+                "holdfastctl: there is no CA in %s; name its directory with --dir, or run: holdfastctl certs create "
+                "-f FILE\n",
+                directory);
         return false;
     }
     char name[CERTS_NAME_MAX + 1]; /* the number tells two CAs of one cluster apart */
@@ -217,7 +217,9 @@ static bool create_node(struct authority *ca, const struct config *config, const
     certs_locate(ca->options->directory, CERTS_NODE, member->name, &place);
     bool good = !file_set_exists(&ca->files, place.certificate) || certs_read(&ca->files, &place, false, &old);
     GENERAL_NAMES *hosts = hosts_of(old.certificate);
-    hosts = hosts != NULL ? hosts : GENERAL_NAMES_new();
+    if (hosts == NULL) {
+        hosts = GENERAL_NAMES_new();
+    }
     int before = sk_GENERAL_NAME_num(hosts);
     good = good && add_address(hosts, member->client) && add_address(hosts, member->peer) &&
            add_hosts(hosts, ca->options->hosts) && add_hosts(hosts, "localhost,127.0.0.1,::1") &&
@@ -443,10 +445,10 @@ static bool revoke_all(struct authority *ca, const char *word)
         mem_free(name);
     }
     if (good && count == 0) {
-        fprintf(
-            stderr,
-            "holdfastctl: the CA in %s has signed no certificate \"%s\"; expected a name from certs list, or a path with a /\n",
-            ca->place.folder, word);
+        fprintf(stderr,
+                "holdfastctl: the CA in %s has signed no certificate \"%s\"; expected a name from certs list, or a "
+                "path with a /\n",
+                ca->place.folder, word);
     }
     x509_free_all(search.found);
     return good && count > 0;

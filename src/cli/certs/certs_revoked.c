@@ -37,7 +37,9 @@ void certs_revoked_sign(X509_CRL *list, const struct certs_pair *ca)
 {
     ASN1_INTEGER *number = X509_CRL_get_ext_d2i(list, NID_crl_number, NULL, NULL);
     long last = number != NULL ? ASN1_INTEGER_get(number) : 0;
-    number = number != NULL ? number : ASN1_INTEGER_new();
+    if (number == NULL) {
+        number = ASN1_INTEGER_new();
+    }
     ASN1_TIME *from = X509_gmtime_adj(NULL, -CERTS_BACKDATE_S);
     bool done = number != NULL && from != NULL && ASN1_INTEGER_set(number, last + 1) == 1 &&
                 X509_CRL_add1_ext_i2d(list, NID_crl_number, number, 0, X509V3_ADD_REPLACE) == 1 &&

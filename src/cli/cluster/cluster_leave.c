@@ -99,7 +99,7 @@ static void find_wait(struct cli_session *session, const Holdfast__V1__GetCluste
     cli_free(map);
 }
 
-/* A paused autopilot hands nothing over, so the caller would wait for ever. */
+/* Fills `text` as find_wait does. It fails if the autopilot is paused, because the caller would then wait for ever. */
 static enum cli_exit look(struct cli_session *session, const char *name, char text[WAIT_TEXT_MAX])
 {
     Holdfast__V1__GetClusterResponse *c = NULL;
@@ -130,7 +130,10 @@ enum cli_exit cluster_hand_over(struct cli_session *session, const char *name, c
     request.name = copy;
     cli_warn_of_upgrade(session->arguments, FEATURE_LEVEL_0_2);
     enum cli_exit code = cli_call(session, METHOD_DRAIN, &request.base, CLI_READ, NULL); /* it may be repeated */
-    code = code == CLI_OK ? look(session, name, text) : code;
+    if (code != CLI_OK) {
+        return code;
+    }
+    code = look(session, name, text);
     while (code == CLI_OK && text[0] != '\0') {
         if ((stop != NULL && *stop) || (limit_us != 0 && stopwatch_us() - began_us >= limit_us)) {
             fprintf(stderr, "holdfastctl: %s; it stays a member, and drained until 'holdfastctl cluster undrain %s'\n",
@@ -176,7 +179,7 @@ static void ask_others(const Holdfast__V1__GetClusterResponse *c, const char *na
     }
 }
 
-/* A change of the leader may come between, so it looks at the outcome of a call that has failed. */
+/* A call may fail through a change of the leader and still take effect. So after a failure this looks whether the member is gone. */
 static enum cli_exit remove_member(struct cli_session *session, const Holdfast__V1__Member *m)
 {
     Holdfast__V1__ReplaceRequest request;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cluster_manage.h: what the `cluster` commands in cluster_manage.c and cluster_leave.c share. Errors have been printed. */
+/* cluster_manage.h: what the files of the `cluster` commands share. Errors have been printed. */
 #ifndef HOLDFAST_CLI_CLUSTER_MANAGE_H
 #define HOLDFAST_CLI_CLUSTER_MANAGE_H
 
@@ -10,7 +10,16 @@
 
 /* The leader's answer, or the endpoint's if the leader does not answer. Free it with cli_free. */
 enum cli_exit cluster_fetch(struct cli_session *session, Holdfast__V1__GetClusterResponse **out);
-/* Between two looks at the cluster. */
+enum cli_exit cluster_set_paused(struct cli_session *session, bool paused);
+/* It also fails if the node is too old for this setting. */
+enum cli_exit cluster_set_remove_after(struct cli_session *session, uint32_t after_s);
+/*
+ * Print the state of the cluster. CLI_FAILED if it has no leader.
+ *
+ * fails_on_outage  also fail if a partition is down or a replica is damaged. A command whose change has worked passes false
+ */
+enum cli_exit cluster_print(struct cli_session *session, bool fails_on_outage);
+/* Sleep between two looks at the cluster. */
 void cluster_pause_a_little(void);
 
 /* Whether the member is a node of an automatic partition. */

@@ -137,6 +137,15 @@ static void compare_key(struct comparison *c, const Mvccpb__KeyValue *a, const M
     }
 }
 
+/* Which of two keys comes first. NULL: that side has no further key, so the other one does. */
+static int order_of_keys(const Mvccpb__KeyValue *a, const Mvccpb__KeyValue *b)
+{
+    if (a == NULL || b == NULL) {
+        return a != NULL ? -1 : 1;
+    }
+    return view_compare(cli_view(&a->key), cli_view(&b->key));
+}
+
 static void compare_keys(struct comparison *c)
 {
     struct key_scan scans[SIDES];
@@ -146,7 +155,7 @@ static void compare_keys(struct comparison *c)
     }
     const Mvccpb__KeyValue *a = key_scan_next(&scans[0]), *b = key_scan_next(&scans[1]);
     while ((a != NULL || b != NULL) && !scans[0].failed && !scans[1].failed) {
-        int order = a == NULL ? 1 : b == NULL ? -1 : view_compare(cli_view(&a->key), cli_view(&b->key));
+        int order = order_of_keys(a, b);
         if (order == 0) {
             compare_key(c, a, b);
         } else {
@@ -171,7 +180,10 @@ static void compare_keys(struct comparison *c)
 static void compare_items(struct comparison *c, const char *kind, const struct inventory *a, const struct inventory *b)
 {
     for (size_t i = 0, k = 0; i < a->count || k < b->count;) {
-        int order = i == a->count ? 1 : k == b->count ? -1 : inventory_order(&a->items[i], &b->items[k]);
+        int order = i < a->count ? -1 : 1; /* for the case that only one side has items left */
+        if (i < a->count && k < b->count) {
+            order = inventory_order(&a->items[i], &b->items[k]);
+        }
         if (order != 0) {
             const struct inventory_item *item = order < 0 ? &a->items[i] : &b->items[k];
             report_only_in(c, order < 0 ? 0 : 1, kind, view_of_text(item->name), item->detail);
@@ -285,13 +297,21 @@ static void print_summary(const struct comparison *c)
     }
 }
 
+static enum compare_exit result_of(const struct comparison *c)
+{
+    if (c->trouble) {
+        return COMPARE_TROUBLE;
+    }
+    return c->differences > 0 ? COMPARE_DIFFERENT : COMPARE_SAME;
+}
+
 static enum compare_exit compare_and_print(struct comparison *c)
 {
     listing_object(&c->listing, NULL);
     listing_array(&c->listing, "differences");
     compare_stores(c);
     listing_close(&c->listing);
-    enum compare_exit code = c->trouble ? COMPARE_TROUBLE : c->differences > 0 ? COMPARE_DIFFERENT : COMPARE_SAME;
+    enum compare_exit code = result_of(c);
     if (c->listing.json) {
         list_summary(c, code);
     } else {

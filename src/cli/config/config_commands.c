@@ -122,11 +122,10 @@ static bool print_config(const struct cli_arguments *a, FILE *out)
         return false;
     }
     if (options->partitions) {
-        fprintf(
-            out,
-            "\n# Three machines have each key. More machines help when the keys are divided: at 1 GiB, or by holdfastctl partition split.\n"
-            "kv = { split_bytes = 1073741824; };\n"
-            "partitions = ({ name = \"main\"; replicas = 3; });\n");
+        fprintf(out, "\n# Three machines have each key. More machines help when the keys are divided: at 1 GiB, or by "
+                     "holdfastctl partition split.\n"
+                     "kv = { split_bytes = 1073741824; };\n"
+                     "partitions = ({ name = \"main\"; replicas = 3; });\n");
     }
     if (options->tls) {
         certs_print_groups(CLI_OPTIONS(a, certs_options), true, options->dns != NULL ? options->dns : "", out);
@@ -275,10 +274,9 @@ static bool add_node_bundle(struct setup *s, const char *node)
         good = embed_certificates(s, CERTS_NODE, node != NULL ? node : CERTS_SHARED, out);
         fprintf(out, "chown -R holdfast: \"$to\"\n");
     }
-    fprintf(
-        out,
-        "zone=$(cloud-init query --format '{{ v1.availability_zone or \"\" }}' 2>/dev/null | tr -cd 'A-Za-z0-9._-') || true\n"
-        "[ -z \"$zone\" ] || echo \"" CONFIG_ZONE_VARIABLE "=$zone\" | put 644 " ENVIRONMENT "\n");
+    fprintf(out, "zone=$(cloud-init query --format '{{ v1.availability_zone or \"\" }}' 2>/dev/null | tr -cd "
+                 "'A-Za-z0-9._-') || true\n"
+                 "[ -z \"$zone\" ] || echo \"" CONFIG_ZONE_VARIABLE "=$zone\" | put 644 " ENVIRONMENT "\n");
     fprintf(out,
             "holdfastd --check-config " CLI_CONFIG_DEFAULT
             "\nsystemctl enable holdfastd\nsystemctl restart holdfastd\n%s}\nmain\n",

@@ -38,7 +38,7 @@ struct pager_settings {
 
 struct pager {
     struct cli_session *session;
-    /* After pager_start the caller may set any fields but the range and the limit. The first page sets a revision of 0. */
+    /* After pager_start the caller may set any fields but the range and the limit. If the revision is 0, it becomes that of the first page. */
     Etcdserverpb__RangeRequest request;
     struct view end; /* of the whole range */
 

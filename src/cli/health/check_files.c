@@ -41,14 +41,19 @@ static int is_group_folder(const struct dirent *entry)
            group_of(entry->d_name + strlen(FOLDER_PREFIX), &group);
 }
 
+static const char *result_text(enum err error)
+{
+    if (error == OK) {
+        return "sound";
+    }
+    return error == ERR_CORRUPT ? "damaged" : "unreadable";
+}
+
 static void add_finding(struct findings *f, const char *file, enum err error, const char *remark)
 {
     listing_row(&f->listing);
     listing_text(&f->listing, "file", "FILE", file);
-    listing_text(&f->listing, "result", "RESULT",
-                 error == OK            ? "sound"
-                 : error == ERR_CORRUPT ? "damaged"
-                                        : "unreadable");
+    listing_text(&f->listing, "result", "RESULT", result_text(error));
     listing_text(&f->listing, "remark", "REMARK", remark);
     listing_close(&f->listing);
     f->failed = f->failed || error != OK;
@@ -90,13 +95,17 @@ static void check_table(const char *data_dir, uint32_t group, struct findings *f
     uint64_t generation = 0;
     (void)snprintf(file, sizeof(file), FOLDER_PREFIX "%" PRIu32 "/kv.db", group);
     enum err error = find_table(data_dir, group, &generation);
-    error = error == OK ? kv_damage_read(data_dir, group, generation, 0, &damage) : error;
+    if (error == OK) {
+        error = kv_damage_read(data_dir, group, generation, 0, &damage);
+    }
     if (error == ERR_NOT_FOUND) {
         problem_set(&remark,
                     "it is missing; at its start the node makes it again, from the log or from another member");
-    } else if (error != OK || damage.marked) {
-        problem_set(&remark, "%s", error != OK ? err_text(error) : damage.reason);
-        error = error != OK ? error : ERR_CORRUPT;
+    } else if (error != OK) {
+        problem_set(&remark, "%s", err_text(error));
+    } else if (damage.marked) {
+        problem_set(&remark, "%s", damage.reason);
+        error = ERR_CORRUPT;
     } else {
         struct kv_scan *scan = kv_scan_create(data_dir, group, generation, KV_STRUCTURE_STOPPED);
         error = scan_table(scan, file, &remark);

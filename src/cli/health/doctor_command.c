@@ -10,7 +10,7 @@
 #include "cli/connection/each_member.h"
 #include "net/grpc.h"
 
-/* The list of members, Examine, and GetLoad or Status. They share --timeout, because a monitor ends a slow check. */
+/* The steps are the list of members, Examine, and GetLoad or Status. They share --timeout, because a monitor ends a slow check. */
 #define STEPS 3
 
 /* The first three have the numbers of the severities. */

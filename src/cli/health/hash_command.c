@@ -77,7 +77,11 @@ static void print_hashes(const struct cli_arguments *arguments, const struct ask
         bool judged = v->comparable && v->answered > 0;
         listing_object(&l, NULL);
         listing_value(&l, "revision", NULL, "%" PRId64, revision);
-        listing_value(&l, "agree", NULL, "%s", !judged ? "null" : v->agree ? "true" : "false");
+        if (judged) {
+            listing_flag(&l, "agree", NULL, v->agree);
+        } else {
+            listing_value(&l, "agree", NULL, "null");
+        }
         print_members(&l, all, count);
         return;
     }

@@ -297,10 +297,10 @@ static char *find_data_dir(const struct cli_arguments *arguments)
                 "  help: name the folder that has raft.db, or open this file with sqlite3 -readonly\n",
                 named);
     } else {
-        fprintf(
-            stderr,
-            "holdfastctl: %s\n  help: sql reads a node on this machine; -f names its configuration or its data directory\n",
-            problem.text);
+        fprintf(stderr,
+                "holdfastctl: %s\n  help: sql reads a node on this machine; -f names its configuration or its data "
+                "directory\n",
+                problem.text);
     }
     if (found != NULL && arguments->endpoints_given) {
         fprintf(stderr, "holdfastctl: sql asks no endpoint; it reads %s\n", found);
@@ -332,6 +332,14 @@ static bool run(struct shell *shell, const struct cli_arguments *arguments, cons
     return isatty(STDIN_FILENO) ? run_dialogue(shell, data_dir) : run_script(shell);
 }
 
+static enum sql_format format_of(const struct cli_arguments *arguments)
+{
+    if (CLI_OPTIONS(arguments, sql_options)->csv) {
+        return SQL_CSV;
+    }
+    return arguments->output == OUTPUT_JSON ? SQL_JSON : SQL_TABLE;
+}
+
 int command_sql(const struct cli_arguments *arguments)
 {
     const struct sql_options *options = CLI_OPTIONS(arguments, sql_options);
@@ -347,10 +355,7 @@ int command_sql(const struct cli_arguments *arguments)
     if (options->raw && !options->csv) {
         return cli_misuse(arguments, "--raw is about the text in CSV; expected --csv");
     }
-    struct shell shell = {.format = options->csv                       ? SQL_CSV
-                                    : arguments->output == OUTPUT_JSON ? SQL_JSON
-                                                                       : SQL_TABLE,
-                          .raw = options->raw};
+    struct shell shell = {.format = format_of(arguments), .raw = options->raw};
     struct problem problem = {""};
     bool good = false;
     char *data_dir = find_data_dir(arguments);

@@ -148,8 +148,10 @@ enum cli_exit past_find(struct cli_session *session, struct view key, struct vie
         out->revision = 0;
     }
     code = ask_kept(session, key, end, out);
-    return code == CLI_OK && !out->kept && out->oldest_ms != 0 ? find_oldest(session, key, node.now_ms, &out->oldest_ms)
-                                                               : code;
+    if (code != CLI_OK || out->kept || out->oldest_ms == 0) {
+        return code;
+    }
+    return find_oldest(session, key, node.now_ms, &out->oldest_ms);
 }
 
 void past_print_missing(const struct past *past)

@@ -498,12 +498,17 @@ void txn_text_free(struct txn_text *t)
     }
 }
 
+static size_t entries_of_part(const struct txn_text *t)
+{
+    if (t->part == TXN_COMPARES) {
+        return t->request->n_compare;
+    }
+    return t->part == TXN_SUCCESS ? t->request->n_success : t->request->n_failure;
+}
+
 enum err txn_text_line(struct txn_text *t, struct view line, struct problem *problem)
 {
-    const Etcdserverpb__TxnRequest *request = t->request;
-    size_t entries = t->part == TXN_COMPARES  ? request->n_compare
-                     : t->part == TXN_SUCCESS ? request->n_success
-                                              : request->n_failure;
+    size_t entries = entries_of_part(t);
     txn_skip_blanks(&line);
     if (t->part == TXN_COMPLETE) {
         if (line.size == 0) {

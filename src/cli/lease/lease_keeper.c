@@ -6,7 +6,7 @@
 #include "cli/connection/message.h"
 #include "net/grpc.h"
 
-#define RENEWAL_TTL_MS_UNKNOWN 15000 /* before the first answer has the lease's TTL */
+#define RENEWAL_TTL_MS_UNKNOWN 15000 /* assumed until the first answer tells the lease's TTL */
 
 /* The time limit of a renewal, and the pause after a confirmed one. */
 static uint64_t third_ms(const struct lease_keeper *k)
@@ -54,9 +54,11 @@ static void on_done(void *context, const struct grpc_answer *answer)
         return;
     }
     /* The node has no leader, was deposed or shuts down. Another endpoint may renew the lease before it expires. */
-    cli_loop_break(k->loop, answer->transport            ? "reset the keep-alive"
-                            : answer->message[0] != '\0' ? answer->message
-                                                         : "ended the keep-alive");
+    if (answer->transport) {
+        cli_loop_break(k->loop, "reset the keep-alive");
+    } else {
+        cli_loop_break(k->loop, answer->message[0] != '\0' ? answer->message : "ended the keep-alive");
+    }
 }
 
 static void send_renewal(struct lease_keeper *k, uint64_t now_ms)

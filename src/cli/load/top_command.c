@@ -90,7 +90,7 @@ static void list_row(struct listing *l, const char *by, const struct load_row *r
     listing_close(l);
 }
 
-/* All work in this folder is in one of its subfolders. That is the next row of a sorted table. */
+/* Whether one subfolder has all work of this folder. In a sorted table, that subfolder is the next row. */
 static bool says_nothing_new(const struct load_table *t, size_t at)
 {
     const struct load_row *row = &t->rows[at];

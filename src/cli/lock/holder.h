@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * holder.h: gets a lock or a leadership and holds it. It keeps a lease alive, waits for its turn with Lock.Lock or
+ * holder.h: gets a lock or a leadership and holds it. It keeps a lease alive, waits in the queue of Lock.Lock or
  * Election.Campaign, and watches its key.
  *
  *   GRANT ──▶ ACQUIRE ──▶ READ ──▶ HELD ──▶ (lost)

@@ -13,7 +13,7 @@ struct time_text {
         TIME_EPOCH,     /* `ms` after 1970 began */
         TIME_LAST,      /* a time of day alone */
         TIME_TODAY,     /* ... with a word for the day */
-        TIME_YESTERDAY, /* likewise */
+        TIME_YESTERDAY, /* a time of day after "yesterday" */
         TIME_DATE,      /* month and day, perhaps with more. The day may not exist in that month */
     } kind;
     int64_t ms;

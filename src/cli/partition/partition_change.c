@@ -246,7 +246,10 @@ static int run(const struct cli_arguments *arguments, struct partition_request *
     if (r->action == PARTITION_MOVE) {
         complete_move(arguments, &c.map, &r->partition);
     }
-    return change_end(&c, code == CLI_OK ? carry_out(&c, r) : code);
+    if (code == CLI_OK) {
+        code = carry_out(&c, r);
+    }
+    return change_end(&c, code);
 }
 
 /* ---- command lines: each function returns what is wrong, or NULL ---------------------------------- */
@@ -310,30 +313,61 @@ static const char *read_word(const char *word, char out[PARTITION_NAME_MAX + 1])
     return word != NULL ? read_name(word, strlen(word), out) : NULL;
 }
 
-int command_partition_split(const struct cli_arguments *arguments)
+static const char *read_split(const struct cli_arguments *arguments, struct partition_request *r)
 {
     const struct partition_options *options = CLI_OPTIONS(arguments, partition_options);
-    struct partition_request r = {.action = PARTITION_SPLIT, .lower = options->lower};
-    const char *problem = read_key(arguments->words[2], options->hex, &r);
-    problem = problem != NULL ? problem : read_word(options->name, r.partition.name);
-    problem = problem != NULL ? problem : read_place(arguments, &r);
+    r->lower = options->lower;
+    const char *problem = read_key(arguments->words[2], options->hex, r);
+    if (problem != NULL) {
+        return problem;
+    }
+    problem = read_word(options->name, r->partition.name);
+    if (problem != NULL) {
+        return problem;
+    }
+    return read_place(arguments, r);
+}
+
+int command_partition_split(const struct cli_arguments *arguments)
+{
+    struct partition_request r = {.action = PARTITION_SPLIT};
+    const char *problem = read_split(arguments, &r);
     return problem != NULL ? cli_misuse(arguments, problem) : run(arguments, &r);
+}
+
+static const char *read_merge(const struct cli_arguments *arguments, struct partition_request *r)
+{
+    const char *problem = read_word(arguments->words[2], r->partition.name);
+    if (problem != NULL) {
+        return problem;
+    }
+    return read_word(arguments->words[3], r->other);
 }
 
 int command_partition_merge(const struct cli_arguments *arguments)
 {
     struct partition_request r = {.action = PARTITION_MERGE};
-    const char *problem = read_word(arguments->words[2], r.partition.name);
-    problem = problem != NULL ? problem : read_word(arguments->words[3], r.other);
+    const char *problem = read_merge(arguments, &r);
     return problem != NULL ? cli_misuse(arguments, problem) : run(arguments, &r);
+}
+
+static const char *read_move(const struct cli_arguments *arguments, struct partition_request *r)
+{
+    const char *problem = read_word(arguments->words[2], r->partition.name);
+    if (problem != NULL) {
+        return problem;
+    }
+    problem = read_place(arguments, r);
+    if (problem != NULL) {
+        return problem;
+    }
+    return r->place ? NULL : "expected --replicas, --to or --voters";
 }
 
 int command_partition_move(const struct cli_arguments *arguments)
 {
     struct partition_request r = {.action = PARTITION_MOVE};
-    const char *problem = read_word(arguments->words[2], r.partition.name);
-    problem = problem != NULL ? problem : read_place(arguments, &r);
-    problem = problem != NULL || r.place ? problem : "expected --replicas, --to or --voters";
+    const char *problem = read_move(arguments, &r);
     return problem != NULL ? cli_misuse(arguments, problem) : run(arguments, &r);
 }
 
@@ -403,7 +437,9 @@ enum cli_exit partitions_plan(const struct cli_arguments *arguments, const struc
     struct change c = change_begin(arguments);
     bool busy = false;
     enum cli_exit code = look(&c, "", &busy);
-    code = code == CLI_OK ? check_plan(&c, declared, lines) : code;
+    if (code == CLI_OK) {
+        code = check_plan(&c, declared, lines);
+    }
     change_free(&c);
     return code;
 }
@@ -434,7 +470,10 @@ static enum cli_exit take_steps(struct change *c, const struct config *declared)
     struct partition_request step;
     struct buffer lines = {0};
     enum cli_exit code = wait_for_rest(c, "");
-    code = code == CLI_OK ? check_plan(c, declared, &lines) : code;
+    if (code != CLI_OK) {
+        return code;
+    }
+    code = check_plan(c, declared, &lines);
     buffer_free(&lines);
     for (size_t steps = 0; code == CLI_OK && next_step(c, declared, &step); steps++) {
         if (steps == APPLY_STEPS_MAX) {
@@ -463,7 +502,10 @@ static int apply(const struct cli_arguments *arguments, const struct config *dec
 {
     struct change c = change_begin(arguments);
     enum cli_exit code = take_steps(&c, declared);
-    return change_end(&c, code == CLI_OK ? wait_for_rest(&c, NULL) : code);
+    if (code == CLI_OK) {
+        code = wait_for_rest(&c, NULL);
+    }
+    return change_end(&c, code);
 }
 
 static int with_file(const struct cli_arguments *arguments,

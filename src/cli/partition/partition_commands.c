@@ -8,9 +8,13 @@
 
 /* ---- list ---------------------------------------------------------------------------------------- */
 
+/* "?": the asked node reaches no replica. "-": the partition has no leader. */
 static const char *leader_text(const Holdfast__V1__Partition *p)
 {
-    return p->leader[0] != '\0' ? p->leader : p->raft_term == 0 && p->outage[0] == '\0' ? "?" : "-";
+    if (p->leader[0] != '\0') {
+        return p->leader;
+    }
+    return p->raft_term == 0 && p->outage[0] == '\0' ? "?" : "-";
 }
 
 static void bound_cell(struct table *t, const ProtobufCBinaryData *bound)
@@ -178,9 +182,11 @@ static bool is_repeated(const Holdfast__V1__GetPartitionsResponse *response, siz
 static void print_led(const Holdfast__V1__GetPartitionsResponse *response, size_t first)
 {
     const char *leader = leader_text(response->partitions[first]);
-    printf("%s leads", strcmp(leader, "-") == 0   ? "no member"
-                       : strcmp(leader, "?") == 0 ? "an unknown member"
-                                                  : leader);
+    if (strcmp(leader, "-") == 0) {
+        printf("no member leads");
+    } else {
+        printf("%s leads", strcmp(leader, "?") == 0 ? "an unknown member" : leader);
+    }
     for (size_t i = first; i < response->n_partitions; i++) {
         const Holdfast__V1__Partition *p = response->partitions[i];
         if (strcmp(leader_text(p), leader) == 0) {

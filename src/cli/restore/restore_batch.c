@@ -111,7 +111,8 @@ static bool has_lease(const struct restore_change *changes, size_t count, int64_
 
 void restore_batch_add(struct restore_batch *batch, struct restore_change *change)
 {
-    ASSERT(batch->count < RESTORE_BATCH_KEYS);
+    ASSERT(!restore_batch_is_full(batch, change));
+    ASSERT(!change->deletes || (change->lease == 0 && change->value.size == 0));
     batch->leases += change->lease != 0 && !has_lease(batch->changes, batch->count, change->lease);
     batch->changes[batch->count++] = *change;
     batch->bytes += bytes_of(change);
@@ -240,7 +241,7 @@ static enum cli_exit write_together(struct restore_batch *batch, const struct re
  * previous  the state before the write
  * revision  of the write
  */
-static bool turn_back(struct restore_change *c, const Mvccpb__KeyValue *previous, int64_t revision)
+static bool prepare_put_back(struct restore_change *c, const Mvccpb__KeyValue *previous, int64_t revision)
 {
     if (is_as_seen(c, previous) || is_as_wanted(c, previous)) {
         return false;
@@ -255,8 +256,8 @@ static bool turn_back(struct restore_change *c, const Mvccpb__KeyValue *previous
     return true;
 }
 
-/* Write without a comparison. *turned: the result of turn_back. */
-static enum cli_exit write_blindly(struct cli_session *session, struct restore_change *c, bool *turned)
+/* Write without a comparison. *overwrote: the result of prepare_put_back. */
+static enum cli_exit write_blindly(struct cli_session *session, struct restore_change *c, bool *overwrote)
 {
     struct key_request r;
     restore_txn_fill_key(&r, c);
@@ -264,14 +265,14 @@ static enum cli_exit write_blindly(struct cli_session *session, struct restore_c
         Etcdserverpb__DeleteRangeResponse *del = NULL;
         r.del.prev_kv = true;
         enum cli_exit code = cli_call(session, METHOD_DELETE_RANGE, &r.del.base, smallest, &del);
-        *turned = code == CLI_OK && del->n_prev_kvs > 0 && turn_back(c, del->prev_kvs[0], 0);
+        *overwrote = code == CLI_OK && del->n_prev_kvs > 0 && prepare_put_back(c, del->prev_kvs[0], 0);
         cli_free(del);
         return code;
     }
     Etcdserverpb__PutResponse *put = NULL;
     r.put.prev_kv = true;
     enum cli_exit code = cli_call(session, METHOD_PUT, &r.put.base, smallest, &put);
-    *turned = code == CLI_OK && turn_back(c, put->prev_kv, cli_revision_of(put->header));
+    *overwrote = code == CLI_OK && prepare_put_back(c, put->prev_kv, cli_revision_of(put->header));
     cli_free(put);
     return code;
 }

@@ -23,7 +23,7 @@
 #include "cli/connection/failure.h"
 #include "cli/connection/pager.h"
 #include "cli/keys/key_range.h"
-#include "cli/snapshot/restore_command.h"
+#include "cli/restore/restore_node.h"
 #include "cli/output/progress.h"
 
 #include <string.h>

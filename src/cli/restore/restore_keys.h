@@ -46,4 +46,7 @@ enum cli_exit restore_job_run(struct restore_job *job);
 /* Print the counts: as fields of the open object if the listing is JSON, and else as the line "compared". */
 void restore_job_print(const struct restore_job *job, struct listing *l);
 
+/* `snapshot restore --prefix` as one job, with its output. exact: also delete the keys that the backup does not have. */
+enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix, bool exact);
+
 #endif

@@ -13,8 +13,8 @@ struct key_request {
     Etcdserverpb__RangeRequest range;
     Etcdserverpb__RequestOp write, *success[1];
     Etcdserverpb__RequestOp look, *failure[1];
-    Etcdserverpb__TxnRequest
-        txn; /* writes the key if its mod revision is still the one that was seen, and else reads it */
+    /* Writes the key if its mod revision is still the one that was seen, and else reads it. */
+    Etcdserverpb__TxnRequest txn;
 };
 
 void restore_txn_fill_key(struct key_request *r, const struct restore_change *change);

@@ -104,7 +104,7 @@ static enum cli_exit find_revisions(struct undo *u, bool only_archive)
     return code;
 }
 
-/* It comes before the first write, so that the operator knows the way back also after an interruption. */
+/* This is printed before the first write, so that the operator knows the way back also after an interruption. */
 static void print_start(struct undo *u)
 {
     struct listing *l = &u->listing;
@@ -184,6 +184,7 @@ static enum cli_exit run(struct undo *u)
 {
     const struct undo_options *options = CLI_OPTIONS(u->arguments, undo_options);
     struct restore_job *job = &u->job;
+    ASSERT(u->past.kept == (job->backup == NULL)); /* the source is either the history or the archive */
     job->history_revision = u->past.revision;
     job->seen_revision = options->seen_revision != 0 ? options->seen_revision : u->present_revision;
     print_start(u);

@@ -108,7 +108,9 @@ static enum cli_exit open_cluster(const struct cli_arguments *arguments, struct 
         }
         /* The node has checked the rows of its copy, and snapshot_fetch the SHA-256. */
         enum err error = backup_open_own(scratch_file(), &out->backup, problem);
-        error = error == OK ? live_history_add(arguments, out->backup, problem) : error;
+        if (error == OK) {
+            error = live_history_add(arguments, out->backup, problem);
+        }
         if (error != ERR_COMPACTED && error != ERR_CLOSED) {
             return error == OK ? CLI_OK : CLI_FAILED;
         }
@@ -152,7 +154,9 @@ int command_snapshot_export(const struct cli_arguments *arguments)
     }
     (void)signal(SIGPIPE, SIG_IGN);
     enum cli_exit code = open_source(arguments, &source, &problem);
-    code = code == CLI_OK ? convert(arguments, source.backup, &problem) : code;
+    if (code == CLI_OK) {
+        code = convert(arguments, source.backup, &problem);
+    }
     if (code != CLI_OK && problem.text[0] != '\0') {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     }

@@ -158,7 +158,10 @@ static enum err read_all(struct fetch *f)
     if (error == ERR_COMPACTED && f->progress.bytes == 0) {
         f->compact_revision = f->feed.compact_revision;
         if (f->compact_revision > f->revision) {
-            /* No compaction is ahead of the cluster's revision. Such a cluster was restored without history, and has none yet. */
+            /*
+             * Either the cluster was compacted after the backup, or it was restored without history and has none yet.
+             * Only in the second case is the compacted revision greater than the cluster's own.
+             */
             error = greet(f);
             return error == OK && f->compact_revision <= f->side.revision ? ERR_COMPACTED : error;
         }
@@ -181,7 +184,7 @@ static enum err find_revision(struct fetch *f)
     } else if (cli_call(&f->side.session, METHOD_GET_PARTITIONS, NULL, CLI_READ_EXPECTING(""), &map) == CLI_OK) {
         f->revision = map->version != 0 ? facts->revision - 1 : 0;
         cli_free(map);
-    } else if (answer->status != GRPC_UNIMPLEMENTED) { /* by holdfast 0.1 */
+    } else if (answer->status != GRPC_UNIMPLEMENTED) { /* holdfast 0.1 has no such method, and no partitions */
         problem_set(f->problem, "the partitions cannot be listed: %s",
                     answer->status != GRPC_OK ? answer->message : "no answer");
         return ERR_CLOSED;
@@ -198,7 +201,9 @@ enum err live_history_add(const struct cli_arguments *arguments, struct backup *
         .progress.what = "reading the history",
         .problem = problem};
     enum err error = find_revision(&f);
-    error = error == OK && f.revision != 0 ? read_all(&f) : error;
+    if (error == OK && f.revision != 0) {
+        error = read_all(&f);
+    }
     cli_session_close(&f.side.session);
     if (error == ERR_COMPACTED) {
         problem_set(problem, "the cluster was compacted while its history was read");

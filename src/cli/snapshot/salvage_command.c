@@ -46,11 +46,11 @@ static bool is_sound(const struct salvage *s)
                 r->group, keys_text(r, keys));
     }
     if (s->lacks_users) {
-        fprintf(
-            stderr,
-            "holdfastctl: %s/group-0 is damaged where it has its users. The backup has no users, roles or partitions, so "
-            "authentication is off after the restore\n",
-            s->data_dir);
+        fprintf(stderr,
+                "holdfastctl: %s/group-0 is damaged where it has its users. The backup has no users, roles or "
+                "partitions, so "
+                "authentication is off after the restore\n",
+                s->data_dir);
     }
     if (s->lacks_leases) {
         fprintf(stderr, "holdfastctl: %s/group-0 is damaged, and has lost leases\n", s->data_dir);

@@ -281,6 +281,14 @@ static enum cli_exit read_whole(const char *path, struct tail_digest *digest, co
     return code;
 }
 
+static const char *digest_text(bool has_digest, bool is_right)
+{
+    if (is_right) {
+        return "right";
+    }
+    return has_digest ? "wrong" : "none";
+}
+
 static void print_status(const struct cli_arguments *arguments, const char *kind, uint64_t bytes, const char *sha256,
                          const struct backup_facts *store)
 {
@@ -318,10 +326,7 @@ static enum cli_exit status_of_foreign(const struct cli_arguments *arguments, co
 {
     bool sound = error == OK || (s->digest_right && error != ERR_CORRUPT && error != ERR_IO);
     print_status(arguments, s->kind == SOURCE_ETCD ? "etcd (bbolt)" : "kine (SQLite)", s->bytes,
-                 s->digest_right ? "right"
-                 : s->has_digest ? "wrong"
-                                 : "none",
-                 error == OK ? backup_facts(s->backup) : NULL);
+                 digest_text(s->has_digest, s->digest_right), error == OK ? backup_facts(s->backup) : NULL);
     if (error != OK) {
         fprintf(stderr, "holdfastctl: %s%s\n", sound ? "warning: " : "", problem->text);
     }
@@ -344,10 +349,7 @@ static enum cli_exit status_of_backup(const struct cli_arguments *arguments, con
     if (error == OK && !right) { /* a copy made by SQLite has no digest */
         print_status(arguments, kind, backup_facts(store)->bytes, "none", backup_facts(store));
     } else {
-        print_status(arguments, kind, digest.summed_bytes,
-                     right        ? "right"
-                     : has_digest ? "wrong"
-                                  : "none",
+        print_status(arguments, kind, digest.summed_bytes, digest_text(has_digest, right),
                      error == OK ? backup_facts(store) : NULL);
     }
     if (error != OK && error != ERR_INVALID) {

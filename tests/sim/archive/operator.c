@@ -11,7 +11,7 @@
 #include "world.h"
 
 #include "cli/backup/archive_config.h"
-#include "cli/snapshot/restore_command.h"
+#include "cli/restore/restore_node.h"
 #include "cli/restore/restore_keys.h"
 #include "cli/connection/credentials.h"
 #include "feature.h"

@@ -66,8 +66,14 @@ int64_t promises_kept_since_ms(void)
 /* Whether a condition has held for longer than a limit. */
 static bool lasts(bool condition, int64_t *since_ms, int64_t limit_ms)
 {
-    *since_ms = !condition ? 0 : *since_ms != 0 ? *since_ms : awake_ms;
-    return condition && awake_ms - *since_ms > limit_ms;
+    if (!condition) {
+        *since_ms = 0;
+        return false;
+    }
+    if (*since_ms == 0) {
+        *since_ms = awake_ms;
+    }
+    return awake_ms - *since_ms > limit_ms;
 }
 
 static bool has_lasted(int64_t since_ms, int64_t limit_ms)

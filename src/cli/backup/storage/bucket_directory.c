@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #define UNFINISHED       ".unfinished-"
-#define UNFINISHED_AGE_S 86400 /* an older one has no writer, also if the clocks of the machines differ */
+#define UNFINISHED_AGE_S 86400 /* an older unfinished file has no writer, even if the clocks of the machines differ */
 #define PIECE_BYTES      ((size_t)512 << 10)
 #define CREATE_TRIES     5
 #define NAME_SIZE        (BUCKET_NAME_MAX + 1)
@@ -269,7 +269,10 @@ static enum err directory_get(struct bucket *b, const char *name, struct buffer 
     }
     (void)close(place);
     enum err error = number != 0 ? failure(b, number, why) : OK;
-    return is_gone(number) ? ERR_NOT_FOUND : number == EFBIG ? ERR_TOO_LARGE : error;
+    if (is_gone(number)) {
+        return ERR_NOT_FOUND;
+    }
+    return number == EFBIG ? ERR_TOO_LARGE : error;
 }
 
 /* Appends the folders that it finds to `folders`, in NAME_SIZE bytes each. Skips what is no name, such as lost+found. */

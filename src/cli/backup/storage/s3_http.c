@@ -122,5 +122,8 @@ enum err s3_http_send(void **connection, const struct s3_request *request, struc
     bool distrusts = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
     problem_set(why, "%s: %s%s", request->host, reason[0] != '\0' ? reason : curl.easy_strerror(code),
                 distrusts ? "; check backup.s3_ca_file or --s3-ca-file" : "");
-    return code == CURLE_WRITE_ERROR ? ERR_TOO_LARGE : distrusts || code == CURLE_URL_MALFORMAT ? ERR_IO : ERR_CLOSED;
+    if (code == CURLE_WRITE_ERROR) {
+        return ERR_TOO_LARGE;
+    }
+    return distrusts || code == CURLE_URL_MALFORMAT ? ERR_IO : ERR_CLOSED;
 }

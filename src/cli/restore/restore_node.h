@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* restore_command.h: the two ways in which snapshot restore uses a backup. */
-#ifndef HOLDFAST_CLI_RESTORE_COMMAND_H
-#define HOLDFAST_CLI_RESTORE_COMMAND_H
+/*
+ * restore_node.h: makes the data directory of a node from a backup, and prints what it has done. `snapshot restore` and
+ * `backup restore` use it. restore.h has the rules.
+ */
+#ifndef HOLDFAST_CLI_RESTORE_NODE_H
+#define HOLDFAST_CLI_RESTORE_NODE_H
 
 #include "cli/arguments.h"
-
-#include "source.h"
-
-/* Write the keys of a backup that begin with a prefix into the running cluster. exact: delete all others there. */
-enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix, bool exact);
+#include "cli/snapshot/source.h"
 
 /* All pointers are borrowed. */
 struct restore_source {
@@ -27,7 +26,10 @@ struct restore_source {
 enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config,
                            const struct restore_source *source);
 
-/* Print the contents of the backup and the checks that it passed. file: as above. */
+/* How many members vote in a cluster that is created from this configuration, and when silent ones are replaced. */
+struct membership_policy restore_policy_of(const struct config *config);
+
+/* Print the contents of the backup and the checks that it passed. file: as in struct restore_source. */
 void restore_print_backup(const char *path, const struct backup_facts *f, const struct source *file);
 
 #endif

@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cluster_status.c: `cluster status`. The commands that change the cluster print the same afterwards. */
+#include "backup_status.h"
+#include "cluster_manage.h"
+
+#include "api/plan/cluster_plan.h"
+#include "cli/commands.h"
+#include "cli/partition/partition_commands.h"
+#include "feature.h"
+
+#include <string.h>
+
+#define ROLE_TEXT_MAX 64
+
+static void print_policy(const Holdfast__V1__GetClusterResponse *c)
+{
+    const Holdfast__V1__Wish *policy = c->wish;
+    if (policy == NULL) {
+        return;
+    }
+    if (policy->voters == 0) {
+        printf("voters: auto, now %u", c->voters_wanted);
+    } else {
+        printf("voters: %u", policy->voters);
+    }
+    printf("; %zu vote%s; ", cluster_plan_voters(c), c->change_pending ? ", a change is under way" : "");
+    if (policy->heal_after_s == 0) {
+        printf("a silent voter is never replaced");
+    } else {
+        printf("a voter is replaced after %u s of silence", policy->heal_after_s);
+    }
+    printf("\n");
+    if (policy->remove_after_s != 0) {
+        printf("a member without a vote is removed after %u s of silence\n", policy->remove_after_s);
+    } else if (c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_0_3) {
+        printf("a silent member is removed only when a new node finds no free place\n");
+    }
+    if (c->autopilot != NULL && c->from_leader) {
+        static const char *const actions[] = {"has nothing to change", "waits", "changes voters"};
+        unsigned action = (unsigned)c->autopilot->action;
+        const char *doing = action < ARRAY_COUNT(actions) ? actions[action] : "is busy";
+        printf("autopilot %s%s%s%s\n",
+               action == 0 && c->autopilot->n_moves > 0 ? "has replicas to move; see cluster plan" : doing,
+               policy->paused ? " (paused)" : "", c->autopilot->reason[0] != '\0' ? ": " : "", c->autopilot->reason);
+        if (c->autopilot->last_change[0] != '\0') {
+            printf("last change %" PRIu64 " s ago: %s\n", c->autopilot->last_change_ago_ms / 1000,
+                   c->autopilot->last_change);
+        }
+    } else {
+        printf("autopilot %s; the leader does not answer, so nothing is known of progress\n",
+               policy->paused ? "is paused" : "may act");
+    }
+}
+
+/* Print the cluster's version. Nodes of holdfast 0.1 do not report it. */
+static void print_upgrade(const Holdfast__V1__GetClusterResponse *c)
+{
+    const Holdfast__V1__Upgrade *upgrade = c->upgrade;
+    if (upgrade == NULL) {
+        return;
+    }
+    printf("cluster version %s", upgrade->release);
+    if (strcmp(upgrade->release, upgrade->possible_release) != 0) {
+        printf("; %s in %" PRIu64 " s, or when something new is asked for: until then members can go back",
+               upgrade->possible_release, upgrade->raises_in_s);
+    }
+    if (upgrade->waits_for[0] != '\0') {
+        printf("; %s", upgrade->waits_for);
+    }
+    printf("\n");
+}
+
+static void print_zones(const Holdfast__V1__GetClusterResponse *c)
+{
+    for (size_t i = 0; i < c->n_zones; i++) {
+        const Holdfast__V1__Zone *zone = c->zones[i];
+        if (zone->needed_by[0] == '\0') {
+            printf("the loss of zone %s is survived\n", zone->name);
+        } else {
+            printf("the loss of zone %s is NOT survived: %s would have no majority\n", zone->name, zone->needed_by);
+        }
+    }
+    if (c->n_zones > 0 && c->n_zones < 3) {
+        printf("to survive the loss of any zone, a cluster needs members in three\n");
+    }
+}
+
+static void list_zones(struct listing *l, const Holdfast__V1__GetClusterResponse *c)
+{
+    listing_array(l, "zones");
+    for (size_t i = 0; i < c->n_zones; i++) {
+        listing_row(l);
+        listing_text(l, "name", NULL, c->zones[i]->name);
+        listing_flag(l, "loss_survived", NULL, c->zones[i]->needed_by[0] == '\0');
+        listing_text(l, "needed_by", NULL, c->zones[i]->needed_by);
+        listing_close(l);
+    }
+    listing_close(l);
+}
+
+/* The members, as a table or as a JSON array. */
+static void list_members(struct listing *l, const Holdfast__V1__GetClusterResponse *c)
+{
+    listing_array(l, "members");
+    for (size_t i = 0; i < c->n_members; i++) {
+        const Holdfast__V1__Member *m = c->members[i];
+        bool has_connected = m->role != HOLDFAST__V1__ROLE__ROLE_DECLARED;
+        bool has_priority = has_connected && c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_0_3;
+        uint32_t priority = has_priority ? m->leader_priority : LEADER_PRIORITY_DEFAULT;
+        char role[ROLE_TEXT_MAX];
+        int size = snprintf(role, sizeof(role), "%s%s%s", cluster_role_text(m->role), m->leader ? ", leader" : "",
+                            m->draining ? ", draining" : "");
+        if (priority != LEADER_PRIORITY_DEFAULT) {
+            (void)snprintf(role + size, sizeof(role) - (size_t)size, ", priority %" PRIu32, priority);
+        }
+        listing_row(l);
+        listing_text(l, "name", "MEMBER", m->name);
+        listing_id(l, "id", "ID", m->id);
+        listing_text(l, NULL, "ROLE", role);
+        listing_text(l, "role", NULL, cluster_role_text(m->role));
+        listing_flag(l, "leader", NULL, m->leader);
+        listing_flag(l, "draining", NULL, m->draining);
+        listing_text(l, "zone", c->n_zones > 0 ? "ZONE" : NULL, m->zone);
+        listing_value(l, "leader_priority", NULL, "%" PRIu32, priority);
+        /* only the leader knows the progress of members */
+        listing_known(l, c->from_leader, c->from_leader && has_connected);
+        listing_flag(l, "alive", "ALIVE", m->alive);
+        listing_value(l, "silent_ms", NULL, "%" PRIu64, m->silent_ms);
+        listing_value(l, "lag", "LAG", "%" PRIu64, m->lag_entries);
+        listing_flag(l, "caught_up", NULL, m->caught_up);
+        listing_known(l, true, true);
+        listing_text(l, "peer", "PEER ADDRESS", m->peer);
+        listing_text(l, "client", NULL, m->client);
+        listing_known(l, m->version[0] != '\0', true);
+        listing_text(l, "version", "VERSION", m->version);
+        listing_close(l);
+    }
+    listing_close(l);
+}
+
+/* Whether the cluster's version allows partitions. Nodes of an older version do not know GetPartitions. */
+static bool has_partitions(const Holdfast__V1__GetClusterResponse *c)
+{
+    return c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS;
+}
+
+static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1__GetClusterResponse *c)
+{
+    enum cli_exit code = CLI_OK;
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    list_members(&l, c);
+    list_zones(&l, c);
+    listing_flag(&l, "from_leader", NULL, c->from_leader);
+    listing_flag(&l, "change_pending", NULL, c->change_pending);
+    listing_value(&l, "voters_wanted", NULL, "%" PRIu32, c->voters_wanted);
+    if (c->wish != NULL) {
+        listing_object(&l, "wish");
+        listing_value(&l, "voters", NULL, "%" PRIu32, c->wish->voters);
+        listing_value(&l, "heal_after_s", NULL, "%" PRIu32, c->wish->heal_after_s);
+        listing_value(&l, "remove_after_s", NULL, "%" PRIu32, c->wish->remove_after_s);
+        listing_flag(&l, "paused", NULL, c->wish->paused);
+        listing_close(&l);
+    }
+    if (c->upgrade != NULL) {
+        listing_object(&l, "upgrade");
+        listing_value(&l, "feature_level", NULL, "%" PRIu32, c->upgrade->feature_level);
+        listing_text(&l, "release", NULL, c->upgrade->release);
+        listing_text(&l, "possible_release", NULL, c->upgrade->possible_release);
+        listing_value(&l, "raises_in_s", NULL, "%" PRIu64, c->upgrade->raises_in_s);
+        listing_text(&l, "waits_for", NULL, c->upgrade->waits_for);
+        listing_close(&l);
+    }
+    if (c->autopilot != NULL && c->from_leader) {
+        listing_object(&l, "autopilot");
+        listing_text(&l, "reason", NULL, c->autopilot->reason);
+        listing_text(&l, "last_change", NULL, c->autopilot->last_change);
+        listing_close(&l);
+    }
+    backup_status_list(&l, c->backup);
+    listing_text(&l, "damage", NULL, c->damage);
+    if (has_partitions(c)) {
+        listing_text(&l, "outage", NULL, c->outage);
+        code = partitions_list_groups(session, &l);
+    }
+    listing_end(&l);
+    return code;
+}
+
+enum cli_exit cluster_print(struct cli_session *session, bool fails_on_outage)
+{
+    Holdfast__V1__GetClusterResponse *cluster = NULL;
+    enum cli_exit code = cluster_fetch(session, &cluster);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (session->arguments->output == OUTPUT_JSON) {
+        code = print_json(session, cluster);
+    } else {
+        struct listing members = {.json = false}, groups = {.json = false};
+        list_members(&members, cluster);
+        listing_end(&members);
+        print_policy(cluster);
+        print_zones(cluster);
+        print_upgrade(cluster);
+        backup_status_print(cluster->backup);
+        code = has_partitions(cluster) ? partitions_list_groups(session, &groups) : CLI_OK;
+        listing_end(&groups);
+        printf("%s%s", cluster->outage, cluster->outage[0] != '\0' ? "\n" : "");
+        printf("%s%s", cluster->damage, cluster->damage[0] != '\0' ? "\n" : "");
+    }
+    bool troubled = cluster->outage[0] != '\0' || cluster->damage[0] != '\0';
+    code = cluster->leader_id != 0 && (!fails_on_outage || !troubled) ? code : CLI_FAILED;
+    cli_free(cluster);
+    return code;
+}
+
+int command_cluster_status(const struct cli_arguments *arguments)
+{
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = cluster_print(&session, true);
+    cli_session_close(&session);
+    return code;
+}

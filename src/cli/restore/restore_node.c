@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* restore_node.c: see restore_node.h. */
+#include "restore_node.h"
+
+#include "cli/output/listing.h"
+#include "cli/output/progress.h"
+
+#include <string.h>
+#include <sys/stat.h>
+
+#define FILES_UMASK 0027 /* as in the systemd unit: all keys and values are in them */
+/* 100,000 revisions a second for 11 days, or a million changes of leader with partitions */
+#define BUMP_ADVICE "100000000000"
+
+struct membership_policy restore_policy_of(const struct config *config)
+{
+    struct membership_policy policy = {
+        .voters = config->voters, .heal_after_s = config->heal_after_s, .remove_after_s = config->remove_after_s};
+    if (config->voters == CONFIG_VOTERS_LISTED) {
+        bool others_join = config->bootstrap || config_finds_others(config);
+        policy.voters = others_join || config->member_count == 1 ? POLICY_VOTERS_AUTO : (uint32_t)config->member_count;
+    }
+    return policy;
+}
+
+static bool is_foreign(const struct source *file)
+{
+    return file != NULL && file->kind != SOURCE_HOLDFAST;
+}
+
+void restore_print_backup(const char *path, const struct backup_facts *f, const struct source *file)
+{
+    printf("backup         %s: %" PRIu64 " keys, %" PRIu64 " leases, revision %" PRId64 "\n", path, f->key_count,
+           f->lease_count, f->revision);
+    if (f->cluster_id != 0) {
+        printf("               of the cluster with the id %016" PRIx64 "%s%s\n", f->cluster_id,
+               f->members[0] != '\0' ? " and the members " : "", f->members);
+    }
+    if (is_foreign(file)) {
+        printf("checked        %s\n", file->checked);
+        return;
+    }
+    if (file == NULL) {
+        printf("checked        the SHA-256 of each file of the archive that was needed\n");
+        return;
+    }
+    printf("checked        its structure, that every key has its value, and %s\n",
+           f->has_digest ? "its SHA-256" : "its length (a copy by SQLite has no SHA-256)");
+    if (f->plain_copy) {
+        printf("               a plain copy of a node's file: if the node ran meanwhile, newer writes are missing\n");
+    }
+}
+
+/* ---- offline ------------------------------------------------------------------------------------- */
+
+static void print_revisions(const struct backup_facts *f, int64_t bump, bool moves)
+{
+    if (bump > 0) {
+        printf("revision       %" PRId64 ", raised by %" PRId64
+               "; older ones are marked as compacted, so that watchers and caches read everything again\n",
+               f->revision + bump, bump);
+        return;
+    }
+    if (moves) {
+        printf("revision       %" PRId64
+               ", as in the file. Only if the old store took later writes, add --bump-revision %s\n",
+               f->revision, BUMP_ADVICE);
+        return;
+    }
+    printf("revision       %" PRId64
+           ", as in the backup. Clients that saw later revisions of the old cluster will miss "
+           "changes: unless all of them start again, add --bump-revision %s\n",
+           f->revision, BUMP_ADVICE);
+}
+
+static bool lists_a_node(const struct config *config, const struct partition *p)
+{
+    for (size_t k = 0; k < p->node_count; k++) {
+        if (config_member_find(config, p->nodes[k]) != SIZE_MAX) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void print_partitions(const struct partition_map *map, const struct config *config)
+{
+    if (map->count > 0) {
+        printf(
+            "partitions     %zu, as in the backup; they begin on this node, and move to their nodes when these join\n",
+            map->count);
+    } else if (config->partitions != NULL) {
+        printf("partitions     none, as in the backup; when the cluster runs, 'holdfastctl partition apply' makes "
+               "those of the configuration\n");
+    }
+    for (const struct partition *p = map->items; map->count > 0 && p < map->items + map->count; p++) {
+        if (p->node_count > 0 && !p->automatic && !lists_a_node(config, p)) {
+            printf("               %s has only this node until %s joins; 'holdfastctl partition move' names others\n",
+                   p->name, p->nodes[0]);
+        }
+    }
+}
+
+/* Print how the other nodes join again. moves: their directories may have the files of etcd, which must stay. */
+static void print_next(const struct config *config, bool moves)
+{
+    const struct config_member *own = &config->members[config->node_index];
+    if (config_discovers(config)) {
+        printf("next           start holdfastd; when DNS names it, other nodes join with empty data directories\n");
+        return;
+    }
+    if (config->member_count == 1) {
+        printf("next           start holdfastd; other nodes join with empty data directories and join = \"%s\"\n",
+               own->peer);
+        return;
+    }
+    if (moves) {
+        printf("next           start all members; the others need no restore, they join and receive the data\n");
+        return;
+    }
+    printf("next           stop holdfastd and empty the data directory on ");
+    for (size_t i = 0, told = 0; i < config->member_count; i++) {
+        if (i != config->node_index) {
+            printf("%s%s", told++ > 0 ? ", " : "", config->members[i].name);
+        }
+    }
+    printf("; start it here, then there: the others join and receive the data\n");
+}
+
+static void print_json(const struct config *config, const struct restore_source *source, const struct restored *done)
+{
+    const struct backup_facts *f = backup_facts(source->backup);
+    int64_t bump = source->bump;
+    struct listing l = {.json = true};
+    listing_object(&l, NULL);
+    listing_text(&l, "data_dir", NULL, config->data_dir);
+    listing_text(&l, "node", NULL, config->node);
+    listing_value(&l, "keys", NULL, "%" PRIu64, f->key_count);
+    listing_value(&l, "leases", NULL, "%" PRIu64, f->lease_count);
+    listing_value(&l, "backup_revision", NULL, "%" PRId64, f->revision);
+    listing_value(&l, "revision", NULL, "%" PRId64, f->revision + bump);
+    listing_value(&l, "compact_revision", NULL, "%" PRId64, bump > 0 ? f->revision + bump : f->compact_revision);
+    listing_flag(&l, "sha256", NULL, source->file == NULL || source->file->has_digest || f->has_digest);
+    if (source->file == NULL) {
+        listing_value(&l, "hash", NULL, "%" PRIu32, source->hash);
+        listing_id(&l, "backup_cluster_id", NULL, f->cluster_id);
+        listing_value(&l, "backup_time_ms", NULL, "%" PRId64, source->time_ms);
+    }
+    listing_flag(&l, "done", NULL, done != NULL);
+    if (done != NULL) {
+        listing_id(&l, "member_id", NULL, done->identity.member_id);
+        listing_id(&l, "cluster_id", NULL, done->identity.cluster_id);
+    }
+    listing_end(&l);
+}
+
+static enum err restore(const struct config *config, const struct restore_source *source, struct restored *done,
+                        struct problem *problem)
+{
+    const struct config_member *listed = &config->members[config->node_index];
+    struct member own = {0};
+    memcpy(own.name, config->node, sizeof(own.name));
+    memcpy(own.peer, listed->peer, sizeof(own.peer));
+    memcpy(own.client, listed->client, sizeof(own.client));
+    const struct restore_settings settings = {
+        .data_dir = config->data_dir,
+        .cluster = config->cluster,
+        .own = &own,
+        .policy = restore_policy_of(config),
+        .bump_revision = source->bump,
+        .origin = source->origin,
+        .seed = random_id(),
+        .cluster_id = random_id(),
+    };
+    progress_follow_sqlite(&(struct progress){.what = "writing the data directory"});
+    enum err error = restore_run(source->backup, &settings, done, problem);
+    progress_follow_sqlite(NULL);
+    return error;
+}
+
+enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config,
+                           const struct restore_source *source)
+{
+    struct restored *done = mem_zalloc(sizeof(*done));
+    struct backup *b = source->backup;
+    int64_t bump = source->bump;
+    struct problem problem = {""};
+    bool json = arguments->output == OUTPUT_JSON;
+    enum err error = restore_check_bump(b, bump, &problem);
+    if (error == OK && !json) {
+        restore_print_backup(source->name, backup_facts(b), source->file);
+        printf("restored to    data directory %s of node %s\n", config->data_dir, config->node);
+        print_partitions(&backup_facts(b)->partitions, config);
+        print_revisions(backup_facts(b), bump, is_foreign(source->file));
+        (void)fflush(stdout);
+    }
+    if (error == OK && !arguments->plan) {
+        (void)umask(FILES_UMASK);
+        error = restore(config, source, done, &problem);
+    }
+    if (error != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
+    } else if (json) {
+        print_json(config, source, arguments->plan ? NULL : done);
+    } else if (arguments->plan) {
+        printf("next           nothing was changed; the same without --plan restores it\n");
+    } else {
+        printf("done           %s is the only member of a new cluster with the id %016" PRIx64 "\n", config->node,
+               done->identity.cluster_id);
+        if (!source->is_drill) {
+            print_next(config, is_foreign(source->file));
+        }
+    }
+    mem_free(done);
+    return error == OK ? CLI_OK : CLI_FAILED;
+}
