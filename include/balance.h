@@ -44,12 +44,13 @@ struct balance_plan {
 
 struct balance_decision {
     struct balance_plan plan;
-    bool due;               /* the first move may begin now. It gives ... */
-    size_t at;              /* ... this partition of the map ... */
-    struct partition place; /* ... these voters and nodes */
+    bool due;               /* the first move of the plan may begin now */
+    size_t at;              /* the place in the map of the partition that the first move changes */
+    struct partition place; /* the voters and nodes that the first move gives to that partition */
 };
 
-/* cluster: the view of the leader of group 0. patient: false sets rule 1 aside, because the last move takes too long. */
+/* Plans the moves, and decides whether the first one may begin. `cluster` is the view of the leader of group 0. The
+ * caller passes false for `patient` when the last move takes too long; rule 1 then does not apply. */
 void balance_decide(const struct pilot_view *cluster, const struct groups_view *groups, bool patient,
                     struct balance_decision *out);
 

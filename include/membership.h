@@ -115,6 +115,8 @@ int configuration_find_declared(const struct configuration *c, uint64_t id);
 size_t configuration_members_max(const struct configuration *c);
 /* Removes the member at this index. */
 void configuration_drop(struct configuration *c, size_t at);
+/* How many members of the set are in the zone of m. The set has one bit for each place in the configuration. */
+size_t configuration_zone_count(const struct configuration *c, uint64_t set, const struct member *m);
 /* The number of other incoming voters in the zone of the member. */
 size_t configuration_zone_voters(const struct configuration *c, const struct member *m);
 /* The number of incoming voters. */

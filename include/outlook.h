@@ -21,7 +21,8 @@ struct outlook {
     } zones[MEMBERS_MAX];                       /* in the order of their names */
 };
 
-/* connected: for each member of the cluster, in its order. It is true for the member `own_id`. */
+/* `connected` says for each member of the cluster, in their order, whether it is connected to this node. It must be
+ * true for this node, whose id is own_id. */
 void outlook_make(const struct configuration *cluster, const bool *connected, uint64_t own_id,
                   const struct groups_view *groups, struct outlook *out);
 

@@ -25,12 +25,11 @@
 bool placement_is_host(const struct partition *p, const char *name);
 /* How many members should vote in the partition's group. 0: no member of the cluster is a host. */
 size_t placement_voters(const struct partition *p, const struct configuration *cluster);
-/*
- * Sets the founders of a new partition. If no member is a host, the voters of the cluster begin the group. An automatic partition
- * without nodes gets the founders as its nodes.
+/* Sets the founders of a new partition: the members that vote when its group begins. If no member is a host, the voters
+ * of the cluster are the founders. An automatic partition without nodes also gets the founders as its nodes.
  *
- * first_map  of a new cluster, whose members are all alive: those with the fewest replicas in it are chosen. Otherwise NULL
- */
+ * first_map is NULL unless the cluster is being created. Then all members are alive, so an automatic partition gets
+ * those that have the fewest replicas in that map. */
 void placement_found(struct partition *p, const struct configuration *cluster, const struct partition_map *first_map);
 /* Whether the group has the replicas and the number of voters that the partition asks for. If not, `reason` says what is
  * missing, in at most PILOT_REASON_MAX bytes. */
@@ -42,7 +41,8 @@ struct placement_decision {
     struct configuration target; /* the next members of the group; they may be the present ones */
 };
 
-/* view: of the group's leader, whose configuration is settled. cluster: the committed members of group 0. */
+/* Decides the next step of one group. `view` is that of the group's leader, whose configuration must be settled.
+ * `cluster` has the committed members of group 0. */
 void placement_decide(const struct pilot_view *view, const struct partition *p, const struct configuration *cluster,
                       struct placement_decision *out);
 /* Whether the leadership of the group should stay with this voter, once it is there. */
@@ -51,19 +51,20 @@ bool placement_may_lead(const struct partition *p, const struct configuration *c
 /* ---- all groups together ---------------------------------------------------------------------------- */
 
 enum replica_flag {
-    REPLICA_VOTES = 1, /* in the incoming majority */
-    REPLICA_VOTED = 2, /* in the outgoing one, which is the same unless the voters are changing */
+    REPLICA_VOTES = 1, /* it votes in the incoming majority */
+    REPLICA_VOTED = 2, /* it votes in the outgoing majority; this differs from REPLICA_VOTES only during a change */
     REPLICA_READY = 4, /* alive and caught up */
     REPLICA_MAY_LEAD = 8,
 };
 
-/* The leader of a group tells this to all nodes. Without padding, so that memcmp compares two of them. */
+/* The leader of a group sends this report to all nodes. The struct has no padding, so that memcmp can compare two
+ * reports. */
 struct group_report {
     uint32_t group;
     uint32_t count;
     uint64_t term; /* 0: there is no report yet */
     uint64_t leader;
-    uint64_t size_bytes, writes_per_second; /* 0 from holdfast 0.2 */
+    uint64_t size_bytes, writes_per_second; /* holdfast 0.2 does not send these; then they are 0 */
     uint64_t ids[MEMBERS_MAX];
     uint8_t flags[MEMBERS_MAX];
 };
@@ -74,17 +75,16 @@ const struct group_report *group_reports_find(const struct group_report *reports
 int group_report_flags(const struct group_report *report, uint64_t id);
 /* Whether the group keeps a majority of ready voters if the cluster has only these members. */
 bool group_report_survives(const struct group_report *report, const struct configuration *cluster);
-/*
- * Whether the group may be about to make the member one of only one or two voters. Its leader reports a change only after it has
- * begun it, so this function makes the leader's choice in advance.
+/* Whether the group may be about to make the member one of only one or two voters. The group's leader reports a change
+ * only after it has begun it, so this function makes the leader's choice in advance.
  *
- * cluster_view  of the leader of group 0. A member that is sound there may catch up in the group at any moment
- */
+ * cluster_view is the view of the leader of group 0. A member that is sound there may catch up in the group at any
+ * moment. */
 bool placement_may_need(const struct pilot_view *cluster_view, const struct partition *p,
                         const struct group_report *report, uint64_t id);
-/* Sets leaders[i] to the member that should lead group reports[i]. Group 0 does not move. With `gathers`, a group in which all
- * members of the cluster vote follows it, so that they share messages and syncs. Any other group moves to a member that leads at
- * least two groups fewer. */
+/* Sets leaders[i] to the member that should lead the group of reports[i]. Group 0 keeps its leader. With `gathers`, a
+ * group in which all members of the cluster vote gets the leader of group 0, so that the groups share messages and
+ * syncs. Any other group moves to a member that leads at least two groups fewer than its present leader. */
 void placement_spread(const struct group_report *reports, size_t count, bool gathers, uint64_t *leaders);
 
 /* ---- groups that cannot write ----------------------------------------------------------------------- */

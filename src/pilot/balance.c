@@ -8,12 +8,14 @@
 /* Smaller sizes and rates count as these, so that nearly empty or idle partitions weigh the same. */
 #define SIZE_FLOOR_BYTES (UINT64_C(64) << 20)
 #define RATE_FLOOR       100
-/* The margin of rule 3 is half a weight, and at least this part of the average load. */
+/* The margin of rule 3 is half the average weight of a partition, but at least the average load divided by this
+ * number. */
 #define MARGIN_PART 16
 
 _Static_assert(MEMBERS_MAX <= 64, "a set of members is one word");
 _Static_assert(POLICY_VOTERS_MAX <= PARTITION_NODES_MAX, "a partition can name all its replicas");
 
+/* One partition in the model. `hosts` and `voters` are sets of members. */
 struct item {
     const struct partition *p;
     const struct group_report *report; /* NULL: it cannot move, because it is not automatic or has no leader */
@@ -22,11 +24,14 @@ struct item {
     double weight;
 };
 
+/* The cluster as the plan sees it. Each planned move is applied to the model before the next one is chosen. */
 struct model {
     const struct pilot_view *view;
     const struct configuration *cluster;
     const struct rooms *rooms;
-    uint64_t alive, failed, ready; /* ready: may be a target */
+    /* Sets of members. A failed member is draining or has been silent for heal_after_s. A ready one may get a
+     * replica. */
+    uint64_t alive, failed, ready;
     double loads[MEMBERS_MAX];
     double margin, lightest;
     size_t count;
@@ -35,6 +40,8 @@ struct model {
 
 enum reason { REASON_NONE, REASON_REPAIR, REASON_ZONES, REASON_LOAD };
 
+/* A new set of hosts for one partition. Of two moves with the same reason, that with the greater gain evens out the
+ * load more. */
 struct move {
     enum reason reason;
     struct item *item;
@@ -44,6 +51,7 @@ struct move {
 
 static uint64_t only(size_t at)
 {
+    ASSERT(at < MEMBERS_MAX);
     return UINT64_C(1) << at;
 }
 
@@ -59,12 +67,14 @@ static size_t count_of(uint64_t set)
 
 /* ---- the model --------------------------------------------------------------------------------------- */
 
+/* Fills the sets `alive`, `failed` and `ready`. */
 static void add_members(struct model *m)
 {
     uint32_t heal_after_s = m->cluster->policy.heal_after_s;
     for (size_t i = 0; i < m->cluster->count; i++) {
         const struct member *member = &m->cluster->members[i];
         const struct pilot_member *seen = pilot_seen(m->view, member->id);
+        ASSERT(seen != NULL);
         bool silent = heal_after_s != POLICY_HEAL_NEVER && seen->silent_us >= (uint64_t)heal_after_s * 1000000;
         bool failed = silent || member->draining;
         m->alive |= seen->alive ? only(i) : 0;
@@ -90,10 +100,12 @@ static double writes_of(const struct group_report *report)
     return (double)(report != NULL ? MAX(report->writes_per_second, RATE_FLOOR) : RATE_FLOOR);
 }
 
+/* Fills the items, and computes their weights, the loads of the members and the margin of rule 3. */
 static void add_partitions(struct model *m, const struct groups_view *groups)
 {
     double bytes = 0, writes = 0, load = 0;
     m->count = groups->map->count;
+    ASSERT(m->count <= PARTITIONS_MAX);
     for (size_t at = 0; at < m->count; at++) {
         struct item *item = &m->items[at];
         item->p = &groups->map->items[at];
@@ -124,14 +136,11 @@ static void add_partitions(struct model *m, const struct groups_view *groups)
 /* The number of members of the set, without this one, that share its zone. */
 static size_t in_zone(const struct model *m, uint64_t set, size_t at)
 {
-    size_t count = 0;
-    for (set &= ~only(at); set != 0; set &= set - 1) {
-        count += member_shares_zone(&m->cluster->members[__builtin_ctzll(set)], &m->cluster->members[at]);
-    }
-    return count;
+    return configuration_zone_count(m->cluster, set & ~only(at), &m->cluster->members[at]);
 }
 
-/* copies: how many times the replica must fit on its disk. */
+/* Whether the member may get a new replica of the partition. The replica must fit on its disk `copies` times, if its
+ * free space is known. */
 static bool may_take(const struct model *m, const struct item *item, size_t at, uint64_t copies)
 {
     if (!has(m->ready & ~item->hosts, at)) {
@@ -143,7 +152,9 @@ static bool may_take(const struct model *m, const struct item *item, size_t at, 
 
 /* ---- repairs ----------------------------------------------------------------------------------------- */
 
-/* The lower, the sooner the member is chosen. A failed host stays only if no other member can take its place. */
+/* Ranks a member as the next host of a partition that is being repaired; the lowest rank is chosen. Present hosts come
+ * first, but a failed host stays only if no other member can take its place. Among equals, the member whose zone has
+ * the fewest chosen hosts comes first, and then one that votes already. */
 static size_t rank_of(const struct model *m, const struct item *item, uint64_t chosen, size_t at)
 {
     enum { KEEPS, KEEPS_SILENT, TAKES, FAILED };
@@ -156,6 +167,8 @@ static size_t rank_of(const struct model *m, const struct item *item, uint64_t c
     return (claim * MEMBERS_MAX + in_zone(m, chosen, at)) * 2 + !has(item->voters, at);
 }
 
+/* Returns the hosts that the partition should have. They are fewer than it asks for if too few members can take a
+ * replica. Of two members with the same rank, that with the lower load is chosen. */
 static uint64_t repaired(const struct model *m, const struct item *item)
 {
     uint64_t chosen = 0;
@@ -176,6 +189,7 @@ static uint64_t repaired(const struct model *m, const struct item *item)
     return chosen;
 }
 
+/* Finds the first partition whose hosts are not as they should be, and can be improved. */
 static bool find_repair(struct model *m, struct move *out)
 {
     for (struct item *item = m->items; item < m->items + m->count; item++) {
@@ -191,18 +205,20 @@ static bool find_repair(struct model *m, struct move *out)
 
 /* ---- zones and load ---------------------------------------------------------------------------------- */
 
+/* A partition moves for its zones or for the load only while all its hosts are alive. */
 static bool is_movable(const struct model *m, const struct item *item)
 {
     return item->report != NULL && (item->hosts & ~m->alive) == 0;
 }
 
-/* difference: of the loads of source and target. */
+/* Whether moving a replica of this weight is worth it (rule 3). `difference` is the load of the source minus that of
+ * the target. */
 static bool evens_out(const struct model *m, double difference, double weight)
 {
     return difference - weight >= MAX(m->margin, weight / 2);
 }
 
-/* Whether a replica could move like this, if the loads had this difference. */
+/* Whether some replica could move between the two members to even out the load, if their loads had this difference. */
 static bool has_move(const struct model *m, size_t from, size_t to, double difference)
 {
     for (const struct item *item = m->items; evens_out(m, difference, m->lightest) && item < m->items + m->count;
@@ -231,12 +247,14 @@ static void consider(const struct model *m, struct item *item, size_t from, size
     if (!better || after > before || !may_take(m, item, to, 2)) {
         return;
     }
+    /* The move spreads the zones, or evens out the load alone, or does so together with a move the other way. */
     if (after < before || evens_out(m, surplus + item->weight, item->weight) ||
         (surplus > 0 && has_move(m, to, from, item->weight - surplus))) {
         *best = move;
     }
 }
 
+/* Finds the next move: a repair if one is possible, or else the best move of one replica. False: none is left. */
 static bool find_move(struct model *m, struct move *out)
 {
     *out = (struct move){.reason = REASON_NONE};
@@ -256,18 +274,21 @@ static bool find_move(struct model *m, struct move *out)
 
 /* ---- rule 1 ------------------------------------------------------------------------------------------ */
 
-/* Whether the group is on its way to its nodes, and can get there. */
+/* Whether the group does not yet have the replicas and voters that the map names, and all its hosts are alive, so that
+ * it can get them. */
 static bool is_moving(const struct model *m, const struct item *item)
 {
     return item->report != NULL && !item->has_stray && (item->hosts & ~m->alive) == 0 &&
            (item->voters != item->hosts || item->report->count != count_of(item->hosts));
 }
 
+/* Whether the group is moving, and still has fewer working voters than hosts. */
 static bool is_being_repaired(const struct model *m, const struct item *item)
 {
     return is_moving(m, item) && count_of(item->voters & ~m->failed) < count_of(item->hosts);
 }
 
+/* Whether rule 1 delays the move. */
 static bool must_wait(const struct model *m, const struct move *move)
 {
     for (const struct item *item = m->items; item < m->items + m->count; item++) {
@@ -280,6 +301,7 @@ static bool must_wait(const struct model *m, const struct move *move)
 
 /* ---- the plan ---------------------------------------------------------------------------------------- */
 
+/* Writes the names of the members into `out`, separated by commas, and returns `out`. */
 static const char *names_of(const struct model *m, uint64_t set, char out[PILOT_REASON_MAX])
 {
     size_t used = 0;
@@ -304,6 +326,7 @@ static const char *reason_text(const struct model *m, const struct move *move, u
     return (gone & m->failed & m->alive) != 0 ? "because a node is draining" : "because a node is silent";
 }
 
+/* Writes the sentence about the move that the operator sees. */
 static void describe(const struct model *m, const struct move *move, char out[PILOT_REASON_MAX])
 {
     char from[PILOT_REASON_MAX], to[PILOT_REASON_MAX];
@@ -316,15 +339,18 @@ static void describe(const struct model *m, const struct move *move, char out[PI
     } else {
         size = snprintf(out, PILOT_REASON_MAX, "keep %s on %s, %s", name, names_of(m, move->hosts, to), why);
     }
-    ASSERT(size > 0); /* long names are cut */
+    ASSERT(size > 0); /* a text that is too long is cut, which does no harm */
 }
 
+/* Fills in the first move of the plan, and whether it may begin now (rules 1 and 4). */
 static void decide_first(const struct model *m, const struct groups_view *groups, const struct move *move, bool patient,
                          struct balance_decision *out)
 {
     bool held = move->reason != REASON_REPAIR && groups->map->transfer.phase != TRANSFER_NONE;
     out->due = m->view->settled && !m->cluster->policy.paused && !held && !(patient && must_wait(m, move));
     out->at = (size_t)(move->item - m->items);
+    ASSERT(out->at < groups->map->count);
+    ASSERT(count_of(move->hosts) <= PARTITION_NODES_MAX);
     out->place = (struct partition){.voters = move->item->p->voters, .automatic = true};
     for (size_t i = 0; i < m->cluster->count; i++) {
         if (has(move->hosts, i)) {
@@ -345,6 +371,8 @@ void balance_decide(const struct pilot_view *cluster, const struct groups_view *
     out->due = false;
     plan->count = 0;
     while ((plan->more = find_move(m, &move)) && plan->count < BALANCE_MOVES_MAX) {
+        ASSERT(move.hosts != 0);
+        ASSERT(move.item->report != NULL);
         if (plan->count == 0) {
             decide_first(m, groups, &move, patient, out);
         }

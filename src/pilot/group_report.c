@@ -24,6 +24,7 @@ int group_report_flags(const struct group_report *report, uint64_t id)
     return -1;
 }
 
+/* Whether a majority of the replicas with the flag `set` is ready, counting only members of this cluster. */
 static bool majority_stays(const struct group_report *report, const struct configuration *cluster, unsigned set)
 {
     struct margin left = {0};
@@ -41,6 +42,7 @@ bool group_report_survives(const struct group_report *report, const struct confi
     return majority_stays(report, cluster, REPLICA_VOTES) && majority_stays(report, cluster, REPLICA_VOTED);
 }
 
+/* Counts the groups that the member leads. */
 static size_t led_by(const uint64_t *leaders, size_t count, uint64_t id)
 {
     size_t led = 0;

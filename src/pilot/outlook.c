@@ -56,6 +56,7 @@ static int compare_zones(const void *left, const void *right)
     return strcmp(((const struct outlook_zone *)left)->name, ((const struct outlook_zone *)right)->name);
 }
 
+/* Lists each zone of the members once, in the order of the names. */
 static void list_zones(const struct configuration *cluster, struct outlook *out)
 {
     out->zone_count = 0;
@@ -73,6 +74,7 @@ static void list_zones(const struct configuration *cluster, struct outlook *out)
     qsort(out->zones, out->zone_count, sizeof(out->zones[0]), compare_zones);
 }
 
+/* Whether the group keeps a majority if all members in the zone fail. A group without a report has none even now. */
 static bool survives_zone(const struct seen *seen, const struct group_report *report, const char *zone)
 {
     /* While the voters change, the group needs a majority of the new ones and a majority of the old ones. */
@@ -80,6 +82,7 @@ static bool survives_zone(const struct seen *seen, const struct group_report *re
            margin_has_majority(margin_of(seen, report, REPLICA_VOTED, zone));
 }
 
+/* Names the partition in each zone that it cannot do without, unless an earlier partition is named there. */
 static void judge_zones(const struct seen *seen, const struct partition *p, const struct group_report *report,
                         struct outlook *out)
 {
@@ -136,6 +139,7 @@ static const char *lack_of(const struct seen *seen, const struct partition *p, c
     return hosts && (flags < 0 || (flags & REPLICA_READY) == 0) ? "this node has not caught up" : NULL;
 }
 
+/* Adds the verdicts on one group to the outlook. `report` is NULL if the group has no leader. */
 static void judge(const struct seen *seen, const struct partition *p, const struct group_report *report,
                   struct outlook *out)
 {

@@ -30,6 +30,7 @@ const struct pilot_member *pilot_seen(const struct pilot_view *view, uint64_t id
     return NULL;
 }
 
+/* Pairs each member with the leader's view of it. The table is sorted by name, so that names break ties (rule 7). */
 static void table_fill(struct table *t, const struct pilot_view *view)
 {
     t->count = 0;
@@ -61,6 +62,7 @@ static bool is_sound(const struct candidate *c)
     return pilot_is_sound(c->seen);
 }
 
+/* Whether the member is a standby that may become a voter (rule 4). */
 static bool is_ready(const struct candidate *c, const struct pilot_view *view)
 {
     return !is_voter(c) && is_sound(c) && !c->seen->draining && c->seen->steady_us >= view->stable_us;
@@ -77,6 +79,7 @@ static size_t voters_of(const struct table *t)
 
 /* ---- rule 2 and 3 ----------------------------------------------------------------------------------- */
 
+/* Whether a majority of the present voters is alive (rule 2). */
 static bool majority_alive(const struct table *t)
 {
     struct margin alive = {0};
@@ -88,6 +91,7 @@ static bool majority_alive(const struct table *t)
     return margin_has_majority(alive);
 }
 
+/* Whether a majority of the target's voters is alive and caught up (rule 3). */
 static bool target_is_sound(const struct table *t, const struct configuration *target)
 {
     struct margin sound = {0};
@@ -134,8 +138,11 @@ static const struct candidate *failed_voter(const struct table *t, const struct 
     return worst;
 }
 
-/* The voter to remove first: one that is silent, unfit or draining; else one of the zone with the most voters; else the
- * last by name; the leader only if no other is left. crowded: only among voters that share their zone with so many others. */
+/* Chooses the voter of the target that should lose its vote first. That is one that is silent, unfit or draining, or
+ * else one in the zone with the most voters. Among equals it is the last by name, and the leader only if no other is
+ * left.
+ *
+ * Only voters that share their zone with at least `crowded` other voters are considered. NULL: there is none. */
 static const struct candidate *spare_voter(const struct table *t, const struct pilot_view *view,
                                            const struct configuration *target, size_t crowded)
 {
@@ -147,7 +154,9 @@ static const struct candidate *spare_voter(const struct table *t, const struct p
             continue;
         }
         size_t rank = 2 * others + (c->member->id != view->leader_id);
-        rank = !is_sound(c) || c->seen->draining ? SIZE_MAX : rank;
+        if (!is_sound(c) || c->seen->draining) {
+            rank = SIZE_MAX;
+        }
         if (best == NULL || rank >= best_rank) {
             best = c;
             best_rank = rank;
@@ -197,6 +206,7 @@ static void wait_for(struct pilot_decision *out, const char *reason)
 /* Decide on the change if rule 3 allows it, else wait. */
 static void change_to(const struct table *t, struct pilot_decision *out)
 {
+    ASSERT(out->target.count == t->count); /* the autopilot changes votes, never members */
     if (target_is_sound(t, &out->target)) {
         out->action = PILOT_CHANGE;
         return;
@@ -215,9 +225,11 @@ static void say_replace(struct pilot_decision *out, const struct candidate *fail
     }
 }
 
+/* Gives the vote of a silent or draining voter to a standby. Without a ready standby, the voter keeps it (rule 3). */
 static void heal(const struct table *t, const struct pilot_view *view, const struct candidate *failed,
                  struct pilot_decision *out)
 {
+    ASSERT(is_voter(failed));
     set_voter(&out->target, failed, false);
     const struct candidate *standby = ready_standby(t, view, &out->target);
     if (standby == NULL) {
@@ -232,9 +244,11 @@ static void heal(const struct table *t, const struct pilot_view *view, const str
     change_to(t, out);
 }
 
+/* Gives votes to ready standbys until there are `wanted` voters, all in one change (rule 5). */
 static void grow(const struct table *t, const struct pilot_view *view, size_t voters, uint32_t wanted,
                  struct pilot_decision *out)
 {
+    ASSERT(voters < wanted);
     for (size_t i = 0; i < wanted - voters; i++) {
         const struct candidate *standby = ready_standby(t, view, &out->target);
         ASSERT(standby != NULL); /* wanted <= voters + ready standbys */
@@ -244,9 +258,11 @@ static void grow(const struct table *t, const struct pilot_view *view, size_t vo
     change_to(t, out);
 }
 
+/* Takes votes away until there are `wanted` voters, all in one change (rule 5). */
 static void shrink(const struct table *t, const struct pilot_view *view, size_t voters, uint32_t wanted,
                    struct pilot_decision *out)
 {
+    ASSERT(0 < wanted && wanted < voters);
     for (size_t i = 0; i < voters - wanted; i++) {
         set_voter(&out->target, spare_voter(t, view, &out->target, 0), false);
     }
@@ -254,9 +270,11 @@ static void shrink(const struct table *t, const struct pilot_view *view, size_t 
     change_to(t, out);
 }
 
+/* Moves a vote from a zone with many voters to a standby in a zone with fewer (rule 6). */
 static void spread(const struct table *t, const struct candidate *crowded, const struct candidate *standby,
                    struct pilot_decision *out)
 {
+    ASSERT(is_voter(crowded) && !is_voter(standby));
     set_voter(&out->target, crowded, false);
     set_voter(&out->target, standby, true);
     (void)snprintf(out->reason, sizeof(out->reason), "replace %s by %s, to spread the voters over the zones",
@@ -304,7 +322,7 @@ void pilot_decide(const struct pilot_view *view, const struct pilot_policy *poli
     }
 }
 
-/* ---- who leads ---------------------------------------------------------------------------------------- */
+/* ---- leadership -------------------------------------------------------------------------------------- */
 
 bool pilot_prefers(const struct pilot_view *view, const struct member *voter, int own)
 {

@@ -26,6 +26,7 @@ bool placement_is_host(const struct partition *p, const char *name)
     return p->node_count == 0;
 }
 
+/* Whether the partition lets the member vote. If it names neither voters nor nodes, it follows the cluster's voters. */
 static bool may_vote(const struct partition *p, const struct member *m)
 {
     return p->voters == 0 && p->node_count == 0 ? m->voter_incoming : !m->leaving && placement_is_host(p, m->name);
@@ -48,47 +49,44 @@ size_t placement_voters(const struct partition *p, const struct configuration *c
         }
     }
     wanted = MIN(able, wanted);
+    /* An even number of voters does without a draining member, because one fewer tolerates as many failures. */
     return wanted % 2 == 0 && able - draining < wanted ? wanted - 1 : wanted;
 }
 
-/* Each group counts the members from another start, so that groups with few voters are spread over all members. */
-static size_t turn(const struct partition *p, const struct configuration *cluster, size_t step)
+/* Returns the place of the member that a group considers at this step. Each group begins with another member, so that
+ * groups with few voters are spread over all members. */
+static size_t member_at_step(const struct partition *p, const struct configuration *cluster, size_t step)
 {
     ASSERT(cluster->count > 0);
     return (p->group + step) % cluster->count;
 }
 
-/* The number of members with votes[i] that share the zone of m. */
-static size_t zone_votes(const struct configuration *cluster, const bool *votes, const struct member *m)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < cluster->count; i++) {
-        count += votes[i] && member_shares_zone(&cluster->members[i], m);
-    }
-    return count;
-}
-
-/* Sets votes[i] for up to `wanted` members, one after the other. Each time the member with the least `rank[i] + zone_weight *
- * votes in its zone` is next. SIZE_MAX: that member is never chosen. */
+/* Sets votes[i], which must all be false, for up to `wanted` members, one after another. The next one is always that
+ * with the least `rank[i] + zone_weight * votes in its zone`. A member with the rank SIZE_MAX is never chosen. */
 static void pick(const struct partition *p, const struct configuration *cluster, const size_t *rank, size_t zone_weight,
                  size_t wanted, bool *votes)
 {
+    uint64_t chosen = 0; /* the members with votes[i], as a set for configuration_zone_count */
     for (; wanted > 0; wanted--) {
         size_t best = SIZE_MAX, least = SIZE_MAX;
         for (size_t step = 0; step < cluster->count; step++) {
-            size_t i = turn(p, cluster, step);
+            size_t i = member_at_step(p, cluster, step);
             if (!votes[i] && rank[i] != SIZE_MAX) {
-                size_t sum = rank[i] + zone_weight * zone_votes(cluster, votes, &cluster->members[i]);
-                best = sum < least ? i : best;
-                least = MIN(sum, least);
+                size_t sum = rank[i] + zone_weight * configuration_zone_count(cluster, chosen, &cluster->members[i]);
+                if (sum < least) {
+                    best = i;
+                    least = sum;
+                }
             }
         }
         if (best != SIZE_MAX) {
             votes[best] = true;
+            chosen |= UINT64_C(1) << best;
         }
     }
 }
 
+/* Counts the partitions whose list of nodes has this name. */
 static size_t replicas_named(const struct partition_map *map, const char *name)
 {
     size_t count = 0;
@@ -108,7 +106,7 @@ void placement_found(struct partition *p, const struct configuration *cluster, c
             rank[i] = SIZE_MAX;
         } else if (names && first_map != NULL) {
             rank[i] = replicas_named(first_map, m->name);
-        } else { /* voters of the cluster first: a standby may have been dead for long */
+        } else { /* The voters of the cluster come first, because a standby may have been dead for long. */
             rank[i] = m->voter_incoming ? 0 : (size_t)PARTITIONS_MAX * MEMBERS_MAX;
         }
     }
@@ -116,16 +114,18 @@ void placement_found(struct partition *p, const struct configuration *cluster, c
          votes);
     p->founder_count = 0;
     for (size_t step = 0; step < cluster->count; step++) {
-        size_t i = turn(p, cluster, step);
+        size_t i = member_at_step(p, cluster, step);
         if (votes[i] && names) {
             memcpy(p->nodes[p->node_count++], cluster->members[i].name, sizeof(p->nodes[0]));
         }
         if (votes[i]) {
+            ASSERT(p->founder_count < PARTITION_NODES_MAX);
             p->founders[p->founder_count++] = cluster->members[i].id;
         }
     }
 }
 
+/* Writes the reason and returns false, so that the caller can return in one statement. */
 static bool not_reached(char *reason, const char *name, const char *text)
 {
     (void)snprintf(reason, PILOT_REASON_MAX, "%s %s", name, text);
@@ -154,8 +154,12 @@ bool placement_is_reached(const struct partition *p, const struct configuration 
             return not_reached(reason, m->name, "has no replica yet");
         }
         voters += votes && may_vote(p, m);
-        learner = !votes && may_vote(p, m) ? m->name : learner;
-        foreign = has && !placement_is_host(p, m->name) ? m->name : foreign;
+        if (!votes && may_vote(p, m)) {
+            learner = m->name;
+        }
+        if (has && !placement_is_host(p, m->name)) {
+            foreign = m->name;
+        }
     }
     if (voters < wanted && learner != NULL) {
         return not_reached(reason, learner, "has to catch up before it votes");
@@ -173,6 +177,7 @@ static bool is_sound(const struct pilot_view *view, uint64_t id)
     return pilot_is_sound(pilot_seen(view, id));
 }
 
+/* Which claim the member has to a vote in the group (rules 1 and 2). */
 static enum claim claim_of(const struct pilot_view *view, const struct partition *p,
                            const struct membership_policy *policy, const struct member *m)
 {
@@ -202,7 +207,8 @@ static void choose(const struct pilot_view *view, const struct partition *p, con
     if (wanted == 0 || able < wanted) { /* the number stays until enough hosts are ready */
         wanted = counts[CLAIM_KEEPS] + counts[CLAIM_FAILED] + counts[CLAIM_FOREIGN];
     }
-    /* A zone counts more than the first two claims, and less than the others. Among equals, sound members come first. */
+    /* An even spread over the zones matters more than the difference between CLAIM_KEEPS and CLAIM_READY, and less than
+     * the later claims. Among equals, sound members come first. */
     enum { ZONE_WEIGHT = 2 * (CLAIM_READY + 1) };
     size_t rank[MEMBERS_MAX];
     for (size_t i = 0; i < cluster->count; i++) {
@@ -212,6 +218,7 @@ static void choose(const struct pilot_view *view, const struct partition *p, con
     pick(p, cluster, rank, cluster->policy.paused ? 0 : ZONE_WEIGHT, wanted, votes);
 }
 
+/* Whether a majority of the chosen voters is alive and caught up (rule 3). */
 static bool has_sound_majority(const struct pilot_view *view, const struct configuration *cluster, const bool *votes)
 {
     struct margin sound = {0};
@@ -229,7 +236,7 @@ static const struct member *find_successor(const struct pilot_view *view, const 
 {
     const struct member *best = NULL;
     for (size_t step = 0; step < cluster->count; step++) {
-        size_t i = turn(p, cluster, step);
+        size_t i = member_at_step(p, cluster, step);
         const struct member *m = &cluster->members[i];
         if (votes[i] && configuration_is_voter(view->configuration, m->id) && is_sound(view, m->id) &&
             placement_may_lead(p, cluster, m->id) && (best == NULL || m->preference > best->preference)) {
@@ -255,6 +262,7 @@ void placement_decide(const struct pilot_view *view, const struct partition *p, 
     if (next != NULL && (goes || pilot_prefers(view, next, cluster->members[own].preference))) {
         out->successor = next->id;
     }
+    /* The leader keeps its vote until it has handed over (rule 5). */
     votes[own] = true;
     if (out->successor != 0 || !has_sound_majority(view, cluster, votes)) {
         return;
@@ -271,7 +279,8 @@ void placement_decide(const struct pilot_view *view, const struct partition *p, 
     }
 }
 
-/* others_catch_up: like the member `id`, all sound members count as ready. */
+/* Whether the group's leader would choose at most two voters, with the member `id` among them. That member counts as
+ * caught up in the group if it is sound in the cluster. With others_catch_up, all other sound members count so too. */
 static bool chooses_few_with(const struct pilot_view *cluster_view, const struct partition *p,
                              const struct group_report *report, uint64_t id, bool others_catch_up)
 {
@@ -306,7 +315,8 @@ bool placement_may_need(const struct pilot_view *cluster_view, const struct part
 
 /* ---- disk space --------------------------------------------------------------------------------------- */
 
-#define ROOM_CHANGE_PART 32                   /* a change by less than this part of the room is no news */
+/* rooms_note ignores a change of at most the room divided by this number. */
+#define ROOM_CHANGE_PART 32
 #define LOG_SLACK_BYTES  (UINT64_C(64) << 20) /* write-ahead logs, and entries that wait for kv.db or to be trimmed */
 
 const struct room *rooms_find(const struct rooms *rooms, uint64_t id)
@@ -331,6 +341,7 @@ bool rooms_note(struct rooms *rooms, uint64_t id, uint64_t bytes)
         size_t at = known != NULL ? (size_t)(known - rooms->items) : 0;
         memmove(&rooms->items[at], &rooms->items[at + 1], (--rooms->count - at) * sizeof(rooms->items[0]));
     }
+    ASSERT(rooms->count < MEMBERS_MAX);
     rooms->items[rooms->count++] = (struct room){.id = id, .bytes = bytes};
     return true;
 }
@@ -338,7 +349,8 @@ bool rooms_note(struct rooms *rooms, uint64_t id, uint64_t bytes)
 uint64_t placement_transfer_bytes(uint64_t row_bytes, uint64_t log_keep_bytes)
 {
     uint64_t log_bytes = log_keep_bytes + LOG_SLACK_BYTES;
-    uint64_t copies_bytes = 7 * row_bytes / 2; /* raft.db, both write-ahead logs, and a step that is under way */
+    /* A row can be in raft.db, in both write-ahead logs and in a step that is under way, all at once. */
+    uint64_t copies_bytes = 7 * row_bytes / 2;
     return row_bytes + MIN(copies_bytes, log_bytes);
 }
 

@@ -77,14 +77,26 @@ bool member_shares_zone(const struct member *a, const struct member *b)
     return a->zone[0] != '\0' && strcmp(a->zone, b->zone) == 0;
 }
 
-size_t configuration_zone_voters(const struct configuration *c, const struct member *m)
+_Static_assert(MEMBERS_MAX <= 64, "a set of members is one word");
+
+size_t configuration_zone_count(const struct configuration *c, uint64_t set, const struct member *m)
 {
     size_t count = 0;
-    for (size_t i = 0; i < c->count; i++) {
-        const struct member *other = &c->members[i];
-        count += other->voter_incoming && other->id != m->id && member_shares_zone(other, m) ? 1 : 0;
+    for (; set != 0; set &= set - 1) {
+        count += member_shares_zone(&c->members[__builtin_ctzll(set)], m);
     }
     return count;
+}
+
+size_t configuration_zone_voters(const struct configuration *c, const struct member *m)
+{
+    uint64_t others = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        if (c->members[i].voter_incoming && c->members[i].id != m->id) {
+            others |= UINT64_C(1) << i;
+        }
+    }
+    return configuration_zone_count(c, others, m);
 }
 
 size_t configuration_voter_count(const struct configuration *c)
