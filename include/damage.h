@@ -5,7 +5,7 @@
 
 #include "store.h"
 
-/* From good to bad. Nodes send each other these numbers. */
+/* The conditions of a replica, from good to bad. Nodes send each other these numbers. */
 enum condition {
     CONDITION_SOUND,
     CONDITION_REPAIRING, /* its kv.db is damaged, and it fetches a copy */
@@ -18,7 +18,7 @@ static inline bool condition_lacks_table(enum condition condition)
     return condition == CONDITION_REPAIRING || condition == CONDITION_STUCK;
 }
 
-/* The end of a sentence about a replica. */
+/* Returns the words that complete a sentence whose subject is a replica. */
 static inline const char *condition_text(enum condition condition)
 {
     static const char *const texts[] = {
@@ -31,7 +31,7 @@ static inline const char *condition_text(enum condition condition)
 
 #define ALARMS_TEXT_MAX 1024
 
-/* The worst replica of one member. Without padding, so that memcmp compares two of them. */
+/* The worst replica of one member. The struct has no padding, so that memcmp can compare two alarms. */
 struct alarm {
     uint64_t member;
     uint32_t condition; /* enum condition */
@@ -53,15 +53,16 @@ struct replica_check {
     uint64_t started_us, repaired_us;
 
     bool scan_is_asked;     /* an operator waits for a scan */
-    bool scan_failed;       /* the last one could not read the file */
-    bool has_checksums;     /* all rows have one */
-    uint32_t scan_permille; /* of the scan under way; 1000: none is */
-    uint64_t scanned_us;    /* the end of the last complete one */
+    bool scan_failed;       /* the last scan could not read the file */
+    bool has_checksums;     /* all rows have a checksum */
+    uint32_t scan_permille; /* the progress of the present scan; 1000: no scan is under way */
+    uint64_t scanned_us;    /* when the last complete scan ended */
 
-    uint32_t members;                    /* of the group, with this one */
-    uint64_t compared_us;                /* when a majority last had the same digest */
-    bool hash_is_asked;                  /* the comparison of all keys waits for a member */
-    uint32_t hashes_equal, hashes_other; /* members that have the same keys, with this one, and those with others */
+    uint32_t members;     /* the number of the group's members, including this one */
+    uint64_t compared_us; /* when a majority last had the same digest */
+    bool hash_is_asked;   /* the comparison of all keys waits for a member */
+    /* How many members have the same keys as this one, including itself, and how many have other keys. */
+    uint32_t hashes_equal, hashes_other;
 };
 
 #endif

@@ -26,7 +26,7 @@ static inline unsigned digests_level(uint64_t index)
     return (unsigned)__builtin_ctzll(index | UINT64_C(1) << (DIGEST_LEVELS - 1));
 }
 
-/* The next entry was applied. *d may also be zeroed, for the start of a replica. */
+/* Notes the digest after the entry at `index` was applied. At the start of a replica, *d is zeroed. */
 static inline void digests_add(struct digests *d, uint64_t index, uint64_t digest)
 {
     d->index = index;

@@ -28,8 +28,8 @@
 #define METRICS_CODES      17                             /* gRPC's */
 #define METRICS_VERSIONS   8                              /* of client libraries; further ones are counted together */
 
-#define METRICS_LEADERS_SPAN_US UINT64_C(900000000) /* of recent_leader_changes */
-#define METRICS_SYNCS_SPAN_US   UINT64_C(60000000)  /* of recent_syncs */
+#define METRICS_LEADERS_SPAN_US UINT64_C(900000000) /* the time over which recent_leader_changes counts */
+#define METRICS_SYNCS_SPAN_US   UINT64_C(60000000)  /* the time over which recent_syncs counts */
 #define METRICS_SLOW_SYNC_US    131072              /* the bound of a bucket, so that an alert can use the same limit */
 
 struct metrics_stop {
@@ -103,7 +103,7 @@ struct node_metrics {
     struct outlook outlook;
     struct backup_view backup;
     struct backup_service backup_service;
-    uint64_t now_us; /* from the asker: the steady clock */
+    uint64_t now_us; /* the steady clock; the client actor sets it */
     uint64_t leader_changes, recent_leader_changes, proposals_failed;
     uint64_t late_heartbeats; /* heartbeats sent when the next one was already due */
     uint64_t reads_slow;      /* linearizable reads that timed out before the leader had confirmed an index */
@@ -134,8 +134,9 @@ struct node_metrics {
     size_t group_count;
     struct metrics_group groups[METRICS_GROUPS_MAX];
 
-    bool checks_now;         /* from the asker: each replica begins a scan and a comparison */
-    uint64_t wall_offset_us; /* from the asker: added to a time of the steady clock, it gives the time since 1970 */
+    bool checks_now; /* set by the client actor: each replica begins a scan and a comparison */
+    /* The client actor sets this. Added to a time of the steady clock, it gives the time since 1970. */
+    uint64_t wall_offset_us;
     size_t check_count, check_capacity;
     struct replica_check *checks; /* owned; of all replicas, also those that serve no clients */
 
@@ -146,12 +147,12 @@ struct node_metrics {
 };
 
 struct node_actors;
-/* Create the message with its way through all actors of the node. It ends at `asker`, with asker_kind. */
-struct node_metrics *node_metrics_create(const struct node_actors *actors, struct actor *asker, uint32_t asker_kind,
+/* Creates the message with its way through all actors of the node. It ends at the actor `reply_to`, with reply_kind. */
+struct node_metrics *node_metrics_create(const struct node_actors *actors, struct actor *reply_to, uint32_t reply_kind,
                                          uint64_t request_id);
 /* The entry of a group, which is added if it is new. */
 struct metrics_group *node_metrics_group(struct node_metrics *m, uint32_t group);
-/* Copied. */
+/* Adds a copy of the check. */
 void node_metrics_add_check(struct node_metrics *m, const struct replica_check *check);
 /* Insert a stop before those that are left. */
 void node_metrics_visit(struct node_metrics *m, struct actor *actor, uint32_t kind);
@@ -159,7 +160,7 @@ void node_metrics_visit(struct node_metrics *m, struct actor *actor, uint32_t ki
 void node_metrics_avoid_disk(struct node_metrics *m);
 /* Add the runner's statistics of the current actor and send the message to the next stop. *m moves. */
 void node_metrics_pass_on(struct node_metrics **m);
-/* The same without the figures of the running actor. */
+/* Sends the message to the next stop without adding statistics of the current actor. *m moves. */
 void node_metrics_skip(struct node_metrics **m);
 
 #endif

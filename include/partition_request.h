@@ -15,7 +15,8 @@ enum partition_action { PARTITION_SPLIT = 1, PARTITION_MERGE, PARTITION_MOVE, PA
 
 struct partition_request {
     enum partition_action action;
-    /* The name; for a split that of the new partition, or "". With `place` also voters and nodes. No bounds. */
+    /* Only the name is set, which for a split is that of the new partition or "". With `place`, the voters and nodes
+     * are set too. The bounds are never used. */
     struct partition partition;
     bool place; /* split: otherwise the new partition has the voters and nodes of the old one */
     bool lower; /* split: the new partition gets the keys before `at` */

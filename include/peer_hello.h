@@ -13,12 +13,13 @@ struct peer_hello {
     char cluster[MEMBER_NAME_MAX + 1];
     char name[MEMBER_NAME_MAX + 1];
     uint64_t member_id;
-    uint64_t cluster_id;                 /* 0: it belongs to no cluster yet */
-    uint64_t boot_id;                    /* random, of this start; messages of an earlier start are dropped */
-    uint64_t boot_number;                /* grows with each start */
-    uint64_t list_digest;                /* of members and partitions in its configuration: config_members_digest */
-    bool empty;                          /* its log is empty, and it knows no cluster */
-    bool bootstrap;                      /* no list may create a cluster with it: it creates one alone, or only joins */
+    uint64_t cluster_id;  /* 0: it belongs to no cluster yet */
+    uint64_t boot_id;     /* random, of this start; messages of an earlier start are dropped */
+    uint64_t boot_number; /* grows with each start */
+    uint64_t list_digest; /* of members and partitions in its configuration: config_members_digest */
+    bool empty;           /* its log is empty, and it knows no cluster */
+    /* It must not help to create a cluster from a list, because it creates one alone or may only join. */
+    bool bootstrap;
     char peer[MEMBER_ADDRESS_MAX + 1];   /* host:port for other nodes */
     char client[MEMBER_ADDRESS_MAX + 1]; /* host:port for clients */
     unsigned feature_level;              /* the newest it understands (feature.h) */
@@ -26,7 +27,7 @@ struct peer_hello {
     char zone[MEMBER_NAME_MAX + 1];      /* as in struct member */
     int8_t preference;
     bool unlisted; /* its configuration has no `members`, so `peer` changes with the address of its machine */
-    /* The first start from DNS (node/cluster/bootstrap.h). */
+    /* The remaining fields serve the creation of a cluster from DNS (node/cluster/bootstrap.h). */
     bool expects;           /* its configuration has `expect` */
     uint64_t answer_digest; /* of the answer from DNS that it would create a cluster with; 0: none */
     uint32_t answer_number; /* grows when answer_digest or `bootstrap` changes */

@@ -49,7 +49,9 @@ struct group_actors {
     struct actor *raft, *apply, *watch, *flush, *snapshot;
     bool began_empty;         /* the replica had no state when it was opened */
     enum condition condition; /* as last told */
-    uint64_t link;            /* not 0: the relay stands in. It changes when the relay has lost the watchers */
+    /* Not 0 if the relay stands in for the actors. The number changes whenever the relay has lost the group's
+     * watchers. */
+    uint64_t link;
 };
 
 /* groups -> the actors that all groups share (LOG_GROUP, SPACE_GROUP, RAFT_GROUP and from there PEER_GROUP): this node runs a replica of the group,
@@ -172,7 +174,7 @@ struct raft_propose {
 
 /* Propose a command of the state machine if this node leads; else drop it. command: copied. */
 void propose_as_leader(struct actor *raft, uint32_t group, const struct command *command);
-/* The same as a message, for the raft actor itself. */
+/* Makes the message that propose_as_leader sends. The raft actor uses it for its own proposals. */
 struct raft_propose *leader_proposal(uint32_t group, const struct command *command);
 
 /* client -> raft -> apply: a read, answered by CLIENT_REPLY. For a linearizable read raft finds read_index and sends
@@ -217,7 +219,7 @@ struct node_status {
     struct msg base;
     uint32_t group;
     bool all_groups;     /* send it on to the data groups */
-    uint32_t last_group; /* that has added its part */
+    uint32_t last_group; /* the last group that has added its part */
     uint64_t request_id;
     struct raft_status raft;
     struct configuration configuration;
@@ -371,7 +373,7 @@ struct group_reported {
     struct msg base;
     struct group_report report;
     uint64_t settled_index; /* the members are committed, and in force at this index; 0: they are changing */
-    uint32_t decider;       /* as in struct raft_index */
+    uint32_t decider;       /* as in struct raft_applied */
 };
 
 /* batcher -> raft of group 0 and relay (RAFT_REPORTS): the newest report of each group of the map. */
@@ -458,7 +460,7 @@ struct group_find {
     uint32_t group;
     enum err error;
     bool known;          /* this disk has had the group */
-    bool dropped;        /* ... and has given its replica up */
+    bool dropped;        /* this disk has had the group, and has given its replica up */
     uint64_t generation; /* of its table, as named in raft.db */
 };
 
@@ -560,7 +562,8 @@ struct peer_target {
     struct msg base;
     char name[MEMBER_NAME_MAX + 1]; /* "": any node that answers at the address */
     char address[MEMBER_ADDRESS_MAX + 1];
-    char alternate[MEMBER_ADDRESS_MAX + 1]; /* dialled in turn with `address`; "": none */
+    /* Dials alternate between `address` and this one. "": there is no other address. */
+    char alternate[MEMBER_ADDRESS_MAX + 1];
 };
 
 /* discovery -> raft: the peer addresses that DNS names. They replace those of the message before. */
@@ -657,7 +660,8 @@ struct apply_clock {
     uint32_t group;
     uint64_t term;
     uint64_t cluster_time_us;
-    uint64_t patience_us; /* not 0: a connection has broken, so recover a PREPARE after this time */
+    /* Not 0 after a connection has broken. A PREPARE that waits for so long is then recovered. */
+    uint64_t patience_us;
     bool leads;
 };
 
@@ -669,7 +673,7 @@ struct apply_flushed {
     struct msg base;
     uint32_t group;
     uint64_t batch_number;
-    uint64_t changes, pages; /* that it wrote */
+    uint64_t changes, pages; /* how many the batch wrote */
 };
 
 /*
@@ -725,7 +729,9 @@ struct watch_changes {
     int64_t events_from;        /* kv_events_from */
     int64_t committed_revision; /* kv.db holds everything up to this revision */
     struct event_block events;  /* owned */
-    bool unrecorded;            /* no events: all changes since from_revision are deletions in this range: */
+    /* There are no events, because all changes since from_revision are deletions of the keys from `key` to
+     * `range_end`. */
+    bool unrecorded;
     struct bytes key, range_end;
     uint64_t bytes; /* the actor returns them by APPLY_WATCH when the changes are processed */
     bool paused;    /* changes after this message are not recorded until enough bytes were returned */
@@ -830,7 +836,9 @@ struct snapshot_request {
     bool at_watermark;     /* from multi: hash only this group, at a revision up to its watermark */
     enum kv_hash_form hash_form;
     int64_t revision; /* set by apply: the newest revision when the request came */
-    uint64_t fill_id; /* from multi: CLIENT_REPLY to this request says that the copy waits for SNAPSHOT_FILL; 0: none */
+    /* The multi actor sets this to the id of its request. CLIENT_REPLY then tells it that the copy waits for
+     * SNAPSHOT_FILL. 0: the copy needs no keys of other groups. */
+    uint64_t fill_id;
 };
 
 /* multi -> snapshot of group 0: the next keys of all groups, for a client's copy. Answered by CLIENT_REPLY. */
@@ -944,10 +952,11 @@ struct client_reply {
 
 /* CLIENT_STATUS carries struct node_status. */
 
-/* client -> each client actor, or as LOGGER_SURVEY -> logger; then back to `asker`. Each receiver adds its answers. */
+/* client -> each client actor, or as LOGGER_SURVEY -> logger; then back to `reply_to`. Each receiver adds its
+ * answers. */
 struct client_survey {
     struct msg base;
-    struct actor *asker;
+    struct actor *reply_to;
     uint64_t number;       /* of the call */
     size_t actors_left;    /* client actors that have not added their part */
     struct survey *survey; /* owned; api/rpc/rpc_survey.h */
@@ -1021,7 +1030,7 @@ struct client_state {
     bool low_space;        /* a voter is short of disk space: writes that need room are refused */
     bool rights_in_doubt;  /* the cluster may well have newer users and roles than this node (cluster/duty_rights.c) */
     bool list_ignored;     /* the configuration lists partitions, but the cluster began without them */
-    bool archive_has_eras; /* stamp.h */
+    bool archive_has_eras; /* the archive's newest time is from after a jump of the clock (stamp.h) */
     enum client_port port;
     unsigned feature_level; /* in use (feature.h); features of higher levels must not be used yet */
     struct configuration configuration;
@@ -1087,7 +1096,7 @@ struct password_job {
     char password[PASSWORD_MAX + 1];
     char hash[AUTH_HASH_SIZE + 1]; /* PASSWORD_CHECK: "" matches no password */
     struct auth_login login;       /* PASSWORD_CHECK */
-    bool want_token;               /* ... for this log-in */
+    bool want_token;               /* PASSWORD_CHECK: also make a token for `login` */
     enum err error;
     char *token;
 };

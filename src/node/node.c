@@ -15,7 +15,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LOG_REPLACEMENTS_MAX 2 /* in one start: by a file with the same rows, and then by an empty one */
+/* The most replacements of raft.db in one start: first by a file with the same rows, and then by an empty one. */
+#define LOG_REPLACEMENTS_MAX 2
 
 enum exit_code node_exit_code(enum err error)
 {
@@ -71,6 +72,26 @@ static void close_table(struct node_stores *stores)
     kv_reader_close(&stores->watch_reader);
 }
 
+/* Opens the table unless it is marked as damaged. If opening it shows damage, it is marked now. */
+static enum err open_or_mark(const struct config *config, uint32_t group, uint64_t generation, struct node_stores *out,
+                             struct problem *problem)
+{
+    enum err error = read_damage(config, group, generation, out, problem);
+    if (error == OK && !out->damage.marked) {
+        error = open_generation(config, group, generation, out, problem);
+    }
+    if (error != ERR_CORRUPT) {
+        return error;
+    }
+    close_table(out);
+    log_event(LOG_ERROR, "kv.db is damaged", "detail=\"group %" PRIu32 ": %s\"", group, kv_damage_reason(problem));
+    error = kv_damage_mark(config->data_dir, group, generation, kv_damage_reason(problem));
+    if (error != OK) {
+        return error;
+    }
+    return read_damage(config, group, generation, out, problem);
+}
+
 enum err node_table_open(const struct config *config, uint32_t group, uint64_t named, struct node_stores *out,
                          struct problem *problem)
 {
@@ -88,18 +109,7 @@ enum err node_table_open(const struct config *config, uint32_t group, uint64_t n
                   "named=kv-%" PRIu64 ".db found=kv-%" PRIu64 ".db reason=\"raft.db is older or damaged\"", named,
                   generation);
     }
-    error = read_damage(config, group, generation, out, problem);
-    if (error == OK && !out->damage.marked) {
-        error = open_generation(config, group, generation, out, problem);
-    }
-    if (error == ERR_CORRUPT) {
-        close_table(out);
-        log_event(LOG_ERROR, "kv.db is damaged", "detail=\"group %" PRIu32 ": %s\"", group, kv_damage_reason(problem));
-        error = kv_damage_mark(config->data_dir, group, generation, kv_damage_reason(problem));
-        if (error == OK) {
-            error = read_damage(config, group, generation, out, problem);
-        }
-    }
+    error = open_or_mark(config, group, generation, out, problem);
     if (error != OK || !out->damage.marked) {
         return error;
     }
@@ -133,8 +143,9 @@ static struct configuration *read_members(const struct config *config)
     return members;
 }
 
-/* raft.db names a format that this version does not know. That is damage if no version after 0.3 has used the data directory:
- * each of them seals raft.mark at its first start. */
+/* Call it when raft.db names a format that this version does not know. That is damage if no version after 0.3 has used
+ * the data directory. Each such version writes its owner into raft.mark at its first start, so a file without one shows
+ * that none has. */
 static bool format_is_damaged(const struct config *config)
 {
     struct configuration *members = read_members(config);
@@ -152,11 +163,12 @@ static enum err open_stores(const struct config *config, uint64_t seed, struct n
     problem->text[0] = '\0';
     uint64_t generation = 0;
     enum err error = restore_check_marker(config->data_dir, problem);
-    if (error == OK) {
-        error = log_db_open(config->data_dir, config->cluster, config->node, seed, &out->log, problem);
-        *log_damaged =
-            error == ERR_CORRUPT || error == ERR_CHECKSUM || (error == ERR_NEWER_FORMAT && format_is_damaged(config));
+    if (error != OK) {
+        goto fail;
     }
+    error = log_db_open(config->data_dir, config->cluster, config->node, seed, &out->log, problem);
+    *log_damaged =
+        error == ERR_CORRUPT || error == ERR_CHECKSUM || (error == ERR_NEWER_FORMAT && format_is_damaged(config));
     if (error != OK) {
         goto fail;
     }
@@ -256,7 +268,9 @@ static enum err replace_log(const struct config *config, bool accept_damaged_log
     bool rebuilt = false;
     error = log_db_rebuild(config->data_dir, &rebuilt);
     if (error == ERR_DISK_FULL && replaceable) {
-        error = OK; /* otherwise the start waits for room, because a copy may save the only log */
+        /* Go on with an empty file. If no other voter had the log, the start would wait for room instead, because a
+         * copy may save it. */
+        error = OK;
     }
     if (error == OK && !rebuilt && !replaceable) {
         problem_set(problem,

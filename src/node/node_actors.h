@@ -16,7 +16,8 @@ struct node_actors {
     /* Each group has a copy of this struct, in which these differ. All other actors are shared. */
     uint32_t group;
     struct actor *raft, *apply, *watch, *flush, *snapshot;
-    struct actor_thread *threads[GROUP_ROLES]; /* that run them; NULL: each has its own. Group 0 uses only the first */
+    /* The threads that run them; NULL: each has its own. Group 0 uses only the first. */
+    struct actor_thread *threads[GROUP_ROLES];
 
     struct actor *first_raft; /* the raft actor of group 0; NULL: this is group 0 */
     struct actor *timer, *log;
@@ -34,11 +35,12 @@ struct node_actors {
     struct actor *discovery;      /* NULL in the simulator */
     struct actor *certificates;   /* NULL without TLS, and in the simulator */
     struct credits *answer_bytes; /* limits the bytes of answers to reads; NULL in the simulator: no limit */
-    struct credits
-        *scan_turns[2]; /* one credit each, for a slow and a fast scan; NULL: replicas scan at the same time */
+    /* One credit each, for a slow and a fast scan, so that the replicas take turns. NULL: they scan at the same time. */
+    struct credits *scan_turns[2];
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];
-    size_t checking_count;     /* the first of them, which check rights and get CLIENT_AUTH */
+    /* So many of the first clients are client actors, which check rights and get CLIENT_AUTH. */
+    size_t checking_count;
     struct actor *password;    /* NULL in the simulator */
     const struct audit *audit; /* used while auth.audit_log is set; NULL in the simulator */
     size_t peer_count;         /* members that the configuration file lists, without this node, in the file's order */

@@ -22,13 +22,13 @@ static void release(struct msg *m)
     mem_free(((struct node_metrics *)m)->checks);
 }
 
-struct node_metrics *node_metrics_create(const struct node_actors *actors, struct actor *asker, uint32_t asker_kind,
+struct node_metrics *node_metrics_create(const struct node_actors *actors, struct actor *reply_to, uint32_t reply_kind,
                                          uint64_t request_id)
 {
     _Static_assert(GROUPS_MAX == METRICS_GROUPS_MAX, "each group has an entry");
     _Static_assert(CLIENTS_MAX + PEER_SLOTS_MAX + 6 + 3 * GROUPS_MAX <= METRICS_STOPS_MAX,
                    "there is a stop for every actor");
-    struct node_metrics *m = MSG_NEW(struct node_metrics, asker_kind, NULL);
+    struct node_metrics *m = MSG_NEW(struct node_metrics, reply_kind, NULL);
     m->request_id = request_id;
     add_stop(m, actors->raft, RAFT_METRICS);
     add_stop(m, actors->log, LOG_METRICS);
@@ -37,11 +37,11 @@ struct node_metrics *node_metrics_create(const struct node_actors *actors, struc
     add_stop(m, actors->watch, WATCH_METRICS);
     add_stop(m, actors->snapshot, SNAPSHOT_METRICS);
     for (size_t i = 0; i < actors->client_count; i++) {
-        if (actors->clients[i] != asker && !node_client_is_for_partitions(actors, i)) {
+        if (actors->clients[i] != reply_to && !node_client_is_for_partitions(actors, i)) {
             add_stop(m, actors->clients[i], CLIENT_METRICS);
         }
     }
-    add_stop(m, asker, asker_kind);
+    add_stop(m, reply_to, reply_kind);
     return m;
 }
 

@@ -65,7 +65,7 @@ struct apply_actor {
     size_t snapshot_count, snapshot_capacity;
     int64_t held_revision;  /* as in the last FLUSH_HOLD; INT64_MAX: none */
     uint64_t sealed_index;  /* last index in the batch that was sent to flush last */
-    uint64_t sealed_us;     /* ... and when */
+    uint64_t sealed_us;     /* when that batch was sent */
     uint64_t flushed_index; /* kv.db holds everything up to here */
 
     struct waiting_compaction *compactions; /* in the order of their revisions */
@@ -73,7 +73,7 @@ struct apply_actor {
     int64_t compacted_revision; /* rows that compaction up to this revision removes are deleted from kv.db */
 
     struct auto_compact auto_compact;
-    int64_t compaction_told; /* to the multi actor */
+    int64_t compaction_told; /* the compacted revision that the multi actor was told last */
     struct lease_expiry leases;
     struct map_report map;
     struct silent_coordinator silent_coordinator;
@@ -87,11 +87,11 @@ struct apply_actor {
     bool installing;                    /* a received snapshot is being opened: entries and reads wait */
     uint64_t installed_index;           /* of the last received snapshot */
     uint64_t applied_reported;          /* index of the last RAFT_APPLIED */
-    uint64_t used_bytes, measure_at_us; /* for it */
-    bool sequencer_told;                /* RAFT_SEQUENCER_STATE was sent ... */
-    uint64_t sequencer_changes;         /* ... after so many changes of the system rows */
-    uint64_t times_changes;             /* the same for RAFT_TIMES; UINT64_MAX: not sent */
-    bool adapts_age, adapts_changes;    /* batch_size.h */
+    uint64_t used_bytes, measure_at_us; /* the size that RAFT_APPLIED reports, and when to measure it again */
+    bool sequencer_told;                /* RAFT_SEQUENCER_STATE was sent for this table */
+    uint64_t sequencer_changes;         /* kv_system_changes when it was sent last */
+    uint64_t times_changes;             /* kv_system_changes when RAFT_TIMES was last considered; UINT64_MAX: never */
+    bool adapts_age, adapts_changes;    /* the operator has not set these limits of a batch (batch_size.h) */
     bool overlay_full_logged;
     bool flush_stalled; /* APPLY_FLUSH_STALLED has come for the batch that flush has */
     bool stopping;
@@ -102,7 +102,7 @@ struct kv *apply_actor_kv(struct apply_actor *self)
     return self->kv;
 }
 
-/* CLIENT_BARRIER or CLIENT_UNKNOWN to each client actor that has a request number in `through`. */
+/* Sends CLIENT_BARRIER or CLIENT_UNKNOWN to each client actor that has a request number in `through`. */
 static void tell_outcome(struct apply_actor *a, uint32_t kind, const uint64_t *through, size_t count)
 {
     for (size_t i = 0; i < count && i < a->client_count; i++) {
@@ -300,7 +300,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             begun_us = ended_us;
             watch_sender_applied(&a->watchers, a->kv, revision_before);
             if (ours && result == NULL) {
-                answer_deletions(a); /* a large deletion, which is usually not complete yet */
+                answer_deletions(a); /* the entry is a large deletion, which is answered when it is complete */
             } else if (ours && result->physical_revision > a->compacted_revision) {
                 wait_for_compaction(a, e->request_id, &result);
             } else if (ours && !refused_writes_add(&a->taken, e, &result)) {
@@ -339,7 +339,7 @@ static void take_block(struct apply_actor *a, struct apply_entries *block)
 
 /* ---- requests for snapshots ----------------------------------------------------------------------- */
 
-/* Send the requests on whose index kv.db has reached. */
+/* Passes the requests whose index kv.db has reached to the snapshot actor. */
 
 static void forward_snapshots(struct apply_actor *a)
 {
@@ -538,7 +538,7 @@ static void take_flushed(struct apply_actor *a, const struct apply_flushed *m, u
 {
     a->flush_stalled = false;
     if (a->installing) {
-        return; /* about the old table */
+        return; /* the message is about the table that is being replaced */
     }
     a->flushed_index = a->sealed_index;
     forward_snapshots(a);
@@ -552,7 +552,8 @@ static void take_flushed(struct apply_actor *a, const struct apply_flushed *m, u
     reads_wake(&a->reads, a->kv, now_us);
 }
 
-/* The verdict may be about a table that a snapshot has replaced since. */
+/* Marks the table as damaged because it differs from a majority. The verdict is ignored if it is about a table that a
+ * snapshot has replaced since. */
 static void condemn(const struct apply_actor *a, const struct apply_condemn *m)
 {
     const char *reason = m->reason;
@@ -596,7 +597,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case APPLY_CLOCK:
         if (a->leases.multi == NULL && a->links->groups != NULL && kv_map_version(a->kv) != 0) {
             a->leases.multi = a->clients[a->client_count - 1];
-            kv_leases_untake(a->kv); /* expiries under way lack a revision */
+            kv_leases_untake(a->kv); /* The expiries under way have no revision, so they must be proposed again. */
         }
         lease_expiry_clock(&a->leases, (const struct apply_clock *)m, a->kv, a->raft);
         silent_coordinator_clock(&a->silent_coordinator, (const struct apply_clock *)m, a->kv, a->links);

@@ -13,7 +13,7 @@
 #define APPLY_CHARGE_BYTES     65536 /* an answer is charged in steps of at least this size */
 #define APPLY_READS_QUEUED_MAX 65536 /* waiting or active; reads of clients that have disconnected count too */
 #define APPLY_REST_US_MAX      UINT64_C(20000)    /* the longest rest of a background read */
-#define APPLY_SCAN_FRESH_US    UINT64_C(60000000) /* a scan that has ended so long ago answers no question */
+#define APPLY_SCAN_FRESH_US    UINT64_C(60000000) /* a result of a scan is used for at most this long */
 
 void apply_fail(const struct kv *kv, const struct node_actors *links, enum err error, const char *what)
 {
@@ -197,7 +197,8 @@ static bool must_wait(const struct apply_reads *r, const struct kv *kv, const st
     return r->held || request->read_index > kv_applied_index(kv) || undecided;
 }
 
-/* For TRANSFER_READ_SCANNED: begins a scan, and returns ERR_OVERLOAD until that has a result. Each scan answers one question. */
+/* The query TRANSFER_READ_SCANNED asks whether a scan of the table finds damage. This begins the scan, and returns
+ * ERR_OVERLOAD until it has a result. Each result is used once. All other queries get OK. */
 static enum err await_scan(struct apply_reads *r, const struct query *query, uint64_t now_us)
 {
     struct transfer_step step;
@@ -245,8 +246,8 @@ static void take_now(struct apply_reads *r, struct kv *kv, struct read_request *
     }
     if (request->read_index != 0 && request->query->at_revision == 0 && r->links->groups != NULL &&
         kv_map_version(kv) != 0) {
-        request->max_staleness_us =
-            0; /* it was confirmed before this node knew of partitions, so it lacks a revision */
+        /* The read was confirmed before this node knew of partitions, so it has no revision. Raft confirms it again. */
+        request->max_staleness_us = 0;
         request->base.kind = RAFT_READ;
         ACTOR_SEND(r->links->raft, request);
         return;
@@ -321,6 +322,7 @@ static void forget(struct apply_reads *r, uint64_t read_id)
     }
 }
 
+/* Returns the pace of the next part. A background read rests only if entries were applied during the last part. */
 static struct read_pace next_pace(struct read_pace last, const struct kv *kv, uint64_t now_us)
 {
     bool rests = last.background && last.start_us != 0 && last.applied_index != kv_applied_index(kv);
@@ -459,7 +461,9 @@ uint64_t reads_deadline_us(const struct apply_reads *r, uint64_t now_us)
      * it. */
     if (r->waiting.count > 0) {
         uint64_t timeout_us = r->waiting.items[r->waiting.first].request->deadline_us;
-        at_us = timeout_us < UINT64_MAX && timeout_us + 1 < at_us ? timeout_us + 1 : at_us;
+        if (timeout_us < UINT64_MAX) {
+            at_us = MIN(timeout_us + 1, at_us);
+        }
     }
     return at_us;
 }

@@ -20,11 +20,11 @@
 #include "node/message.h"
 #include "node/request/answers.h"
 
-/* While entries arrive, a background read rests before each part, for as long as the last one has taken. */
+/* While entries arrive, a background read rests before each part, for as long as the part before has taken. */
 struct read_pace {
     bool background;
     uint64_t start_us;      /* of the present part; 0: not known */
-    uint64_t applied_index; /* when the client asked for it */
+    uint64_t applied_index; /* the applied index when the client asked for that part */
 };
 
 /* A read that waits for its index or is being worked on. */
@@ -63,13 +63,14 @@ struct apply_reads {
     struct parked_read *parked; /* at most one for each call of a client */
     size_t parked_count, parked_capacity;
     uint64_t bytes_max;     /* all credits for answers together */
-    uint64_t bytes_reserve; /* the part of it that answers leave */
+    uint64_t bytes_reserve; /* so much of that credit stays unused by answers */
     uint64_t hold_max_us;   /* how long compaction waits for a read in parts */
     bool held;              /* the table is being replaced: all reads wait */
     bool ended;             /* all reads are refused */
     uint64_t answered;
 
-    bool scan_is_asked; /* for TRANSFER_READ_SCANNED, like the next two */
+    /* These three describe the scan for TRANSFER_READ_SCANNED. */
+    bool scan_is_asked;
     enum err scan_error;
     uint64_t scan_fresh_until_us;
 };

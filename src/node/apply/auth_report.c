@@ -6,7 +6,7 @@
 
 void auth_report_all(const struct kv *kv, const struct node_actors *links)
 {
-    if (kv_load_error(kv) != OK) { /* an empty copy would allow every call */
+    if (kv_load_error(kv) != OK) { /* Without this check, the client actors would get no users and allow every call. */
         apply_fail(kv, links, kv_load_error(kv), "load");
     }
     for (size_t i = 0; links->group == GROUP_DEFAULT && i < links->checking_count; i++) {

@@ -50,7 +50,8 @@ static int64_t by_age(struct auto_compact *k, uint64_t now_us, int64_t revision)
 /* The newest revision that may be compacted now, if the rules want `wanted`. */
 static int64_t allowed(struct auto_compact *k, uint64_t now_us, int64_t wanted, int64_t compact_revision)
 {
-    bool holds = k->hold_revision != 0 && k->hold_revision >= compact_revision; /* otherwise it is too late */
+    /* A hold on a revision that is compacted already has no effect. */
+    bool holds = k->hold_revision != 0 && k->hold_revision >= compact_revision;
     if (!holds || wanted <= k->hold_revision) {
         k->held.revision = 0;
         return wanted;

@@ -37,12 +37,13 @@ struct auto_compact {
     uint64_t keep_us;       /* 0: not by age */
     int64_t keep_revisions; /* 0: not by number */
     uint64_t tick_us;
-    uint64_t again_us;               /* between two compactions by age */
-    uint64_t next_us;                /* the next tick; UINT64_MAX: none */
-    uint64_t done_us;                /* time of the last compaction by age; 0: none yet */
-    int64_t proposed;                /* newest revision that was proposed */
-    int64_t hold_revision;           /* the owner sets it before each step; 0: none */
-    struct auto_compact_sample held; /* the oldest compaction that waits for it; revision 0: none */
+    uint64_t again_us; /* between two compactions by age */
+    uint64_t next_us;  /* the next tick; UINT64_MAX: none */
+    uint64_t done_us;  /* time of the last compaction by age; 0: none yet */
+    int64_t proposed;  /* newest revision that was proposed */
+    /* The backup service still needs this revision; the owner sets it before each step; 0: none. */
+    int64_t hold_revision;
+    struct auto_compact_sample held; /* the oldest compaction that waits for hold_revision; revision 0: none */
     struct auto_compact_sample *samples;
     size_t first, count, capacity; /* a queue: items first .. first + count - 1 */
 };
@@ -51,11 +52,8 @@ void auto_compact_init(struct auto_compact *k, uint64_t keep_s, uint64_t keep_re
 /* Change the rules, and tick at once if they differ. The samples stay, so the age of the history is still known. */
 void auto_compact_set(struct auto_compact *k, uint64_t keep_s, uint64_t keep_revisions);
 void auto_compact_free(struct auto_compact *k);
-/*
- * The revision to propose a compaction of, or 0. Call it at any time, and at next_us at the latest.
- *
- * revision, compact_revision  the store's
- */
+/* Returns the revision up to which a compaction should be proposed, or 0. Call it at any time, and at next_us at the
+ * latest. `revision` and `compact_revision` are the present ones of the store. */
 int64_t auto_compact_step(struct auto_compact *k, uint64_t now_us, int64_t revision, int64_t compact_revision,
                           bool leads);
 

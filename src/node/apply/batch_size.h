@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * batch_size.h: when a batch goes to kv.db, if the operator has not set kv.flush_interval_ms or kv.flush_changes_max.
+/* batch_size.h: when a batch goes to kv.db, if the operator has not set kv.flush_interval_ms or kv.flush_changes_max.
  *
  * In a large store each changed key is on a page of its own, and the flush actor would write all the time. In a larger
- * batch more keys share a page. So the age follows the time that the last batch took.
- * The number of changes follows the pages that it wrote, because these take memory, and room in the WAL.
- * If the clients turn to scattered keys, the misses of the key cache end the batch early (kv_limits.batch_misses_max).
- */
+ * batch more keys share a page. So the age follows the time that the last batch took. The number of changes follows the
+ * pages that it wrote, because these take memory, and room in the WAL. If the clients begin to write scattered keys,
+ * the misses of the key cache end the batch early (kv_limits.batch_misses_max). */
 #ifndef HOLDFAST_APPLY_BATCH_SIZE_H
 #define HOLDFAST_APPLY_BATCH_SIZE_H
 
@@ -20,14 +18,15 @@
 #define BATCH_CHANGES_MAX UINT64_C(60000)
 #define BATCH_PAGES       BATCH_CHANGES_MIN /* as many as the smallest batch writes if no two keys share a page */
 
-/* took_us: from sealing the last batch until it was on the disk. */
+/* Returns the greatest age of the next batch. took_us is the time from sealing the last batch until it was on the
+ * disk. */
 static inline uint64_t batch_age_us(uint64_t took_us)
 {
     uint64_t age_us = took_us * BATCH_AGE_FACTOR;
     return age_us < BATCH_AGE_MIN_US ? BATCH_AGE_MIN_US : MIN(age_us, BATCH_AGE_MAX_US);
 }
 
-/* changes, pages: of the last batch. */
+/* Returns how many changes the next batch may have, from the changes and the written pages of the last one. */
 static inline uint64_t batch_changes(uint64_t changes, uint64_t pages)
 {
     uint64_t most = pages == 0 ? 0 : changes * BATCH_PAGES / pages;

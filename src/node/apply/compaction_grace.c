@@ -14,7 +14,9 @@ bool compaction_grace_follow_keys(struct compaction_grace *g, const struct kv *k
     }
     g->map_version = kv_served(kv).map_version;
     g->kept = first_revision(kv);
-    g->held = g->held == 0 ? g->kept : g->held;
+    if (g->held == 0) {
+        g->held = g->kept;
+    }
     g->next_us = 0;
     return true;
 }

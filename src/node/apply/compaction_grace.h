@@ -14,7 +14,8 @@
 
 #include "kv.h"
 
-/* Election timeouts, at least. A relay client leaves a silent server after two. */
+/* The history is kept for at least so many election timeouts. That is longer than the two after which a node gives up a
+ * silent node that serves its watchers. */
 #define COMPACTION_GRACE_TIMEOUTS 5
 
 /* Zero-initialised apart from wait_us: the group is no partition. Invariant: held <= kept. */
@@ -23,10 +24,10 @@ struct compaction_grace {
     uint64_t map_version; /* of the keys that `kept` is about */
     int64_t kept;         /* watchers may begin again at this revision; 0: only at the compacted one */
     int64_t held;         /* flush keeps the rows from this revision on; 0: none */
-    int64_t next;         /* `kept` becomes this ... */
-    uint64_t next_us;     /* ... at this time; 0: no compaction waits */
-    int64_t told;         /* to the watch actor, ... */
-    uint64_t told_bytes;  /* ... which has heard it when it has returned so many bytes of changes */
+    int64_t next;         /* the next value of `kept` */
+    uint64_t next_us;     /* when `kept` becomes `next`; 0: no compaction waits */
+    int64_t told;         /* the value of `kept` that was last sent to the watch actor */
+    uint64_t told_bytes;  /* the watch actor knows `told` once it has processed so many more bytes of changes */
 };
 
 /* Call it for a new table and after each entry. True: the group serves other keys now. Their history begins at the compacted
@@ -36,12 +37,8 @@ bool compaction_grace_follow_keys(struct compaction_grace *g, const struct kv *k
 void compaction_grace_tell(struct compaction_grace *g, uint64_t unreturned_bytes);
 /* The watch actor has processed or dropped so many bytes of changes. */
 void compaction_grace_heard(struct compaction_grace *g, uint64_t bytes);
-/*
- * Lets time pass.
- *
- * hurry    a client waits until the rows are gone
- * watched  the watch actor has watchers
- */
+/* Moves `kept` and `held` forward when they are due. `hurry` says that a client waits until the rows are gone, and
+ * `watched` that the watch actor has watchers. */
 void compaction_grace_step(struct compaction_grace *g, const struct kv *kv, uint64_t now_us, bool hurry, bool watched);
 
 #endif

@@ -27,7 +27,9 @@ static void propose_due(struct lease_expiry *k, struct kv *kv, struct actor *raf
         k->progress_us = k->cluster_time_us;
     }
     k->proposed = proposed + count;
-    k->stuck = k->proposed == 0 ? 0 : k->stuck;
+    if (k->proposed == 0) {
+        k->stuck = 0;
+    }
 }
 
 /* After a restart of all nodes, cluster time continues from the greatest stamp that was applied. */
@@ -37,7 +39,7 @@ static void propose_clock(struct lease_expiry *k, const struct kv *kv, struct ac
     if (stamped_us < k->clock_proposed_us) {
         stamped_us = k->clock_proposed_us;
     }
-    bool first = kv_leases_await_stamp(kv); /* of the term; it is repeated until one is applied */
+    bool first = kv_leases_await_stamp(kv); /* The first stamp of a term is proposed again until one is applied. */
     if (kv_lease_count(kv) == 0 || (!first && k->cluster_time_us < stamped_us + LEASE_CLOCK_US)) {
         return;
     }

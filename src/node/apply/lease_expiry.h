@@ -17,7 +17,7 @@
 
 #define LEASE_EXPIRIES_MAX     512 /* proposed and not yet applied */
 #define LEASE_STUCK_MAX        16384
-#define LEASE_PROPOSE_AGAIN_US UINT64_C(5000000) /* if none was applied in this cluster time */
+#define LEASE_PROPOSE_AGAIN_US UINT64_C(5000000) /* expiries are proposed again if none was applied for so long */
 /* How much cluster time may pass without an entry in the log while there are leases. When all nodes restart at once,
  * leases live longer by up to this time. */
 #define LEASE_CLOCK_US UINT64_C(5000000)
@@ -31,7 +31,7 @@ struct lease_expiry {
     uint64_t clock_proposed_us; /* cluster time of the last COMMAND_CLOCK */
     uint64_t progress_us;       /* cluster time when an expiry was last proposed or applied */
     size_t proposed;            /* expiries in progress */
-    size_t stuck;               /* of them: so many may wait for a group without a leader */
+    size_t stuck;               /* so many of those may be waiting for a group that has no leader */
     struct actor *multi;        /* ends the leases of a cluster with partitions; NULL: raft does */
 };
 

@@ -15,11 +15,11 @@
 struct map_report {
     const struct partition_map *listed; /* in the configuration; NULL: none, or this is not group 0 */
     bool splits;                        /* the configuration has kv.split_bytes, so the map need not be as listed */
-    bool told_keys;                     /* raft knows that the store was written before it had a map */
+    bool told_keys;                     /* raft was told that the store has keys but no map */
     uint64_t version;                   /* of the map that was told last */
 };
 
-/* Tells them what is new. Call it at the start and after entries were applied. */
+/* Tells the groups actor and raft what is new. Call it at the start and after entries were applied. */
 void map_report_look(struct map_report *m, const struct kv *kv, const struct node_actors *links);
 
 #endif

@@ -16,7 +16,7 @@ struct refused_writes {
     size_t count, capacity;
 };
 
-/* False: the result is no such refusal. Otherwise it moves. */
+/* Keeps the result if it is a refusal with ERR_PREPARED; then *result moves. Returns false for any other result. */
 bool refused_writes_add(struct refused_writes *t, const struct entry *e, struct result **result);
 /* The group is free, so answer the writes of clients. Of the waiting two-phase commits only the first is answered, because it may
  * prepare the group again, and the others would have to wait again. */

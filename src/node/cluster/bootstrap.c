@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define VOTERS_OF_MANY 5 /* if the configuration does not say it, and not all founders can vote */
+#define VOTERS_OF_MANY 5 /* the voters of a cluster from DNS or from a long list, unless the configuration sets them */
 
 struct bootstrap_decision bootstrap_decide(const struct config *config, const struct peer_hello *own,
                                            const struct heard_peer *peers, size_t peer_count, bool quiet)
@@ -122,8 +122,9 @@ struct bootstrap_decision bootstrap_decide_by_dns(const struct peer_hello *own, 
 
 /* ---- the first configuration ------------------------------------------------------------------------- */
 
-/* listed: its entry in the configuration file, whose peer address counts; NULL: it has none. The cluster begins at the level that
- * all its founders understand, because there is no older version that they could go back to. */
+/* Adds a first member. `listed` is its entry in the configuration file, whose peer address takes precedence, or NULL.
+ * The cluster begins at the level that all its founders understand, because there is no older version that they could
+ * go back to. */
 static void add_founder(struct configuration *c, const struct peer_hello *hello, const struct config_member *listed)
 {
     struct member *m = &c->members[c->count++];
@@ -140,7 +141,8 @@ static int compare_members(const void *left, const void *right)
     return strcmp(((const struct member *)left)->name, ((const struct member *)right)->name);
 }
 
-/* All members of a short list vote. Otherwise the first ones by name do, and so the node that creates the cluster. */
+/* All members of a short list vote. Otherwise the first ones by name do, which include the node that creates the
+ * cluster. */
 static void choose_voters(const struct config *config, struct configuration *c)
 {
     bool all = config->expect == 0 && c->count <= MEMBERS_MAX_0_2;

@@ -44,8 +44,8 @@ static int64_t distance_us(int64_t a_us, int64_t b_us)
     return MAX(a_us - b_us, b_us - a_us);
 }
 
-/* A slow answer does not show that a clock differs. So of each range the offset counts that is nearest to the expected one. Where
- * all clocks agree, the cluster's clock is then exactly this machine's. */
+/* Chooses one offset from the range. A slow answer does not show that a clock differs, so this takes the offset that is
+ * nearest to the expected one. If all clocks agree, the cluster's clock is therefore exactly this machine's. */
 static int64_t estimate_us(const struct cluster_clock *c, struct clock_range range)
 {
     bool own_is_off = c->settled && distance_us(c->own_offset_us, c->offset_us) > CLOCK_TOLERANCE_US;
@@ -56,7 +56,8 @@ static int64_t estimate_us(const struct cluster_clock *c, struct clock_range ran
 /* The known clocks of the members. */
 struct poll {
     size_t count;
-    int64_t offsets_us[MEMBERS_MAX + 1]; /* ascending. This node may be no member yet */
+    /* ascending; one more than MEMBERS_MAX, because this node may be no member yet. */
+    int64_t offsets_us[MEMBERS_MAX + 1];
     bool has_majority, has_all;
     const struct member_clock *settled; /* a member whose result is settled; NULL: none */
 };
@@ -78,7 +79,9 @@ static void take_poll(const struct cluster_clock *c, const struct clock_view *vi
         bool heard = known != NULL || m->id == view->own_id || view->is_old[i];
         if (known != NULL) {
             out->offsets_us[out->count++] = estimate_us(c, known->own);
-            out->settled = known->settled ? known : out->settled;
+            if (known->settled) {
+                out->settled = known;
+            }
         }
         voters += m->voter_incoming;
         heard_voters += m->voter_incoming && heard;
@@ -88,7 +91,7 @@ static void take_poll(const struct cluster_clock *c, const struct clock_view *vi
     qsort(out->offsets_us, out->count, sizeof(out->offsets_us[0]), compare_offsets);
 }
 
-/* Rule 2. */
+/* Returns the offset that decides between two clocks in the middle (rule 2). */
 static int64_t reference_us(const struct cluster_clock *c, const struct clock_view *view, const struct poll *poll)
 {
     if (c->settled) {
@@ -100,6 +103,7 @@ static int64_t reference_us(const struct cluster_clock *c, const struct clock_vi
     return view->marked_ms * 1000 - (int64_t)view->now_us;
 }
 
+/* Applies rules 1, 2 and 4, and decides whether the clock is settled. */
 static void follow_median(struct cluster_clock *c, const struct clock_view *view)
 {
     struct poll poll;

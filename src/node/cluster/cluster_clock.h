@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster_clock.h: the *cluster's clock*, which gives revisions and backups their time of day (docs/decisions/0160). It is not
- * cluster time, which counts only while there is a leader.
+ * cluster_clock.h: the *cluster's clock*, which gives revisions and backups their time of day (docs/decisions/0160). It
+ * is not cluster time, which counts only while there is a leader.
  *
  * Each clock is kept as an *offset*: this node's steady clock plus the offset is the time since 1970. The rules:
  *
  *  1. The cluster's clock is the median of the members' clocks that this node knows.
- *  2. Of two clocks in the middle, the one counts that is nearer to the cluster's clock so far. So if one of two clocks jumps, the
- *     other one counts. A node that has just started takes that of another member for this, or else the time of the newest mark.
+ *  2. If two clocks are in the middle, that one counts which is nearer to the cluster's clock so far. So if one of
+ *     two clocks jumps, the other one counts. A node that has just started compares with another member's result,
+ *     or else with the newest time that the store has for a revision (a *mark*, src/kv/times.h).
  *  3. A node that knows its leader's result takes that, so that all nodes agree.
  *  4. Without a majority of the voters, the clock goes on by the steady clock.
  *
- * After a start, the clock is *settled* once a majority of the voters is known. If two clocks in the middle then differ, it waits up to
- * CLOCK_TIE_US for further members.
+ * After a start, the clock is *settled* once a majority of the voters is known. If two clocks in the middle then
+ * differ, it waits up to CLOCK_TIE_US for further members.
  *
  * Invariants
  *  1. `members` has each id at most once.

@@ -69,7 +69,7 @@ static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, ui
 
 static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *down, uint64_t now_us)
 {
-    duty_groups_down(a, down); /* also if this group knows already */
+    duty_groups_down(a, down); /* the data groups are told even if group 0 knew it already */
     if (raft_peers_down(&a->peers, down)) {
         duty_peers_lost(&a->duties->peers);
         cluster_clock_forget(&a->duties->clocks.clock, down->member_id); /* it may return with another clock */

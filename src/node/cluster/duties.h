@@ -22,13 +22,14 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us);
 enum round_point { ROUND_BEGINS, ROUND_AFTER_PROPOSALS, ROUND_AFTER_MEMBERS, ROUND_BEFORE_CORE, ROUND_BEFORE_SENDING };
 /* status: the present one at ROUND_AFTER_MEMBERS and ROUND_BEFORE_SENDING, else NULL. */
 void duties_at(struct raft_actor *a, enum round_point point, const struct raft_status *status, uint64_t now_us);
-/* In place of raft_status_changed, which it calls. */
+/* Group 0 calls this instead of raft_status_changed. It calls that function, and then tells the rest of the node. */
 void duty_status_changed(struct raft_actor *a, const struct raft_status *status);
 /* Fills the parts of a status that only group 0 has. */
 void duties_add_status(const struct raft_actor *a, struct node_status *status);
 /* The time since 1970 by the cluster's clock (cluster_clock.h). */
 int64_t duties_clock_ms(const struct raft_actor *a);
-/* The next three also work without duties. UINT64_MAX: they wait for no time. */
+/* This and the next two functions may also be called in a data group, which has no duties. UINT64_MAX: the duties have
+ * no deadline. */
 uint64_t duties_deadline_us(const struct raft_actor *a);
 /* The sequencer has answers. They may append entries, for which the core needs another FLUSH. */
 bool duties_need_round(const struct cluster_duties *duties);

@@ -43,14 +43,14 @@
 /* duty_majority.c */
 struct duty_majority {
     uint64_t since_us;              /* since when no leader is known; 0: there is one */
-    uint64_t stuck_since_us;        /* ... although a majority is connected; 0: none is */
+    uint64_t stuck_since_us;        /* since when none is known although a majority is connected; 0: not so */
     bool lost_logged, stuck_logged; /* the line about it was logged */
     uint64_t look_at_us;            /* when the next line is due */
 };
 
 /* duty_rights.c */
 struct duty_rights {
-    uint64_t index;         /* the rights index */
+    uint64_t index;         /* of the last entry that may change users or roles */
     uint64_t applied_index; /* as apply has reported it. The core counts a snapshot as applied earlier */
     uint64_t leader_due_us; /* until then this node expects its first leader; UINT64_MAX: it has stopped waiting */
     bool in_doubt;
@@ -68,19 +68,19 @@ struct duty_removal {
 struct duty_clocks {
     struct cluster_clock clock;
     int64_t told_offset_us;   /* to the client actors */
-    uint64_t next_us, all_us; /* when this node next asks the members whose clocks it lacks, and when all */
+    uint64_t next_us, all_us; /* when this node next asks the members whose clocks it lacks, and when it asks all */
 };
 
 /* duty_times.c */
 struct duty_times {
     int64_t applied_ms;         /* the time of day of applied_mark */
-    int64_t jumped_ms;          /* by so much the cluster's clock has jumped since applied_mark, in sum */
-    int64_t appended_jump_ms;   /* the part of that which was before appended_mark */
+    int64_t jumped_ms;          /* the sum of the jumps of the cluster's clock since applied_mark */
+    int64_t appended_jump_ms;   /* the part of that sum from before appended_mark */
     bool saw_jump;              /* applied_mark may be from before a jump that this node has seen */
-    int64_t applied_mark;       /* the revision of the newest mark that is applied ... */
-    int64_t appended_mark;      /* ... and of the newest one that this node has appended in `term` */
-    uint64_t term, start_index; /* in which this node has led last, and an index of that term */
-    uint64_t next_us;           /* no mark is appended before */
+    int64_t applied_mark;       /* the revision of the newest mark that is applied */
+    int64_t appended_mark;      /* the revision of the newest mark that this node has appended in `term` */
+    uint64_t term, start_index; /* the last term in which this node has led, and the end of its log when that began */
+    uint64_t next_us;           /* no mark is appended before this time */
     bool waits;                 /* a revision has no mark, and next_us has not come */
 };
 
@@ -89,7 +89,7 @@ struct duty_backups {
     struct backup_status status;          /* as applied */
     uint64_t jumped_us;                   /* as in the status, but of the jumps that this node has seen */
     uint64_t heard_us;                    /* the last call of this node's service, or the start of the node */
-    char problem[BACKUP_PROBLEM_MAX + 1]; /* of that call */
+    char problem[BACKUP_PROBLEM_MAX + 1]; /* the problem that the service reported in that call */
 };
 
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): one per node, so fields are ordered by topic */
@@ -136,8 +136,8 @@ struct cluster_duties {
     /* duty_port.c */
     enum client_port port;
     bool joins;                  /* this node has not applied the entry that makes it a member */
-    bool port_confirmed;         /* this node has heard from its cluster since its start, or waited long enough ... */
-    uint64_t port_confirm_by_us; /* ... which is until this time */
+    bool port_confirmed;         /* this node has heard from its cluster since its start, or has waited long enough */
+    uint64_t port_confirm_by_us; /* until when it waits for that */
 
     /* duty_members.c: the node that was last refused as a member, and why, so that each reason is logged once */
     uint64_t refused_id;
@@ -221,9 +221,9 @@ void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us);
 
 /* ---- duty_clocks.c ------------------------------------------------------------------------------------- */
 
-/* RAFT_WALL_CLOCK. */
+/* Handles RAFT_WALL_CLOCK, which brings this machine's clock. */
 void duty_clocks_take_own(struct raft_actor *a, uint64_t offset_us);
-/* RAFT_CLOCK; borrowed. */
+/* Handles RAFT_CLOCK of another member. The message is borrowed. */
 void duty_clocks_received(struct raft_actor *a, const struct raft_message *message);
 /* The members, their connections or the leader may have changed. */
 void duty_clocks_hurry(struct raft_actor *a);
@@ -232,7 +232,7 @@ uint64_t duty_clocks_deadline_us(const struct duty_clocks *clocks);
 
 /* ---- duty_times.c -------------------------------------------------------------------------------------- */
 
-/* RAFT_TIMES; borrowed. */
+/* Handles RAFT_TIMES. The message is borrowed. */
 void duty_times_take(struct raft_actor *a, const struct raft_times *applied);
 /* Finds out whether the settled clock has jumped since the newest applied mark, which another process has made. */
 void duty_times_compare_mark(struct raft_actor *a);
@@ -252,29 +252,29 @@ void duty_status_tell(const struct raft_actor *a);
 void duty_backups_note_jump(struct raft_actor *a);
 /* The status as it is applied; borrowed. */
 void duty_backups_take(struct raft_actor *a, const struct backup_status *status);
-/* RAFT_BACKUP_WORD; borrowed. */
+/* Handles RAFT_BACKUP_WORD. The message is borrowed. */
 void duty_backups_take_word(struct raft_actor *a, const struct raft_backup_word *word);
 void duty_backups_view(const struct raft_actor *a, struct backup_view *out);
 void duty_backups_service(const struct raft_actor *a, struct backup_service *out);
 
 /* ---- duty_calls.c -------------------------------------------------------------------------------------- */
 
-/* RAFT_FORWARDED_CALL; the message moves. */
+/* Handles RAFT_FORWARDED_CALL. The message moves. */
 void duty_calls_send(struct raft_actor *a, struct forwarded_call *m);
-/* RAFT_RELAY; borrowed. */
+/* Handles RAFT_RELAY. The message is borrowed. */
 void duty_calls_received(const struct raft_actor *a, const struct raft_message *message);
 
 /* ---- duty_reports.c ------------------------------------------------------------------------------------ */
 
-/* RAFT_REPORTS; the message moves. */
+/* Handles RAFT_REPORTS. The message moves. */
 void duty_reports_take(struct raft_actor *a, struct group_reports *reports);
-/* It is valid until the next message. */
+/* Returns what this node knows of all groups. The view is valid until the next message. */
 struct groups_view duty_reports_view(const struct raft_actor *a);
 void duty_reports_outlook(const struct raft_actor *a, struct outlook *out);
 /* The disk usage of this node is new. */
 void duty_reports_take_space(struct raft_actor *a);
-/* Whether the data groups keep their majorities if the cluster has only these members. ERR_MEMBER_NEEDED;
- * ERR_CHANGE_PENDING: ask again. */
+/* Whether the data groups keep their majorities if the cluster has only these members. ERR_MEMBER_NEEDED: one would
+ * not. ERR_CHANGE_PENDING: that is not known yet, so ask again. */
 MUST_USE enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view *view,
                                      const struct configuration *cluster);
 
@@ -303,11 +303,11 @@ void duty_balance_look(struct raft_actor *a, uint64_t now_us);
 
 /* ---- duty_removal.c ------------------------------------------------------------------------------------ */
 
-/* On every node, about once a second. */
+/* Notes which members are not connected. Every node calls it about once a second. */
 void duty_removal_observe(struct raft_actor *a, uint64_t now_us);
-/* The others are for the leader. */
+/* Removes a member that has been silent for remove_after_s. Only the leader calls this and the next two functions. */
 void duty_removal_look(struct raft_actor *a, uint64_t now_us);
-/* True: the removal of a member has begun. */
+/* These remove a silent member for a new node that needs its place or its address. True: the removal has begun. */
 bool duty_removal_free_place(struct raft_actor *a, uint64_t now_us);
 bool duty_removal_free_address(struct raft_actor *a, const char *address, uint64_t now_us);
 

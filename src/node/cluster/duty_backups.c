@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * duty_backups.c: what this node shows about backups. That is the report which the cluster keeps (backup_report.h), and the last word
- * of the service beside this node. An idle service tells only its own node whether it could take over.
- */
+/* duty_backups.c: what this node shows about backups. That is the report which the cluster keeps (backup_report.h), and
+ * the last call of the backup service that runs beside this node. Only one service writes the archive. The others are
+ * idle, and each tells only its own node whether it could take over. */
 #include "duties_state.h"
 
 #include <string.h>
@@ -30,7 +29,8 @@ void duty_backups_take(struct raft_actor *a, const struct backup_status *status)
 void duty_backups_take_word(struct raft_actor *a, const struct raft_backup_word *word)
 {
     struct duty_backups *b = &a->duties->backups;
-    if (word->is_refusal && a->config.backup.to[0] == '\0') { /* then the caller was some other client */
+    if (word->is_refusal && a->config.backup.to[0] == '\0') {
+        /* This node has no backup service, so the refused caller was some other client. */
         return;
     }
     b->heard_us = a->now_us;

@@ -3,7 +3,8 @@
  * map. If the map has changed meanwhile, group 0 refuses that version, and the next look decides again. */
 #include "duties_state.h"
 
-/* A move that takes longer no longer keeps the others from beginning. Its target may lack disk space or open files. */
+/* After so many election timeouts, an unfinished move no longer delays other moves. Its target may lack disk space or
+ * open files. */
 #define MOVE_PATIENCE_TIMEOUTS 600
 
 static void begin_move(struct raft_actor *a, const struct balance_decision *decision, uint64_t now_us)

@@ -64,11 +64,10 @@ static void log_waiting(struct raft_actor *a, const struct bootstrap_decision *d
                   peer);
         break;
     case BOOTSTRAP_TWO_FOUNDERS:
-        log_event(
-            LOG_ERROR, "cannot create the cluster",
-            "reason=\"this node and the peer both have bootstrap = true, or the peer has found backups\" peer=%s next=\"remove it "
-            "from the configuration file of one of them and restart that node\"",
-            peer);
+        log_event(LOG_ERROR, "cannot create the cluster",
+                  "reason=\"this node and the peer both have bootstrap = true, or the peer has found backups\" "
+                  "peer=%s next=\"remove it from the configuration file of one of them and restart that node\"",
+                  peer);
         break;
     case BOOTSTRAP_TWO_CLUSTERS:
         log_event(LOG_ERROR, "cannot join",
@@ -174,7 +173,9 @@ void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
         bool waits = decision.action == BOOTSTRAP_WAIT;
         announce_answer(a,
                         waits && quiet && answer->names_own && answer->count >= a->config.expect ? answer->digest : 0);
-        decision = waits ? bootstrap_decide_by_dns(&a->own, a->peers.heard, a->peers.count, answer) : decision;
+        if (waits) {
+            decision = bootstrap_decide_by_dns(&a->own, a->peers.heard, a->peers.count, answer);
+        }
     }
     switch (decision.action) {
     case BOOTSTRAP_FOUND:

@@ -21,7 +21,7 @@ static void deliver(const struct raft_actor *a, struct forwarded_call *m)
     ACTOR_SEND(a->to.clients[at], m);
 }
 
-/* NULL: the member takes calls. */
+/* Returns why a call cannot be sent to the member; NULL: it can. */
 static const char *obstacle_of(const struct raft_actor *a, uint64_t member)
 {
     const struct peer_hello *hello = raft_peers_hello(&a->peers, member);

@@ -11,8 +11,9 @@
 #include "duties_state.h"
 
 #define EXCHANGE_EVERY_US UINT64_C(10000000)
-#define EXCHANGE_AGAIN_US UINT64_C(1000000) /* with a member whose answer is missing, or took longer than this */
-#define TOLD_ERROR_US     500               /* the client actors hear of no smaller change */
+/* The exchange is repeated sooner if an answer is missing or took longer than this. */
+#define EXCHANGE_AGAIN_US UINT64_C(1000000)
+#define TOLD_ERROR_US     500 /* a smaller change of the clock is not sent to the client actors */
 
 /* The chunk of a message: four times u64. */
 struct clock_message {
@@ -139,7 +140,8 @@ void duty_clocks_hurry(struct raft_actor *a)
     a->duties->clocks.next_us = a->now_us;
 }
 
-/* An answer may come after its sender's connection has ended, or from a node that has no slot here. */
+/* Forgets the clocks of nodes that are not connected. An answer may come after its sender's connection has ended, or
+ * from a node that has no slot here. */
 static void forget_absent(struct raft_actor *a)
 {
     struct cluster_clock *c = &a->duties->clocks.clock;
@@ -179,7 +181,9 @@ void duty_clocks_flush(struct raft_actor *a, uint64_t now_us)
     for (size_t i = 0; i < members->count; i++) {
         looks_again = ask_member(a, members->members[i].id, asks_all) || looks_again;
     }
-    d->all_us = asks_all ? now_us + EXCHANGE_EVERY_US : d->all_us;
+    if (asks_all) {
+        d->all_us = now_us + EXCHANGE_EVERY_US;
+    }
     d->next_us = looks_again ? MIN(now_us + EXCHANGE_AGAIN_US, d->all_us) : d->all_us;
 }
 

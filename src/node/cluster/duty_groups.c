@@ -27,7 +27,7 @@ void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
 {
     (void)group_links_add(&a->duties->groups, actors);
     duty_peers_group(&a->duties->peers, actors);
-    a->checks.judges = true; /* for the alarms */
+    a->checks.judges = true; /* so that duty_alarms_look runs again */
     if (actors->raft == NULL) {
         return;
     }

@@ -16,9 +16,9 @@ void duty_identity_log(const struct raft_actor *a, const struct configuration *m
         return;
     }
     if (!configuration_was_removed(members, a->own.member_id) && !a->seen.removed) {
-        log_event(
-            LOG_NOTICE, "not a member yet",
-            "reason=\"this node is new, or was removed while it was silent\" next=\"the leader admits it, or logs why not\"");
+        log_event(LOG_NOTICE, "not a member yet",
+                  "reason=\"this node is new, or was removed while it was silent\" "
+                  "next=\"the leader admits it, or logs why not\"");
         return;
     }
     log_event(LOG_ERROR, "not a member",
@@ -58,7 +58,9 @@ void duty_identity_hide_uncommitted(const struct raft_actor *a, struct configura
 {
     const struct configuration *settled = raft_settled_configuration(a->core);
     for (struct member *m = c->members; m < c->members + c->count; m++) {
-        m->joined_as = configuration_find(settled, m->id) >= 0 ? m->joined_as : 0;
+        if (configuration_find(settled, m->id) < 0) {
+            m->joined_as = 0;
+        }
     }
 }
 

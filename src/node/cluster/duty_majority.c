@@ -12,7 +12,7 @@
 #include <string.h>
 
 #define LOST_ELECTION_TIMEOUTS  2  /* without a leader for this long: an ordinary election would be over */
-#define STUCK_ELECTION_TIMEOUTS 20 /* ... and so would several split votes */
+#define STUCK_ELECTION_TIMEOUTS 20 /* after so many, several split votes would be over too */
 #define MISSING_TEXT_MAX        (MEMBERS_MAX * (MEMBER_NAME_MAX + 2) + 1)
 
 /* Whether the member is connected. It compares names, because a node that lost its files has another id. */
@@ -41,7 +41,8 @@ static bool is_itself(void *context, uint64_t id)
 static bool is_stuck(struct raft_actor *a, const struct configuration *c)
 {
     bool member = configuration_find(c, a->own.member_id) >= 0;
-    bool has_own_advice = condition_lacks_table(a->checks.own.condition); /* raft_repair.c */
+    /* raft_repair.c logs what to do about a damaged table. */
+    bool has_own_advice = condition_lacks_table(a->checks.own.condition);
     return !has_own_advice && configuration_has_quorum(c, is_there_by_id, a) &&
            (member || !configuration_has_quorum(c, is_itself, a));
 }
@@ -76,7 +77,8 @@ static void log_stuck(struct raft_actor *a)
     log_event(
         LOG_ERROR, "no leader can be elected",
         "reason=\"a majority is connected, but too many voters lost files and may not vote\" next=\"start the nodes "
-        "whose files are complete; if they are no majority, stop all nodes and run 'holdfastctl recover --plan -f CONFIG' on "
+        "whose files are complete; if they are no majority, stop all nodes and run "
+        "'holdfastctl recover --plan -f CONFIG' on "
         "each, then 'holdfastctl recover --force -f CONFIG' on the one whose log ends last\"");
 }
 
@@ -93,10 +95,12 @@ void duty_majority_flush(struct raft_actor *a, const struct raft_status *status,
         *m = (struct duty_majority){.look_at_us = UINT64_MAX};
         return;
     }
-    m->since_us = m->since_us == 0 ? now_us : m->since_us;
+    if (m->since_us == 0) {
+        m->since_us = now_us;
+    }
     uint64_t lost_at_us = m->since_us + LOST_ELECTION_TIMEOUTS * timeout_us;
     bool stuck = is_stuck(a, c);
-    if (!stuck) { /* also if the others close each connection because they refuse this node */
+    if (!stuck) { /* This is also the case if the others close each connection because they refuse this node. */
         m->stuck_since_us = 0;
     } else if (m->stuck_since_us == 0) {
         m->stuck_since_us = now_us;
@@ -108,5 +112,9 @@ void duty_majority_flush(struct raft_actor *a, const struct raft_status *status,
     if (!m->stuck_logged && now_us >= stuck_at_us) {
         log_stuck(a);
     }
-    m->look_at_us = now_us < lost_at_us ? lost_at_us : now_us < stuck_at_us ? stuck_at_us : UINT64_MAX;
+    if (now_us < lost_at_us) {
+        m->look_at_us = lost_at_us;
+    } else if (now_us < stuck_at_us) {
+        m->look_at_us = stuck_at_us;
+    }
 }

@@ -103,7 +103,30 @@ enum err duty_members_propose(struct raft_actor *a, const struct configuration *
     return event.change.error;
 }
 
-/* ERR_CHANGE_PENDING: not possible yet. */
+/* Computes the members that the request leads to, and gives them to the core. *index is the entry of the change. */
+static enum err begin_change(struct raft_actor *a, const struct raft_status *status, const struct pilot_view *view,
+                             const struct member_request *request, struct configuration *target, uint64_t *index,
+                             uint64_t now_us)
+{
+    enum err error = member_change(view, request, target);
+    if (error != OK) {
+        return error;
+    }
+    if (target->count < view->configuration->count) {
+        error = duty_reports_allow(a, view, target);
+        if (error != OK) {
+            return error;
+        }
+    }
+    struct raft_event event = {.type = RAFT_EVENT_CHANGE_CONFIGURATION, .now_us = now_us};
+    event.change.target = target;
+    event.change.expected_index = status->configuration_index;
+    raft_actor_step(a, &event);
+    *index = event.change.index;
+    return event.change.error;
+}
+
+/* Begins the change that the request asks for. ERR_CHANGE_PENDING: that is not possible yet. */
 static enum err carry_out(struct raft_actor *a, const struct raft_status *status, const struct member_request *request,
                           uint64_t *index, uint64_t now_us)
 {
@@ -127,18 +150,7 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     struct pilot_view *view = mem_alloc(sizeof(*view));
     struct configuration *target = mem_alloc(sizeof(*target));
     raft_pilot_view(a, now_us, view);
-    enum err error = member_change(view, request, target);
-    if (error == OK && target->count < view->configuration->count) {
-        error = duty_reports_allow(a, view, target);
-    }
-    if (error == OK) {
-        struct raft_event event = {.type = RAFT_EVENT_CHANGE_CONFIGURATION, .now_us = now_us};
-        event.change.target = target;
-        event.change.expected_index = status->configuration_index;
-        raft_actor_step(a, &event);
-        error = event.change.error;
-        *index = event.change.index;
-    }
+    enum err error = begin_change(a, status, view, request, target, index, now_us);
     if (is_new && error == OK) {
         log_event(LOG_NOTICE, "node admitted", "peer=%s member_id=%016" PRIx64 " address=%s as=standby", request->name,
                   target->members[target->count - 1].id, request->peer);
@@ -242,7 +254,7 @@ static bool wants_in(const struct raft_actor *a, const struct heard_peer *peer)
            configuration_find(raft_configuration(a->core), hello->member_id) < 0 &&
            configuration_find(raft_settled_configuration(a->core), hello->member_id) < 0 &&
            !configuration_was_removed(raft_configuration(a->core), hello->member_id) &&
-           /* otherwise its connection is about to end */
+           /* a node of an older level is about to lose its connection */
            hello->feature_level >= raft_configuration(a->core)->feature_level;
 }
 
@@ -281,7 +293,8 @@ static bool has_other_address(const struct member *m, const struct peer_hello *h
     return hello->client[0] != '\0' && strcmp(hello->client, m->client) != 0;
 }
 
-/* If a file has the peer address, only an operator changes it in the cluster. */
+/* Whether the member announces another peer address. If its configuration file lists the members, only an operator
+ * changes that address in the cluster. */
 static bool has_moved(const struct member *m, const struct peer_hello *hello)
 {
     return hello->unlisted && hello->peer[0] != '\0' && strcmp(hello->peer, m->peer) != 0;
@@ -308,7 +321,9 @@ static void publish_announced(struct raft_actor *a, const struct raft_status *st
         bool address = hello != NULL && has_other_address(&c->members[i], hello);
         bool zone = hello != NULL && has_other_zone(c, &c->members[i], hello);
         bool peer = hello != NULL && has_moved(&c->members[i], hello);
-        target = target == NULL && (address || zone || peer) ? mem_dup(c, sizeof(*c)) : target;
+        if (target == NULL && (address || zone || peer)) {
+            target = mem_dup(c, sizeof(*c));
+        }
         if (address) {
             memcpy(target->members[i].client, hello->client, sizeof(hello->client));
             moved = &target->members[i];

@@ -122,7 +122,7 @@ uint64_t duty_peers_look(struct duty_peers *p, uint64_t now_us)
 {
     bool changed[PEER_SLOTS_MAX] = {false};
     if (!p->has_seeds || (!p->dirty && now_us < p->lost_at_us)) {
-        return p->lost_at_us; /* called after each batch of messages */
+        return p->lost_at_us; /* this is called after each batch of messages, so it must be cheap */
     }
     p->dirty = false;
     bool blank = p->own.cluster_id == 0 || p->peers->configuration.count == 0;
@@ -165,7 +165,8 @@ void duty_peers_identity(struct duty_peers *p, const struct peer_hello *own, con
     }
     bool any = false;
     if (!p->discovery_wanted && configuration_find(configuration, own->member_id) >= 0) {
-        /* Otherwise this node would call machines that are gone for ever. */
+        /* This node has joined, so it forgets the addresses from DNS. Otherwise it would keep calling machines that are
+         * gone. */
         peer_slots_seeds(&p->slots, &no_seeds, changed);
     }
     peer_slots_update(&p->slots, configuration, changed);
@@ -274,9 +275,9 @@ void duty_peers_stranger(struct duty_peers *p, struct peer_socket *m)
         MSG_FREE(m);
         return;
     }
-    /* This node must know of the caller before the caller accepts it: a member of a cluster may refuse this node, which
-     * must then not create another cluster. But a hello of the same start that a peer actor has reported may be newer, and
-     * that actor reports only changes. */
+    /* Note the caller's hello now, before the handshake is complete. A member of a cluster may refuse this node, which
+     * must then not create another cluster. But keep a hello of the same start that a peer actor has reported: it may
+     * be newer, and that actor would not report it again. */
     struct heard_peer *known = raft_peers_at(p->peers, at);
     if (!known->heard || known->hello.boot_id != m->hello.boot_id || known->hello.cluster_id == 0) {
         *known = (struct heard_peer){.heard = true, .hello = m->hello};

@@ -34,6 +34,10 @@ bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uin
     a->duties->joins =
         !is_member(a) || (a->duties->joins && a->duties->rights.applied_index < status->configuration_index);
     bool waits = a->duties->joins || a->duties->map_waits || condition_lacks_table(a->checks.own.condition);
-    a->duties->port = status->removed ? PORT_CLOSED : !waits && a->duties->port_confirmed ? PORT_SERVES : PORT_PROBES;
+    if (status->removed) {
+        a->duties->port = PORT_CLOSED;
+    } else {
+        a->duties->port = !waits && a->duties->port_confirmed ? PORT_SERVES : PORT_PROBES;
+    }
     return a->duties->port != before;
 }

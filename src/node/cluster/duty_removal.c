@@ -41,7 +41,7 @@ void duty_removal_observe(struct raft_actor *a, uint64_t now_us)
     a->duties->removal = next;
 }
 
-/* 0 until this leader has had the time to hear the member. */
+/* Returns for how long the member has been silent. That is 0 until this leader has had the time to hear it. */
 static uint64_t silence_of(const struct raft_actor *a, const struct pilot_view *view, uint64_t id, uint64_t now_us)
 {
     uint64_t silent_us = pilot_seen(view, id)->silent_us;

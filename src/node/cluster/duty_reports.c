@@ -20,8 +20,8 @@ void duty_reports_take(struct raft_actor *a, struct group_reports *reports)
     bool new_groups = a->duties->reports == NULL || a->duties->reports->count != reports->count;
     MSG_FREE(a->duties->reports);
     a->duties->reports = reports;
-    if (new_groups &&
-        a->duties->space.free_bytes != 0) { /* a split may begin to copy before the next look at the disk */
+    /* Report this node's room at once, because a split may begin to copy before the disk is measured again. */
+    if (new_groups && a->duties->space.free_bytes != 0) {
         duty_reports_take_space(a);
     }
 }

@@ -28,7 +28,9 @@ static bool changes_rights(const struct entry *e)
 static void note_entries(struct duty_rights *r, const struct entries *entries)
 {
     for (size_t i = 0; entries != NULL && i < entries->count; i++) {
-        r->index = changes_rights(&entries->items[i]) ? entries->items[i].index : r->index;
+        if (changes_rights(&entries->items[i])) {
+            r->index = entries->items[i].index;
+        }
     }
 }
 
@@ -42,8 +44,9 @@ void duty_rights_init(struct raft_actor *a, uint64_t now_us)
                                              .leader_due_us = now_us + LEADER_DUE_TIMEOUTS * UINT64_C(1000) *
                                                                            a->config.raft.election_timeout_ms};
     note_entries(&a->duties->rights, tail);
-    a->duties->rights.index =
-        read_index < a->boot->core.last_log_index ? a->boot->core.last_log_index : a->duties->rights.index;
+    if (read_index < a->boot->core.last_log_index) { /* an entry that was not read may change rights */
+        a->duties->rights.index = a->boot->core.last_log_index;
+    }
 }
 
 bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)

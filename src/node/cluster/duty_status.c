@@ -41,6 +41,14 @@ void duty_status_tell(const struct raft_actor *a)
     tell_state_to(a, a->to.listener, LISTENER_STATE);
 }
 
+static const char *full_disk_text(const struct raft_status *status)
+{
+    if (status->low_space) {
+        return "this node";
+    }
+    return status->cluster_low_space ? "another voter" : "none";
+}
+
 static void log_disk(const struct raft_status *before, const struct raft_status *status)
 {
     if (status->disk_hangs && !before->disk_hangs) {
@@ -56,10 +64,7 @@ static void log_disk(const struct raft_status *before, const struct raft_status 
         log_event(status->cluster_low_space ? LOG_WARNING : LOG_NOTICE,
                   status->cluster_low_space ? "writes that need space are refused"
                                             : "writes that need space are accepted again",
-                  "disk_nearly_full=\"%s\"",
-                  status->low_space           ? "this node"
-                  : status->cluster_low_space ? "another voter"
-                                              : "none");
+                  "disk_nearly_full=\"%s\"", full_disk_text(status));
     }
 }
 

@@ -21,7 +21,9 @@ void duty_times_note_jump(struct raft_actor *a, int64_t jump_ms)
     a->duties->times.saw_jump = true;
 }
 
-/* A mark with an earlier time is usually one that this node applies late. After a jump it may also be one by the clock before. */
+/* Sets jumped_ms from the difference between the cluster's clock and the newest applied mark. A mark with an earlier
+ * time is usually one that this node applies late, which is no jump. But if this node has seen a jump, the mark may
+ * have been made before it. */
 void duty_times_compare_mark(struct raft_actor *a)
 {
     struct duty_times *t = &a->duties->times;
@@ -62,7 +64,10 @@ static uint16_t jump_flag(const struct duty_times *t)
 static int64_t present_revision(const struct raft_actor *a)
 {
     const struct sequencer *s = &a->duties->sequencer;
-    return !a->revisions.on ? a->revisions.applied_revision : s->counts ? s->revision : 0;
+    if (!a->revisions.on) {
+        return a->revisions.applied_revision;
+    }
+    return s->counts ? s->revision : 0;
 }
 
 /* Whether this node may append marks. A new leader first applies those that its log has already. */
@@ -83,7 +88,8 @@ void duty_times_flush(struct raft_actor *a, uint64_t now_us)
 {
     struct duty_times *t = &a->duties->times;
     int64_t revision = present_revision(a);
-    /* a->seen is from the round before, so it serves only to save work. A mark of an earlier term may be lost. */
+    /* a->seen is from the actor's previous round, so it only avoids needless work; may_mark checks the present status.
+     * A mark that was appended in an earlier term may be lost. */
     int64_t marked = t->term == a->seen.current_term ? MAX(t->applied_mark, t->appended_mark) : t->applied_mark;
     bool wanted = a->seen.role == RAFT_LEADER && a->duties->clocks.clock.settled && revision > marked;
     t->waits = wanted && now_us < t->next_us;

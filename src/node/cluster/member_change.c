@@ -281,10 +281,18 @@ static enum err set_policy(const struct member_request *request, struct configur
     if (request->set_voters && voters != POLICY_VOTERS_AUTO && (voters > POLICY_VOTERS_MAX || voters % 2 == 0)) {
         return ERR_INVALID;
     }
-    c->policy.voters = request->set_voters ? voters : c->policy.voters;
-    c->policy.heal_after_s = request->set_heal_after_s ? request->policy.heal_after_s : c->policy.heal_after_s;
-    c->policy.remove_after_s = request->set_remove_after_s ? request->policy.remove_after_s : c->policy.remove_after_s;
-    c->policy.paused = request->set_paused ? request->policy.paused : c->policy.paused;
+    if (request->set_voters) {
+        c->policy.voters = voters;
+    }
+    if (request->set_heal_after_s) {
+        c->policy.heal_after_s = request->policy.heal_after_s;
+    }
+    if (request->set_remove_after_s) {
+        c->policy.remove_after_s = request->policy.remove_after_s;
+    }
+    if (request->set_paused) {
+        c->policy.paused = request->policy.paused;
+    }
     return OK;
 }
 

@@ -32,11 +32,12 @@ struct peer_slot {
     bool seed;                      /* by `join`; only a reload frees the slot, and its name may be unknown */
     bool found;                     /* by DNS; the slot is freed when DNS no longer names it */
     bool stranger;                  /* called this node; the slot is freed when another node needs it */
-    bool resting;                   /* a seed without a name that is not called now ... */
-    bool twin;                      /* ... because it led to a node that has a slot of its own */
+    bool resting;                   /* a seed without a name that is not called now */
+    bool twin;                      /* the seed rests because it led to a node that has a slot of its own */
     char name[MEMBER_NAME_MAX + 1]; /* "": any node that answers at the address */
     char address[MEMBER_ADDRESS_MAX + 1];
-    char second[MEMBER_ADDRESS_MAX + 1]; /* a second address, tried in turn with the first; "": none */
+    /* Attempts alternate between `address` and this one. "": there is no second address. */
+    char second[MEMBER_ADDRESS_MAX + 1];
 };
 
 struct peer_slots {

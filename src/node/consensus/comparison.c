@@ -86,7 +86,7 @@ static bool has_majority(const struct poll *poll, uint64_t answer)
     return votes >= poll->majority;
 }
 
-/* Counts the members with the first answer, and those with another one. True: these have a majority. */
+/* Counts the members with the first answer, and those with another one. True: another answer has a majority. */
 static bool count_answers(const struct poll *poll, uint32_t *equal, uint32_t *other)
 {
     bool outvoted = false;
@@ -109,7 +109,9 @@ static void judge_digests(struct poll *poll, struct judgement *v)
             poll->answers[i] = digests_at(&poll->reports[i]->digests, index);
         }
         v->wrong = count_answers(poll, &equal, &other) || v->wrong;
-        v->differs_index = other > 0 ? index : v->differs_index;
+        if (other > 0) {
+            v->differs_index = index;
+        }
         if (equal > 0 && has_majority(poll, poll->answers[0])) {
             v->confirmed_index = MAX(index, v->confirmed_index);
         }

@@ -43,8 +43,9 @@ MUST_USE enum err check_report_decode(struct view in, uint64_t member, struct ch
 
 struct judgement {
     bool wrong;
-    bool by_hash;                        /* ... by the round, and not by a digest */
-    bool disputed;                       /* it differs from a member, and no majority is on its side since */
+    bool by_hash; /* the hashes of the round show that it is wrong, and no digest does */
+    /* It differs from a member, and no majority has agreed with it at a later index. */
+    bool disputed;
     uint64_t differs_index;              /* the first known index with another digest; 0: none */
     uint64_t confirmed_index;            /* the last index at which a majority has the same digest; 0: none */
     bool hashes_confirmed;               /* a majority has the same keys in the round */

@@ -152,7 +152,7 @@ static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, ui
 {
     *raft_peers_at(&a->peers, up->peer_index) = (struct heard_peer){.heard = true, .hello = up->hello};
     a->placement.eager_until_us = now_us + raft_members_look_us(a);
-    a->members.look_at_us = 0; /* now */
+    a->members.look_at_us = 0; /* look at the members in this round */
     raft_actor_peer_up(a, up->hello.member_id, now_us);
 }
 
@@ -325,12 +325,14 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_IDENTITY:
         raft_placement_follow(a, (const struct peer_identity *)m);
         break;
-    case RAFT_ENDS: /* otherwise a later replica's barrier could have a committed write proposed again */
+    /* Clients are told now that the outcomes are unknown. Otherwise the barrier of a later replica could make them
+     * propose a committed write again. */
+    case RAFT_ENDS:
         tell_unknown(a);
         refuse_waiting(a, ERR_LEADER_CHANGED);
         a->ends = true;
         raft_reads_flush(a, now_us);
-        raft_reads_begin_again(a, now_us); /* refuses them, so that their clients turn to the relay */
+        raft_reads_begin_again(a, now_us); /* this refuses them, so that their clients use the relay */
         break;
     case RAFT_PLACEMENT:
         raft_placement_take(a, (const struct raft_placement *)m);

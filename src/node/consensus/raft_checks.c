@@ -6,9 +6,11 @@
 
 #include <stdio.h>
 
-#define QUIET_TICKS_MAX   10
-#define DISPUTE_TICKS     5  /* time for the reports that may settle a difference */
-#define SCANS_FOR_A_ROUND 24 /* intervals of scans after a round that a majority has confirmed. Otherwise it is one */
+#define QUIET_TICKS_MAX 10
+#define DISPUTE_TICKS   5 /* time for the reports that may settle a difference */
+/* The next round of hashes begins after so many intervals of scans if a majority has confirmed the last round, and
+ * otherwise after one interval. */
+#define SCANS_FOR_A_ROUND 24
 
 static uint64_t tick_us(const struct raft_actor *a)
 {
@@ -18,8 +20,8 @@ static uint64_t tick_us(const struct raft_actor *a)
 static uint64_t round_after_us(const struct raft_actor *a, uint64_t intervals)
 {
     uint64_t interval_us = a->config.store.scan_interval_s * 1000000;
-    uint64_t spread_us =
-        interval_us / 1000 * (a->to.group * UINT64_C(618) % 1000); /* so that the groups do not hash together */
+    /* The groups get different delays, so that they do not all hash at the same time. */
+    uint64_t spread_us = interval_us / 1000 * (a->to.group * UINT64_C(618) % 1000);
     return a->config.store.scan_bytes_per_second != 0 ? a->now_us + intervals * interval_us + spread_us : UINT64_MAX;
 }
 
@@ -108,7 +110,8 @@ static void send_report(struct raft_actor *a, uint64_t member)
     raft_peers_send(&a->peers, &m);
 }
 
-/* all: false: only to the members that ask for a copy, so that they hear when it has failed. */
+/* Sends this replica's report to the members. Unless `all` is set, it goes only to those that ask for a copy, so that
+ * they hear when the copy has failed. */
 static void send_reports(struct raft_actor *a, bool all)
 {
     for (const struct heard_peer *p = a->peers.heard; p < a->peers.heard + a->peers.count; p++) {
@@ -165,7 +168,9 @@ void raft_checks_received(struct raft_actor *a, const struct raft_message *m)
     struct raft_event event = {.type = RAFT_EVENT_PEER_TABLE, .now_us = a->now_us};
     event.peer_table.member = m->from;
     event.peer_table.lacks = condition_lacks_table(report.condition);
-    c->differs_index = event.peer_table.lacks ? 0 : c->differs_index;
+    if (event.peer_table.lacks) {
+        c->differs_index = 0;
+    }
     raft_actor_step(a, &event);
     raft_repair_serve(a, kept, &c->copies_begun[kept - c->others]);
     if (hash_round_is_later(report.round, c->own.round)) {
@@ -193,7 +198,9 @@ void raft_checks_scanned(struct raft_actor *a, const struct raft_scanned *m)
     }
     state->scan_is_asked = state->scan_is_asked && !m->fast;
     state->scan_failed = m->error != OK;
-    state->scanned_us = m->error == OK ? a->now_us : state->scanned_us;
+    if (m->error == OK) {
+        state->scanned_us = a->now_us;
+    }
 }
 
 static void begin_round(struct raft_actor *a)
@@ -287,13 +294,19 @@ static bool hears_all(const struct raft_actor *a)
     return all;
 }
 
-/* A member that got a copy of a wrong table would help to outvote the right one. But if a member is down, the group may need the
- * receiver for its majority. */
+/* Notes whether this replica differs from a member while no majority decides, and logs it if that lasts.
+ *
+ * Meanwhile this replica sends no snapshots, because a member with a copy of a wrong table would help to outvote the
+ * right one. The exception is that a member is down: then the group may need the receiver for its majority. */
 static void note_dispute(struct raft_actor *a, bool disputed, uint64_t now_us)
 {
     struct raft_checks *c = &a->checks;
     a->snapshots.withholds = disputed && hears_all(a);
-    c->disputed_since_us = !disputed ? 0 : c->disputed_since_us != 0 ? c->disputed_since_us : now_us;
+    if (!disputed) {
+        c->disputed_since_us = 0;
+    } else if (c->disputed_since_us == 0) {
+        c->disputed_since_us = now_us;
+    }
     bool lasts = disputed && now_us - c->disputed_since_us >= DISPUTE_TICKS * tick_us(a);
     if (lasts && c->own.condition == CONDITION_SOUND) {
         log_event(LOG_ERROR, "members differ",
@@ -327,10 +340,14 @@ static void judge(struct raft_actor *a, uint64_t now_us)
         c->confirmed_index = v.confirmed_index;
         c->state.compared_us = v.confirmed_index != 0 ? now_us : 0;
     }
-    /* The next reports may share no index after the difference. */
-    c->differs_index =
-        v.differs_index > v.confirmed_index && c->differs_index == 0 ? v.differs_index : c->differs_index;
-    c->differs_index = c->differs_index > v.confirmed_index ? c->differs_index : 0;
+    /* Remember the difference until a later index is confirmed, because the next reports may have no index in common
+     * that shows it. */
+    if (c->differs_index == 0) {
+        c->differs_index = v.differs_index;
+    }
+    if (c->differs_index <= v.confirmed_index) {
+        c->differs_index = 0;
+    }
     note_dispute(a, v.disputed || c->differs_index != 0, now_us);
 }
 
@@ -344,7 +361,9 @@ static void tick(struct raft_actor *a, uint64_t now_us)
     }
     bool all = c->changed || c->own.condition != CONDITION_SOUND || ++c->quiet_ticks >= QUIET_TICKS_MAX;
     send_reports(a, all);
-    c->quiet_ticks = all ? 0 : c->quiet_ticks;
+    if (all) {
+        c->quiet_ticks = 0;
+    }
     c->changed = false;
     c->tick_at_us = now_us + tick_us(a);
     if (a->to.first_raft != NULL && (c->own.condition != CONDITION_SOUND || c->condition_told != CONDITION_SOUND)) {

@@ -22,26 +22,27 @@ struct raft_checks {
     struct replica_check state;
     int64_t revision; /* applied, as of own.digests */
 
-    struct check_report *others; /* the last one of each member. Its copy_ended is as that member has said it */
-    uint64_t *copies_begun;      /* by the places in `others`: the member's request that this node has taken up last */
+    struct check_report *others; /* the last report of each member; copy_ended is as that member has sent it */
+    /* For each of `others`: the number of its last request for a copy that this node has begun. */
+    uint64_t *copies_begun;
     size_t count;
 
     uint64_t tick_at_us;
     uint32_t quiet_ticks; /* since the last reports were sent */
-    bool changed;         /* since then */
+    bool changed;         /* `own` has changed since then */
     bool judges;          /* a report has come, or `own` has changed, since the last verdict */
     uint64_t confirmed_index;
     uint64_t differs_index; /* a member has another digest there, and no majority has confirmed a later one; 0: none */
-    uint64_t disputed_since_us; /* 0: it is not */
+    uint64_t disputed_since_us; /* since when the replica is disputed; 0: it is not */
 
-    struct hash_round hashing; /* the snapshot actor works on it; number 0: on none */
-    uint64_t confirmed_round;  /* the number of the last one in which a majority had the same keys */
+    struct hash_round hashing; /* the round that the snapshot actor is hashing; number 0: none */
+    uint64_t confirmed_round;  /* the number of the last round in which a majority had the same keys */
     uint64_t round_at_us;      /* when this replica begins a round, if it leads */
 
     struct {
         uint64_t since_us;
-        uint64_t allowed_at_us; /* by the limit of repairs, or after failures */
-        unsigned failures;      /* of copies, since the start */
+        uint64_t allowed_at_us; /* no copy is requested earlier, because of store.repairs_per_day or of failures */
+        unsigned failures;      /* how many copies have failed since the start */
         uint64_t source;        /* the member that is asked; 0: none */
         uint64_t last_source;
         uint64_t number;     /* of that request */
@@ -67,7 +68,7 @@ void raft_checks_free(struct raft_checks *c);
 void raft_checks_plan_round(struct raft_actor *a);
 /* Call it before the core's FLUSH. */
 void raft_checks_flush(struct raft_actor *a, uint64_t now_us);
-/* UINT64_MAX: the next round is early enough. */
+/* When raft_checks_flush must be called. UINT64_MAX: the actor's next round is early enough. */
 uint64_t raft_checks_deadline_us(const struct raft_actor *a);
 /* Sends the reports in this round. */
 void raft_checks_hurry(struct raft_checks *c);

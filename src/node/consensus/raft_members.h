@@ -40,8 +40,8 @@ struct raft_pilot {
         uint64_t id, alive_since_us; /* 0: silent */
     } seen[MEMBERS_MAX];
     size_t seen_count;
-    enum pilot_action action;      /* the autopilot's last decision ... */
-    char reason[PILOT_REASON_MAX]; /* ... and its reason */
+    enum pilot_action action;      /* the autopilot's last decision */
+    char reason[PILOT_REASON_MAX]; /* the reason for that decision */
     char last_change[PILOT_REASON_MAX];
     uint64_t last_change_us;
 };

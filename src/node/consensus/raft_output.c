@@ -41,7 +41,9 @@ static void send_clock(struct raft_actor *a, const struct raft_status *status, u
     bool changed = leads != a->clock.leads || (leads && status->current_term != a->clock.term);
     uint64_t every_us = a->lease_count > 0 ? a->config.raft.heartbeat_ms * UINT64_C(1000) : APPLY_CLOCK_IDLE_US;
     uint64_t patience_us = now_us < a->clock.alert_until_us ? a->config.raft.heartbeat_ms * UINT64_C(1000) : 0;
-    every_us = patience_us != 0 ? patience_us / 4 : every_us;
+    if (patience_us != 0) {
+        every_us = patience_us / 4;
+    }
     bool due = leads && now_us >= a->clock.told_us + every_us && status->cluster_time_us > a->clock.cluster_time_us;
     if (!changed && !due) {
         return;
@@ -90,8 +92,9 @@ static void arm(struct raft_actor *a, const struct raft_status *status, uint64_t
     if (at_us < a->armed_at_us) {
         a->timer_generation++;
         a->armed_at_us = at_us;
-        /* A leader has no election timeout, and would wake the timer's thread twice for each heartbeat. Data groups wake
-         * in one round of their thread. */
+        /* A leader uses the actor's own deadline. It has no election timeout, and through the timer it would wake the
+         * timer's thread twice for each heartbeat. Data groups do so too, so that their thread wakes them all at
+         * once. */
         bool own = status->role == RAFT_LEADER || a->peers.batcher != NULL;
         actor_set_deadline(actor_self(), own ? at_us : UINT64_MAX);
         if (!own) {

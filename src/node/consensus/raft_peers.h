@@ -35,7 +35,7 @@ bool raft_peers_any(const struct raft_peers *p);
 const struct peer_hello *raft_peers_hello(const struct raft_peers *p, uint64_t member_id);
 /* Takes what the message owns. Without a connection the message is dropped, because the protocol repeats itself. */
 void raft_peers_send(struct raft_peers *p, struct raft_message *message);
-/* The same, to this group of the other node. */
+/* Like raft_peers_send, but the receiver is this group of the other node. */
 void raft_peers_send_to(struct raft_peers *p, uint32_t group, struct raft_message *message);
 
 #endif

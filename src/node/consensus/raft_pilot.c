@@ -85,7 +85,9 @@ static void remember_seen(struct raft_actor *a, const struct pilot_view *view, u
         const struct pilot_member *m = &view->members[i];
         uint64_t since_us = alive_since(&a->pilot, m->id);
         next[i].id = m->id;
-        next[i].alive_since_us = !m->alive ? 0 : since_us != 0 ? since_us : now_us;
+        if (m->alive) {
+            next[i].alive_since_us = since_us != 0 ? since_us : now_us;
+        }
     }
     memcpy(a->pilot.seen, next, view->member_count * sizeof(next[0]));
     a->pilot.seen_count = view->member_count;

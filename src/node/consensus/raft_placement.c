@@ -11,18 +11,19 @@ void raft_placement_take(struct raft_actor *a, const struct raft_placement *m)
 {
     a->placement.partition = m->partition;
     a->placement.known = true;
-    a->members.look_at_us = 0; /* now */
+    a->members.look_at_us = 0; /* look at the members in this round */
 }
 
 void raft_placement_follow(struct raft_actor *a, const struct peer_identity *m)
 {
     a->peers.configuration = m->configuration;
-    a->members.look_at_us = 0; /* now */
+    a->members.look_at_us = 0; /* look at the members in this round */
 }
 
 /* ---- reports ------------------------------------------------------------------------------------------- */
 
-/* Another leader would make the copy for a new replica again. Spreading the leaders can wait for it. */
+/* Whether a learner is still catching up. The group then keeps its leader, because another leader would have to begin
+ * the learner's copy again. */
 static bool fills_replica(const struct pilot_view *view)
 {
     bool fills = false;

@@ -228,7 +228,9 @@ void raft_proposals_forward(struct raft_actor *a, struct raft_message *message, 
             continue;
         }
         enum err use = leads ? may_use(a, command_feature_level(e->data), now_us) : OK;
-        newer_refusal = use != OK ? use : newer_refusal;
+        if (use != OK) {
+            newer_refusal = use;
+        }
         raft_proposals_add(use == OK ? fresh : newer, e);
     }
     if (newer->count > 0) {

@@ -89,7 +89,7 @@ void raft_reads_take(struct raft_actor *a, struct read_request *request, uint64_
     if (request->behind) {
         struct raft_status status;
         raft_status(a->core, &status);
-        if (status.leader == 0) { /* a leader may be missing for long */
+        if (status.leader == 0) { /* Do not wait: a leader may be missing for long. */
             refuse(a, request, ERR_NO_LEADER);
             return;
         }

@@ -127,7 +127,8 @@ static bool reply_to(struct raft_actor *a, const struct raft_message *m, struct 
                                    .read_index = status.commit_index};
     if (!m->renews) {
         reply->cluster_time_us = noted_us(r, (int64_t)reader_u64(&ids));
-    } else if (status.feature_level >= FEATURE_LEVEL_0_3) { /* below it, the next leader would give no grace */
+    } else if (status.feature_level >= FEATURE_LEVEL_0_3) {
+        /* Below this level, the next leader would not extend the leases whose renewals this one has lost. */
         reply->cluster_time_us = note(r, ids, a->now_us);
     }
     return true;
@@ -141,7 +142,8 @@ struct lease_question {
     uint64_t renewed_us, commit_index;
 };
 
-/* A check of rights asks only for the keys of a lease. */
+/* Whether the query needs the leader's renewals. A QUERY_LEASE_TTL with a body does not: it is a check of rights, which
+ * asks only for the keys of the lease. */
 static bool needs_leader(const struct raft_actor *a, const struct query *q)
 {
     return q != NULL && (q->kind == QUERY_LEASE_RENEW || (q->kind == QUERY_LEASE_TTL && q->body.size == 0)) &&
@@ -179,7 +181,8 @@ void raft_renewals_received(struct raft_actor *a, const struct raft_message *m)
     }
 }
 
-/* The question leaves before that for the read's index, on the same connection. So its reply comes first unless it is lost. */
+/* The question about the leases is sent before the question for the read's index, on the same connection. So its reply
+ * comes first unless it is lost. */
 void raft_renewals_ask(struct raft_actor *a, const struct read_request *request)
 {
     const struct query *query = request->query;

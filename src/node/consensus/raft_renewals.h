@@ -22,7 +22,7 @@
 #include "node/message.h"
 
 #define RENEWALS_WAIT_US UINT64_C(200000)
-#define RENEWALS_HURRY   ((size_t)8192)  /* so many are appended at once */
+#define RENEWALS_HURRY   ((size_t)8192)  /* when so many wait, they are appended without further delay */
 #define RENEWALS_MAX     ((size_t)65536) /* noted and not committed; further keepalives wait for the log */
 
 struct renewal {
@@ -39,8 +39,8 @@ struct raft_renewals {
     uint64_t term;
     struct renewal *items; /* a queue, in the order of their arrival */
     size_t first, count, capacity;
-    size_t waiting;    /* the last so many are not appended yet ... */
-    uint64_t due_us;   /* ... and wait until this time */
+    size_t waiting;    /* so many items at the end are not appended yet */
+    uint64_t due_us;   /* when those are appended at the latest */
     uint64_t stamp_us; /* the greatest stamp of the term */
 };
 

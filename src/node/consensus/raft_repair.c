@@ -15,9 +15,9 @@
 #include "raft_state.h"
 
 #define STUCK_TIMEOUTS 5 /* election timeouts without a source */
-#define QUICK_TRIES    3 /* after so many failed copies the replica pauses, each time twice as long ... */
+#define QUICK_TRIES    3 /* after so many failed copies the replica pauses, each time twice as long */
 #ifndef HOLDFAST_SMALL_BOUNDS
-#define PAUSE_DOUBLINGS_MAX 10 /* ... up to 1024 election timeouts */
+#define PAUSE_DOUBLINGS_MAX 10 /* so the longest pause is 1024 election timeouts */
 #else                          /* the simulator */
 #define PAUSE_DOUBLINGS_MAX 3
 #endif
@@ -34,8 +34,8 @@ static void log_stuck(const struct raft_actor *a, uint64_t now_us)
         next = "check the disk and the memory; then raise that limit, and restart the node";
     } else if (now_us < c->repair.allowed_at_us && c->repair.failures > 0) {
         reason = "copies from other members have failed";
-        next =
-            "see the lines before this one, and make room for a second kv.db on the disk; the node tries again by itself";
+        next = "see the lines before this one, and make room for a second kv.db on the disk; "
+               "the node tries again by itself";
     } else if (now_us < c->repair.allowed_at_us) {
         reason = "store.repairs_per_day is reached";
         next =
@@ -52,7 +52,7 @@ void raft_repair_start(struct raft_actor *a, const struct kv_damage *damage, uin
     struct raft_checks *c = &a->checks;
     c->repair.since_us = c->repair.hopeful_us = now_us;
     c->repair.allowed_at_us = damage->wait_s == UINT64_MAX ? UINT64_MAX : now_us + damage->wait_s * 1000000;
-    c->repair.number = a->own.boot_id >> 1; /* other than before the start */
+    c->repair.number = a->own.boot_id >> 1; /* differs from the numbers that were used before this start */
     log_event(LOG_WARNING, "replica waits for a copy", "group=%" PRIu32 " damage=\"%s\"", a->to.group, damage->reason);
     raft_checks_set_condition(a, CONDITION_REPAIRING);
 }
@@ -65,13 +65,19 @@ static bool can_supply(const struct raft_actor *a, const struct check_report *r,
            !comparison_judge(r, c->others, c->count, raft_configuration(a->core)).disputed;
 }
 
-/* The leader first, because it may be sending a snapshot anyway. After a failure, the member after the last one. 0: none can. */
+/* Chooses the member to ask for a copy. The leader comes first, because it may be sending a snapshot anyway. After a
+ * failure, the search begins after the member that was asked last. 0: no member can supply a copy. */
 static uint64_t choose_source(const struct raft_actor *a, const struct raft_status *status)
 {
     const struct raft_checks *c = &a->checks;
     const struct check_report *last = raft_checks_report_of(c, c->repair.last_source);
     const struct check_report *leader = raft_checks_report_of(c, status->leader);
-    size_t first = last != NULL ? (size_t)(last - c->others) + 1 : leader != NULL ? (size_t)(leader - c->others) : 0;
+    size_t first = 0;
+    if (last != NULL) {
+        first = (size_t)(last - c->others) + 1;
+    } else if (leader != NULL) {
+        first = (size_t)(leader - c->others);
+    }
     for (size_t i = 0; i < c->count; i++) {
         const struct check_report *r = &c->others[(first + i) % c->count];
         if (can_supply(a, r, status)) {
@@ -107,7 +113,9 @@ void raft_repair_look(struct raft_actor *a, uint64_t now_us)
             raft_checks_hurry(c);
         }
     }
-    c->repair.hopeful_us = c->repair.source != 0 ? now_us : c->repair.hopeful_us;
+    if (c->repair.source != 0) {
+        c->repair.hopeful_us = now_us;
+    }
     bool stuck = !allowed || now_us - c->repair.hopeful_us >= STUCK_TIMEOUTS * timeout_us;
     if (stuck != (c->own.condition == CONDITION_STUCK)) {
         if (stuck) {
@@ -129,7 +137,7 @@ bool raft_repair_takes_from(const struct raft_actor *a, uint64_t member)
 void raft_repair_installed(struct raft_actor *a)
 {
     struct raft_checks *c = &a->checks;
-    c->own.hashed = false; /* these were of another table */
+    c->own.hashed = false; /* the hash and the difference were those of the replaced table */
     c->differs_index = 0;
     if (!condition_lacks_table(c->own.condition)) {
         return;

@@ -33,7 +33,7 @@
 #define BLOCKED_HEARTBEATS_MAX 5 /* the longest wait of a blocked write; each FINISH is awaited for one heartbeat */
 #define HELD_READS_MAX         (MEMBERS_MAX * READ_POINTS_MAX)
 
-static void turn_on(struct raft_actor *a, uint64_t now_us)
+static void switch_on(struct raft_actor *a, uint64_t now_us)
 {
     struct raft_event event = {.type = RAFT_EVENT_PARTITIONED, .now_us = now_us};
     a->revisions.on = true;
@@ -44,7 +44,7 @@ void raft_revisions_init(struct raft_actor *a)
 {
     struct raft_revisions *r = &a->revisions;
     if (r->on) {
-        turn_on(a, a->now_us);
+        switch_on(a, a->now_us);
     }
     read_points_init(&r->points, random_next(&a->random_state));
 }
@@ -369,7 +369,8 @@ static void tell_batcher(const struct raft_actor *a, enum batcher_kind kind)
     actor_send_base(a->to.batcher, &m);
 }
 
-/* A leader that cannot ask wants no turn. So one that the sequencer ignores delays the other groups only once. */
+/* Tells the batcher when this leader wants a turn, and when the writes of its turn are durable. A leader whose last
+ * question is unanswered wants no turn. So a leader that the sequencer ignores delays the other groups only once. */
 static void follow_turn(struct raft_actor *a, const struct raft_status *status)
 {
     const struct revision_client *client = &a->revisions.client;
@@ -400,7 +401,8 @@ static void ask_sequencer(struct raft_actor *a, const struct raft_status *status
     if ((may_ask && revision_client_ask(&r->client, &question)) ||
         (due && revision_client_repeat(&r->client, &question))) {
         r->asked_us = now_us;
-        /* Group 0 needs no round for its writes. But without one it would append before the others, with a sync of its own. */
+        /* In a shared turn the question also waits for a round of ReadIndex. The writes of group 0 do not need that
+         * round. But without it, group 0 would append before the other groups, and need a sync of its own. */
         question.reads = question.reads || r->turn.shared;
         send_question(a, &question);
     }
@@ -486,7 +488,7 @@ void raft_revisions_flush(struct raft_actor *a, uint64_t now_us)
 {
     struct raft_status status;
     if (a->revisions.wanted && !a->revisions.on) {
-        turn_on(a, now_us);
+        switch_on(a, now_us);
         raft_reads_begin_again(a, now_us);
     }
     if (!a->revisions.on) {

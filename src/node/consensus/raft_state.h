@@ -106,11 +106,13 @@ struct raft_actor {
     struct {
         struct partition partition; /* without bounds */
         bool known;
-        bool left;               /* the group goes on without this replica */
-        bool prepared;           /* for a distributed transaction, which ... */
-        uint32_t decider;        /* ... this group decides */
-        uint64_t size_bytes;     /* used in kv.db */
-        uint64_t eager_until_us; /* reports go with each heartbeat: a node that has connected needs one to relay */
+        bool left;           /* the group goes on without this replica */
+        bool prepared;       /* the group is prepared for a two-phase commit */
+        uint32_t decider;    /* the group that decides that commit */
+        uint64_t size_bytes; /* used in kv.db */
+        /* Until then a report goes with each heartbeat, because a node that has just connected needs one to relay
+         * calls. */
+        uint64_t eager_until_us;
     } placement;
     struct {
         uint64_t since_us, index; /* where the present measurement began */
@@ -207,7 +209,7 @@ void raft_members_stop(struct raft_actor *a);
 /* ---- raft_pilot.c -------------------------------------------------------------------------------------- */
 
 void raft_pilot_view(const struct raft_actor *a, uint64_t now_us, struct pilot_view *out);
-/* The same, and note since when each member has been heard without a break. */
+/* Like raft_pilot_view, and also notes since when each member has been heard without a break. */
 void raft_pilot_observe(struct raft_actor *a, uint64_t now_us, struct pilot_view *out);
 /* Note whether this node leads and when the members changed. */
 void raft_pilot_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
@@ -242,7 +244,8 @@ void raft_proposals_refused(struct raft_actor *a, const struct raft_message *mes
 /* Append the block to this leader's log, stamped with cluster time. ERR_OVERLOAD, ERR_NOT_LEADER, ERR_NO_LEADER,
  * ERR_LEADER_CHANGED: nothing was appended. */
 enum err raft_proposals_append(struct raft_actor *a, struct entries *block, uint64_t now_us);
-/* Append a command of this node, which no client waits for. ... or the errors of raft_features_raise */
+/* Appends a command of this node, which no client waits for. The errors are those of raft_proposals_append and
+ * raft_features_raise. */
 enum err raft_proposals_append_own(struct raft_actor *a, const struct command *command, uint64_t now_us);
 /* Copy a command to the end of a block that is not in the log yet. */
 void raft_proposals_add(struct entries *block, const struct entry *e);
@@ -259,7 +262,8 @@ void raft_reads_take(struct raft_actor *a, struct read_request *request, uint64_
 /* Call it before the core's flush, with the same time. Answers reads of bounded staleness for which known_index is
  * fresh enough, and adds the others to the batch. */
 void raft_reads_flush(struct raft_actor *a, uint64_t now_us);
-/* revision: to read at, for a sequenced batch; 0: the core answers */
+/* Answers the reads of one batch. For a sequenced batch, `revision` is the one to read at. It is 0 if the answer comes
+ * from the core. */
 void raft_reads_answer(struct raft_actor *a, const struct raft_read_answer *answer, int64_t revision);
 /* Drop reads whose deadline has passed; their clients have been told. Their batches stay, maybe empty, until the core
  * answers. */

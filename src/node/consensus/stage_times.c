@@ -64,7 +64,8 @@ struct stage_durations stage_times_longest(const struct stage_times *times, uint
     struct stage_durations out = {0};
     for (uint64_t n = times->end - MIN(times->end, STAGE_MARKS_MAX); n < times->end; n++) {
         const struct stage_mark *mark = &times->marks[n % STAGE_MARKS_MAX];
-        bool was_truncated = n < times->applied && mark->applied_us == 0; /* and has overwritten this older mark */
+        /* A mark that was truncated later has overwritten this older one. */
+        bool was_truncated = n < times->applied && mark->applied_us == 0;
         if (mark->appended_us < since_us || was_truncated) {
             continue;
         }

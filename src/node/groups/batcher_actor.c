@@ -12,8 +12,8 @@
 
 #include <string.h>
 
-#define BATCH_BYTES_FULL \
-    (SNAPSHOT_CHUNK_BYTES_MAX / 2) /* a batch of this size is sent at once; any item fits into the other half */
+/* A batch of this size is sent at once. Any item fits into the other half of a message. */
+#define BATCH_BYTES_FULL (SNAPSHOT_CHUNK_BYTES_MAX / 2)
 /* Leaders move only when the group reports have not changed for so many election timeouts. Then all nodes decide the same. */
 #define SPREAD_QUIET_TIMEOUTS 2
 /* A group has no leader when so many ticks have passed without a report. A tick comes once in an election timeout, but not more
@@ -38,9 +38,9 @@ struct destination {
 /* The values of a report that change too often to be sent to other actors. */
 struct pulse {
     uint32_t silent_ticks; /* since the group's last report */
-    uint32_t decider;      /* in that report, like the next two */
+    uint32_t decider;      /* this and the next two values are from that report */
     uint64_t size_bytes, writes_per_second;
-    uint32_t load_ticks; /* in the average */
+    uint32_t load_ticks; /* how many ticks the average covers */
     double average_writes;
 };
 
@@ -48,7 +48,7 @@ struct batcher {
     const struct node_actors *links;
     uint64_t member_id, timeout_us;
     struct destination destinations[PEER_SLOTS_MAX]; /* by the place of their peer actors */
-    size_t destination_count;                        /* those after it were never used */
+    size_t destination_count;                        /* the destinations from here on were never used */
     struct buffer body;                              /* of the item that is being made */
     struct client_groups *groups;                    /* NULL: there is no map yet */
     struct group_report *reports;                    /* one for each group of the map */
@@ -525,5 +525,6 @@ struct actor *batcher_actor_create(const struct config *config, uint64_t member_
     a->turn_us = TURN_PACES * UINT64_C(1000) * config->raft.pace_ms;
     a->timeout_us = (uint64_t)config->raft.election_timeout_ms * 1000;
     struct actor_thread *thread = actors->threads[GROUP_RAFT];
+    /* The name "courier" is a label in /metrics, so it must not change. */
     return thread != NULL ? actor_create_on(thread, &ops, a, "courier") : actor_create(&ops, a, "courier");
 }

@@ -26,7 +26,7 @@
 #include "config.h"
 #include "node/node_actors.h"
 
-/* `actors` has its threads already. */
+/* `actors` must have its threads already. */
 struct actor *batcher_actor_create(const struct config *config, uint64_t member_id, const struct node_actors *actors);
 
 #endif

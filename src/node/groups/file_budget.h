@@ -19,7 +19,8 @@ struct file_budget {
     uint64_t taken; /* from `connections` */
 };
 
-/* Makes room for so many replicas. False: there is none now. Credits that were free stay taken, so a later call needs fewer. */
+/* Makes room for so many replicas. False: there is not enough room now. The credits that were free stay taken even
+ * then, so a later call needs fewer. */
 bool file_budget_grow(struct file_budget *b, size_t replicas);
 /* Gives the clients back what so many replicas do not need. */
 void file_budget_shrink(struct file_budget *b, size_t replicas);

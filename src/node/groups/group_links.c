@@ -59,7 +59,8 @@ struct actor *group_actor_create(const struct node_actors *actors, enum group_ro
         (void)snprintf(numbered, sizeof(numbered), "%s-%" PRIu32, name, actors->group);
         name = numbered;
     }
-    /* All groups depend on group 0, so it shares only the thread that never waits for a disk. */
+    /* All groups depend on group 0, so a slow data group must not delay it. It therefore shares only the raft actors'
+     * thread, which never waits for a disk. */
     struct actor_thread *thread = actors->group != GROUP_DEFAULT || role == GROUP_RAFT ? actors->threads[role] : NULL;
     return thread == NULL ? actor_create(ops, self, name) : actor_create_on(thread, ops, self, name);
 }

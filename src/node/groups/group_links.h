@@ -19,7 +19,8 @@ struct group_actors group_actors_of(const struct node_actors *actors);
 void group_links_init(struct group_links *links, const struct node_actors *actors);
 /* Leaves an empty table. */
 void group_links_free(struct group_links *links);
-/* Add a group, or replace its actors. Without actors: remove it, and the last group takes its place. Returns the place. */
+/* Adds a group, or replaces its actors. If actors->raft is NULL, it removes the group instead, and the last group takes
+ * its place. Returns the place. */
 size_t group_links_add(struct group_links *links, const struct group_actors *actors);
 /* SIZE_MAX: this node does not run the group, or the shared actor has not heard of it yet. */
 size_t group_links_find(const struct group_links *links, uint32_t group);

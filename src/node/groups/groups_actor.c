@@ -40,11 +40,13 @@
  * moved, also those of nodes with an older map. */
 #define LINGER_TIMEOUTS 5
 
-/* Each CLIENT_GROUPS copies the map. So a node that opens many replicas sends it only when this fraction of them is new. */
+/* Each CLIENT_GROUPS copies the map. So a node that opens many replicas sends one only when more than one in so many
+ * replicas is new. */
 #define UNTOLD_SHARE 16
 
 _Static_assert(TWO_PHASE_GROUPS_MAX >= GROUPS_MAX, "a change can touch all groups");
 
+/* What this actor keeps about a replica beside its entry in `running`. */
 struct replica {
     struct node_actors *actors; /* NULL for group 0 */
     uint64_t ends_at_us;        /* UINT64_MAX: it is needed */
@@ -74,7 +76,7 @@ struct groups_actor {
     struct file_budget files;
     bool files_lack; /* the last attempt to open a replica found no descriptors */
     struct limits limits;
-    size_t logged_count; /* of replicas, in the last sum of the limits */
+    size_t logged_count; /* the number of replicas when the sum of the limits was logged last */
     size_t untold_count; /* replicas of which batcher and relay have not heard */
 };
 
@@ -128,7 +130,7 @@ static void tell_replicas(struct groups_actor *a)
 /* Tells the shared actors that the replica has begun or ended. */
 static void tell_all(struct groups_actor *a, const struct group_actors *group)
 {
-    tell(a->links->raft, RAFT_GROUP, group); /* which tells the peer actors */
+    tell(a->links->raft, RAFT_GROUP, group); /* that actor tells the peer actors */
     tell(a->links->space, SPACE_GROUP, group);
     if (group->raft == NULL || ++a->untold_count > a->running->count / UNTOLD_SHARE) {
         tell_replicas(a);
@@ -157,6 +159,7 @@ static void ask_log(struct groups_actor *a, uint32_t kind, uint32_t group)
 
 /* ---- ending a replica -------------------------------------------------------------------------------- */
 
+/* Ends the replica at this place: step 1 of the second list at the head of this file. */
 static void retire(struct groups_actor *a, size_t at)
 {
     const struct group_actors group = a->running->items[at], none = {.group = group.group};
@@ -248,6 +251,7 @@ static enum err begin_table(struct groups_actor *a, const struct partition *p)
     return error;
 }
 
+/* Takes the descriptors for one more replica. False: the process has none left, which is logged once. */
 static bool has_files(struct groups_actor *a)
 {
     bool lacked = a->files_lack;
@@ -281,6 +285,7 @@ static void open_table(struct groups_actor *a, const struct partition *p, const 
     ACTOR_SEND(a->links->log, open);
 }
 
+/* The log actor has said what raft.db knows of the group. Opens its table, removes its files, or leaves it alone. */
 static void take_found(struct groups_actor *a, const struct group_find *m, uint64_t now_us)
 {
     const struct partition *p = partition_map_running(&a->map, m->group);
@@ -468,11 +473,10 @@ static void settle_limits(struct groups_actor *a)
     a->logged_count = a->running->count;
     limits_log_sum(&a->limits, a->logged_count);
     if (a->files.taken > 0) {
-        log_event(
-            LOG_NOTICE, "fewer clients can connect than client.connections_max",
-            "connections=%" PRIu64
-            " reason=\"the groups need open files\" next=\"raise LimitNOFILE= or ulimit -n, if more clients will come\"",
-            a->files.connections_max - a->files.taken);
+        log_event(LOG_NOTICE, "fewer clients can connect than client.connections_max",
+                  "connections=%" PRIu64 " reason=\"the groups need open files\" "
+                  "next=\"raise LimitNOFILE= or ulimit -n, if more clients will come\"",
+                  a->files.connections_max - a->files.taken);
     }
 }
 

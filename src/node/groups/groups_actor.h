@@ -28,7 +28,7 @@ struct groups_actor_settings {
     const struct config *config; /* borrowed for the call */
     uint64_t seed;               /* for election timeouts and ids */
     struct peer_hello hello;     /* this node's */
-    /* Group 0's. */
+    /* The actors of group 0. */
     const struct node_actors *actors;
     /*
      * The caller's table of all groups of this node, which it needs to stop them. It begins with group 0. Only the groups
@@ -36,7 +36,7 @@ struct groups_actor_settings {
      * then the groups actor, which owns their struct node_actors.
      */
     struct group_links *running;
-    struct retired *retired; /* in the same way */
+    struct retired *retired; /* the caller owns it too, and destroys it after the groups actor has stopped */
     struct file_budget files;
     struct limits limits;    /* to log their sum; without lines: nothing is logged */
     bool unbounded;          /* for the simulator: a new group serves any key */

@@ -30,7 +30,8 @@ void retired_refuse(const struct node_actors *links, struct msg *m, enum err err
         refuse_snapshot(links, (const struct snapshot_request *)m, error);
         break;
     case RAFT_STATUS:
-    case APPLY_STATUS: /* returns without this group's part */
+    /* The status returns to its client without this group's part. */
+    case APPLY_STATUS:
         m->kind = CLIENT_STATUS;
         answer_send(links, ((const struct node_status *)m)->request_id, m);
         return;

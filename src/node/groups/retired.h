@@ -14,8 +14,8 @@ struct retired {
     size_t count, capacity;
 };
 
-/* Each actor of the group closes its files without writing what it has in memory, and sends GROUPS_RETIRED. links: those of
- * group 0. */
+/* Ends the actors of a replica. Each closes its files without writing what it has in memory, and sends GROUPS_RETIRED.
+ * `links` are the actors of group 0. */
 void retired_add(struct retired *all, const struct group_actors *group, const struct node_actors *links);
 /* Stops and destroys them. Call it when all other actors have stopped, and before those are destroyed. */
 void retired_destroy(struct retired *all);

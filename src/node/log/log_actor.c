@@ -28,12 +28,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LOG_QUIET_US      (20 * UINT64_C(1000))   /* without a commit: a checkpoint delays no client now */
+#define LOG_QUIET_US      (20 * UINT64_C(1000))   /* after so long without a commit, a checkpoint delays no client */
 #define LOG_RETRY_US      (20 * UINT64_C(1000))   /* another process holds the write lock: try again */
 #define LOG_FULL_RETRY_US (100 * UINT64_C(1000))  /* the disk is full: try again */
 #define LOG_MARK_SYNC_US  (1000 * UINT64_C(1000)) /* after a commit: sync raft.mark */
 
-/* For so long after a start that has not helped against damage, more damage ends the process for good. */
+/* If a new start has not helped against damage, further damage within this time ends the process for good. */
 #define LOG_DAMAGE_LOOP_US (60 * UINT64_C(1000000))
 
 #define LOG_TRIM_ROWS_MAX 2000 /* of a group, in one commit */
@@ -78,7 +78,7 @@ struct log_actor {
     uint64_t bytes;
 };
 
-/* Returns only if the file is not known to be damaged. */
+/* Starts the process again, or ends it, if raft.db is known to be damaged. Otherwise it returns. */
 static void leave_if_damaged(struct log_actor *a)
 {
     char detail[DAMAGE_TEXT_MAX + 96];
@@ -176,13 +176,14 @@ static void open_group(struct log_actor *a, struct group_open *m)
 {
     log_db_set_has_others(a->db, true); /* a group that has lost its table waits, and the other groups go on */
     m->error = m->begin ? log_db_begin_group(a->db, m->group, &m->meta) : OK;
-    if (m->error == OK) {
-        m->error = log_db_recover(a->db, m->group, &m->meta, &m->recovered);
+    if (m->error != OK) {
+        return;
     }
-    if (m->error == OK) {
-        m->error =
-            log_db_read_after(a->db, m->group, m->recovered.applied_index, m->recovered.last_log_index, &m->tail);
+    m->error = log_db_recover(a->db, m->group, &m->meta, &m->recovered);
+    if (m->error != OK) {
+        return;
     }
+    m->error = log_db_read_after(a->db, m->group, m->recovered.applied_index, m->recovered.last_log_index, &m->tail);
 }
 
 /* The replica has ended. Its waiting writes are not needed: no node has had an acknowledgement for them. */
@@ -219,26 +220,41 @@ static void find_group(struct log_actor *a, struct group_find *m)
     if (m->base.kind == LOG_DROP_GROUP) {
         forget_group(a, m->group);
         m->error = log_db_drop_group(a->db, m->group);
-        a->give_back_at_us = 0; /* now */
+        a->give_back_at_us = 0; /* return the freed pages at once */
     }
-    if (m->error == OK) {
-        m->error = log_db_knows_group(a->db, m->group, &m->known);
+    if (m->error != OK) {
+        return;
     }
-    if (m->error == OK) {
-        m->error = log_db_was_dropped(a->db, m->group, &m->dropped);
+    m->error = log_db_knows_group(a->db, m->group, &m->known);
+    if (m->error != OK) {
+        return;
     }
-    if (m->error == OK) {
-        m->error = log_db_generation(a->db, m->group, &m->generation);
+    m->error = log_db_was_dropped(a->db, m->group, &m->dropped);
+    if (m->error != OK) {
+        return;
     }
+    m->error = log_db_generation(a->db, m->group, &m->generation);
+}
+
+/* The group whose log the message is about; GROUP_DEFAULT for all other messages. */
+static uint32_t group_of(const struct msg *m)
+{
+    if (m->kind == LOG_PERSIST) {
+        return ((const struct log_persist *)m)->group;
+    }
+    if (m->kind == LOG_READ) {
+        return ((const struct log_read *)m)->group;
+    }
+    if (m->kind == LOG_TRIM) {
+        return ((const struct log_trim *)m)->group;
+    }
+    return GROUP_DEFAULT;
 }
 
 /* The last messages of a raft actor may arrive after its replica was dropped. */
 static bool is_of_ended_replica(const struct log_actor *a, const struct msg *m)
 {
-    uint32_t group = m->kind == LOG_PERSIST ? ((const struct log_persist *)m)->group
-                     : m->kind == LOG_READ  ? ((const struct log_read *)m)->group
-                     : m->kind == LOG_TRIM  ? ((const struct log_trim *)m)->group
-                                            : GROUP_DEFAULT;
+    uint32_t group = group_of(m);
     size_t at = group_links_find(&a->groups, group);
     return group != GROUP_DEFAULT && (at == SIZE_MAX || (m->from != NULL && m->from != a->groups.items[at].raft));
 }
@@ -307,7 +323,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case LOG_SPACE:
         a->scarce = ((const struct raft_space *)m)->usage.low;
         a->tight = ((const struct raft_space *)m)->usage.tight;
-        a->give_back_at_us = a->scarce ? now_us : a->give_back_at_us;
+        if (a->scarce) {
+            a->give_back_at_us = now_us;
+        }
         break;
     case LOG_MEMBER_STARTS: {
         enum err error = log_db_set_member_starts(a->db, &((const struct log_member_starts *)m)->starts);
@@ -328,38 +346,63 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     msg_free_base(&m);
 }
 
+static enum err write_trims(struct log_actor *a, bool trim_more[GROUPS_MAX])
+{
+    for (size_t i = 0; i < a->groups.count; i++) {
+        trim_more[i] = a->trims[i].pending;
+        if (!trim_more[i]) {
+            continue;
+        }
+        enum err error =
+            log_db_trim(a->db, a->groups.items[i].group, a->trims[i].through, LOG_TRIM_ROWS_MAX, &trim_more[i]);
+        if (error != OK) {
+            return error;
+        }
+    }
+    return OK;
+}
+
+static enum err write_persist(struct log_actor *a, const struct log_persist *persist, const char **what)
+{
+    *what = "append";
+    log_db_observe(a->db, persist->group, persist->leader_id, persist->commit_index);
+    enum err error = log_db_persist(a->db, persist->group, &persist->persist);
+    if (error != OK || persist->persist.reset_index == 0) {
+        return error;
+    }
+    *what = "generation";
+    return log_db_set_generation(a->db, persist->group, persist->kv_generation);
+}
+
 /* Write all that waits in one transaction. *what: the step that failed; trim_more[i]: more rows of the i-th group are to
  * be trimmed. */
 static enum err write_waiting(struct log_actor *a, bool trim_more[GROUPS_MAX], const char **what)
 {
     *what = "begin";
     enum err error = log_db_begin(a->db);
-    if (error == OK && a->cluster_id != 0 && a->persist_count > 0) {
+    if (error != OK) {
+        return error;
+    }
+    if (a->cluster_id != 0 && a->persist_count > 0) {
         *what = "cluster id";
         error = log_db_set_cluster_id(a->db, a->cluster_id);
-    }
-    for (size_t i = 0; error == OK && i < a->groups.count; i++) {
-        trim_more[i] = a->trims[i].pending;
-        if (trim_more[i]) {
-            *what = "trim";
-            error = log_db_trim(a->db, a->groups.items[i].group, a->trims[i].through, LOG_TRIM_ROWS_MAX, &trim_more[i]);
+        if (error != OK) {
+            return error;
         }
     }
-    for (size_t i = 0; error == OK && i < a->persist_count; i++) {
-        const struct log_persist *persist = a->persists[i];
-        *what = "append";
-        log_db_observe(a->db, persist->group, persist->leader_id, persist->commit_index);
-        error = log_db_persist(a->db, persist->group, &persist->persist);
-        if (error == OK && persist->persist.reset_index != 0) {
-            *what = "generation";
-            error = log_db_set_generation(a->db, persist->group, persist->kv_generation);
+    *what = "trim";
+    error = write_trims(a, trim_more);
+    if (error != OK) {
+        return error;
+    }
+    for (size_t i = 0; i < a->persist_count; i++) {
+        error = write_persist(a, a->persists[i], what);
+        if (error != OK) {
+            return error;
         }
     }
-    if (error == OK) {
-        *what = "commit";
-        error = log_db_commit(a->db);
-    }
-    return error;
+    *what = "commit";
+    return log_db_commit(a->db);
 }
 
 /* False: another process holds the write lock or the disk is full; try again later. */
@@ -394,7 +437,9 @@ static bool commit_waiting(struct log_actor *a, uint64_t now_us)
     for (size_t i = 0; i < a->groups.count; i++) {
         a->trims[i].pending = trim_more[i];
     }
-    a->cluster_id = a->persist_count > 0 ? 0 : a->cluster_id;
+    if (a->persist_count > 0) {
+        a->cluster_id = 0; /* it was written with them */
+    }
     for (size_t i = 0; i < a->persist_count; i++) {
         const struct entries *entries = a->persists[i]->persist.entries;
         a->bytes += entries != NULL ? entries->bytes : 0;

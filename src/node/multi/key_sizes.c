@@ -25,7 +25,9 @@ bool key_sizes_take(struct key_sizes *s, const struct result *answer)
     }
     s->after = step.after;
     s->bytes = step.through;
-    s->samples = s->samples != NULL ? s->samples : result_create();
+    if (s->samples == NULL) {
+        s->samples = result_create();
+    }
     for (size_t i = 0; i + 1 < answer->kv_count; i++) {
         result_add(s->samples, &answer->kvs[i], true);
     }

@@ -23,10 +23,9 @@ struct query key_sizes_question(const struct key_sizes *s, struct view key, uint
 bool key_sizes_take(struct key_sizes *s, const struct result *answer);
 /* The bytes of the keys [from, to), as in partition.h. */
 uint64_t key_sizes_between(const struct key_sizes *s, struct view from, struct view to);
-/*
- * The bound that halves the bytes, or the beginning of its outermost "directory" that leaves a quarter of the bytes before it.
- * It is borrowed. Empty: no bound leaves an eighth on both sides, because one key has nearly all bytes.
- */
+/* Returns a key at which to split the partition, borrowed. That is the key which halves the bytes. But a prefix of it
+ * that ends in '/' is preferred, the shortest one that leaves a quarter of the bytes before it. The result is empty if
+ * no key leaves an eighth of the bytes on both sides, because one key has nearly all of them. */
 struct view key_sizes_middle(struct key_sizes *s);
 void key_sizes_free(struct key_sizes *s);
 

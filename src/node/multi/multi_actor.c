@@ -87,7 +87,8 @@ enum multi_kind {
 static void take_proposal(struct multi_actor *a, struct raft_propose *request)
 {
     const struct command command = multi_command_of(request);
-    if (command.op != COMMAND_LEASE_EXPIRE && multi_job_refusal(a) != OK) { /* apply limits the expiries */
+    if (command.op != COMMAND_LEASE_EXPIRE && multi_job_refusal(a) != OK) {
+        /* Expiries are never refused, because the apply actor limits their number. */
         answer_error(a->links, request->request_id, multi_job_refusal(a));
         MSG_FREE(request);
     } else if (command.op == COMMAND_LEASE_REVOKE || command.op == COMMAND_LEASE_EXPIRE) {
@@ -237,9 +238,8 @@ static void flush(void *self, uint64_t now_us)
     a->now_us = now_us;
     multi_watch_flush(a);
     const struct deadline *first = deadlines_first(&a->deadlines);
-    if (first != NULL &&
-        first->at_us <
-            a->armed_us) { /* a later deadline leaves the alarm as it is, because an early one costs little */
+    /* A later deadline leaves the alarm as it is, because waking too early costs little. */
+    if (first != NULL && first->at_us < a->armed_us) {
         a->armed_us = first->at_us;
         actor_set_deadline(a->actor, first->at_us);
     }

@@ -84,13 +84,15 @@ static void take_part(struct multi_actor *a, void *job, enum err error)
         multi_job_wait(a, &b->job, MULTI_JOB_PAUSE_US, read_all);
         return;
     }
-    bool first = error == OK && b->job.cursor == NULL;
+    if (error != OK) {
+        fail(a, b, error);
+        return;
+    }
+    bool first = b->job.cursor == NULL;
     if (first) {
         b->job.cursor = read_cursor_create(&all_keys, &all_parts, b->job.result);
     }
-    if (error == OK) {
-        error = read_cursor_take(b->job.cursor, b->job.result);
-    }
+    error = read_cursor_take(b->job.cursor, b->job.result);
     if (error != OK || !first) {
         go_on(a, b, error);
         return;

@@ -35,11 +35,12 @@ struct multi_commit {
     struct coordinator *coordinator;
     LIST_HEAD(commit_steps, commit_step) steps;
     uint64_t recovered_id, recovered_prepare; /* of CLIENT_RECOVER */
-    size_t probes;                            /* among the steps */
+    size_t probes;                            /* how many of the steps are probes */
     uint64_t probed_us;                       /* when the decider has answered its last probe */
-    struct deadline probe_until;              /* of the probe before DECIDE */
+    struct deadline probe_until;              /* when the probe before DECIDE times out */
 
-    /* A transaction; a range delete is one with a single operation. Without a body: the DECIDE of an end of leases. */
+    /* The transaction. A range delete becomes a transaction with one operation. If the commit ends leases, `body` is
+     * NULL and `encoded` holds its DECIDE. */
     struct buffer encoded;
     struct txn_body *body;
     bool is_delete;
@@ -49,7 +50,7 @@ struct multi_commit {
 
 static void commit_continue(struct multi_actor *a, struct multi_commit *c);
 
-/* ---- life ------------------------------------------------------------------------------------------------ */
+/* ---- creating and freeing ---------------------------------------------------------------------------- */
 
 static void step_free(struct commit_step *step)
 {
@@ -172,7 +173,7 @@ static void answer(struct multi_actor *a, struct multi_commit *c)
 
 /* ---- commands ------------------------------------------------------------------------------------------------ */
 
-/* Encodes the command inside AT, which gives it its number. */
+/* Encodes the command inside a COMMAND_AT, into which the group's leader writes a revision as the command's number. */
 static struct bytes command_of(const struct multi_commit *c, struct coordinator_command *from)
 {
     bool checks = from->op == COMMAND_PREPARE && c->request != NULL;
@@ -229,6 +230,7 @@ static struct commit_step *step_create(struct multi_actor *a, struct multi_commi
     return step;
 }
 
+/* Sends a probe to the group (see the head of this file): an entry without effect if `writes`, or else a read. */
 static void probe(struct multi_actor *a, struct multi_commit *c, uint32_t group, bool writes)
 {
     if (group == GROUP_DEFAULT) {
@@ -244,6 +246,7 @@ static void probe(struct multi_actor *a, struct multi_commit *c, uint32_t group,
     step_send(a, step, 0);
 }
 
+/* Proposes the commands that the coordinator wants next, unless probes must be answered first. */
 static void propose_next(struct multi_actor *a, struct multi_commit *c)
 {
     uint64_t heartbeat_us = a->config.raft.heartbeat_ms * UINT64_C(1000);
@@ -261,7 +264,11 @@ static void propose_next(struct multi_actor *a, struct multi_commit *c)
         /* Only the first FINISH gets the results. So recovery waits a moment, in case the first coordinator is alive and needs them. */
         bool yields = c->recovered_id != 0 && command.op == COMMAND_FINISH && coordinator_is_committed(c->coordinator);
         step->kept.command = command_of(c, &command);
-        step_send(a, step, command.again ? KEPT_REQUEST_PAUSE_US : yields ? heartbeat_us : 0);
+        if (command.again) {
+            step_send(a, step, KEPT_REQUEST_PAUSE_US);
+        } else {
+            step_send(a, step, yields ? heartbeat_us : 0);
+        }
     }
 }
 
@@ -404,21 +411,16 @@ static void commit_continue(struct multi_actor *a, struct multi_commit *c)
 void multi_commit_take(struct multi_actor *a, struct raft_propose *request)
 {
     const struct command command = multi_command_of(request);
-    struct multi_commit *c = NULL;
-    enum err error = OK;
     if (a->commit_count >= MULTI_COMMITS_MAX) {
-        error = ERR_OVERLOAD;
-    }
-    if (error == OK) {
-        c = commit_create(a);
-        error = commit_read(c, &command) ? OK : ERR_UNIMPLEMENTED;
-    }
-    if (error != OK) {
-        answer_error(a->links, request->request_id, error);
+        answer_error(a->links, request->request_id, ERR_OVERLOAD);
         MSG_FREE(request);
-        if (c != NULL) {
-            commit_free(a, c);
-        }
+        return;
+    }
+    struct multi_commit *c = commit_create(a);
+    if (!commit_read(c, &command)) {
+        answer_error(a->links, request->request_id, ERR_UNIMPLEMENTED);
+        MSG_FREE(request);
+        commit_free(a, c);
         return;
     }
     c->request = request;

@@ -56,7 +56,7 @@ static void part_leave(struct multi_actor *a, struct multi_part *p)
     p->asked = p->retry = false;
 }
 
-/* The new part gets `through` and `resumes` from `like`. */
+/* Inserts a new part at this place of the feed. It gets `through` and `resumes` from the part `like`. */
 static void part_insert(struct multi_feed *f, size_t at, struct view key, struct view range_end,
                         const struct multi_part *like)
 {
@@ -71,6 +71,7 @@ static void part_insert(struct multi_feed *f, size_t at, struct view key, struct
     f->parts[at] = p;
 }
 
+/* Whether the map gives all keys of the part to the group, and none of them is switching to another group. */
 static bool is_settled(const struct multi_actor *a, const struct multi_part *p, uint32_t group)
 {
     const struct partition_transfer *t = &a->routes.map->transfer;
@@ -139,6 +140,7 @@ static int range_order(const void *left, const void *right)
     return view_compare(a->range_end, b->range_end);
 }
 
+/* Adds the feed to a->shared, so that other watchers of its range can find it. */
 static void share(struct multi_actor *a, struct multi_feed *f)
 {
     void **place = tsearch(f, &a->shared, range_order);
@@ -148,8 +150,8 @@ static void share(struct multi_actor *a, struct multi_feed *f)
     f->same_next = first;
     f->same_previous = first == f ? f : first->same_previous;
     f->same_previous->same_next = f->same_next->same_previous = f;
-    if (first != f &&
-        !f->live) { /* fresh watermarks make both feeds live, so that they can merge before the next event */
+    /* Fresh watermarks make both feeds live, so that they can merge before the next event. */
+    if (first != f && !f->live) {
         feed_want_serial(a, first, first->live ? 0 : a->serial + 1);
         feed_want_serial(a, f, a->serial + 1);
     }
@@ -162,7 +164,9 @@ static void unshare(struct multi_actor *a, struct multi_feed *f)
         return;
     }
     void **place = tfind(f, &a->shared, range_order);
-    *place = *place == f ? f->same_next : *place;
+    if (*place == f) {
+        *place = f->same_next;
+    }
     f->same_previous->same_next = f->same_next;
     f->same_next->same_previous = f->same_previous;
 }
@@ -276,8 +280,8 @@ static void attach(struct multi_actor *a, struct multi_watcher *w, struct multi_
     if (w->through < stream_of(w)->limit) {
         feed_need(a, f, stream_of(w)->limit);
     }
-    if (f->first != NULL || f->waits ||
-        f->part_count > 1) { /* the feed may have paused, because its other watchers have no credit */
+    /* The feed may have paused, because its other watchers have no credit. */
+    if (f->first != NULL || f->waits || f->part_count > 1) {
         feed_set_due(a, f);
     }
 }
@@ -457,7 +461,9 @@ static void take_response(struct multi_actor *a, struct multi_part *p, const str
     case WATCH_RESPONSE_CANCELED:
     case WATCH_RESPONSE_REFUSED:
         if (is_moved(r) || is_past_compaction(p, r)) {
-            p->through = is_moved(r) && r->revision > p->through ? r->revision : p->through;
+            if (is_moved(r)) {
+                p->through = MAX(r->revision, p->through);
+            }
             part_leave(a, p);
             feed_set_due(a, f);
             multi_retry_soon(a); /* the map may have changed already, or the replica lags */

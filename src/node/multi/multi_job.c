@@ -14,7 +14,9 @@ uint32_t multi_group_after(const struct multi_actor *a, uint32_t group)
     uint32_t next = GROUP_DEFAULT;
     for (size_t i = 0; i < a->routes.map->count; i++) {
         uint32_t found = a->routes.map->items[i].group;
-        next = found > group && (next == GROUP_DEFAULT || found < next) ? found : next;
+        if (found > group && (next == GROUP_DEFAULT || found < next)) {
+            next = found;
+        }
     }
     return next;
 }
@@ -52,7 +54,9 @@ static void take_reply(void *self, struct request *request, struct client_reply 
                (verdict == VERDICT_LOST || verdict == VERDICT_NO_LEADER || verdict == VERDICT_REPLICA_LEFT)) {
         kept_request_send_after(&job->kept, KEPT_REQUEST_PAUSE_US);
     } else {
-        job->checked_index = reply->result != NULL ? 0 : job->checked_index;
+        if (reply->result != NULL) {
+            job->checked_index = 0;
+        }
         job->result = reply->result;
         reply->result = NULL;
         kept_request_clear(&job->kept);
@@ -139,7 +143,7 @@ void multi_jobs_wake(struct multi_actor *a)
     }
 }
 
-/* ---- life -------------------------------------------------------------------------------------------- */
+/* ---- creating and freeing ---------------------------------------------------------------------------- */
 
 enum err multi_job_refusal(const struct multi_actor *a)
 {

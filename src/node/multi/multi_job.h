@@ -22,13 +22,11 @@
 #define MULTI_JOB_POLL_US  UINT64_C(5000)  /* after ERR_OVERLOAD: the group is writing or scanning kv.db */
 #define MULTI_JOB_PAUSE_US UINT64_C(50000) /* after a failure, unless another map comes first */
 
-/*
- * Gets the answer to a job's request, never before the function that sent it has returned. It must send another request, wait,
- * or end the job.
+/* Gets the answer to a job's request, never before the function that sent the request has returned. It must send
+ * another request, wait, or end the job. `job` is the struct that begins with struct multi_job.
  *
- * job    the struct that begins with struct multi_job
- * error  of the reply or of its result. ERR_TIMEOUT: the effect is unknown. ERR_MOVED also if the group has ended
- */
+ * `error` is that of the reply or of its result. After ERR_TIMEOUT the effect is unknown. A group that has ended gives
+ * ERR_MOVED. */
 typedef void multi_job_fn(struct multi_actor *a, void *job, enum err error);
 
 struct multi_job {
@@ -36,7 +34,9 @@ struct multi_job {
     struct deadline pause; /* of multi_job_wait */
     multi_job_fn *then;    /* gets the answer, or continues after the pause */
     LIST_ENTRY(multi_job) of_all;
-    uint64_t checked_index;     /* of the client's request; 0 once a group has accepted a command with it */
+    /* The rights with which the client's request was checked, as in struct query. It is 0 once a group has accepted a
+     * command with them. */
+    uint64_t checked_index;
     struct msg *request;        /* of its client; owned, may be NULL */
     struct result *result;      /* the last answer; NULL: it had none. Take it to keep it */
     struct result *held;        /* for the owner; freed with the job */
@@ -51,7 +51,7 @@ void multi_job_end(struct multi_actor *a, struct multi_job *job);
 /* Gives job->result to the client, or the error if there is none, and ends the job. */
 void multi_job_answer(struct multi_actor *a, struct multi_job *job, uint64_t request_id, enum err error);
 
-/* group may be ROUTE_MULTI. Command and query are copied. */
+/* These send a command or a query, which is copied, to the group. The group may be ROUTE_MULTI. */
 void multi_job_propose(struct multi_job *job, uint32_t group, const struct command *command, uint64_t until_us,
                        multi_job_fn *then);
 void multi_job_read(struct multi_job *job, uint32_t group, const struct query *query, uint64_t until_us,
@@ -71,9 +71,9 @@ void multi_job_wait(struct multi_actor *a, struct multi_job *job, uint64_t wait_
 bool multi_leads(const struct multi_actor *a);
 /* The group of the map with the next higher number; GROUP_DEFAULT: there is none. */
 uint32_t multi_group_after(const struct multi_actor *a, uint32_t group);
-/* The command inside AT, encoded. */
+/* Encodes the command inside a COMMAND_AT, so that it gets a revision. */
 struct bytes multi_command(const struct command *command, uint64_t checked_index);
-/* The command of a request, without AT. Views are borrowed. */
+/* Decodes the command of a request, without the COMMAND_AT around it. Its views are borrowed from the request. */
 struct command multi_command_of(const struct raft_propose *request);
 
 /* ---- for multi_actor.c; requests move ------------------------------------------------------------------ */

@@ -28,7 +28,7 @@ struct lease_end {
     const struct raft_propose *request; /* the job owns it; an expiry has no client, and request_id 0 */
     struct two_phase_lease lease;
     bool due_again;         /* apply has sent another expiry since step 1 was proposed */
-    bool wide;              /* at step 1 */
+    bool wide;              /* step 1 is repeated with COMMAND_WIDE */
     struct lease_end *next; /* in its batch */
 };
 
@@ -38,7 +38,7 @@ struct lease_batch {
     struct lease_groups groups;
     struct lease_end *first, **last;
     size_t proposed; /* the first so many are in the commit that is under way */
-    size_t most;     /* in one commit */
+    size_t most;     /* the most leases in one commit */
     bool wide;       /* the first lease ends alone, in several revisions */
 };
 
@@ -222,7 +222,8 @@ static void batch_add(struct multi_actor *a, struct lease_end *e)
         b->most = BATCH_LEASES_MAX;
         b->next = a->lease_batches;
         a->lease_batches = b;
-        multi_job_wait(a, &b->job, 0, batch_propose); /* after the other answers of this round */
+        /* The pause of 0 lets the other answers of this round join the batch first. */
+        multi_job_wait(a, &b->job, 0, batch_propose);
     }
     e->next = NULL;
     *b->last = e;
@@ -246,8 +247,10 @@ static int key_order(const void *a, const void *b)
 
 static void keys_read(struct multi_actor *a, void *job, enum err error);
 
-/* Asks the next group for its keys of the lease. False: no group is left. A serializable query checks the rights for a renewal. A
- * client renews all leases on one stream, so a dead partition must not delay it: a group that does not answer soon is left out. */
+/* Asks the next group for its keys of the lease. False: no group is left.
+ *
+ * A serializable query serves to check the rights for a renewal. A client renews all its leases on one stream, which a
+ * dead partition must not delay. So for such a query, a group that does not answer soon is left out. */
 static bool ask_next_group(struct multi_actor *a, struct lease_keys *k)
 {
     bool hurries = k->request->query->serializable;

@@ -190,7 +190,9 @@ static void move_event(struct multi_part *p, struct chunk *chunk)
     if (h->at == h->events.events.count) {
         part_ack(p, h->cost);
         p->first = h->next;
-        p->last = p->first == NULL ? NULL : p->last;
+        if (p->first == NULL) {
+            p->last = NULL;
+        }
         held_free(h);
     }
 }
@@ -228,7 +230,9 @@ void feed_trim(struct multi_actor *a, struct multi_feed *f)
         events_free(&chunk->events);
         mem_free(chunk);
     }
-    f->last = f->first != NULL ? f->last : NULL;
+    if (f->first == NULL) {
+        f->last = NULL;
+    }
 }
 
 /* Detaches the slowest watchers while the feed keeps too many bytes for them. Watchers of the last chunk stay. */

@@ -150,7 +150,9 @@ void multi_watch_tick(void *self, struct deadline *d)
     LIST_FOREACH (f, &a->feeds, of_all) {
         LIST_FOREACH (w, &f->watchers, of_feed) {
             if (w->base.options.progress_notify && w->quiet) {
-                w->progress_serial = w->progress_serial != 0 ? w->progress_serial : a->serial + 1;
+                if (w->progress_serial == 0) {
+                    w->progress_serial = a->serial + 1;
+                }
                 feed_want_serial(a, f, w->progress_serial);
             }
             w->quiet = true;

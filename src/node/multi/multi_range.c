@@ -23,7 +23,8 @@ struct piece {
 
 struct multi_range {
     struct multi_read read;
-    bool begun;    /* the client has got a part; before that, pieces[at] is asked for its first part */
+    /* The client has got a part. Until then, pieces[at] is the piece that is asked for its first part. */
+    bool begun;
     bool answered; /* the client has its part, and has not asked for more */
     size_t at;
     /* Of all groups so far. */
@@ -68,7 +69,10 @@ static bool sorts_first_pairs(const struct query *q)
 /* The most pairs that the groups may return together; UINT64_MAX: all. */
 static uint64_t pairs_max(const struct query *q)
 {
-    return q->limit <= 0 ? UINT64_MAX : (uint64_t)q->limit + (sorts_first_pairs(q) ? 1 : 0);
+    if (q->limit <= 0) {
+        return UINT64_MAX;
+    }
+    return (uint64_t)q->limit + (sorts_first_pairs(q) ? 1 : 0);
 }
 
 /* All pairs of the answer have been found. The other groups only count theirs. */
@@ -189,7 +193,7 @@ static void read_piece(struct multi_range *r)
     q.at_revision = r->read.unconfirmed ? 0 : r->read.revision;
     q.serializable = true;
     if (enough && query_has_filter(&q) && !r->more) {
-        q.limit = 1; /* are there more? */
+        q.limit = 1; /* this only finds out whether there are more pairs */
         q.keys_only = true;
     } else if (enough) {
         q.count_only = true;
@@ -203,7 +207,7 @@ static void read_piece(struct multi_range *r)
         q.sort_target = SORT_KEY;
     }
     if (r->held_bytes >= parts.bytes_max) {
-        parts.first_pairs_max = 1; /* its turn comes later */
+        parts.first_pairs_max = 1; /* its pairs go into a later part of the answer */
     }
     if (parts.pair_bytes == NULL) {
         parts.pair_bytes = pair_size; /* so that the group tells how many pairs there are */
@@ -255,9 +259,11 @@ static void take_first_part(struct multi_actor *a, struct multi_range *r)
     const struct query *q = r->read.request->query;
     const struct result *result = held_part(r, r->at);
     if (r->read.unconfirmed && result->revision < r->read.revision) {
-        r->read.revision = result->revision; /* the answer has everything up to the least one */
+        /* The answer is complete only up to the least revision of the groups. */
+        r->read.revision = result->revision;
     }
-    if (has_enough(r)) { /* only whether there are more pairs, and how many */
+    if (has_enough(r)) {
+        /* The piece only shows whether there are more pairs, and how many. */
         r->more = r->more || result->kv_count > 0 || (!query_has_filter(q) && result->count > 0);
         r->count += result->count;
         gather_drop(&r->read.gather, r->at);

@@ -57,7 +57,8 @@ void multi_read_refuse(struct multi_actor *a, struct multi_read *r, enum err err
 void multi_read_end(struct multi_actor *a, struct multi_read *r);
 void multi_reads_free(struct multi_actor *a);
 
-/* multi_range.c: RAFT_READ, APPLY_READ and APPLY_READ_ON. multi_txn.c: a QUERY_TXN. There is a map; the message moves. */
+/* These take RAFT_READ, APPLY_READ and APPLY_READ_ON: ranges (multi_range.c) and transactions (multi_txn.c). The actor
+ * must have a map. The message moves. */
 void multi_range_take(struct multi_actor *a, struct read_request *request);
 void multi_range_on(struct multi_actor *a, struct read_request *request);
 void multi_txn_take(struct multi_actor *a, struct read_request *request);

@@ -43,8 +43,8 @@ struct watermark_query {
 /* The responses that a client actor gets next. */
 struct multi_output {
     struct watch_batch *batch; /* NULL: none */
-    uint64_t chunk_number;     /* the chunk that was copied into it last, ... */
-    size_t chunk_ref;          /* ... and the place of its first ref */
+    uint64_t chunk_number;     /* the chunk that was copied into the batch last */
+    size_t chunk_ref;          /* the place of that chunk's first ref in the batch */
 };
 
 struct multi_actor {

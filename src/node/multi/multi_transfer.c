@@ -11,10 +11,11 @@
 
 #include <inttypes.h>
 
-#define TRANSFER_STEP_US       UINT64_C(2000000) /* a step without an answer is repeated */
-#define TRANSFER_PROGRESS_US   UINT64_C(2000000) /* between two reports in the map */
-#define TRANSFER_MARGIN_PART   16                /* of the bytes so far; so much room must stay */
-#define TRANSFER_WARN_TIMEOUTS 4                 /* fewer are usual while a new group elects its first leader */
+#define TRANSFER_STEP_US     UINT64_C(2000000) /* a step without an answer is repeated */
+#define TRANSFER_PROGRESS_US UINT64_C(2000000) /* between two reports in the map */
+#define TRANSFER_MARGIN_PART 16                /* a node must keep the bytes copied so far, divided by this, free */
+/* So many timeouts cause a warning; fewer are usual while a new group elects a leader. */
+#define TRANSFER_WARN_TIMEOUTS 4
 /* The source keeps its rows for this long after the switch, for reads and watchers that have begun there. Slower ones begin again. */
 #define TRANSFER_LINGER_US UINT64_C(1000000)
 
@@ -22,13 +23,15 @@ struct multi_transfer {
     struct multi_job job;
     uint64_t id;
     enum transfer_phase phase;
-    uint64_t since_us;                    /* of the phase, or of the last report */
+    uint64_t since_us;                    /* when the phase began, or the progress was last written into the map */
     uint64_t proposed_version;            /* the map is about to have this version */
-    struct transfer_state source, target; /* id 0: not known. Without views */
-    bool scanned;                         /* the source, where this node reads it */
+    struct transfer_state source, target; /* what the two groups have answered, without the views; id 0: not known */
+    bool scanned;                         /* the replica from which this node reads the source was scanned for damage */
     bool caught_up;                       /* the last rows that were read were the newest in the source's kv.db */
     uint64_t timeouts;                    /* in this phase */
-    struct rooms rooms;                   /* as first heard, plus what the rows copied until then had taken */
+    /* The room of each node as if nothing had been copied: its first report, plus what the rows copied until then had
+     * taken. */
+    struct rooms rooms;
 };
 
 static multi_job_fn work;
@@ -285,7 +288,8 @@ static void work(struct multi_actor *a, void *job, enum err error)
     if (a->routes.map->version < t->proposed_version) {
         multi_job_wait(a, &t->job, MULTI_JOB_PAUSE_US, work);
     } else if (plan->phase == TRANSFER_COPYING && a->state->low_space) {
-        give_up(a, t, "unknown"); /* a voter of 0.2 tells only this */
+        /* A voter of holdfast 0.2 reports that it is short of space, but not how much room it has. */
+        give_up(a, t, "unknown");
     } else if (plan->phase == TRANSFER_CLEANING || plan->phase == TRANSFER_CANCELLING) {
         conclude(a, t, plan);
     } else if (t->target.id == 0) {

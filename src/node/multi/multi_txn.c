@@ -16,7 +16,7 @@ struct multi_txn {
     struct multi_read read;
     struct partition_map map; /* as it was at the beginning */
     struct txn_body *body;
-    size_t compare_count, op_count; /* of the whole tree; they lie behind each other */
+    size_t compare_count, op_count; /* of the whole tree, whose compares and operations each form one array */
     struct buffer path;             /* a byte for each transaction that runs: whether its compares hold */
     bool compares;                  /* the groups are asked for step 2 */
     size_t partitions[];            /* for each part of the gather: its place in the map */
@@ -141,7 +141,8 @@ static void enter(struct walk *w, struct txn_body *body, bool succeeded, const s
     w->branches[w->depth].count = succeeded ? body->success_count : body->failure_count;
     w->branches[w->depth].at = 0;
     w->depth++;
-    if (!succeeded) { /* it has a compare that does not hold */
+    if (!succeeded) {
+        /* The failure branch needs a compare that does not hold. */
         body->compares[0] = *never;
         body->compare_count = 1;
     }
@@ -183,7 +184,7 @@ static void part_encode(const struct multi_txn *t, size_t partition, struct buff
     for (size_t i = 0; i < t->op_count; i++) {
         struct query *range = &copy->success[i].range;
         if (copy->success[i].kind == TXN_RANGE && !cut(t, partition, &range->key, &range->range_end)) {
-            range->key = range->range_end = some_key(p); /* no key */
+            range->key = range->range_end = some_key(p); /* an empty range */
         }
     }
     force_branches(t, copy, p);

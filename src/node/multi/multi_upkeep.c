@@ -22,15 +22,15 @@
 
 struct upkeep {
     struct multi_job job;
-    bool present;                           /* step 1 asks for the present revision */
-    int64_t compacted;                      /* group 0, as last read */
-    int64_t wanted;                         /* what step 2 proposes ... */
-    uint32_t wanted_groups;                 /* ... and next_group of the map at that time */
-    bool followed;                          /* no group has failed to do it */
+    bool present;                           /* step 1 asks for the present revision in this round */
+    int64_t compacted;                      /* up to which revision group 0 is compacted, as last read */
+    int64_t wanted;                         /* the revision that step 2 proposes */
+    uint32_t wanted_groups;                 /* next_group of the map at that time */
+    bool followed;                          /* no group has failed to compact up to `wanted` */
     uint32_t measured;                      /* the group of step 3 */
-    uint64_t measured_us;                   /* when it began */
+    uint64_t measured_us;                   /* when step 3 began */
     struct key_sizes sizes;                 /* while a question is under way, job.held owns its samples */
-    uint64_t skip_until_us[PARTITIONS_MAX]; /* by the group's number, which wraps around */
+    uint64_t skip_until_us[PARTITIONS_MAX]; /* until when step 3 skips a group, by its number modulo PARTITIONS_MAX */
 };
 
 static multi_job_fn begin_round;
@@ -172,8 +172,8 @@ static void take_revisions(struct multi_actor *a, void *job, enum err error)
     int64_t old =
         u->present ? auto_compact_step(&a->auto_compact, a->now_us, result->revision, u->compacted, multi_leads(a)) : 0;
     const struct command compact = {.op = COMMAND_COMPACT, .revision = MAX(old, u->compacted)};
-    uint32_t groups =
-        map->transfer.has_spare ? 0 : map->next_group; /* the target of a split follows when it has keys */
+    /* This value changes when a split is over. The compaction is then proposed again, and reaches the new group. */
+    uint32_t groups = map->transfer.has_spare ? 0 : map->next_group;
     if (!multi_leads(a)) {
         rest(a, u, OK);
     } else if (compact.revision == 0 || (u->followed && compact.revision == u->wanted && groups == u->wanted_groups)) {

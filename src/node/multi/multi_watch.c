@@ -27,7 +27,9 @@ void multi_outputs_send(struct multi_actor *a)
 
 static struct watch_batch *batch_of(struct multi_output *out)
 {
-    out->batch = out->batch != NULL ? out->batch : mem_zalloc(sizeof(*out->batch));
+    if (out->batch == NULL) {
+        out->batch = mem_zalloc(sizeof(*out->batch));
+    }
     return out->batch;
 }
 
@@ -101,7 +103,9 @@ static void stream_acked(struct multi_actor *a, struct multi_stream *s, uint64_t
             s->owed_count--;
         }
     }
-    s->owed_first = s->owed_count == 0 ? 0 : s->owed_first;
+    if (s->owed_count == 0) {
+        s->owed_first = 0;
+    }
     if (!TAILQ_EMPTY(&s->hungry)) {
         stream_set_ready(a, s);
     }
@@ -228,7 +232,8 @@ static void stream_end(struct multi_actor *a, struct multi_stream *s)
     stream_free(a, s);
 }
 
-/* Watchers that wait for credit take turns while the stream has some. One that still has to wait goes to the end. */
+/* Serves the watchers that wait for credit, one after another, while the stream has some. A watcher that still has to
+ * wait goes to the end of the queue. */
 static void serve_hungry(struct multi_actor *a, struct multi_stream *s)
 {
     const struct multi_watcher *first_again = NULL;
@@ -243,7 +248,9 @@ static void serve_hungry(struct multi_actor *a, struct multi_stream *s)
         } else {
             watcher_set_hungry(w, true);
         }
-        first_again = first_again == NULL && w->hungry ? w : first_again;
+        if (first_again == NULL && w->hungry) {
+            first_again = w;
+        }
     }
 }
 

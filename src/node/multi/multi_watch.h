@@ -77,9 +77,10 @@ struct watermark {
 
 struct multi_part {
     struct multi_feed *feed;
-    uint64_t number;               /* of its stream; 0: it is in no group now. Otherwise: */
+    /* The number of its stream; 0: the part is in no group now, and the next four fields are not valid. */
+    uint64_t number;
     struct watermark_query *query; /* names the group */
-    struct actor *watch;           /* has its stream, under this link: */
+    struct actor *watch;           /* the watch actor that has its stream, and `link` of its group_actors */
     uint64_t link;
     bool settled; /* by the map, the group has all of its keys, and they are not switching to another one */
     bool resumes; /* as in struct watch_create */
@@ -121,7 +122,7 @@ struct multi_feed {
 
     bool accepted; /* its first revision is known not to be compacted */
     bool live;     /* it has reached the present once, so it does not delay other watchers */
-    bool shared;   /* it is in a->shared, in a ring with the other feeds of its range: */
+    bool shared;   /* it is in a->shared, and the next two fields link it with the other feeds of its range */
     struct multi_feed *same_next, *same_previous;
     bool waits, due;
     LIST_ENTRY(multi_feed) of_all, of_waiting;

@@ -151,7 +151,9 @@ void feed_ask_groups(struct multi_actor *a, struct multi_feed *f)
         struct multi_part *p = f->parts[i];
         bool stale = p->watermark_serial < f->fresh_serial;
         uint64_t since = p->through < needed ? f->since : 0;
-        since = stale && f->fresh_serial - 1 > since ? f->fresh_serial - 1 : since;
+        if (stale) {
+            since = MAX(f->fresh_serial - 1, since);
+        }
         since = MAX(p->begun_serial, since);
         bool placed = p->number != 0 && p->settled; /* otherwise it waits for a map, or until its group cancels it */
         bool awaited = placed && (p->through < needed || stale);

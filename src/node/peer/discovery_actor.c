@@ -24,9 +24,9 @@
 
 struct discovery_actor {
     char name[DISCOVERY_NAME_SIZE];
-    bool services; /* it has SRV records. Otherwise it has addresses, and the nodes there ... */
-    int family;    /* ... use this kind of address ... */
-    uint16_t port; /* ... and this port, as this node does */
+    bool services; /* the name has SRV records; otherwise it has addresses */
+    int family;    /* without SRV records: the other nodes use this node's kind of address */
+    uint16_t port; /* and this node's port */
     const struct node_actors *links;
     struct actor *raft;
     struct resolver *resolver;

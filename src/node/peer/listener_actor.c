@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * listener_actor.c: accepts connections. listener_actor.h has the messages.
+/* listener_actor.c: accepts connections. listener_actor.h has the messages.
  *
- * Each connection at the client port or the metrics port goes to a client actor, in turn. On a peer connection the
- * listener reads the HELLO, checks it (net/peer_handshake.h) and answers WELCOME or REFUSED. Then the socket goes to the actor
- * of that peer, with all bytes that were read after the HELLO. If no actor talks to a node of that name, the socket goes to raft.
+ * Each connection at the client port or the metrics port goes to the client actors, one after another. On a peer
+ * connection the listener reads the HELLO, checks it (net/peer_handshake.h) and answers WELCOME or REFUSED. Then the
+ * socket goes to the actor of that peer, with all bytes that were read after the HELLO. If no actor talks to a node of
+ * that name, the socket goes to raft.
  *
  * The first bytes of a peer connection show whether it uses TLS. Then the TLS handshake comes before the HELLO.
  *
@@ -17,8 +17,7 @@
  *  3. Each client connection holds one credit of `connections`. The client actor returns it.
  *  4. Unknown nodes and clients cause a limited number of log lines in each LOG_PERIOD_US.
  *  5. A connection that cannot be served is refused and not left waiting. Without a free place or descriptor the port
- *     pauses. Only at a Unix socket do connections wait meanwhile.
- */
+ *     pauses. Only at a Unix socket do connections wait meanwhile. */
 #include "listener_actor.h"
 
 #include "name_follower.h"
@@ -34,7 +33,7 @@
 
 #define US_PER_S UINT64_C(1000000)
 
-#define ACCEPT_BATCH_MAX 64 /* connections accepted from one port before the other port has its turn */
+#define ACCEPT_BATCH_MAX 64 /* connections accepted from one port before the listener looks at other events */
 #define GREETINGS_MAX    64
 #define HELLO_TIMEOUT_US (3 * US_PER_S)
 
@@ -62,6 +61,7 @@ struct port {
     struct name_follower *follower; /* NULL: it is closed, or its address has no name */
 };
 
+/* A connection at the peer port whose handshake is not complete. */
 struct greeting {
     int fd;          /* -1: free */
     bool sniffed;    /* the first bytes have decided about TLS */
@@ -180,7 +180,9 @@ static void forget_tls_failures(struct listener *l)
 
 static const char *port_name(const struct port *d)
 {
-    return d->use == LISTEN_METRICS ? "metrics" : d->use == LISTEN_PEERS ? "peer" : "client";
+    static const char *const names[] = {
+        [LISTEN_CLIENTS] = "client", [LISTEN_METRICS] = "metrics", [LISTEN_PEERS] = "peer"};
+    return names[d->use];
 }
 
 static void port_open(struct port *d)
@@ -442,11 +444,12 @@ static void greeting_judge(struct listener *l, struct greeting *g, const struct 
         peer_handshake_check(&facts, greeting, &version, &why) != OK) {
         log_refusal(l, g, greeting, &why, now_us);
         if (why.error == ERR_CLUSTER_MISMATCH && strcmp(l->own.cluster, greeting->hello.cluster) != 0) {
-            /* Without TLS the cluster's name is all that a node needs to join. So only the own log has it. */
-            (void)snprintf(
-                why.sentence, sizeof(why.sentence),
-                "node '%s' is configured for cluster '%s', node '%s' for another one; correct 'cluster' or the addresses in 'members' of one of them",
-                greeting->hello.name, greeting->hello.cluster, l->own.name);
+            /* Without TLS, the cluster's name is all that a node needs to join. So this node logs its cluster's name,
+             * but does not send it to the caller. */
+            (void)snprintf(why.sentence, sizeof(why.sentence),
+                           "node '%s' is configured for cluster '%s', node '%s' for another one; "
+                           "correct 'cluster' or the addresses in 'members' of one of them",
+                           greeting->hello.name, greeting->hello.cluster, l->own.name);
         }
         greeting_refuse(g, &why, now_us);
         return;
@@ -523,23 +526,21 @@ static void greeting_read(struct listener *l, struct greeting *g, uint64_t now_u
     struct peer_frame frame;
     bool have = false;
     enum err error = peer_decoder_next(&g->decoder, &frame, &have);
-    if (error == OK && !have) {
+    if (error != OK) {
+        greeting_drop(l, g, err_text(error), now_us);
+        return;
+    }
+    if (!have) {
         return;
     }
     struct peer_refusal why;
-    if (error == OK && g->tls != NULL && frame.type == PEER_FRAME_REFUSED &&
-        peer_refusal_decode(frame.body, &why) == OK) {
+    if (g->tls != NULL && frame.type == PEER_FRAME_REFUSED && peer_refusal_decode(frame.body, &why) == OK) {
         log_tls_failure(l, g, why.sentence, now_us); /* the other node expected another name in our certificate */
         greeting_close(g);
         return;
     }
     struct peer_greeting greeting;
-    if (error == OK && frame.type != PEER_FRAME_HELLO) {
-        error = ERR_PROTOCOL;
-    }
-    if (error == OK) {
-        error = peer_greeting_decode(frame.body, &greeting);
-    }
+    error = frame.type == PEER_FRAME_HELLO ? peer_greeting_decode(frame.body, &greeting) : ERR_PROTOCOL;
     if (error != OK) {
         greeting_drop(l, g, err_text(error), now_us);
         return;

@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * listener_actor.h: the listener accepts the connections of clients and of other nodes.
+/* listener_actor.h: the listener accepts the connections of clients and of other nodes.
  *
  * In    connections at the client port, the peer port and the metrics port
  *       from raft: LISTENER_IDENTITY, LISTENER_PEERS, LISTENER_STATE
  *       from certificates: LISTENER_CERTIFICATES
- * Out   to clients, in turn: CLIENT_SOCKET
+ * Out   to the client actors, one after another: CLIENT_SOCKET
  *       to the peer actor that talks to the calling node: PEER_SOCKET, after the handshake
- *       to raft: RAFT_STRANGER, a node that no peer actor talks to yet
- */
+ *       to raft: RAFT_STRANGER, a node that no peer actor talks to yet */
 #ifndef HOLDFAST_LISTENER_ACTOR_H
 #define HOLDFAST_LISTENER_ACTOR_H
 

@@ -18,7 +18,7 @@ struct name_follower {
     bool looking;
     uint64_t deadline_us; /* of the resolver while `looking`; else of the next lookup */
     bool confirmed;       /* an answer has had the port's address */
-    bool warned;          /* that the address is gone */
+    bool warned;          /* the loss of the address was logged */
 };
 
 struct name_follower *name_follower_create(const char *address)
@@ -49,7 +49,8 @@ void name_follower_ready(struct name_follower *f, int fd, uint32_t events)
     resolver_events_ready(f->resolver, fd, events);
 }
 
-/* An answer may have only one family of addresses, and then says nothing about the other one. */
+/* Whether the port's address was in an earlier answer for the name, and is missing in this one. An answer may have only
+ * one family of addresses, and then says nothing about the other family. */
 static bool has_left_answer(struct name_follower *f, const struct resolve_answer *answer,
                             const struct socket_address *bound)
 {

@@ -15,7 +15,7 @@ struct name_follower;
 
 /* address: as for socket_listen; copied. NULL: it has no name. The follower is the tag of the descriptors that it lets the actor watch. */
 struct name_follower *name_follower_create(const char *address);
-/* *f may be NULL. After a step, only the actor may call it. */
+/* *f may be NULL. Once name_follower_step has been called, only the actor's own thread may destroy the follower. */
 void name_follower_destroy(struct name_follower **f);
 
 void name_follower_ready(struct name_follower *f, int fd, uint32_t events);

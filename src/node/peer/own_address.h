@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * own_address.h: whether this machine still has the IP addresses that the node uses.
+/* own_address.h: whether this machine still has the IP addresses that the node uses.
  *
- * A node takes an IP address from its machine if its file has no `members`, or if its own name means loopback there (config_node.c).
- * No name leads to the next address then, and the other members may have to learn it. Both happen at the start of a node.
- */
+ * A node takes an IP address from its machine if its file has no `members`, or if its own name means loopback there
+ * (config_node.c). If the machine then gets another address, no name leads to it, and the other members may have to
+ * learn it. A node finds its address and announces it when it starts, so it starts again. */
 #ifndef HOLDFAST_OWN_ADDRESS_H
 #define HOLDFAST_OWN_ADDRESS_H
 

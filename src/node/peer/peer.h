@@ -15,7 +15,7 @@
  *
  * Invariants
  *  1. PEER_TARGET may name another peer. Then nothing of the last one is kept. Without an address nothing is dialled.
- *  2. The name is resolved at every dial, and its addresses are tried in turn. If the name servers do not answer, the
+ *  2. The name is resolved at every dial, and its addresses are tried in order. If the name servers do not answer, the
  *     actor tries the address from which the peer has dialled, and the one that worked last. The node that answers has
  *     to say its name and id, as always. A peer that dials from another address than the last time has moved: that
  *     address is tried first.
@@ -79,7 +79,7 @@ struct outbound {
     uint64_t up_since_us;
     struct resolver *resolver;
     bool tls_unanswered; /* the last connection began with TLS, and the peer did not answer with TLS */
-    bool alternate_turn; /* the next dial is to settings.alternate */
+    bool alternate_next; /* the next dial is to settings.alternate */
     struct resolve_answer found;
     size_t found_next;                             /* the first address not yet tried */
     char dialled[MEMBER_ADDRESS_MAX + 1];          /* host:port that was resolved to `found` */
@@ -150,7 +150,7 @@ void peer_say_refused(struct tls *tls, int fd, struct buffer *unsent, size_t uns
                       const struct peer_refusal *why);
 /* Is this reason another one than the last logged? Remember it. */
 bool peer_is_news(uint64_t *logged, const char *reason);
-/* The same for a refusal. It is logged once even if it comes on both connections. */
+/* Like peer_is_news, for a refusal. A refusal is logged once even if it comes on both connections. */
 bool peer_refusal_is_news(struct peer *p, uint64_t *logged, const struct peer_refusal *why);
 /* Why tls_read failed, from the connection or from errno. */
 const char *peer_closed_reason(const struct tls *tls);

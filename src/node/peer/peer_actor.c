@@ -116,7 +116,9 @@ static void peer_started(void *self, uint64_t now_us)
 {
     struct peer *p = self;
     p->raft = p->settings.actors->raft;
-    p->configuration = p->configuration != NULL ? p->configuration : mem_zalloc(sizeof(*p->configuration));
+    if (p->configuration == NULL) {
+        p->configuration = mem_zalloc(sizeof(*p->configuration));
+    }
     group_links_init(&p->groups, p->settings.actors);
     certificates_subscribe(p->settings.actors, PEER_CERTIFICATES);
     p->settings.actors = NULL;

@@ -29,10 +29,11 @@ static inline uint64_t peer_stall_us(uint64_t election_timeout_ms)
 #define PEER_UNSENT_BYTES_MAX ((uint64_t)32 << 20)
 
 struct peer_actor_settings {
-    size_t peer_index;                         /* own place in actors->peers */
-    char name[MEMBER_NAME_MAX + 1];            /* the member this actor talks to; "": see struct peer_target */
-    char address[MEMBER_ADDRESS_MAX + 1];      /* host:port, resolved at every dial; "": no target yet */
-    char alternate[MEMBER_ADDRESS_MAX + 1];    /* dialled in turn with `address`; "": none */
+    size_t peer_index;                    /* own place in actors->peers */
+    char name[MEMBER_NAME_MAX + 1];       /* the member this actor talks to; "": see struct peer_target */
+    char address[MEMBER_ADDRESS_MAX + 1]; /* host:port, resolved at every dial; "": no target yet */
+    /* Dials alternate between `address` and this one. "": there is no other address. */
+    char alternate[MEMBER_ADDRESS_MAX + 1];
     struct peer_hello hello;                   /* this node's; PEER_IDENTITY updates it */
     const struct configuration *configuration; /* copied; NULL: no members are known before PEER_IDENTITY */
     struct member_starts starts;               /* of other members, as stored in raft.db */

@@ -45,7 +45,9 @@ static inline bool peer_certificate_names(const struct tls *tls, const struct pe
 {
     char subject[2 * MEMBER_NAME_MAX];
     int member = configuration_find_name(members, other);
-    address = member >= 0 ? members->members[member].peer : address;
+    if (member >= 0) {
+        address = members->members[member].peer;
+    }
     if (tls == NULL || tls_names_node(tls, other) ||
         (rules->shared_name[0] != '\0' && tls_names_node(tls, rules->shared_name)) ||
         (rules->by_host && tls_names_host(tls, address)) || peer_certificate_fits(tls, members, own, other, address)) {

@@ -111,7 +111,8 @@ static enum err inbound_message(struct peer *p, const struct peer_frame *frame)
         return error;
     }
     if (!p->in.proven) {
-        /* Not earlier: a peer that is refused after the handshake dials again and again. */
+        /* The connection counts as working only after its first message. A peer that is refused after the handshake
+         * dials again and again, and would otherwise fill the log. */
         p->in.proven = true;
         p->in.logged = 0;
         log_event(LOG_INFO, "receiving from peer", "peer=%s boot=%" PRIu64, p->settings.name, p->in.hello.boot_number);
@@ -151,7 +152,7 @@ static enum err inbound_frame(struct peer *p, const struct peer_frame *frame, ui
 
 static void inbound_frames(struct peer *p, uint64_t now_us)
 {
-    /* This ends: each round takes a frame from the bytes of one read, or closes the connection. */
+    /* The loop ends, because each pass takes a frame from the bytes of one read, or closes the connection. */
     while (p->in.fd >= 0) {
         struct peer_frame frame;
         bool have = false;

@@ -318,8 +318,8 @@ static void dial(struct peer *p, uint64_t now_us)
 {
     struct outbound *out = &p->out;
     outbound_move(p, OUT_RESOLVING);
-    bool alternate = out->alternate_turn && p->settings.alternate[0] != '\0';
-    out->alternate_turn = !out->alternate_turn;
+    bool alternate = out->alternate_next && p->settings.alternate[0] != '\0';
+    out->alternate_next = !out->alternate_next;
     if (!peer_lookup_start(p, alternate ? p->settings.alternate : p->settings.address)) {
         outbound_fail(p, now_us, "not a host:port address");
         return;
@@ -453,7 +453,7 @@ static void outbound_unanswered(struct peer *p, uint64_t now_us)
     outbound_release(p);
     outbound_move(p, OUT_WAITING);
     p->out.deadline_us = now_us + PEER_BACKOFF_MIN_US / 2;
-    p->out.alternate_turn = !p->out.alternate_turn; /* the same address again */
+    p->out.alternate_next = !p->out.alternate_next; /* the same address again */
 }
 
 /* The peer sends only answers to handshakes here, so one read is enough. */
@@ -479,7 +479,7 @@ static void outbound_read(struct peer *p, uint64_t now_us)
     } else if (tls_is_blocked(out->tls)) {
         outbound_write(p, now_us);
     }
-    /* This ends: each round takes a frame from a limited input, or closes the connection. */
+    /* The loop ends, because each pass takes a frame from a limited input, or closes the connection. */
     while (out->fd >= 0) {
         struct peer_frame frame;
         bool have = false;
@@ -648,7 +648,7 @@ void peer_outbound_retarget(struct peer *p, uint64_t now_us)
     }
     out->logged = p->in.logged = 0;
     out->flapping = false;
-    out->alternate_turn = false;
+    out->alternate_next = false;
     out->last_good_target[0] = '\0';
     out->moved = false;
     out->called_from.size = 0;

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #define PROGRAM       "holdfastctl"
-#define ANSWER_S      120               /* more than it tries to reach S3; a share can hang for ever */
+#define ANSWER_S      120               /* longer than the child tries to reach S3; a network share can hang for ever */
 #define FIRST_WAIT_US UINT64_C(2000000) /* before the node starts without an answer */
 #define PAUSE_STEP_US UINT64_C(500000)  /* each pause is so much longer than the one before */
 #define PAUSE_MAX_US  UINT64_C(10000000)
@@ -67,7 +67,11 @@ static void read_reason(int errors_fd, char *reason)
 {
     ssize_t size = pread(errors_fd, reason, ARCHIVE_REASON_SIZE - 1, 0);
     for (ssize_t i = 0; i < size; i++) {
-        reason[i] = reason[i] == '"' ? '\'' : (unsigned char)reason[i] < ' ' ? ' ' : reason[i];
+        if (reason[i] == '"') {
+            reason[i] = '\'';
+        } else if ((unsigned char)reason[i] < ' ') {
+            reason[i] = ' ';
+        }
     }
     if (size > 0) {
         reason[reason[size - 1] == ' ' ? size - 1 : size] = '\0';
@@ -98,7 +102,7 @@ static enum answer start_child(struct archive_check *check)
     return UNKNOWN;
 }
 
-/* It does not wait. */
+/* Returns the child's answer, or NOT_YET. It does not wait, and kills a child whose time is over. */
 static enum answer look_at_child(struct archive_check *check)
 {
     ASSERT(check->child > 0);
@@ -172,7 +176,7 @@ enum err archive_check_begin(struct archive_check *check, struct config *config,
 {
     *check = (struct archive_check){.config_path = config_path};
     config->joins_only = config->backup.to[0] != '\0';
-    /* A node with `join` does not ask. It stays barred, because a reload may take that key away. */
+    /* A node that only joins needs no answer. joins_only stays set, because a reload may take `join` away. */
     if (!config->joins_only || (config_finds_others(config) && config->expect == 0)) {
         return OK;
     }

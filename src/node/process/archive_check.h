@@ -27,7 +27,7 @@ struct archive_check {
     int errors_fd;     /* of the child */
     uint64_t until_us; /* the end of the child's time, or else of the pause */
     uint64_t pause_us;
-    bool has_warned;                  /* that the archive cannot be read */
+    bool has_warned;                  /* it was logged that the archive cannot be read */
     char reason[ARCHIVE_REASON_SIZE]; /* why the last child had no answer */
 };
 

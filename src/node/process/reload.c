@@ -19,8 +19,8 @@ static void tell_all(const struct node_actors *actors, const struct config *conf
     reload_tell_group(&first, config);
 }
 
-/* Makes *next, and lets the audit actor change its file. After an error nothing has changed. stored_keys: as from
- * config_stored_changes, since the reload before. */
+/* Reads the file into *next, and lets the audit actor change its file. After an error nothing has changed. stored_keys
+ * gets the names of the keys that the cluster stores, as far as they have changed since the last reload. */
 static enum err prepare(const char *path, const struct config *running, uint32_t connections_max,
                         const struct audit *audit, struct config *next, char stored_keys[CONFIG_STORED_KEYS_SIZE],
                         struct problem *problem)

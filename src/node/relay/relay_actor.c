@@ -7,7 +7,10 @@
 uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m)
 {
     const uint64_t *own = relay_fields_of(m).deadline_us;
-    return own != NULL ? *own : m->kind == RAFT_STATUS ? a->now_us + RELAY_STATUS_US : UINT64_MAX;
+    if (own != NULL) {
+        return *own;
+    }
+    return m->kind == RAFT_STATUS ? a->now_us + RELAY_STATUS_US : UINT64_MAX;
 }
 
 void relay_ask_revision(struct relay_actor *a, struct request *request, const struct group_actors *group,
@@ -146,7 +149,9 @@ static uint64_t next_deadline_us(const struct relay_actor *a)
     uint64_t at_us = a->sessions != NULL || a->clients != NULL || a->calls.count > 0 ? a->tick_at_us : UINT64_MAX;
     for (const struct relay_route *route = a->routes; route != NULL; route = route->next) {
         uint64_t due_us = route->retry_at_us > a->now_us ? route->retry_at_us : a->tick_at_us;
-        at_us = !route_is_local(a, route) && due_us < at_us ? due_us : at_us;
+        if (!route_is_local(a, route)) {
+            at_us = MIN(due_us, at_us);
+        }
     }
     return at_us;
 }

@@ -184,7 +184,9 @@ static uint64_t next_server(const struct relay_actor *a, const struct relay_rout
             first = i + 1;
             break;
         }
-        first = report->ids[i] == report->leader ? i : first;
+        if (report->ids[i] == report->leader) {
+            first = i;
+        }
     }
     for (size_t i = 0; i < report->count; i++) {
         uint64_t id = report->ids[(first + i) % report->count];
@@ -195,6 +197,7 @@ static uint64_t next_server(const struct relay_actor *a, const struct relay_rout
     return 0;
 }
 
+/* Whether the clients should use this node's replica: it is going to stay, and it has the group's data. */
 static bool own_replica_serves(const struct relay_actor *a, const struct relay_route *route, const struct partition *p,
                                const struct group_actors *own)
 {
@@ -234,7 +237,7 @@ static const struct request_ops catch_up_ops = {.reply = take_catch_up};
 
 /* Moves the route to this node's replica. New calls wait, so that the writes at the server can end. But such a write may wait for
  * the FINISH of a two-phase commit, which is a new call. So calls wait only for a moment at a time. */
-static void turn_to_own(struct relay_actor *a, struct relay_route *route, const struct group_actors *own)
+static void switch_to_own(struct relay_actor *a, struct relay_route *route, const struct group_actors *own)
 {
     if (route->writes > 0 && route->session != NULL) {
         if (a->now_us >= route->drains_until_us + a->beat_us) {
@@ -266,6 +269,7 @@ static bool has_caught_up(struct relay_actor *a)
     return a->caught_up;
 }
 
+/* Decides whether the route leads to this node's replica or to a server, and begins the change. */
 static void reconsider(struct relay_actor *a, struct relay_route *route)
 {
     const struct partition *p = partition_map_running(&a->replicas->map, route->group);
@@ -275,7 +279,9 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
         session_leave(a, route);
         return;
     }
-    own = own_replica_serves(a, route, p, own) ? own : NULL;
+    if (!own_replica_serves(a, route, p, own)) {
+        own = NULL;
+    }
     if (own != NULL && route->used.raft == own->raft) {
         return;
     }
@@ -283,7 +289,7 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
         use(a, route, NULL);
     }
     if (own != NULL) {
-        turn_to_own(a, route, own);
+        switch_to_own(a, route, own);
         return;
     }
     request_forget(&a->requester, &route->proof);

@@ -112,7 +112,10 @@ static int64_t revision_needed(const struct msg *m)
 {
     if (m->kind == APPLY_SNAPSHOT) {
         const struct snapshot_request *request = (const struct snapshot_request *)m;
-        return request->snapshot ? INT64_MAX : request->at_watermark ? request->hash_revision : 0;
+        if (request->snapshot) {
+            return INT64_MAX;
+        }
+        return request->at_watermark ? request->hash_revision : 0;
     }
     return m->kind == APPLY_READ ? ((const struct read_request *)m)->query->at_revision : 0;
 }

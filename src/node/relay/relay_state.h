@@ -57,7 +57,7 @@ struct relay_route {
     struct request proof;     /* the linearizable read before this node's replica is used */
     uint64_t proof_until_us;
     const struct actor *proving; /* the raft actor that was asked */
-    size_t writes;               /* at servers */
+    size_t writes;               /* writes that are under way at servers */
     size_t sessions;
     uint64_t *waiting; /* ids of calls that are not sent, in order */
     size_t waiting_count, waiting_capacity;
@@ -75,7 +75,7 @@ struct relay_actor {
     struct requester requester;         /* requests to the replicas of this node */
     struct client_groups *replicas;     /* of this node; NULL: there is no map yet */
     struct group_reports *reports;      /* NULL: none yet */
-    bool reconsider;                    /* the routes */
+    bool reconsider;                    /* the routes must be chosen again */
     bool publish;                       /* send the routes to the clients */
     uint64_t connected[PEER_SLOTS_MAX]; /* members, by the place of their peer actors; 0: none */
     struct relay_route *routes;

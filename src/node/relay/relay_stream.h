@@ -21,7 +21,7 @@ struct relay_stream {
     uint64_t id;     /* of the session; those of one member rise */
     uint64_t member; /* on the other side */
     uint32_t group;
-    bool serves;  /* this side */
+    bool serves;  /* this side is the server */
     bool leaving; /* the server is about to stop */
     bool over;
     bool speak; /* a part is due, also without bytes */

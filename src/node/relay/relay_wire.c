@@ -38,11 +38,12 @@ static uint64_t number(struct codec *c, uint64_t value)
 
 #define FIELD(c, field) ((field) = (__typeof__(field))number((c), (uint64_t)(field)))
 
-/* The last field of a message, which holdfast 0.2 does not know. It is left out if it is 0, and needs FEATURE_LEVEL_0_3
- * otherwise. */
+/* Codes the last field of a message, which holdfast 0.2 does not know. It is left out if it is 0. Any other value needs
+ * FEATURE_LEVEL_0_3. */
 static uint64_t last_number(struct codec *c, uint64_t value)
 {
-    return (c->out != NULL ? value != 0 : c->in.size > 0) ? number(c, value) : 0;
+    bool is_present = c->out != NULL ? value != 0 : c->in.size > 0;
+    return is_present ? number(c, value) : 0;
 }
 
 static void require(struct codec *c, bool holds)
@@ -81,10 +82,16 @@ static struct view error_name(enum err value)
 #define ERR_NAME(code, text) #code,
     static const char *const names[] = {ERR_TABLE(ERR_NAME)};
 #undef ERR_NAME
-    return view_of_text(value == ERR_PREPARED ? "ERR_TAKEN" : value == ERR_ABORTED ? "ERR_GIVEN_UP" : names[value]);
+    if (value == ERR_PREPARED) {
+        return view_of_text("ERR_TAKEN");
+    }
+    if (value == ERR_ABORTED) {
+        return view_of_text("ERR_GIVEN_UP");
+    }
+    return view_of_text(names[value]);
 }
 
-/* An unknown error leaves the outcome open. */
+/* An error that this version does not know becomes ERR_TIMEOUT, which says that the outcome is unknown. */
 static enum err error(struct codec *c, enum err value)
 {
     struct view name = view(c, error_name(value));
@@ -115,7 +122,10 @@ static const char *reason(struct codec *c, const char *value)
 static uint64_t deadline(struct codec *c, uint64_t at_us)
 {
     uint64_t left_us = number(c, at_us > c->now_us ? at_us - c->now_us : 0);
-    return c->out != NULL ? at_us : left_us > INT64_MAX ? UINT64_MAX : c->now_us + left_us;
+    if (c->out != NULL) {
+        return at_us;
+    }
+    return left_us > INT64_MAX ? UINT64_MAX : c->now_us + left_us;
 }
 
 /* ---- requests ---------------------------------------------------------------------------------------- */
@@ -286,7 +296,9 @@ static void code_reply(struct codec *c, struct msg *base)
         if (number(c, *r != NULL) == 0) {
             continue;
         }
-        *r = *r != NULL ? *r : result_create();
+        if (*r == NULL) {
+            *r = result_create();
+        }
         code_result(c, *r);
         for (size_t i = 0; i < (*r)->response_count; i++) {
             ARRAY_RESERVE(open, capacity, count + 1);
@@ -371,7 +383,10 @@ static void code_response(struct codec *c, struct watch_response *r)
 static void code_watched(struct codec *c, struct msg *base)
 {
     struct client_watch *m = (struct client_watch *)base;
-    struct watch_batch *b = m->batch = m->batch != NULL ? m->batch : mem_zalloc(sizeof(*m->batch));
+    if (m->batch == NULL) {
+        m->batch = mem_zalloc(sizeof(*m->batch));
+    }
+    struct watch_batch *b = m->batch;
     code_events(c, &b->events);
     code_events(c, &b->previous);
     b->ref_count = length(c, b->ref_count);
@@ -385,7 +400,7 @@ static void code_watched(struct codec *c, struct msg *base)
         b->responses = mem_zalloc(b->response_count * sizeof(b->responses[0]));
     }
     for (size_t i = 0; i < b->events.count; i++) {
-        /* The watch actor leaves another mark where no watcher wants the previous value. */
+        /* Where no watcher wants the previous value, the watch actor leaves an index that is out of range. */
         uint64_t previous = number(c, b->previous_of[i]);
         if (c->out == NULL) {
             b->previous_of[i] = previous < b->previous.count ? (uint32_t)previous : WATCH_PREVIOUS_NONE;

@@ -34,7 +34,7 @@ struct audit_actor {
     uint64_t charged; /* credits of shared.bytes that `lines` holds */
     /* Dropped lines that the log has reported, and that it will have reported when all of `lines` is written. */
     uint64_t drops_reported, drops_noted;
-    size_t note_end; /* in `lines`, of the line that counts the difference */
+    size_t note_end; /* where the line that reports the difference ends in `lines`; 0: there is none */
     bool failing;    /* the last write has failed */
     bool torn;       /* the file ends inside a line */
     bool waits;      /* fd is watched */
@@ -61,6 +61,15 @@ void audit_write(const struct audit *audit, struct view line)
     ACTOR_SEND(audit->actor, m);
 }
 
+/* The descriptor of standard output or standard error, if the path names one of them; -1 otherwise. */
+static int standard_fd_of(const char *path)
+{
+    if (strcmp(path, "/dev/stdout") == 0) {
+        return STDOUT_FILENO;
+    }
+    return strcmp(path, "/dev/stderr") == 0 ? STDERR_FILENO : -1;
+}
+
 /* Returns 0 or errno. */
 static int open_file(const char *path, int *fd, mode_t *kind)
 {
@@ -68,11 +77,9 @@ static int open_file(const char *path, int *fd, mode_t *kind)
     /* O_NONBLOCK: a pipe without a reader must not keep the node from starting or stopping. */
     *fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0640);
     int error = *fd < 0 ? errno : 0;
-    int standard = strcmp(path, "/dev/stdout") == 0   ? STDOUT_FILENO
-                   : strcmp(path, "/dev/stderr") == 0 ? STDERR_FILENO
-                                                      : -1;
-    if (error != 0 && fstat(standard, &facts) == 0 &&
-        S_ISSOCK(facts.st_mode)) { /* as to journald; it cannot be opened */
+    int standard = standard_fd_of(path);
+    /* Under journald, standard output is a socket, which cannot be opened by its path. */
+    if (error != 0 && fstat(standard, &facts) == 0 && S_ISSOCK(facts.st_mode)) {
         *fd = fcntl(standard, F_DUPFD_CLOEXEC, 0);
     }
     if (*fd < 0) {
@@ -192,7 +199,8 @@ static void write_lines(struct audit_actor *a)
     while (error == 0 && a->written < a->lines.size) {
         error = write_some(a);
         if (error == 0 && a->written == a->lines.size && a->kind != S_IFREG) {
-            note_drops(a); /* of the time in which the pipe was full */
+            /* Report the lines that were dropped while the pipe was full. */
+            note_drops(a);
         }
     }
     a->waits = error == EAGAIN && a->fd >= 0 && a->kind != S_IFREG;
@@ -250,7 +258,8 @@ static void expired(void *self, uint64_t now_us)
     }
 }
 
-/* The earlier lines go to the old file. If that is a full pipe, the new file gets those that it has not begun. */
+/* Changes to another file. The earlier lines go to the old file. If that is a full pipe, the new file gets the lines of
+ * which no byte was written yet. */
 static void take_file(struct audit_actor *a, struct audit_file *file)
 {
     if (!a->waits && a->lines.size > 0) {

@@ -21,7 +21,7 @@ struct audit {
     struct credits *drops; /* a counter: one is taken for each dropped line, and none returned */
 };
 
-/* It must get a file before its first line. */
+/* Call audit_open before the first audit_write. */
 const struct audit *audit_actor_create(void);
 /* Opens or creates the file for all further lines. ERR_CONFIG: that has failed, and the file before stays in use. */
 MUST_USE enum err audit_open(const struct audit *audit, const char *path, const char *config_path,

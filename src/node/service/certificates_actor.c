@@ -172,7 +172,7 @@ struct subscriber {
 
 struct invalid_files {
     uint64_t checksum; /* of the files and their problem */
-    uint64_t looks;    /* that found them so; 0: the files are in use */
+    uint64_t looks;    /* how many looks have found the same; 0: the files are in use */
 };
 
 struct warning {
@@ -206,14 +206,17 @@ static enum err replace(struct certificates_actor *a, enum tls_port port, const 
 {
     struct tls_context context = {0};
     enum err error = create_context(&a->config, port, files, &context, problem);
-    if (error == OK) {
-        error = tls_context_check(&context, files, &a->config, problem);
+    if (error != OK) {
+        goto out;
     }
-    if (error == OK) {
-        warn_of_flaws(&a->config, files, &context);
-        tls_context_copy(&a->current.ports[port], &context);
-        a->current.checksums[port] = tls_files_checksum(files);
+    error = tls_context_check(&context, files, &a->config, problem);
+    if (error != OK) {
+        goto out;
     }
+    warn_of_flaws(&a->config, files, &context);
+    tls_context_copy(&a->current.ports[port], &context);
+    a->current.checksums[port] = tls_files_checksum(files);
+out:
     tls_context_free(&context);
     return error;
 }

@@ -30,14 +30,10 @@ struct certificates_changed {
     struct certificates certificates;
 };
 
-/*
- * Load the files that the configuration names, before any actor runs. Free *out in any case.
+/* Loads the files that the configuration names, before any actor runs. Free *out in any case. ERR_IO, ERR_CONFIG.
  *
- * strict   also refuse what a node starts with, and only logs: a certificate that others would refuse, and a key that
- *          all users can read
- *
- * ERR_IO, ERR_CONFIG.
- */
+ * A starting node only logs two flaws: a certificate that others would refuse, and a key that all users can read. With
+ * `strict` they are errors. */
 MUST_USE enum err certificates_load(const struct config *config, bool strict, struct certificates *out,
                                     struct problem *problem);
 /* Replace *to by a copy of *from. */

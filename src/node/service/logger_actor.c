@@ -177,7 +177,9 @@ static void drop_event(struct logger *l)
 {
     size_t at = 0;
     for (size_t i = 1; i < l->event_count; i++) {
-        at = l->kind_counts[l->events[i].kind] > l->kind_counts[l->events[at].kind] ? i : at;
+        if (l->kind_counts[l->events[i].kind] > l->kind_counts[l->events[at].kind]) {
+            at = i;
+        }
     }
     l->kind_counts[l->events[at].kind]--;
     mem_free(l->events[at].event.line);
@@ -203,7 +205,7 @@ static void keep_event(struct logger *l, const struct logger_line *line, uint64_
 static void answer_survey(const struct logger *l, struct client_survey *m)
 {
     struct survey *s = m->survey;
-    struct actor *asker = m->asker;
+    struct actor *reply_to = m->reply_to;
     s->event_count = l->event_count;
     s->events = mem_alloc(s->event_count * sizeof(s->events[0]));
     for (size_t i = 0; i < s->event_count; i++) {
@@ -211,7 +213,7 @@ static void answer_survey(const struct logger *l, struct client_survey *m)
         s->events[i].line = mem_strdup(s->events[i].line);
     }
     m->base.kind = CLIENT_SURVEY;
-    ACTOR_SEND(asker, m);
+    ACTOR_SEND(reply_to, m);
 }
 
 /* ---- handlers ---------------------------------------------------------------------------------- */

@@ -18,13 +18,13 @@
 #include <string.h>
 
 #define REMEMBERED_MAX 1024
-#define LANES          4096 /* of each level; addresses and names share them by their checksum */
+#define LANES          4096 /* for each level; addresses or names with the same checksum share a lane */
 
 enum level { BY_ADDRESS, BY_NAME, LEVELS };
 
 /* The jobs of one address, or of one name at one address. */
 struct lane {
-    uint64_t turn; /* in which it was served last */
+    uint64_t turn; /* the number of the turn in which it was served last */
     size_t waiting;
 };
 
@@ -40,7 +40,7 @@ struct password_actor {
     size_t count;
     struct lane lanes[LEVELS][LANES];
     uint64_t turns;
-    size_t arrived; /* in this round */
+    size_t arrived; /* jobs that have come since the last flush */
     uint8_t remembered[REMEMBERED_MAX][SHA256_BYTES];
     uint8_t wrong[REMEMBERED_MAX][SHA256_BYTES];
 };
@@ -57,8 +57,10 @@ static void digest_of(const struct password_job *job, uint8_t digest[SHA256_BYTE
 
 static void answer(const struct password_actor *a, struct password_job *job, enum err error)
 {
-    job->error = error == OK && job->want_token && a->keys.only_checks ? ERR_NO_SIGNING_KEY : error;
-    if (job->error == OK && job->want_token) {
+    job->error = error;
+    if (error == OK && job->want_token && a->keys.only_checks) {
+        job->error = ERR_NO_SIGNING_KEY;
+    } else if (error == OK && job->want_token) {
         job->token = token_make(&a->keys, &job->login, job->hash);
     }
     job->base.kind = CLIENT_PASSWORD;
@@ -114,12 +116,15 @@ static bool has_earlier_turn(const struct waiting_job *x, const struct waiting_j
     return x->lanes[level]->turn < y->lanes[level]->turn;
 }
 
-/* The newest job of the longest lane. */
+/* Returns the job to refuse when too many wait: the newest one of the address, and then of the name, with the most
+ * jobs. */
 static size_t surplus_job(const struct password_actor *a)
 {
     size_t found = 0;
     for (size_t i = 1; i < a->count; i++) {
-        found = is_less_crowded(&a->jobs[i], &a->jobs[found]) ? found : i;
+        if (!is_less_crowded(&a->jobs[i], &a->jobs[found])) {
+            found = i;
+        }
     }
     return found;
 }
@@ -132,7 +137,9 @@ static void serve_one(struct password_actor *a, uint64_t now_us)
             answer(a, take(a, i), ERR_OVERLOAD);
             return;
         }
-        next = has_earlier_turn(&a->jobs[i], &a->jobs[next]) ? i : next;
+        if (has_earlier_turn(&a->jobs[i], &a->jobs[next])) {
+            next = i;
+        }
     }
     a->jobs[next].lanes[BY_ADDRESS]->turn = a->jobs[next].lanes[BY_NAME]->turn = ++a->turns;
     struct password_job *job = take(a, next);

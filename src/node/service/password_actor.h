@@ -12,7 +12,7 @@
 #include "actor.h"
 #include "auth/token.h"
 
-#define PASSWORD_JOBS_MAX 1024 /* that wait; then the address with most of them gets ERR_OVERLOAD */
+#define PASSWORD_JOBS_MAX 1024 /* if more wait, the address with most of them gets ERR_OVERLOAD */
 
 /* The keys are copied. */
 struct actor *password_actor_create(const struct token_keys *keys, unsigned bcrypt_cost);

@@ -18,7 +18,7 @@ struct supervisor_actor {
     const struct node_actors *links;
     struct actor *raft, *timer;
     uint64_t probe_number, generation;
-    char role[MEMBER_NAME_MAX + 128]; /* the status is made of these two */
+    char role[MEMBER_NAME_MAX + 128]; /* the status for systemd consists of this and restart_keys */
     char restart_keys[sizeof(((struct config *)0)->restart_keys)];
 };
 

@@ -93,7 +93,7 @@ static void timer_handle(void *self, struct msg *m, uint64_t now_us)
 static void timer_expired(void *self, uint64_t now_us)
 {
     struct timer_actor *t = self;
-    /* This ends: each round removes one, and new TIMER_ARM messages are handled later. */
+    /* The loop ends, because each pass removes one timer, and new TIMER_ARM messages are handled later. */
     while (t->count > 0 && t->armed[0].at_us <= now_us) {
         struct armed due = t->armed[0];
         disarm(t, 0);

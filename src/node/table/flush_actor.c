@@ -63,8 +63,8 @@ struct flush_actor {
 static NO_RETURN void fail(const struct flush_actor *a, enum err error, const char *what)
 {
     const char *reason = "";
-    if (error == ERR_CORRUPT &&
-        kv_writer_is_damaged(a->writer)) { /* a file that has lost its name needs an operator instead */
+    /* A file that has lost its name gives ERR_CORRUPT too. It is not damaged, and needs an operator instead. */
+    if (error == ERR_CORRUPT && kv_writer_is_damaged(a->writer)) {
         enum err marked = kv_writer_mark_damaged(a->writer, &reason);
         table_is_damaged(a->links->group, marked, reason);
     }
@@ -290,6 +290,20 @@ static void open_failed(enum err error, const char *problem)
                 "received snapshot cannot be opened", problem);
 }
 
+/* Opens the received table three times: for this actor, for apply and for watch. */
+static enum err open_received(struct flush_actor *a, struct install *m, struct problem *problem)
+{
+    enum err error = kv_writer_open(a->data_dir, m->group, m->generation, &a->writer, &m->meta, problem);
+    if (error != OK) {
+        return error;
+    }
+    error = kv_reader_open(a->data_dir, m->group, m->generation, &m->reader, problem);
+    if (error != OK) {
+        return error;
+    }
+    return kv_reader_open(a->data_dir, m->group, m->generation, &m->watch_reader, problem);
+}
+
 /* raft.db refers to the new table already, so the old one cannot be used again. */
 static void install(struct flush_actor *a)
 {
@@ -297,13 +311,7 @@ static void install(struct flush_actor *a)
     struct install *m = a->install;
     a->install = NULL;
     kv_writer_close(&a->writer);
-    enum err error = kv_writer_open(a->data_dir, m->group, m->generation, &a->writer, &m->meta, &problem);
-    if (error == OK) {
-        error = kv_reader_open(a->data_dir, m->group, m->generation, &m->reader, &problem);
-    }
-    if (error == OK) {
-        error = kv_reader_open(a->data_dir, m->group, m->generation, &m->watch_reader, &problem);
-    }
+    enum err error = open_received(a, m, &problem);
     if (error == ERR_CORRUPT) {
         const char *reason = kv_damage_reason(&problem);
         table_is_damaged(m->group, kv_damage_mark(a->data_dir, m->group, m->generation, reason), reason);

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * flush_actor.h: the flush actor owns the only connection that writes to kv.db.
+/* flush_actor.h: the flush actor owns the only connection that writes to kv.db.
  *
  * In    from apply: FLUSH_BATCH, changes to write in one transaction; FLUSH_HOLD, the revision that reads still need;
  *       FLUSH_INSTALL, a received snapshot that replaces the table (node/table/install.h)
  *       from space: whether the disk is short of space
  * Out   to apply: APPLY_FLUSHED, APPLY_FLUSH_STALLED, APPLY_COMPACTED, APPLY_INSTALLED
- *       to raft: RAFT_KV_DURABLE, RAFT_CHECKSUMS, up to which index the log may be trimmed
- */
+ *       to raft: RAFT_KV_DURABLE, up to which index the log may be trimmed; RAFT_CHECKSUMS */
 #ifndef HOLDFAST_FLUSH_ACTOR_H
 #define HOLDFAST_FLUSH_ACTOR_H
 

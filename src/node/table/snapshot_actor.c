@@ -798,6 +798,6 @@ struct actor *snapshot_actor_create(const struct config *config, const struct kv
     for (size_t i = 0; i < SNAPSHOT_RECEIVERS_MAX; i++) {
         a->receivers[i].slot = NO_SLOT;
     }
-    return group_actor_create(actors, GROUP_SNAPSHOT, &snapshot_actor_ops, a,
-                              "copy"); /* a label in /metrics, so the name stays */
+    /* The name "copy" is a label in /metrics, so it must not change. */
+    return group_actor_create(actors, GROUP_SNAPSHOT, &snapshot_actor_ops, a, "copy");
 }

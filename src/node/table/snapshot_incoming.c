@@ -55,20 +55,21 @@ static enum err begin(struct snapshot_incoming *in, const char *data_dir, uint64
     const struct kv_incoming_source source = {
         .member = c->member, .index = c->index, .term = c->term, .bytes = c->total_bytes};
     enum err error = kv_incoming_begin(data_dir, in->group, generation + 1, &source, &in->file);
-    if (error == OK) {
-        in->from = c->member;
-        in->index = c->index;
-        in->term = c->term;
-        in->total_bytes = c->total_bytes;
-        in->generation = generation + 1;
-        log_event(LOG_NOTICE, "receiving a snapshot",
-                  "index=%" PRIu64 " term=%" PRIu64 " bytes=%" PRIu64 " from=%" PRIu64, c->index, c->term,
-                  c->total_bytes, kv_incoming_received(in->file));
+    if (error != OK) {
+        return error;
     }
-    return error;
+    in->from = c->member;
+    in->index = c->index;
+    in->term = c->term;
+    in->total_bytes = c->total_bytes;
+    in->generation = generation + 1;
+    log_event(LOG_NOTICE, "receiving a snapshot", "index=%" PRIu64 " term=%" PRIu64 " bytes=%" PRIu64 " from=%" PRIu64,
+              c->index, c->term, c->total_bytes, kv_incoming_received(in->file));
+    return OK;
 }
 
-/* Each chunk asks, because clients and other snapshots fill the same disk. */
+/* Whether the rest of the snapshot would leave too little disk space. This is checked for each chunk, because clients
+ * and other snapshots fill the same disk. */
 static bool lacks_room(const struct snapshot_incoming *in, const char *data_dir, const struct snapshot_chunk *c)
 {
     uint64_t received = in->file != NULL ? kv_incoming_received(in->file) : 0;
@@ -76,7 +77,7 @@ static bool lacks_room(const struct snapshot_incoming *in, const char *data_dir,
            space_lacks(data_dir, c->total_bytes - received + c->keep_free_bytes);
 }
 
-/* The received part goes, so that two snapshots do not wait for each other's space. */
+/* Removes what was received so far, so that two snapshots do not wait for each other's space. */
 static void wait_for_room(struct snapshot_incoming *in, const char *data_dir, const struct snapshot_chunk *c)
 {
     snapshot_incoming_discard(in, data_dir);
@@ -107,38 +108,47 @@ static enum err take(struct snapshot_incoming *in, struct actor *raft, const str
     enum err error = kv_incoming_complete(in->file, bytes_view(&c->content), &meta);
     kv_incoming_close(&in->file);
     in->complete = error == OK;
-    if (error == OK && meta.applied_index != c->index) {
-        error = ERR_CORRUPT;
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        answer(raft, c, received, OK, &meta);
+    if (meta.applied_index != c->index) {
+        return ERR_CORRUPT;
     }
-    return error;
+    answer(raft, c, received, OK, &meta);
+    return OK;
+}
+
+/* Writes the chunk, begins its transfer first if that is new, or drops it. An error ends the transfer. */
+static enum err receive(struct snapshot_incoming *in, const char *data_dir, uint64_t generation, struct actor *raft,
+                        const struct snapshot_chunk *c)
+{
+    if (is_same(in, c) && in->complete) {
+        return OK; /* the last chunk came twice; raft knows that the snapshot is complete */
+    }
+    /* While the snapshot waits for room, `begin` would create a file and log a line for each repeated chunk. */
+    if (in->waits && lacks_room(in, data_dir, c)) {
+        return OK;
+    }
+    if (!is_same(in, c)) {
+        in->waits = false;
+        enum err error = begin(in, data_dir, generation, c);
+        if (error != OK) {
+            return error;
+        }
+    }
+    /* Only now is it known how much is missing, because `begin` may have found a part of the file on the disk. */
+    if (lacks_room(in, data_dir, c)) {
+        wait_for_room(in, data_dir, c);
+        return OK;
+    }
+    return take(in, raft, c);
 }
 
 void snapshot_incoming_chunk(struct snapshot_incoming *in, const char *data_dir, uint64_t generation,
                              struct actor *raft, struct snapshot_chunk **chunk)
 {
     const struct snapshot_chunk *c = *chunk;
-    enum err error = OK;
-    if (is_same(in, c) && in->complete) {
-        MSG_FREE(*chunk); /* the last chunk came twice; raft knows that the snapshot is complete */
-        return;
-    }
-    /* Ask before `begin` too, which would create a file and log a line for each chunk. */
-    if (in->waits && lacks_room(in, data_dir, c)) {
-        MSG_FREE(*chunk);
-        return;
-    }
-    if (!is_same(in, c)) {
-        in->waits = false;
-        error = begin(in, data_dir, generation, c);
-    }
-    if (error == OK && lacks_room(in, data_dir, c)) {
-        wait_for_room(in, data_dir, c);
-    } else if (error == OK) {
-        error = take(in, raft, c);
-    }
+    enum err error = receive(in, data_dir, generation, raft, c);
     if (error != OK) {
         log_event(LOG_WARNING, "snapshot cannot be received", "index=%" PRIu64 " error=\"%s\"", c->index,
                   err_text(error));

@@ -7,8 +7,8 @@
 #define SCAN_PAUSE_SHARE 19 /* the pause after a slice of a slow scan is at least so many times the slice */
 #define SCAN_TELL_US     UINT64_C(250000)   /* between two messages about the progress */
 #define SCAN_RETRY_US    UINT64_C(60000000) /* after the file could not be read */
-#define SLOW_TURN_LOOK_US \
-    UINT64_C(1000000) /* a replica that waits for its turn looks again after one to two such times */
+/* A replica that waits for its turn tries again after one to two such times. */
+#define SLOW_TURN_LOOK_US UINT64_C(1000000)
 #define FAST_TURN_LOOK_US UINT64_C(20000)
 
 static struct credits *turn_of(const struct table_scan *s)
@@ -31,7 +31,7 @@ void table_scan_set_pace(struct table_scan *s, const struct config *config, uint
     s->bytes_per_second = config->store.scan_bytes_per_second;
     s->interval_us = config->store.scan_interval_s * 1000000;
     if (s->bytes_per_second == 0 && !s->fast) {
-        table_scan_drop(s); /* it would keep the turn of the other replicas */
+        table_scan_drop(s); /* otherwise it would keep the node's other replicas from scanning */
     } else if (s->scan == NULL) {
         s->next_us = MIN(s->next_us, now_us + s->interval_us);
     } else if (faster) {
@@ -62,7 +62,8 @@ static void tell(struct table_scan *s, enum err error, bool over, uint64_t now_u
     ACTOR_SEND(s->links->raft, m);
 }
 
-/* False: another replica has the turn. The group's number spreads the looks of the replicas. */
+/* Begins a scan. False: another replica has the turn. Each group then waits for a different time, so that the replicas
+ * do not all try again at once. */
 static bool begin(struct table_scan *s, const char *data_dir, uint64_t generation, uint64_t now_us)
 {
     if (turn_of(s) != NULL && !credits_take(turn_of(s), 1)) {

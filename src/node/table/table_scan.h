@@ -24,7 +24,7 @@ struct table_scan {
     uint64_t interval_us;
 
     struct kv_scan *scan; /* NULL: none is under way */
-    bool fast;            /* that one, or the next one */
+    bool fast;            /* the scan under way is fast, or else the next one will be */
     uint64_t next_us;     /* of the next slice or scan */
     uint64_t told_us;
 };

@@ -3,7 +3,7 @@
  * watch_catch_up.c: serves the watchers that are behind. A scan reads history once for all watchers in it: first kv.db,
  * then the ring. When it has reached the newest revision, its watchers are live.
  *
- * A few scans take turns, one slice each, so that watchers from very early revisions do not delay the others. A watcher
+ * Each round does a slice of the next scan, so that watchers from early revisions do not delay the others. A watcher
  * joins a scan that is a little before it. Otherwise it begins a new scan. If none is free it waits, and all that wait
  * share the next one.
  *
@@ -287,38 +287,47 @@ static void scan_merge(struct watch_actor *a, struct watch_scan *scan)
     }
 }
 
+/* Learns what kv.db has lost before apply has reported it: compacted revisions, and keys that have left the group. */
+static enum err check_history(struct watch_actor *a)
+{
+    int64_t compacted = 0;
+    enum err error = kv_reader_compact_revision(a->reader, &compacted);
+    if (error != OK) {
+        return error;
+    }
+    a->compact_revision = MAX(compacted, a->compact_revision);
+    return moved_check_table(a);
+}
+
+/* Reads the next slice of the scan into a->scratch. *through is the last revision that was read completely. */
+static enum err read_slice(struct watch_actor *a, struct watch_scan *scan, int64_t *through)
+{
+    if (scan->next <= watch_ring_seam(&a->ring)) {
+        enum err error = check_history(a);
+        if (error != OK) {
+            return error;
+        }
+    }
+    scan_drop_compacted(a, scan); /* this may move the scan past the seam */
+    gather_begin(a);
+    event_block_clear(&a->scratch);
+    if (scan->next <= watch_ring_seam(&a->ring)) {
+        return slice_of_history(a, scan, through);
+    }
+    slice_of_ring(a, scan, through);
+    return OK;
+}
+
 /* Do one slice. If kv.db is locked, the scan stays where it is. If it is locked only when previous values are read, the
  * watchers that need them leave the scan and wait. */
 static void scan_work(struct watch_actor *a, struct watch_scan *scan)
 {
     int64_t through = 0;
-    enum err error = OK;
     if (scan->index.entry_count == 0) { /* its watchers were cancelled or parked */
         scan_end(scan);
         return;
     }
-    bool from_history = scan->next <= watch_ring_seam(&a->ring);
-    if (from_history) {
-        int64_t compacted = 0;
-        error = kv_reader_compact_revision(a->reader, &compacted);
-        if (error == OK && compacted > a->compact_revision) {
-            a->compact_revision = compacted;
-        }
-        if (error == OK) {
-            error = moved_check_table(a);
-        }
-    }
-    if (error == OK) {
-        scan_drop_compacted(a, scan);
-        from_history = scan->next <= watch_ring_seam(&a->ring);
-        gather_begin(a);
-        event_block_clear(&a->scratch);
-        if (from_history) {
-            error = slice_of_history(a, scan, &through);
-        } else {
-            slice_of_ring(a, scan, &through);
-        }
-    }
+    enum err error = read_slice(a, scan, &through);
     if (error == ERR_BUSY_FILE) {
         gather_abandon(a);
         a->busy = true;
@@ -338,7 +347,7 @@ static void scan_work(struct watch_actor *a, struct watch_scan *scan)
     }
 }
 
-/* ---- turns ------------------------------------------------------------------------------------------ */
+/* ---- a round of the actor --------------------------------------------------------------------------- */
 
 /* Continue with parked watchers whose streams have credit again, a few of each stream. True: there were some. */
 static bool unpark(struct watch_actor *a)
@@ -361,9 +370,9 @@ static bool unpark(struct watch_actor *a)
 static struct watch_scan *scan_next(struct watch_actor *a)
 {
     for (size_t i = 0; i < WATCH_SCANS_MAX; i++) {
-        struct watch_scan *s = &a->scans[(a->scan_turn + i) % WATCH_SCANS_MAX];
+        struct watch_scan *s = &a->scans[(a->next_scan + i) % WATCH_SCANS_MAX];
         if (s->used) {
-            a->scan_turn = (size_t)(s - a->scans) + 1;
+            a->next_scan = (size_t)(s - a->scans) + 1;
             return s;
         }
     }

@@ -13,7 +13,10 @@ _Static_assert(WATCH_STREAM_OF_MULTI << 1 == REQUEST_ID(1, 0), "the bit is below
 /* The first revision that the watcher lacks. */
 static int64_t lacking(const struct watch_actor *a, const struct watcher *w)
 {
-    int64_t reached = w->place == WATCHER_LIVE ? a->ring.revision + 1 : w->place == WATCHER_SCAN ? w->scan->next : 0;
+    if (w->place == WATCHER_LIVE) {
+        return MAX(a->ring.revision + 1, w->next_revision);
+    }
+    int64_t reached = w->place == WATCHER_SCAN ? w->scan->next : 0;
     return MAX(reached, w->next_revision);
 }
 

@@ -37,7 +37,7 @@
 #include "watch_table.h"
 
 #ifdef HOLDFAST_SMALL_BOUNDS
-#define WATCH_SLICE_EVENTS 5 /* small limits for the simulator; explained below */
+#define WATCH_SLICE_EVENTS 5 /* small limits for the simulator; see their meanings below */
 #define WATCH_SLICE_BYTES  4096
 #define WATCH_SCANS_MAX    2
 #define WATCH_SCAN_JOIN    20
@@ -45,13 +45,13 @@
 #else
 #define WATCH_SLICE_EVENTS 1000      /* rows that a scan reads at a time, rounded up to whole revisions */
 #define WATCH_SLICE_BYTES  (1 << 20) /* the slice ends earlier when watchers get this many bytes of it */
-#define WATCH_SCANS_MAX    8         /* they take turns */
+#define WATCH_SCANS_MAX    8         /* each round does a slice of the next one */
 #define WATCH_SCAN_JOIN    10000     /* a watcher joins a scan that is at most this many revisions before it */
 #define WATCH_LINGER_US    (10 * UINT64_C(1000000)) /* apply continues to record after the last watcher has gone */
 #endif
 #define WATCH_UNPARK_MAX    64                    /* watchers of one stream that continue in a round */
-#define WATCH_BATCH_BYTES   (1 << 20)             /* a client actor's batch is sent when it has this size ... */
-#define WATCH_BATCH_COUNT   8192                  /* ... or this many responses */
+#define WATCH_BATCH_BYTES   (1 << 20)             /* a client actor's batch is sent when it has this size */
+#define WATCH_BATCH_COUNT   8192                  /* it is also sent when it has this many responses */
 #define WATCH_BUSY_RETRY_US (50 * UINT64_C(1000)) /* kv.db is locked by another process */
 
 enum watcher_place { WATCHER_NOWHERE, WATCHER_LIVE, WATCHER_SCAN, WATCHER_WAITING, WATCHER_PARKED };
@@ -155,7 +155,7 @@ struct watch_actor {
 
     struct watch_index live;
     struct watch_scan scans[WATCH_SCANS_MAX];
-    size_t scan_turn;
+    size_t next_scan;
     struct watcher_queue waiting;
     TAILQ_HEAD(watch_stream_queue, watch_stream)
     resumable; /* streams with parked watchers that may have credit again */
@@ -202,7 +202,7 @@ void watcher_place_live(struct watch_actor *a, struct watcher *w);
 /* Add it to a scan. scan NULL: let it wait for one. */
 void watcher_place_behind(struct watch_actor *a, struct watcher *w, struct watch_scan *scan);
 void watcher_park(struct watch_actor *a, struct watcher *w);
-/* Take the next stream that has parked watchers and may send from the queue. NULL: there is none. */
+/* Takes the next stream from the queue that has parked watchers and credit. NULL: there is none. */
 struct watch_stream *stream_take_resumable(struct watch_actor *a);
 void streams_free(struct watch_actor *a);
 

@@ -18,7 +18,7 @@ static void release(struct msg *m)
 
 static void pass_on(const struct client_actor *a, struct client_survey *m)
 {
-    struct actor *next = m->actors_left > 0 ? a->links->clients[m->actors_left - 1] : m->asker;
+    struct actor *next = m->actors_left > 0 ? a->links->clients[m->actors_left - 1] : m->reply_to;
     ACTOR_SEND(next, m);
 }
 
@@ -39,7 +39,7 @@ static void survey_message(struct client_actor *a, struct client_call *call, str
     struct client_survey *m = MSG_NEW(struct client_survey, CLIENT_SURVEY, release);
     m->survey = mem_dup(&survey, sizeof(survey));
     m->number = call_stream_number(a, call);
-    m->asker = a->actor;
+    m->reply_to = a->actor;
     a->surveys++;
     if (survey.method == METHOD_GET_EVENTS) {
         m->base.kind = LOGGER_SURVEY;
