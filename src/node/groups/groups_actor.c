@@ -46,7 +46,7 @@
 
 _Static_assert(TWO_PHASE_GROUPS_MAX >= GROUPS_MAX, "a change can touch all groups");
 
-/* What this actor keeps about a replica beside its entry in `running`. */
+/* This actor keeps these facts about a replica, beside its entry in `running`. */
 struct replica {
     struct node_actors *actors; /* NULL for group 0 */
     uint64_t ends_at_us;        /* UINT64_MAX: it is needed */
