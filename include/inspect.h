@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * inspect.h: SQL over all files of a node, which may be running (docs/inspect.md, docs/decisions/0170). It is for another process
+ * inspect.h: SQL over all files of a node, which may be running (docs/inspect.md). It is for another process
  * than the node. It writes nothing into the data directory, and has files open only during a call.
+ *
+ * A query runs in a database in memory, whose virtual tables read the files. ATTACH would not do, because a node has up
+ * to 514 files and Debian's SQLite attaches 10. A copy of all files would make one key as expensive as a backup. SQL in
+ * the node itself would not work while it is stopped, and a query could use up its memory.
+ *
+ * An open read keeps the node from restarting a write-ahead log, so the answer is printed only after the files are
+ * closed. A query shows the newest state of each file. Otherwise one partition without a majority would hide the new
+ * keys of all others.
  */
 #ifndef HOLDFAST_INSPECT_H
 #define HOLDFAST_INSPECT_H

@@ -10,6 +10,10 @@
  * never mix. The former members' ids are in the list of removed members. The new configuration is a log entry with a
  * term above all terms that this node knows. So tables, followers and readers learn it like any other.
  *
+ * The log is not cut at the known commit index, because that index lags and acknowledged writes would be lost. Recovery
+ * is a command of holdfastctl and no flag of the daemon, because a flag would stay in a unit file and apply again at
+ * the next start.
+ *
  * Invariants
  *  1. recover_look changes nothing that a normal start would not change. (It counts as a start, and it records a
  *     damaged log as damaged.)

@@ -3,7 +3,8 @@
  * sha256.h: SHA-256 (FIPS 180-4) of bytes that arrive in pieces. etcd's snapshot stream ends with the digest of
  * everything before it, so the sender and the receiver compute it.
  *
- * OpenSSL does the work (docs/decisions/0061). Its headers are included only in sha256.c.
+ * OpenSSL does the work, because TLS needs that library anyway and it uses the processor's SHA instructions. Plain C
+ * would be slower than the disk (below 100 MB/s against more than 1 GB/s). Only sha256.c includes OpenSSL's headers.
  */
 #ifndef HOLDFAST_BASE_SHA256_H
 #define HOLDFAST_BASE_SHA256_H

@@ -10,6 +10,9 @@
  *
  * Debian's /etc/hosts gives the machine's own name the address 127.0.1.1, which other machines cannot reach. The node then
  * listens on the address from which it reaches the other nodes. Clients on this machine get the loopback address, too.
+ *
+ * The default data_dir does not contain the node's name. A machine that takes another name by mistake then finds the
+ * wrong identity there, and does not start. With a directory for each name it would start empty.
  */
 #include "config_internal.h"
 #include "text.h"

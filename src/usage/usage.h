@@ -14,6 +14,9 @@
  *   [-- COMMAND...] a command to run follows "--"; for commands without this, arguments that begin with "-" may
  *                   follow "--"
  *   [-- FLAG...]    the same for the flags of another program
+ *
+ * The parser is built on getopt_long. argp would have one help text for all commands, and its messages name neither the
+ * option nor the expected value. The scripts for the shells list no words: they ask the program what may come next.
  */
 #ifndef HOLDFAST_USAGE_H
 #define HOLDFAST_USAGE_H

@@ -12,6 +12,12 @@
  *   lease/ID    group 0   the groups, u32 each
  *   ended/SLOT  others    the newest revision at which a lease ended here whose id has this slot
  *
+ * So grants and keepalives need only group 0. A copy of each lease in every group would make each grant and each end
+ * wait for all groups. Steps 2 and 3 are no two-phase commit, because that would block the group's other writes.
+ *
+ * One revision can number 1,048,575 changes. The end of a lease with more keys takes several revisions at once
+ * (COMMAND_WIDE). A limit on the keys of a lease would instead need a count over all groups for each put.
+ *
  * Invariant: if a group that is not prepared has a record, the lease exists and lists the group. The target of a transfer
  * is listed only from the end of the switch on. Until then no lease ends that lists the source.
  */

@@ -23,6 +23,9 @@
  * So a named node that is silent, belongs to a cluster or has another answer prevents a new cluster. Two clusters need two
  * answers that have no node in common.
  *
+ * It would not be enough to wait for any `expect` empty nodes: among seven nodes, two groups of three could each
+ * create a cluster.
+ *
  * A node that can do neither waits, and logs each reason once.
  */
 #ifndef HOLDFAST_BOOTSTRAP_H

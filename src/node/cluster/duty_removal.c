@@ -5,7 +5,8 @@
  *
  * Rules
  *  1. The member votes in no group, and no operator has named it in the `nodes` of a partition. So no majority changes.
- *  2. Its id does not count as removed. If its node returns, it is admitted like any other, with the data that it has.
+ *  2. Its id does not count as removed. Its disk has kept all its promises, so if its node returns, it is admitted
+ *     like any other, with the data that it has.
  *  3. Every node notes since when a member has not been connected. So the time does not begin again with each leader.
  *  4. Nothing is removed while the autopilot is paused.
  *  5. A member that `member add` has announced stays for TAKES_ID_US at least. Its node is silent after its admission, while it

@@ -21,6 +21,10 @@
  *   2. log deletes the group's log, and notes that the table is void (LOG_DROP_GROUP).
  *   3. This actor removes the files. It repeats that at each start, and before it opens the group again.
  *
+ * A node that leaves a group keeps its member id, its term and its vote. If it returns, it counts as a member with a
+ * damaged log, and does not vote until it has caught up. A new id for each stay would need a second kind of id in all
+ * Raft messages.
+ *
  * Invariants
  *  1. A crash between the steps does no harm: the next start does all of them again. Step 3 begins a log only if the disk
  *     has no trace of the group.

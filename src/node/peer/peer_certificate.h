@@ -1,5 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* peer_certificate.h: a node is the member that its certificate names. The listener and the peer actors check that. */
+/*
+ * peer_certificate.h: a node is the member that its certificate names. The listener and the peer actors check that.
+ *
+ * Machines whose names are not known in advance may share one certificate (peer_tls.shared_name). The cluster does not
+ * issue certificates for a token instead: its nodes would then hold the key of the CA, and the token would have to be
+ * as secret as a shared key.
+ */
 #ifndef HOLDFAST_PEER_CERTIFICATE_H
 #define HOLDFAST_PEER_CERTIFICATE_H
 

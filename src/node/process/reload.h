@@ -8,6 +8,11 @@
  *   main    -> client actors, multi, supervisor, groups, and the actors of group 0
  *   groups  -> the actors of each data group. Replicas that begin later are created with the new copy
  *   raft of group 0 -> discovery
+ *
+ * The actors take the new values one after another, so for a moment two threads may use different ones.
+ *
+ * The systemd units reload with `holdfastd --reload`, which waits for the result. With `kill`, `systemctl reload` would
+ * succeed before the node has read the file, and also if the node then refuses it.
  */
 #ifndef HOLDFAST_NODE_RELOAD_H
 #define HOLDFAST_NODE_RELOAD_H

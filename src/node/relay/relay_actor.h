@@ -4,6 +4,9 @@
  * actors of such a group. It sends their messages to the relay of a node with a replica, the *server*, which is one more client
  * there. The relay also decides which actors the clients use for each group.
  *
+ * The relay carries the messages of actors and not whole calls, because a call may touch groups that no single node
+ * has. So the node that took a call still checks its rights and limits, and joins the answers of the groups.
+ *
  * In    from groups: CLIENT_GROUPS with the replicas of this node
  *       from the batcher: RAFT_REPORTS, RAFT_PEER_UP, RAFT_PEER_DOWN, RAFT_RECEIVED
  *       from client actors and multi: what they send to a group

@@ -12,6 +12,11 @@
  *   of a call      the method's path and the request, each with its size, and then the caller (access_write_caller)
  *   of an answer   u8 code of gRPC, and then the response or the text of the error
  *
+ * A client often reaches only one address, such as that of a load balancer. Tokens and passwords do not travel: the
+ * target checks the rights again only if it has newer users and roles. There is no call that returns the facts of all
+ * members at once, because it would be as slow as the slowest member. Clients still dial those members themselves that
+ * the entry cannot reach, or that run a version before 0.4.
+ *
  * Invariants
  *  1. A call is sent once. If it or its answer is lost, AskMember and TellMember end at their deadline.
  *  2. A client's call waits for at most one answer of each member.
