@@ -111,7 +111,7 @@ static void take_value(struct parse *p, const struct known_option *known, const 
 
 static void take_option(struct parse *p, struct known_option *known, const char *value)
 {
-    ASSERT(known != NULL);
+    ASSERT(known != NULL && known->row != NULL);
     const struct usage_option *option = known->row;
     char source[64];
     known->given = true;
