@@ -200,29 +200,33 @@ static enum err read_table(const char *path, struct kv_meta *out)
     return error;
 }
 
-enum err kv_incoming_complete(struct kv_incoming *in, struct view sha256, struct kv_meta *out)
+/* Checks the digest of the file, makes it durable, closes it, and reads it as a table. */
+static enum err check_file(struct kv_incoming *in, struct view sha256, struct kv_meta *out)
 {
     uint8_t found[SHA256_BYTES];
+    sha256_finish(&in->digest, found);
+    enum err error = view_equal(sha256, view_of(found, sizeof(found))) ? vfs_file_sync(in->file) : ERR_CHECKSUM;
+    vfs_file_close(&in->file); /* before SQLite opens it (trap 57) */
+    if (error != OK) {
+        return error;
+    }
+    return read_table(in->path, out);
+}
+
+enum err kv_incoming_complete(struct kv_incoming *in, struct view sha256, struct kv_meta *out)
+{
     ASSERT(in->received == in->bytes);
     ASSERT(in->file != NULL);
-    sha256_finish(&in->digest, found);
-    enum err error = OK;
-    if (sha256.size != sizeof(found) || memcmp(sha256.data, found, sizeof(found)) != 0) {
-        error = ERR_CHECKSUM;
-    }
-    if (error == OK) {
-        error = vfs_file_sync(in->file);
-    }
-    vfs_file_close(&in->file); /* before SQLite opens it (trap 57) */
     struct kv_meta meta = {.generation = in->generation};
-    if (error == OK) {
-        error = read_table(in->path, &meta);
-    }
+    enum err error = check_file(in, sha256, &meta);
     enum err removed = vfs_file_remove(in->part_path); /* the file is complete, or useless */
-    if (error == OK && removed == OK) {
+    if (error != OK) {
+        return error;
+    }
+    if (removed == OK) {
         *out = meta;
     }
-    return error != OK ? error : removed;
+    return removed;
 }
 
 void kv_incoming_close(struct kv_incoming **in)

@@ -168,15 +168,18 @@ static enum err check_row_before(struct kv_cursor *c)
     bool row = false;
     bool has_checksum = c->has_checksum;
     enum err error = begin_search(c, &c->before, "<", "DESC");
-    if (error == OK) {
-        error = db_step(c->db, c->before, &row);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK && row) {
-        error = take_row(c, c->before, cells);
+    error = db_step(c->db, c->before, &row);
+    if (error != OK || !row) {
+        goto out;
     }
-    if (error == OK && row && order_of(c, cells[0]) >= 0) {
+    error = take_row(c, c->before, cells);
+    if (error == OK && order_of(c, cells[0]) >= 0) {
         error = out_of_order(c);
     }
+out:
     db_done(c->before);
     c->has_checksum = has_checksum;
     return error;

@@ -87,7 +87,9 @@ static enum err read_disk(struct kv_scan *s, uint64_t *bytes)
     if (rc == SQLITE_OK) {
         rc = file->pMethods->xFileSize(file, &size);
     }
-    s->file_bytes = s->disk_bytes == 0 ? (uint64_t)size : s->file_bytes;
+    if (s->disk_bytes == 0) { /* the scan covers the size that the file has at its first slice */
+        s->file_bytes = (uint64_t)size;
+    }
     *bytes = MIN(s->file_bytes - s->disk_bytes, (uint64_t)SCAN_DISK_BYTES);
     if (rc == SQLITE_OK && *bytes > 0) {
         void *room = mem_alloc(*bytes);

@@ -297,14 +297,9 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
     bool created = false;
     bool wal_spoiled = false;
     struct raft_mark_seal seal = {0};
-    enum err error = vfs_path(data_dir, "raft.db", &path);
-    if (error == OK) {
-        error = vfs_path(data_dir, "raft.db-wal", &wal_path);
-    }
-    if (error == OK) {
-        error = vfs_path(data_dir, "raft.mark", &mark_path);
-    }
-    if (error != OK) {
+    enum err error = ERR_IO;
+    if (vfs_path(data_dir, "raft.db", &path) != OK || vfs_path(data_dir, "raft.db-wal", &wal_path) != OK ||
+        vfs_path(data_dir, "raft.mark", &mark_path) != OK) {
         problem_set(problem,
                     "the data directory %s cannot be used: its path is too "
                     "long or not readable",

@@ -518,15 +518,20 @@ static enum err read_all(struct recovery *r)
         r->stand_in->applied_term = g->trimmed_term;
     }
     bool begun_behind_table = r->known && g->last_log_term > g->current_term;
-    if (error == OK && (!r->known || begun_behind_table)) {
+    if (error != OK) {
+        return error;
+    }
+    if (!r->known || begun_behind_table) {
         error = log_identity_restore(r->db, g->group, r->kv, !begun_behind_table, &restored);
+        if (error != OK) {
+            return error;
+        }
     }
-    if (error == OK) {
-        error = raft_mark_load(r->db->mark, r->db->identity.member_id, g->group, &r->mark_state, &r->mark);
+    error = raft_mark_load(r->db->mark, r->db->identity.member_id, g->group, &r->mark_state, &r->mark);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        error = compare_table(r, &apart);
-    }
+    error = compare_table(r, &apart);
     if (error != OK) {
         return error;
     }
