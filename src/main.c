@@ -507,8 +507,8 @@ static enum exit_code ask_to_reload(pid_t pid)
 {
     static const char *const texts[] = {
         [RELOAD_DONE] = "the configuration is reloaded",
-        [RELOAD_NEEDS_RESTART] =
-            "the configuration is reloaded, but some keys need a restart; the log and holdfastctl config show name them",
+        [RELOAD_NEEDS_RESTART] = "the configuration is reloaded, but some keys need a restart; "
+                                 "the log and holdfastctl config show name them",
         [RELOAD_REFUSED] = "the configuration is refused, and no key has changed; the log says why",
         [RELOAD_NEEDS_APPLY] = "the configuration is reloaded, but the cluster stores some of the changed keys; "
                                "if it has other values, holdfastctl cluster apply changes them; the log names them",
@@ -555,7 +555,9 @@ static int wait_for_signal(struct daemon *d, const sigset_t *stopping)
         if (d->archive.is_open && archive_check_continue(&d->archive, &d->config)) {
             reload_tell(d->actors.raft, RAFT_RELOAD, &d->config);
         }
-        interval.tv_sec = d->archive.is_open ? interval.tv_sec : WALL_CLOCK_S;
+        if (!d->archive.is_open) {
+            interval.tv_sec = WALL_CLOCK_S;
+        }
     }
     struct sigaction second = {.sa_handler = leave_at_once};
     sigemptyset(&second.sa_mask);

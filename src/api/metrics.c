@@ -239,11 +239,19 @@ static const char *const code_names[METRICS_CODES] = {
     "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
     "DataLoss", "Unauthenticated"};
 
+static const char *grpc_type_of(const struct method *m)
+{
+    if (m->client_streams) {
+        return "bidi_stream";
+    }
+    return m->server_streams ? "server_stream" : "unary";
+}
+
 /* The labels grpc_service, grpc_method and grpc_type of a method. */
 static void method_labels(const struct method *m, char out[160])
 {
     const char *slash = strrchr(m->path, '/');
-    const char *type = m->client_streams ? "bidi_stream" : m->server_streams ? "server_stream" : "unary";
+    const char *type = grpc_type_of(m);
     (void)snprintf(out, 160, "grpc_service=\"%.*s\",grpc_method=\"%s\",grpc_type=\"%s\"", (int)(slash - m->path) - 1,
                    m->path + 1, slash + 1, type);
 }
@@ -374,7 +382,9 @@ static void write_checks(const struct node_metrics *f, struct buffer *out)
         repaired_us = MAX(c->repaired_us, repaired_us);
         permille += c->scanned_us == 0 && c->scan_permille == 1000 ? 0 : c->scan_permille;
         scanned_us = MIN(c->scanned_us, scanned_us);
-        compared_us = c->members > 1 ? MIN(c->compared_us, compared_us) : compared_us;
+        if (c->members > 1) {
+            compared_us = MIN(c->compared_us, compared_us);
+        }
     }
     gauge(out, "holdfast_replicas_damaged", "Replicas whose kv.db is damaged, and not yet replaced.", damaged);
     gauge(out, "holdfast_replicas_disputed", "Replicas that differ from another member's while no majority decides.",

@@ -31,7 +31,10 @@ static void evict(struct sessions *s, uint64_t first_slot)
         const struct id_map_slot *slot = &s->table.slots[at % s->table.capacity];
         if (slot->id != 0) {
             const struct session *session = slot->value;
-            earliest = looks++ == 0 || session->login.expires_s < earliest->login.expires_s ? session : earliest;
+            if (looks == 0 || session->login.expires_s < earliest->login.expires_s) {
+                earliest = session;
+            }
+            looks++;
         }
     }
     mem_free(id_map_take(&s->table, id_of(earliest->digest)));

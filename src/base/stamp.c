@@ -205,7 +205,10 @@ struct stamp_place stamp_find(const int64_t *stamps, size_t count, int64_t time_
     size_t times_shown = 0, times_trusted = 0;
     for (size_t i = 0; i < count; i++) {
         if (has_shown(&r[i], time_ms)) {
-            shown.before = times_shown++ == 0 ? i : shown.before;
+            if (times_shown == 0) {
+                shown.before = i;
+            }
+            times_shown++;
             shown.after = i;
             times_trusted += !r[i].suspect && !(i == count - 1 && is_in_past);
         }

@@ -26,6 +26,15 @@ bool text_next_word(const char **list, struct view *word)
     return size > 0;
 }
 
+/* The size of a character whose first byte is not ASCII. */
+static size_t utf8_size(uint8_t first)
+{
+    if (first >= 0xf0) {
+        return 4;
+    }
+    return first >= 0xe0 ? 3 : 2;
+}
+
 size_t utf8_next(struct view v, uint32_t *code)
 {
     static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
@@ -34,7 +43,7 @@ size_t utf8_next(struct view v, uint32_t *code)
         *code = first;
         return 1;
     }
-    size_t size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
+    size_t size = utf8_size(first);
     if (first < 0xc2 || first > 0xf4 || v.size < size) {
         return 0;
     }

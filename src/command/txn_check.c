@@ -231,7 +231,10 @@ static int put_order(const void *a, const void *b)
     const struct put *x = *(struct put *const *)a;
     const struct put *y = *(struct put *const *)b;
     int order = view_compare(x->key, y->key);
-    return order != 0 ? order : (x->place < y->place ? -1 : 1);
+    if (order != 0) {
+        return order;
+    }
+    return x->place < y->place ? -1 : 1;
 }
 
 static bool part_between_branches(const struct duplicates *d, uint32_t a, uint32_t b)

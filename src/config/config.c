@@ -634,15 +634,17 @@ static enum err load_text(struct view text, bool declared, struct config *out, c
     config_init(&file);
     memset(&loaded, 0, sizeof(loaded)); /* padding too, so that two loads of one file give equal bytes */
     enum err error = parse(text, &file, at);
-    if (error == OK) {
-        const config_setting_t *root = config_root_setting(&file);
-        bool only_map = declared && config_setting_length(root) == 1 && config_lookup(&file, CONFIG_PARTITIONS) != NULL;
-        error = only_map ? read_map(root, &loaded, at) : read_root(root, !declared, &loaded, at);
+    if (error != OK) {
+        config_destroy(&file);
+        return error;
     }
+    const config_setting_t *root = config_root_setting(&file);
+    bool only_map = declared && config_setting_length(root) == 1 && config_lookup(&file, CONFIG_PARTITIONS) != NULL;
+    error = only_map ? read_map(root, &loaded, at) : read_root(root, !declared, &loaded, at);
+    config_destroy(&file);
     if (error == OK) {
         *out = loaded;
     }
-    config_destroy(&file);
     return error;
 }
 

@@ -5,6 +5,8 @@
  */
 #include "config_internal.h"
 
+#include "text.h"
+
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -170,9 +172,9 @@ static enum err check_tls(struct config_tls *tls, bool peers, const struct confi
                              expected);
     }
     if (tls->crl_file[0] != '\0' && !peers && tls->mode != TLS_OFF && tls->client_certificates == TLS_OFF) {
-        return config_refuse(
-            problem, line_of(lines, group, "crl_file"),
-            "client_tls.crl_file has no effect, because clients are not asked for certificates; expected a ca_file, and client_certificates");
+        return config_refuse(problem, line_of(lines, group, "crl_file"),
+                             "client_tls.crl_file has no effect, because clients are not asked for certificates; "
+                             "expected a ca_file, and client_certificates");
     }
     const char *missing = NULL;
     if (tls->cert_file[0] == '\0') {
@@ -305,10 +307,16 @@ static bool is_bucket_and_path(const char *text)
 
 static bool is_endpoint(const char *text)
 {
-    size_t scheme = strncmp(text, "https://", 8) == 0 ? 8 : strncmp(text, "http://", 7) == 0 ? 7 : 0;
-    size_t host = strspn(text + scheme, NAME_CHARACTERS ":[]");
-    const char *rest = text + scheme + host;
-    return scheme > 0 && host > 0 && (rest[0] == '\0' || strcmp(rest, "/") == 0);
+    const char *address = text_after(text, "https://");
+    if (address == NULL) {
+        address = text_after(text, "http://");
+    }
+    if (address == NULL) {
+        return false;
+    }
+    size_t host = strspn(address, NAME_CHARACTERS ":[]");
+    const char *rest = address + host;
+    return host > 0 && (rest[0] == '\0' || strcmp(rest, "/") == 0);
 }
 
 /* Checks only the form. src/cli/backup/storage/age.c checks the checksum. */
@@ -338,7 +346,8 @@ static enum err check_backup(const struct config_backup *b, const struct config_
         {b->to[0] != '\0' && b->to[0] != '/' && !s3, "to",
          "is no place for an archive; expected a directory that begins with /, or s3://BUCKET/PATH"},
         {s3 && !is_bucket_and_path(b->to + strlen(CONFIG_S3_SCHEME)), "to",
-         "is malformed; expected s3://BUCKET/PATH with names of letters, digits, '.', '_' and '-' that do not begin with '.'"},
+         "is malformed; expected s3://BUCKET/PATH with names of letters, digits, '.', '_' and '-' "
+         "that do not begin with '.'"},
         {b->s3_endpoint[0] != '\0' && !is_endpoint(b->s3_endpoint), "s3_endpoint",
          "is malformed; expected https://HOST or http://HOST with an optional port, and without user or path"},
         {encryption[0] != '\0' && strcmp(encryption, "AES256") != 0 && !kms, "s3_server_side_encryption",
@@ -364,7 +373,7 @@ static enum err check_backup(const struct config_backup *b, const struct config_
     return OK;
 }
 
-/* One number must not be below another. */
+/* A rule between two keys: `value` must not be below `least`. */
 struct order {
     const char *group, *key;
     uint64_t value;
@@ -466,39 +475,14 @@ enum err config_check_listen(const struct config *c, const struct config_lines *
 
 enum err config_check(struct config *c, const struct config_lines *lines, const struct config_problem *problem)
 {
-    enum err error = check_members(c, lines, problem);
-    if (error == OK) {
-        error = check_join(c, lines, problem);
-    }
-    if (error == OK) {
-        error = check_discovery(c, lines, problem);
-    }
-    if (error == OK) {
-        error = check_expect(c, lines, problem);
-    }
-    if (error == OK) {
-        error = check_heartbeats(c, lines, problem);
-    }
-    if (error == OK) {
-        error = check_admit(c, lines, problem);
-    }
-    if (error == OK) {
-        error = check_tls(&c->client_tls, false, lines, problem);
-    }
-    if (error == OK) {
-        error = check_tls(&c->peer_tls, true, lines, problem);
-    }
-    if (error == OK) {
-        error = check_web(c, lines, problem);
-    }
-    if (error == OK) {
-        error = check_backup(&c->backup, lines, problem);
-    }
-    if (error == OK) {
-        error = config_check_sizes(c, lines, problem);
-    }
-    if (error != OK) {
-        return error;
+    /* The first check that fails describes its problem, and the later ones do not run. */
+    if (check_members(c, lines, problem) != OK || check_join(c, lines, problem) != OK ||
+        check_discovery(c, lines, problem) != OK || check_expect(c, lines, problem) != OK ||
+        check_heartbeats(c, lines, problem) != OK || check_admit(c, lines, problem) != OK ||
+        check_tls(&c->client_tls, false, lines, problem) != OK || check_tls(&c->peer_tls, true, lines, problem) != OK ||
+        check_web(c, lines, problem) != OK || check_backup(&c->backup, lines, problem) != OK ||
+        config_check_sizes(c, lines, problem) != OK) {
+        return ERR_CONFIG;
     }
     if (c->request_timeout_ms == 0) {
         c->request_timeout_ms = REQUEST_TIMEOUT_BASE_MS + 2 * c->raft.election_timeout_ms;

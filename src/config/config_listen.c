@@ -14,7 +14,9 @@
 const char *address_socket_path(const char *address)
 {
     const char *path = text_after(address, UNIX_SCHEME);
-    path = path != NULL ? path : text_after(address, UNIX_TLS_SCHEME);
+    if (path == NULL) {
+        path = text_after(address, UNIX_TLS_SCHEME);
+    }
     return path != NULL && path[0] != '\0' && strlen(path) <= CONFIG_SOCKET_PATH_MAX ? path : NULL;
 }
 

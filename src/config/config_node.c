@@ -28,7 +28,9 @@
 #include <unistd.h>
 
 #define HOST_SIZE (MEMBER_ADDRESS_MAX + 1)
-#define DECIDE    "expected node = \"NAME\"; in this file, or the name in the environment variable " CONFIG_NODE_VARIABLE
+#define DECIDE                                 \
+    "expected node = \"NAME\"; in this file, " \
+    "or the name in the environment variable " CONFIG_NODE_VARIABLE
 
 /* For a refusal that the network or a name server may end, without a change of the file. */
 static enum err refuse_for_now(enum err refusal)
@@ -343,7 +345,9 @@ static bool find_own_host(const struct config *c, char host[HOST_SIZE])
 {
     char other[MEMBER_ADDRESS_MAX + 1], routed[HOST_SIZE];
     size_t count = find_addresses(AF_INET, host);
-    count = count > 0 ? count : find_addresses(AF_INET6, host);
+    if (count == 0) {
+        count = find_addresses(AF_INET6, host);
+    }
     bool named = c->discovery_dns[0] != '\0' && address_join(other, c->discovery_dns, CONFIG_PEER_PORT);
     if (count > 1 && (named || c->join_count > 0) && route_to(named ? other : c->join[0], routed) == ROUTE_FOUND) {
         memcpy(host, routed, HOST_SIZE);
@@ -357,7 +361,9 @@ static bool advertise(const struct config *c, const char *list, uint16_t port, c
     const struct listen_address first = config_listen_first(list), peer = config_listen_first(c->listen_peer);
     const char *listen = first.text;
     char host[HOST_SIZE];
-    port = listen[0] != '\0' ? host_of(listen, host) : port;
+    if (listen[0] != '\0') {
+        port = host_of(listen, host);
+    }
     const char *bound = listen[0] != '\0' && !address_is_unspecified(listen) ? listen : peer.text;
     bool any = bound[0] == '\0' || address_is_unspecified(bound);
     if (!any) {

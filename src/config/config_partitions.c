@@ -67,7 +67,11 @@ static struct placed place(const struct config_partition *listed)
     p->from = bound_of(listed->from, listed->from_hex);
     p->to = bound_of(listed->to, listed->to_hex);
     p->automatic = listed->replicas != CONFIG_VOTERS_LISTED;
-    p->voters = p->automatic ? listed->replicas : listed->voters == CONFIG_VOTERS_LISTED ? 0 : listed->voters;
+    if (p->automatic) {
+        p->voters = listed->replicas;
+    } else if (listed->voters != CONFIG_VOTERS_LISTED) {
+        p->voters = listed->voters;
+    }
     memcpy(p->nodes, listed->nodes, sizeof(p->nodes));
     while (p->node_count < PARTITION_NODES_MAX && p->nodes[p->node_count][0] != '\0') {
         p->node_count++;

@@ -119,7 +119,7 @@ static enum err copy_text(struct scan *s)
             return ERR_CONFIG;
         }
         line_ends = line_ends || code == '\n' || code == '\r';
-        copy(s, code == '\\' ? 2 : size > 0 ? size : 1);
+        copy(s, code == '\\' ? 2 : MAX(size, (size_t)1));
     }
     if (s->at == s->size) {
         return config_refuse(s->problem, line, "text is not closed; expected \"");

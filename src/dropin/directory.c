@@ -91,18 +91,18 @@ static void print_move(struct dropin *d)
         link = dropin_format(d, " && ln -s %s %s/member/wal",
                              shell_word(d, dropin_absolute(d, settings_get(d, "wal-dir")->value)), kept);
     }
-    fprintf(
-        stderr,
-        "To move the data, stop the clients, and then etcd on ALL members. Let --initial-cluster list all members, on each of them.\n"
-        "If you had to change it, start again to get the right commands. On each member, put etcd's files aside:\n"
-        "    mkdir -p %s && mv -T %s %s/member && touch %s%s\n",
-        kept, member, kept, member, link);
+    fprintf(stderr,
+            "To move the data, stop the clients, and then etcd on ALL members. "
+            "Let --initial-cluster list all members, on each of them.\n"
+            "If you had to change it, start again to get the right commands. On each member, put etcd's files aside:\n"
+            "    mkdir -p %s && mv -T %s %s/member && touch %s%s\n",
+            kept, member, kept, member, link);
     if (d->other_peers.count > 0) {
-        fprintf(
-            stderr,
-            "On each member, look at the revision. If one is higher than that of %s, convert a copy of that member's files instead:\n"
-            "    holdfastctl snapshot status %s\n",
-            d->first_name, kept);
+        fprintf(stderr,
+                "On each member, look at the revision. If one is higher than that of %s, convert a copy "
+                "of that member's files instead:\n"
+                "    holdfastctl snapshot status %s\n",
+                d->first_name, kept);
     }
     if (d->is_first) {
         fprintf(stderr, "On this member, convert the files:\n    %s\n", restore_command(d));
@@ -123,10 +123,10 @@ static void check_origin(struct dropin *d)
     bool has_etcd = has(d, "member/snap") || has(d, "member/wal"), empty = !has(d, "raft.db");
     struct problem problem = {""};
     if (has_etcd && !empty) {
-        dropin_refuse(
-            d, directory->source,
-            "%s has data of both etcd (the folder member) and holdfast; move the outdated data away. holdfast's is all but member",
-            directory->value);
+        dropin_refuse(d, directory->source,
+                      "%s has data of both etcd (the folder member) and holdfast; move the outdated data away. "
+                      "holdfast's is all but member",
+                      directory->value);
     } else if (has_etcd) {
         dropin_refuse(d, directory->source, "%s has the data of etcd, which holdfast cannot open. Nothing was changed",
                       directory->value);
@@ -136,18 +136,18 @@ static void check_origin(struct dropin *d)
     } else if (data_dir_check_origin(directory->value, &problem) != OK) {
         dropin_refuse(d, directory->source, "%s", problem.text);
     } else if (has(d, DROPIN_KEPT) && alone) {
-        dropin_refuse(
-            d, directory->source,
-            "the data in %s is not converted yet. If another member has converted its data, list all members in --initial-cluster. Otherwise run:",
-            in_data_dir(d, DROPIN_KEPT));
+        dropin_refuse(d, directory->source,
+                      "the data in %s is not converted yet. If another member has converted its data, list all "
+                      "members in --initial-cluster. Otherwise run:",
+                      in_data_dir(d, DROPIN_KEPT));
         fprintf(stderr, "    %s\n", restore_command(d));
     } else if (has(d, DROPIN_KEPT)) {
         dropin_say(d, in_data_dir(d, DROPIN_KEPT), "this node waits for the member that has converted etcd's data");
     } else if (has_separate_wal(d)) {
-        dropin_refuse(
-            d, settings_get(d, "wal-dir")->source,
-            "has a log of etcd, but %s has no data; expected etcd's --data-dir, or no --wal-dir for an empty node. Nothing was changed",
-            directory->value);
+        dropin_refuse(d, settings_get(d, "wal-dir")->source,
+                      "has a log of etcd, but %s has no data; expected etcd's --data-dir, or no --wal-dir for "
+                      "an empty node. Nothing was changed",
+                      directory->value);
     } else if (alone && !setting_is_default(state)) {
         dropin_refuse(d, state->source, "is existing, but %s has no data; expected other members in --initial-cluster",
                       directory->value);

@@ -33,10 +33,13 @@ const struct usage_program dropin_program = {
     .text = "Start a node of holdfast with the flags, ETCD_* variables or YAML file of etcd 3.4 to 3.7.",
     .description =
         "The program writes a configuration into the data directory, and becomes holdfastd with the same process id. "
-        "From then on the signals and exit codes of holdfastd(8) apply. holdfastctl config from-etcd prints the configuration and starts nothing.\n\n"
-        "etcd's defaults apply. A setting that restricts access is honoured or refused. Settings that holdfast does not need are "
+        "From then on the signals and exit codes of holdfastd(8) apply. "
+        "holdfastctl config from-etcd prints the configuration and starts nothing.\n\n"
+        "etcd's defaults apply. A setting that restricts access is honoured or refused. "
+        "Settings that holdfast does not need are "
         "ignored, and one line names them. --help lists every flag, and what becomes of it.\n\n"
-        "If the data directory has etcd's data, the program changes nothing, and prints the commands that convert the data.",
+        "If the data directory has etcd's data, the program changes nothing, and prints the commands "
+        "that convert the data.",
     .exits = exits,
     .environment = environment,
     .files = files,

@@ -76,7 +76,9 @@ static size_t read_flag(struct dropin *d, const char *word, const char *next, en
     if (usage_choice(source, "--h|--help") >= 0) {
         *request = DROPIN_HELP;
     } else if (usage_choice(source, "--V|--version") >= 0) {
-        *request = equals == NULL || read_bool(d, source, equals + 1)[0] != '\0' ? DROPIN_VERSION : *request;
+        if (equals == NULL || read_bool(d, source, equals + 1)[0] != '\0') {
+            *request = DROPIN_VERSION;
+        }
     } else if (flag == NULL) {
         dropin_refuse(d, source, "is not a flag of etcd 3.4 to 3.7; holdfast-etcd --help lists them");
     } else if (equals != NULL && (equals[1] != '\0' || flag->type != FLAG_BOOL)) {
@@ -158,7 +160,9 @@ static bool read_etcd_variable(struct dropin *d, const char *name, const char *v
     const struct setting before = *s;
     settings_put(d, flag, name, value);
     bool differs = before.given && strcmp(before.value, s->value) != 0;
-    *s = before.given ? before : *s;
+    if (before.given) {
+        *s = before;
+    }
     return !differs;
 }
 
@@ -176,7 +180,9 @@ static const char *read_variables(struct dropin *d, const char *path)
     }
     for (size_t i = inherited; i < all.count; i++) {
         const char *value = text_after(all.items[i], "DAEMON_ARGS=");
-        daemon_args = value != NULL ? value : daemon_args;
+        if (value != NULL) {
+            daemon_args = value;
+        }
         const char *equals = strchr(all.items[i], '='), *start = equals + 1 + strspn(equals + 1, BLANKS);
         bool has_flag =
             start[0] == '-' && flag_find(dropin_next(d, &(const char *){start}, "= ") + strspn(start, "-")) != NULL;

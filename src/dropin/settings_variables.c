@@ -27,12 +27,15 @@ static const char *read_value(const char **text, struct buffer *out)
             buffer_append(out, at, *at != '\n' ? 1 : 0);
             kept = out->size;
         } else if (quote != '\'' && (*at == '$' || *at == '`')) {
-            return "a shell would expand this value, and systemd would not; expected the value itself, or single quotes";
+            return "a shell would expand this value, and systemd would not; "
+                   "expected the value itself, or single quotes";
         } else if (quote == '\0' && *at == '#' && strchr(BLANKS, at[-1]) != NULL) {
             return "systemd takes a comment after a value as a part of it; expected the comment on a line of its own";
         } else {
             buffer_append(out, at, 1);
-            kept = quote != '\0' || strchr(BLANKS, *at) == NULL ? out->size : kept;
+            if (quote != '\0' || strchr(BLANKS, *at) == NULL) {
+                kept = out->size;
+            }
         }
     }
     out->size = kept;

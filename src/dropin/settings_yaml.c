@@ -112,7 +112,8 @@ static void read_pair(struct yaml_file *f, const struct group *group, const yaml
         settings_put(d, flag, source, dropin_format(d, "%sns", value)); /* the only form that etcd reads here */
     } else {
         int word = flag->type == FLAG_BOOL ? usage_choice(dropin_lower(d, value), "n|y|no|yes|off|on") : -1;
-        settings_put(d, flag, source, word < 0 ? value : word % 2 == 1 ? "true" : "false");
+        const char *truth = word % 2 == 1 ? "true" : "false";
+        settings_put(d, flag, source, word < 0 ? value : truth);
     }
 }
 

@@ -54,10 +54,10 @@ static struct url read_url(struct dropin *d, const struct setting *s, const char
         url.address = rest[0] == ':' ? dropin_format(d, "0.0.0.0%s", rest) : rest;
     }
     if (scheme < 0 || rest == NULL || (!url.is_socket && address_split(url.address, host, sizeof(host), &port) != OK)) {
-        dropin_refuse(
-            d, s->source,
-            "\"%s\" is malformed; expected http://HOST:PORT or https://HOST:PORT, with a port of 1 to 65535 and no path",
-            text);
+        dropin_refuse(d, s->source,
+                      "\"%s\" is malformed; expected http://HOST:PORT or https://HOST:PORT, with a port of 1 "
+                      "to 65535 and no path",
+                      text);
     }
     if (strpbrk(text, BLANKS) != NULL) { /* it would separate two addresses in listen_client */
         dropin_refuse(d, s->source, "\"%s\" has a blank; expected a path without one", text);
@@ -117,11 +117,13 @@ static void add_listeners(struct dropin *d, struct setting *s, enum port port, s
         if (port == PEER_PORT) {
             check_peer_url(d, s, &url);
         } else if (port == METRICS_PORT && (url.tls || url.is_socket)) {
-            dropin_refuse(
-                d, s->source,
-                "is refused: the port for metrics speaks only plain HTTP; expected http://HOST:PORT. The client port has /metrics with TLS");
+            dropin_refuse(d, s->source,
+                          "is refused: the port for metrics speaks only plain HTTP; expected http://HOST:PORT. "
+                          "The client port has /metrics with TLS");
         } else if (port == CLIENT_PORT && d->client_tls && !url.tls) {
-            address = url.is_socket ? address : dropin_format(d, "http://%s", address);
+            if (!url.is_socket) {
+                address = dropin_format(d, "http://%s", address);
+            }
             s->warning = dropin_format(d, "clients need no certificate at %s, as with etcd", address);
         }
         if (!texts_have(out, address)) {
@@ -199,7 +201,9 @@ static void add_member(struct dropin *d, struct member_list *list, const char *n
     } else {
         texts_add(&d->other_peers, peer);
     }
-    d->first_name = d->first_name == NULL || strcmp(name, d->first_name) < 0 ? name : d->first_name;
+    if (d->first_name == NULL || strcmp(name, d->first_name) < 0) {
+        d->first_name = name;
+    }
     texts_add(&list->names, name);
     texts_add(&list->entries, dropin_format(d, "{ name = \"%s\"; peer = %s;%s }", name, output_quote(d, peer), client));
 }

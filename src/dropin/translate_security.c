@@ -130,7 +130,8 @@ static void translate_token(struct dropin *d)
     if (!good || key[0] == '\0' || usage_choice(options[METHOD], methods) < 0) {
         dropin_refuse(
             d, s->source,
-            "expected simple, or jwt,sign-method=RS256|ES256|HS256,priv-key=FILE with an optional ttl=TIME; for RS256 and ES256, pub-key=FILE is enough to check tokens. The methods also exist with 384 and 512");
+            "expected simple, or jwt,sign-method=RS256|ES256|HS256,priv-key=FILE with an optional ttl=TIME; "
+            "for RS256 and ES256, pub-key=FILE is enough to check tokens. The methods also exist with 384 and 512");
     }
     output_text(d, "auth.token", s, options[METHOD]);
     output_text(d, "auth.jwt_key", s, dropin_absolute(d, key));

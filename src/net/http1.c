@@ -458,10 +458,12 @@ void http1_feed(struct http1 *h, struct view *in)
             } else {
                 h->callbacks->ended(h->context);
             }
+        } else if (problem != HPE_OK && h->refusal != 0) {
+            refuse(h, h->refusal);
+        } else if (problem == HPE_HEADER_OVERFLOW) {
+            refuse(h, HTTP_STATUS_REQUEST_HEADER_FIELDS_TOO_LARGE);
         } else if (problem != HPE_OK) {
-            refuse(h, h->refusal != 0                  ? h->refusal
-                      : problem == HPE_HEADER_OVERFLOW ? HTTP_STATUS_REQUEST_HEADER_FIELDS_TOO_LARGE
-                                                       : HTTP_STATUS_BAD_REQUEST);
+            refuse(h, HTTP_STATUS_BAD_REQUEST);
         } else if (in_header(h)) {
             h->header_bytes += used;
             if (h->header_bytes >= HTTP1_HEADER_BYTES_MAX) {

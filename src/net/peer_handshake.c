@@ -133,11 +133,11 @@ enum err peer_handshake_check(const struct handshake_facts *facts, const struct 
                       other->name, greeting->target, own->name, greeting->target, other->name);
     }
     if (strcmp(other->name, own->name) == 0) {
-        return refuse(
-            why, ERR_UNKNOWN_MEMBER,
-            "two nodes call themselves '%s'; give each its own name in 'node' and empty the renamed one's data directory, or "
-            "correct the addresses in 'members'",
-            own->name);
+        return refuse(why, ERR_UNKNOWN_MEMBER,
+                      "two nodes call themselves '%s'; give each its own name in 'node' and empty the renamed "
+                      "one's data directory, or "
+                      "correct the addresses in 'members'",
+                      own->name);
     }
     if (facts->expected != NULL && facts->expected[0] != '\0' && strcmp(facts->expected, other->name) != 0) {
         return refuse(why, ERR_ADDRESS,

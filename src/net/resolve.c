@@ -351,7 +351,9 @@ static bool begin_services(struct resolver *r)
     ASSERT(r->channel == NULL);
     r->answered = false;
     r->services_wanted = true;
-    r->services = r->services != NULL ? r->services : mem_alloc(sizeof(*r->services));
+    if (r->services == NULL) {
+        r->services = mem_alloc(sizeof(*r->services));
+    }
     r->services->count = 0;
     return open_channel(r);
 }

@@ -251,7 +251,9 @@ static void note_failure(struct tls *t, int result)
         t->failed = ERR_CLOSED;
     } else if (kind != SSL_ERROR_WANT_READ) {
         t->failed = ERR_PROTOCOL;
-        t->reason = t->reason != NULL ? t->reason : mem_strdup(failure_text(t, ERR_peek_error()));
+        if (t->reason == NULL) {
+            t->reason = mem_strdup(failure_text(t, ERR_peek_error()));
+        }
         ERR_clear_error();
     }
 }

@@ -192,9 +192,12 @@ static void set_options(SSL_CTX *ssl, enum tls_use use, enum tls_mode client_cer
     static const int verify[] = {[TLS_OFF] = SSL_VERIFY_NONE,
                                  [TLS_ACCEPT] = SSL_VERIFY_PEER,
                                  [TLS_REQUIRE] = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT};
-    enum tls_mode other_side = use == TLS_FOR_CLIENT_PORT ? client_certificates
-                               : use == TLS_FOR_PROBING   ? TLS_OFF
-                                                          : TLS_REQUIRE;
+    enum tls_mode other_side = TLS_REQUIRE;
+    if (use == TLS_FOR_CLIENT_PORT) {
+        other_side = client_certificates;
+    } else if (use == TLS_FOR_PROBING) {
+        other_side = TLS_OFF;
+    }
     bool set = SSL_CTX_set_min_proto_version(ssl, use == TLS_FOR_PEERS ? TLS1_3_VERSION : TLS1_2_VERSION) == 1 &&
                SSL_CTX_set_cipher_list(ssl, CIPHERS_1_2) == 1 && SSL_CTX_set_ciphersuites(ssl, CIPHERS_1_3) == 1 &&
                SSL_CTX_set_session_id_context(ssl, session_name, sizeof(session_name)) == 1 &&
@@ -262,6 +265,27 @@ static void find_expiry(struct tls_context *context)
     }
 }
 
+/* Loads the own certificate and the trusted CAs. A caller without a CA file trusts the CAs of the system. */
+static enum err use_files(struct tls_context *context, const struct tls_files *files, struct problem *problem)
+{
+    enum err error = has(files, TLS_CERT_FILE) ? use_certificate(context, files, problem) : OK;
+    if (error != OK) {
+        return error;
+    }
+    if (has(files, TLS_CA_FILE)) {
+        error = trust(context, files, problem);
+    } else if (context->use == TLS_FOR_CALLING) {
+        (void)SSL_CTX_set_default_verify_paths(context->ssl);
+    }
+    if (error != OK || !has(files, TLS_CERT_FILE)) {
+        return error;
+    }
+    find_expiry(context);
+    context->is_revoked = context->revokes &&
+                          x509_is_revoked(SSL_CTX_get_cert_store(context->ssl), SSL_CTX_get0_certificate(context->ssl));
+    return OK;
+}
+
 enum err tls_context_create(const struct tls_files *files, enum tls_use use, enum tls_mode client_certificates,
                             struct tls_context *out, struct problem *problem)
 {
@@ -272,17 +296,7 @@ enum err tls_context_create(const struct tls_files *files, enum tls_use use, enu
     }
     set_options(context.ssl, use, client_certificates);
     tls_set_callbacks(&context);
-    enum err error = has(files, TLS_CERT_FILE) ? use_certificate(&context, files, problem) : OK;
-    if (error == OK && has(files, TLS_CA_FILE)) {
-        error = trust(&context, files, problem);
-    } else if (error == OK && use == TLS_FOR_CALLING) {
-        (void)SSL_CTX_set_default_verify_paths(context.ssl);
-    }
-    if (error == OK && has(files, TLS_CERT_FILE)) {
-        find_expiry(&context);
-        context.is_revoked = context.revokes && x509_is_revoked(SSL_CTX_get_cert_store(context.ssl),
-                                                                SSL_CTX_get0_certificate(context.ssl));
-    }
+    enum err error = use_files(&context, files, problem);
     ERR_clear_error();
     if (error != OK) {
         tls_context_free(&context);

@@ -49,6 +49,18 @@ static void close_bytes(BIO *in, struct bytes *pem)
     pem_free(pem);
 }
 
+/* blocks: the file after pem_tidy. */
+static const char *why_no_certificate(struct view file, struct view blocks)
+{
+    if (file.size == 0) {
+        return "has no certificate: it is empty";
+    }
+    if (pem_has(blocks, "PRIVATE KEY")) {
+        return "has no certificate, but a private key";
+    }
+    return name_other(blocks, "has no certificate; expected PEM: -----BEGIN CERTIFICATE-----");
+}
+
 STACK_OF(X509) * x509_read_all(struct view file, const char **why)
 {
     char no_password[] = ""; /* with NULL OpenSSL would ask at the terminal */
@@ -64,10 +76,7 @@ STACK_OF(X509) * x509_read_all(struct view file, const char **why)
     if (*why == NULL && !ended_well()) {
         *why = "has a damaged certificate";
     } else if (*why == NULL && sk_X509_num(all) == 0) {
-        *why = file.size == 0 ? "has no certificate: it is empty"
-               : pem_has(bytes_view(&pem), "PRIVATE KEY")
-                   ? "has no certificate, but a private key"
-                   : name_other(bytes_view(&pem), "has no certificate; expected PEM: -----BEGIN CERTIFICATE-----");
+        *why = why_no_certificate(file, bytes_view(&pem));
     }
     if (*why != NULL) {
         x509_free_all(all);
@@ -82,6 +91,24 @@ void x509_free_all(STACK_OF(X509) * all)
     sk_X509_pop_free(all, X509_free);
 }
 
+/* blocks: the file after pem_tidy. */
+static const char *why_no_key(struct view file, struct view blocks)
+{
+    if (file.size == 0) {
+        return "has no private key: it is empty";
+    }
+    if (pem_has(blocks, "ENCRYPTED PRIVATE KEY")) {
+        return "has an encrypted key; expected PEM without a pass phrase";
+    }
+    if (pem_has(blocks, "PRIVATE KEY")) {
+        return name_other(blocks, "has a damaged key");
+    }
+    if (pem_has(blocks, "CERTIFICATE")) {
+        return "has no private key, but a certificate";
+    }
+    return name_other(blocks, "has no private key; expected PEM");
+}
+
 EVP_PKEY *x509_read_key(struct view file, const char **why)
 {
     char no_password[] = "";
@@ -91,11 +118,7 @@ EVP_PKEY *x509_read_key(struct view file, const char **why)
     BIO *in = open_bytes(blocks);
     EVP_PKEY *key = *why == NULL ? PEM_read_bio_PrivateKey(in, NULL, NULL, no_password) : NULL;
     if (key == NULL && *why == NULL) {
-        *why = file.size == 0                             ? "has no private key: it is empty"
-               : pem_has(blocks, "ENCRYPTED PRIVATE KEY") ? "has an encrypted key; expected PEM without a pass phrase"
-               : pem_has(blocks, "PRIVATE KEY")           ? name_other(blocks, "has a damaged key")
-               : pem_has(blocks, "CERTIFICATE")           ? "has no private key, but a certificate"
-                                                          : name_other(blocks, "has no private key; expected PEM");
+        *why = why_no_key(file, blocks);
     }
     close_bytes(in, &pem);
     return key;

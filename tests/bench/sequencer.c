@@ -14,7 +14,7 @@
 #define WARM_UP_US UINT64_C(300000)
 #define COUNTED_US UINT64_C(1000000)
 
-struct askers {
+struct leaders {
     struct actor *sequencer;
     uint64_t member_id;
     uint32_t groups; /* with group 0 */
@@ -23,7 +23,7 @@ struct askers {
     uint64_t revision;
 };
 
-static void ask(const struct askers *a, uint32_t group, uint64_t number)
+static void ask(const struct leaders *a, uint32_t group, uint64_t number)
 {
     struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
     m->message = (struct raft_message){.type = RAFT_SEQUENCE,
@@ -36,7 +36,7 @@ static void ask(const struct askers *a, uint32_t group, uint64_t number)
     ACTOR_SEND(a->sequencer, m);
 }
 
-static void begin(struct askers *a, const struct partition_map *map, uint64_t now_us)
+static void begin(struct leaders *a, const struct partition_map *map, uint64_t now_us)
 {
     for (uint32_t group = 1; group < map->next_group; group++) {
         struct group_told *m = MSG_NEW(struct group_told, RAFT_GROUP, NULL);
@@ -49,7 +49,7 @@ static void begin(struct askers *a, const struct partition_map *map, uint64_t no
 
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
-    struct askers *a = self;
+    struct leaders *a = self;
     if (m->kind == GROUPS_MAP) {
         begin(a, &((const struct groups_map *)m)->map, now_us);
     } else if (m->kind == RAFT_RECEIVED) {
@@ -64,7 +64,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
 
 static void stop(void *self, uint64_t now_us)
 {
-    const struct askers *a = self;
+    const struct leaders *a = self;
     printf("%.0f\n", (double)a->answers * 1e6 / (double)(now_us - a->count_from_us));
     actor_stopped(actor_self());
 }
@@ -72,7 +72,7 @@ static void stop(void *self, uint64_t now_us)
 /* The load begins at the first deadline, and ends at the second one. */
 static void expired(void *self, uint64_t now_us)
 {
-    struct askers *a = self;
+    struct leaders *a = self;
     if (a->count_from_us != 0) {
         stop(a, now_us);
         return;
@@ -90,17 +90,17 @@ int main(int argc, char **argv)
     static struct config config;
     static struct node_stores stores;
     static struct node_actors actors;
-    static struct askers askers;
+    static struct leaders leaders;
     struct problem problem = {"expected the configuration file of a new cluster with one member and partitions"};
     if (argc != 2 || config_load(argv[1], &config, &problem) != OK || config.partitions == NULL ||
         node_stores_open(&config, random_id(), false, &stores, &problem) != EXIT_CODE_OK) {
         fprintf(stderr, "sequencer: %s\n", problem.text);
         return 1;
     }
-    askers.member_id = stores.identity.member_id;
+    leaders.member_id = stores.identity.member_id;
     node_create_core(&config, &stores, random_id(), random_id(), &actors);
-    askers.sequencer = actors.raft;
-    actors.groups = actors.clients[actors.client_count++] = actor_create(&ops, &askers, "askers");
+    leaders.sequencer = actors.raft;
+    actors.groups = actors.clients[actors.client_count++] = actor_create(&ops, &leaders, "leaders");
     struct actor *const all[] = {actors.groups, actors.timer, actors.flush, actors.snapshot,
                                  actors.watch,  actors.apply, actors.log,   actors.raft};
     for (size_t i = 0; i < ARRAY_COUNT(all); i++) {

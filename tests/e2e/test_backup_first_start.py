@@ -135,11 +135,12 @@ class FirstStart(unittest.TestCase):
         self.cluster.start()
         first.kill9()
         first.wipe()
-        asker = pathlib.Path(first.config_path + ".pid")
-        self.answer(first, f"echo $$ >{asker}; exec sleep 1000")
+        pid_file = pathlib.Path(first.config_path + ".pid")
+        self.answer(first, f"echo $$ >{pid_file}; exec sleep 1000")
         first.start()
         first.wait_healthy()
-        e2e.wait_until(lambda: not os.path.exists(f"/proc/{int(asker.read_text())}"), "the node has ended its child")
+        e2e.wait_until(lambda: not os.path.exists(f"/proc/{int(pid_file.read_text())}"),
+                       "the node has ended its child")
         self.assertNotIn("will not create a cluster", first.log_text())
 
     def test_slow_answers_only_delay_a_new_cluster(self):

@@ -64,7 +64,9 @@ static size_t find_members(struct doctor *d, Holdfast__V1__Examination *const *a
         struct doctor_member *m = &d->members[d->count];
         *m = (struct doctor_member){.name = seen->name, .seen = seen};
         for (size_t k = 0; k < count; k++) {
-            m->asked = asked[k]->member_id == seen->id ? asked[k] : m->asked;
+            if (asked[k]->member_id == seen->id) {
+                m->asked = asked[k];
+            }
         }
         bool repeated = false;
         for (const struct doctor_member *before = d->members; before < d->members + d->count; before++) {

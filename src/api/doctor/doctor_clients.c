@@ -38,8 +38,10 @@ static size_t add_clients(struct expiring *all, size_t count, const struct docto
 static int by_remaining_time(const void *left, const void *right)
 {
     const struct expiring *a = left, *b = right;
-    return a->remaining_s != b->remaining_s ? (a->remaining_s > b->remaining_s ? 1 : -1)
-                                            : view_compare(a->name, b->name);
+    if (a->remaining_s != b->remaining_s) {
+        return a->remaining_s > b->remaining_s ? 1 : -1;
+    }
+    return view_compare(a->name, b->name);
 }
 
 static void describe(const struct expiring *client, struct phrase *out)

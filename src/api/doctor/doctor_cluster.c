@@ -157,7 +157,9 @@ static void check_upgrade(struct doctor *d)
     const Holdfast__V1__Upgrade *upgrade = d->cluster->upgrade;
     const char *newest = "";
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
-        newest = strverscmp(m->seen->version, newest) > 0 ? m->seen->version : newest;
+        if (strverscmp(m->seen->version, newest) > 0) {
+            newest = m->seen->version;
+        }
     }
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (m->seen->version[0] != '\0' && strcmp(m->seen->version, newest) != 0) {

@@ -81,7 +81,9 @@ static void check_history(struct doctor *d)
     }
     const struct growth *worst = all;
     for (size_t i = 1; i < count; i++) {
-        worst = all[i].bytes_per_hour > worst->bytes_per_hour ? &all[i] : worst;
+        if (all[i].bytes_per_hour > worst->bytes_per_hour) {
+            worst = &all[i];
+        }
     }
     if (worst->bytes_per_hour > GROWTH_BYTES_MAX) {
         char *key = phrase_escape(view_of(worst->key.data, MIN(worst->key.size, (size_t)KEY_SHOWN_BYTES)));

@@ -205,11 +205,11 @@ static void check_stored_keys(struct doctor *d, const struct doctor_member *m)
         phrase_add(&differences, " %s: %s.", m->facts->differences[i]->key, m->facts->differences[i]->text);
     }
     if (differences.text[0] != '\0') {
-        doctor_report(
-            d, "file_not_applied", NOTE, m,
-            "If the cluster is right, correct the file and reload. If the file is right, read `holdfastctl cluster plan -f FILE`, "
-            "and run `holdfastctl cluster apply -f FILE`.",
-            "The file of %s differs from what the cluster stores.%s", m->name, differences.text);
+        doctor_report(d, "file_not_applied", NOTE, m,
+                      "If the cluster is right, correct the file and reload. "
+                      "If the file is right, read `holdfastctl cluster plan -f FILE`, "
+                      "and run `holdfastctl cluster apply -f FILE`.",
+                      "The file of %s differs from what the cluster stores.%s", m->name, differences.text);
     }
 }
 

@@ -49,7 +49,8 @@ struct phrase phrase_of_members(const struct doctor_member *const *members, size
 {
     struct phrase p = {0};
     for (size_t i = 0; i < count && i < NAMES_MAX; i++) {
-        phrase_add(&p, "%s%s", i == 0 ? "" : i + 1 == count ? " and " : ", ", members[i]->name);
+        const char *separator = i + 1 == count ? " and " : ", ";
+        phrase_add(&p, "%s%s", i == 0 ? "" : separator, members[i]->name);
     }
     if (count > NAMES_MAX) {
         phrase_add(&p, " and %zu more", count - NAMES_MAX);

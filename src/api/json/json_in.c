@@ -133,7 +133,8 @@ static bool take_number(const ProtobufCFieldDescriptor *field, const json_t *val
     bool is_signed = field->type == PROTOBUF_C_TYPE_INT32 || field->type == PROTOBUF_C_TYPE_INT64 ||
                      field->type == PROTOBUF_C_TYPE_ENUM;
     bool is_long = field->type == PROTOBUF_C_TYPE_INT64 || field->type == PROTOBUF_C_TYPE_UINT64;
-    uint64_t most = is_signed ? (is_long ? INT64_MAX : INT32_MAX) : is_long ? UINT64_MAX : UINT32_MAX;
+    uint64_t most_unsigned = is_long ? UINT64_MAX : UINT32_MAX;
+    uint64_t most = is_signed ? most_unsigned / 2 : most_unsigned;
     uint64_t most_negative = is_signed ? most + 1 : 0;
     if (n.magnitude > (n.negative ? most_negative : most)) {
         return false;
@@ -268,7 +269,9 @@ static const json_t *find_value(struct reading *r, const ProtobufCFieldDescripto
             *error = fail(r, "field \"%s\" is given twice", field->name);
             return NULL;
         }
-        value = value != NULL ? value : other;
+        if (value == NULL) {
+            value = other;
+        }
     }
     return json_is_null(value) ? NULL : value;
 }

@@ -40,7 +40,9 @@ static const struct partition *heir_of(const struct partition_map *declared, con
     for (size_t i = 0; i < declared->count; i++) {
         const struct partition *d = &declared->items[i];
         bool fits = overlap(d, p) && (!stays_in_0 || partition_fits_group_0(d));
-        heir = fits && (heir == NULL || strcmp(d->name, p->name) == 0) ? d : heir;
+        if (fits && (heir == NULL || strcmp(d->name, p->name) == 0)) {
+            heir = d;
+        }
     }
     return heir;
 }

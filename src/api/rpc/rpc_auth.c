@@ -74,7 +74,9 @@ static enum err decode_password(const struct view fields[FIELD_COUNT], struct au
     struct proto_reader r = proto_reader_of(fields[OPTIONS]);
     bool no_password = false;
     while (proto_next(&r)) {
-        no_password = r.field == OPTION_NO_PASSWORD ? proto_number(&r) != 0 : no_password;
+        if (r.field == OPTION_NO_PASSWORD) {
+            no_password = proto_number(&r) != 0;
+        }
     }
     if (r.failed || no_password) {
         return r.failed ? ERR_MALFORMED : OK;

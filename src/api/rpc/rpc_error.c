@@ -103,9 +103,9 @@ struct rpc_error rpc_error_of(enum err error)
     case ERR_LEASE_TTL_TOO_LARGE:
         return (struct rpc_error){CODE_RANGE, "etcdserver: too large lease TTL"};
     case ERR_MEMBER_NEEDED:
-        return (struct rpc_error){
-            CODE_FAILED_PRECONDITION,
-            "holdfast: a partition would lose its majority without that member; drain the member or move the partition first"};
+        return (struct rpc_error){CODE_FAILED_PRECONDITION,
+                                  "holdfast: a partition would lose its majority without that member; "
+                                  "drain the member or move the partition first"};
     case ERR_NOT_AGREED:
         return (struct rpc_error){CODE_FAILED_PRECONDITION,
                                   "holdfast: some members run an older version that does not understand this; upgrade "

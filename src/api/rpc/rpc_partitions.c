@@ -112,7 +112,9 @@ enum err rpc_partitions_map(const Holdfast__V1__GetPartitionsResponse *response,
         }
         if (good) {
             partition_map_add(&map, &p);
-            map.next_group = m->group >= map.next_group ? m->group + 1 : map.next_group;
+            if (m->group >= map.next_group) {
+                map.next_group = m->group + 1;
+            }
         }
     }
     size_t at = 0;

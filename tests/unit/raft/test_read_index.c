@@ -217,7 +217,7 @@ static void a_lost_round_is_asked_again_soon(void)
 
 /* With three voters a follower's batch costs the leader one small message, because the question is also an
  * acknowledgement. */
-static void the_askers_question_is_its_acknowledgement(void)
+static void a_followers_question_is_its_acknowledgement(void)
 {
     struct cluster *c = cluster_create(3, 1);
     cluster_start_all(c);
@@ -620,7 +620,7 @@ SUITE("raft: read index", TEST(a_quorum_confirms_a_round), TEST(a_round_rides_on
       TEST(reads_wait_for_the_terms_no_op), TEST(earlier_acknowledgements_do_not_count),
       TEST(a_closed_batch_takes_no_reads), TEST(outstanding_rounds_are_bounded),
       TEST(acknowledgements_of_the_future_do_not_count), TEST(a_damaged_nodes_acknowledgement_does_not_count),
-      TEST(a_lost_round_is_asked_again_soon), TEST(the_askers_question_is_its_acknowledgement),
+      TEST(a_lost_round_is_asked_again_soon), TEST(a_followers_question_is_its_acknowledgement),
       TEST(a_question_before_the_no_op_waits), TEST(questions_of_who_does_not_vote_need_a_round),
       TEST(answers_say_as_of_when), TEST(slow_paths_are_not_asked_twice), TEST(a_lost_round_is_found_by_the_heartbeat),
       TEST(a_single_member_answers_at_once), TEST(followers_ask_the_leader), TEST(learners_read_too),

@@ -60,7 +60,9 @@ static bool take_scheme(struct view *value, const char *scheme)
 void access_set_credentials(struct client_call *call, const struct http_fields *fields)
 {
     struct view value = http_fields_get(fields, "token");
-    value = value.size > 0 ? value : http_fields_get(fields, "authorization");
+    if (value.size == 0) {
+        value = http_fields_get(fields, "authorization");
+    }
     if (value.size == 0) {
         return;
     }

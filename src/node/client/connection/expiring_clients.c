@@ -28,7 +28,9 @@ static void add(struct expiring_clients *all, const struct expiring_client *clie
             known->remaining_s = MIN(client->remaining_s, known->remaining_s);
             return;
         }
-        latest = known->remaining_s > latest->remaining_s ? known : latest;
+        if (known->remaining_s > latest->remaining_s) {
+            latest = known;
+        }
     }
     if (all->count < EXPIRING_CLIENTS_MAX) {
         all->items[all->count++] = *client;

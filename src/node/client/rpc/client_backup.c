@@ -18,12 +18,14 @@ static const struct rpc_error clock_unknown = {GRPC_UNAVAILABLE,
                                                "holdfast: this node has not compared its clock with the others yet"};
 static const struct rpc_error service_too_old = {
     GRPC_FAILED_PRECONDITION,
-    "holdfast: a clock has jumped, so a backup service of holdfast 0.3 cannot continue the archive; restart it with 0.4"};
+    "holdfast: a clock has jumped, so a backup service of holdfast 0.3 cannot continue the archive; "
+    "restart it with 0.4"};
 static const struct rpc_error other_cluster = {GRPC_FAILED_PRECONDITION,
                                                "holdfast: the report is about another cluster"};
 static const struct rpc_error bad_report = {
     GRPC_INVALID_ARGUMENT,
-    "holdfast: a report needs either a service_id or idle, no negative numbers, a real time and era, and UTF-8 of at most 255 bytes in node and 2047 in problem"};
+    "holdfast: a report needs either a service_id or idle, no negative numbers, a real time and era, "
+    "and UTF-8 of at most 255 bytes in node and 2047 in problem"};
 _Static_assert(BACKUP_NODE_MAX == 255 && BACKUP_PROBLEM_MAX == 2047, "bad_report has these numbers");
 
 static void ask(struct client_actor *a, struct client_call *call, struct view message,

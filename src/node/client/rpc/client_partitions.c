@@ -300,7 +300,9 @@ static bool refuse_outage(struct client_actor *a, struct client_call *call)
     const struct change *c = call->state;
     const struct outage *outage = outage_of(a, source_of(c)->group);
     char text[PARTITION_OUTAGE_TEXT_MAX], problem[PARTITION_PROBLEM_MAX];
-    outage = outage != NULL ? outage : outage_of(a, target_of(c)->group);
+    if (outage == NULL) {
+        outage = outage_of(a, target_of(c)->group);
+    }
     if (outage == NULL) {
         return false;
     }
