@@ -14,7 +14,7 @@ enum method_kind { METHOD_TABLE(METHOD_CONSTANT) METHOD_COUNT };
 /* The rights that a method requires while authentication is enabled. access_methods.c checks them. */
 enum method_rule {
     RULE_CLUSTER, /* the role root, for a change of the cluster */
-    RULE_LEADER,  /* the same, but only the leader carries it out */
+    RULE_LEADER,  /* as RULE_CLUSTER, but only the leader carries the change out */
     RULE_ROOT,    /* the role root */
     RULE_BACKUP,  /* the role root or holdfast-backup */
     RULE_USER,    /* any user */

@@ -19,7 +19,7 @@ struct process_metrics {
 
 /* The keys and partitions of the whole cluster, as the client actor knows them. */
 struct metrics_keys {
-    bool known; /* their count */
+    bool known; /* the number of keys is known */
     uint64_t count;
     uint64_t partitions; /* 0: the cluster has no map */
     uint64_t partitions_without_leader, partitions_held;

@@ -10,7 +10,7 @@
 
 /* ---- the members ----------------------------------------------------------------------------------- */
 
-/* NULL also if another node has answered at the member's address. */
+/* The facts that the member has told. NULL: it has not answered, or another node has answered at its address. */
 static const Holdfast__V1__ExamineResponse *facts_of(const Holdfast__V1__Examination *e)
 {
     const Holdfast__V1__ExamineResponse *f = e->facts;
@@ -22,7 +22,7 @@ static size_t listed_count(const Holdfast__V1__GetClusterResponse *cluster)
     return MIN(cluster->n_members, (size_t)DOCTOR_MEMBERS_MAX);
 }
 
-/* The leader knows most, then a member that knows the leader. */
+/* How well a member is informed: the leader ranks highest, and then a member that knows the leader. */
 static int rank_of(const Holdfast__V1__ExamineResponse *f)
 {
     if (f->cluster->from_leader) {
@@ -152,7 +152,8 @@ static Holdfast__V1__Finding *message_of(const struct doctor_finding *f)
     return out;
 }
 
-/* A refusal says more than the error of a member that is down. The texts are those of etcd. */
+/* Reports that no member has told its facts. A refusal is preferred to the error of a member that is down, because it
+ * says more. Refusals are recognised by etcd's texts. */
 static void report_no_facts(struct doctor *d, Holdfast__V1__Examination *const *asked, size_t count)
 {
     const char *error = count > 0 ? asked[0]->error : "";

@@ -92,7 +92,7 @@ static void check_idle(struct doctor *d, const struct doctor_member *m, const Ho
 {
     bool has_report = b != NULL && b->report != NULL;
     if (has_report && strcmp(b->report->node, m->name) == 0 && doctor_has(d, "backup_failing")) {
-        return; /* that finding has its problem */
+        return; /* that finding already names the problem */
     }
     if (m->facts->backup_service_problem[0] != '\0') {
         doctor_report(d, "backup_idle_failing", WARNING, m, read_log, "The backup service on %s cannot take over: %s.",

@@ -13,7 +13,7 @@
 struct expiring {
     struct view name;
     int64_t remaining_s;
-    const struct doctor_member *at; /* the member that has its certificate with the least time */
+    const struct doctor_member *at; /* the member that has seen the client's certificate that expires first */
 };
 
 /* Adds the clients of one member to those of the others. Returns the new count. */
@@ -61,7 +61,8 @@ static void describe(const struct expiring *client, struct phrase *out)
     mem_free(name);
 }
 
-/* It is never critical: some clients get a new certificate every day, and one client is not the cluster. */
+/* This finding is never critical. Some clients get a new certificate every day, and the cluster works on without one
+ * client. */
 void doctor_check_clients(struct doctor *d)
 {
     struct expiring *all = mem_zalloc(sizeof(*all) * DOCTOR_MEMBERS_MAX * EXPIRING_CLIENTS_MAX);

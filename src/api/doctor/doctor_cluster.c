@@ -8,7 +8,7 @@
 #include <string.h>
 
 #define BEHIND_ENTRIES     1000
-#define LEADER_CHANGES_MAX 7 /* restarting seven voters in turn can cause so many */
+#define LEADER_CHANGES_MAX 7 /* restarting seven voters one after another can cause this many */
 
 /* holdfast 0.1 and 0.2 do not have Examine. */
 static bool is_old(const struct doctor_member *m)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* doctor_data.c: checks the care for the data: the search for damage, and keys whose history grows fast. */
+/* doctor_data.c: checks that the search for damage runs, and finds keys whose history grows fast. */
 #include "doctor_internal.h"
 
 #include "certificate_facts.h"
@@ -69,7 +69,7 @@ static void check_history(struct doctor *d)
 {
     struct growth *all = mem_zalloc(sizeof(*all) * DOCTOR_MEMBERS_MAX * DOCTOR_LOAD_ROWS);
     bool can_check_rights =
-        !doctor_has(d, "no_leader") && !doctor_has(d, "member_behind"); /* else root is refused too */
+        !doctor_has(d, "no_leader") && !doctor_has(d, "member_behind"); /* in those states even root is refused */
     size_t count = 0;
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (m->facts != NULL && m->asked->load != NULL) {

@@ -40,7 +40,8 @@ struct doctor {
 };
 
 /*
- * Adds a finding. If there is one of this name, it adds only the member, or replaces the texts if they are less severe.
+ * Adds a finding. If there is one of this name, it adds only the member, and replaces the texts if the new
+ * finding is more severe.
  *
  * name, advice  static
  * member        NULL: the finding is about the cluster

@@ -38,7 +38,8 @@ void json_write_i64(struct buffer *out, int64_t number)
     }
 }
 
-/* character: the bytes of `code`. Operators read such JSON in a terminal, for example the audit log. */
+/* Whether the character needs no escape. character: the bytes of `code`. Operators read such JSON, for example the
+ * audit log, in a terminal, so it must have no control characters. */
 static bool is_plain(uint32_t code, struct view character)
 {
     if (code >= 0x7f) {

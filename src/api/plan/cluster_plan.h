@@ -58,8 +58,8 @@ struct cluster_step_call {
 
 void cluster_plan_make(const struct config *declared, const Holdfast__V1__GetClusterResponse *actual,
                        struct cluster_plan *out);
-/* The partitions change when the new members have joined, and before old ones go, because a partition may move between them. So their
- * steps come before the first step for which this is true. */
+/* A partition may move from an old member to a new one. So the partitions change after the new members have joined, and
+ * before the old ones go. Their steps come before the first step for which this function is true. */
 bool cluster_plan_follows_partitions(const struct cluster_step *step);
 /* Not for STEP_JOIN, which only waits. */
 void cluster_plan_call(const struct config *declared, const struct cluster_step *step, struct cluster_step_call *out);

@@ -31,8 +31,9 @@ static const struct partition *last_of(const struct partition_map *declared, con
     return last;
 }
 
-/* The declared partition that will keep the Raft group of p. NULL: p is in group 0, and only a declared partition without keys of p
- * may be in that group. If none may, the heir leaves group 0 by a move. */
+/* The heir of p is the declared partition that will keep the Raft group of p. NULL: p is in group 0, and the declared
+ * partition that belongs in group 0 has no keys of p. If no declared partition belongs in group 0, the heir leaves that
+ * group by a move. */
 static const struct partition *heir_of(const struct partition_map *declared, const struct partition *p)
 {
     const struct partition *heir = NULL;

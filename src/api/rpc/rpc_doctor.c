@@ -14,7 +14,8 @@ static uint64_t ago_s(const struct node_metrics *m, uint64_t at_us)
     return (MAX(m->now_us, at_us) - at_us) / 1000000;
 }
 
-/* A node learns only from later writes that a reader has left. So a small log of an idle node may look pinned for ever. */
+/* For how long a reader has kept SQLite's write-ahead log from being reset. A node learns only from later writes that
+ * the reader has left. So a small log does not count: on an idle node it could look pinned for ever. */
 static uint64_t pinned_s(const struct db_figures *db)
 {
     return db->wal_bytes > PINNED_BYTES_MIN ? db->pinned_us / 1000000 : 0;

@@ -63,7 +63,8 @@ struct rpc_error rpc_error_of(enum err error)
         return (struct rpc_error){CODE_UNAVAILABLE, far_behind};
     case ERR_TIMEOUT:
         return (struct rpc_error){CODE_UNAVAILABLE, "etcdserver: request timed out"};
-    /* sent in parts it could be larger, except a transaction's answer and one sorted by value */
+    /* An answer in parts has no such limit, but that of a transaction or one sorted by value cannot be sent in
+     * parts. */
     case ERR_ANSWER_TOO_LARGE:
         return (struct rpc_error){
             CODE_EXHAUSTED, "holdfast: the answer is too large for the memory of this node: read fewer keys at a time "

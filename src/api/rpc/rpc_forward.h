@@ -25,7 +25,7 @@ MUST_USE enum err rpc_forward_request_decode(enum method_kind carrier, struct vi
 
 /* Appends the MemberResponse with this response of the method. */
 void rpc_forward_response_encode(enum method_kind method, struct view response, struct buffer *out);
-/* The reverse; *response is borrowed from `in`. ERR_MALFORMED. */
+/* Takes the method's response out of a MemberResponse; *response is borrowed from `in`. ERR_MALFORMED. */
 MUST_USE enum err rpc_forward_response_decode(enum method_kind method, struct view in, struct view *response);
 
 /* Appends a WatchMembersResponse. status: an encoded WatchStatusResponse; it is empty if `error` is not. */

@@ -9,7 +9,9 @@
 
 #define REQUEST_BYTES_MAX ((size_t)256 << 10)
 #define TEXT_BYTES_MAX    ((size_t)128 << 10)
-#define SETTINGS_MAX      4096 /* libconfig's time grows with their square, and the node's clients wait meanwhile */
+/* The time that libconfig needs grows with the square of the number of settings, and the node's clients wait
+ * meanwhile. */
+#define SETTINGS_MAX 4096
 
 enum response_field { RESPONSE_HEADER = 1, RESPONSE_STEPS = 2 };
 enum step_field {
@@ -132,7 +134,8 @@ static enum err append_steps(const struct config *declared, const Holdfast__V1__
     return error;
 }
 
-/* Signs in comments and texts count, too. */
+/* Estimates the number of settings from the characters that belong to one, without parsing. Such characters in comments
+ * and texts count, too. */
 static bool is_too_large(struct view text)
 {
     size_t settings = 0;

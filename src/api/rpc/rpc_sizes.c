@@ -35,7 +35,8 @@ enum err rpc_get_sizes_decode(struct view in, struct query **out)
     return resume.failed ? ERR_INVALID : OK;
 }
 
-/* The structs of protobuf-c have no pointers to constant bytes. */
+/* Points at the same bytes as `part`, but through `whole`, because the structs of protobuf-c cannot point to constant
+ * bytes. */
 static ProtobufCBinaryData part_of(const struct bytes *whole, struct view part)
 {
     return (ProtobufCBinaryData){.len = part.size,

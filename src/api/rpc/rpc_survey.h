@@ -45,7 +45,7 @@ struct survey {
 /* Fills in the question of a zeroed survey. ERR_MALFORMED; ERR_NOT_FOUND: CloseClient has no id. */
 MUST_USE enum err rpc_survey_decode(enum method_kind method, struct view in, struct survey *out);
 /* The response to the survey's method; free it with mem_free. It sorts the answers, and cuts up the lines of events.
- * wall_offset_us: turns a time of the actors into one since 1970. */
+ * wall_offset_us: added to a time of the actors, it gives the time since 1970. */
 uint8_t *rpc_survey_encode(const struct response_header *header, struct survey *survey, uint64_t wall_offset_us,
                            size_t *size);
 void rpc_survey_free(struct survey *survey);

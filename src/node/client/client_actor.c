@@ -40,7 +40,8 @@ static void started(void *self, uint64_t now_us)
     struct client_actor *a = self;
     a->shared.parties.tally.started_us = now_us;
     a->actor = actor_self();
-    /* Unless a map of partitions is expected, calls go to group 0 until one comes. Its watch actor then passes watches on. */
+    /* If no map of partitions is expected, calls go to group 0 until one comes. After that, the watch actor of group 0
+     * passes watches on. */
     routes_init(&a->routes, a->links, a->links->multi, a->config.partitions != NULL || a->links->starts_with_map);
     a->watch = routes_find(&a->routes, ROUTE_MULTI)->watch;
     a->shared.actor = a->actor;
@@ -131,7 +132,7 @@ static void take_auth(struct client_actor *a, struct client_auth *m)
 static void take_config(struct client_actor *a, const struct config *config)
 {
     a->config = *config;
-    /* etcd's: 5 s and two election timeouts */
+    /* The default is that of etcd: 5 s and two election timeouts. */
     uint64_t timeout_ms = config->request_timeout_ms != 0 ? config->request_timeout_ms
                                                           : 5000 + 2 * (uint64_t)config->raft.election_timeout_ms;
     a->request_timeout_us = timeout_ms * 1000;

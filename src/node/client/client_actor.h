@@ -12,7 +12,7 @@
  *
  *   client_actor.c  messages, time, start and stop
  *   client_grpc.c   gRPC over HTTP/2: turns callbacks of the engine into calls, and answers into frames
- *   http/           the same for plain HTTP: files, JSON, events, health (start with client_web.h)
+ *   http/           plain HTTP: files, JSON, events, health (start with client_web.h)
  *   forward/        calls a method at another member for a client (forward.h)
  *   rpc/            what each method does (call/call_ops.h has the rules)
  *   access/         which user makes a call, and whether the user may (access.h)

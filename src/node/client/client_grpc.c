@@ -7,7 +7,7 @@
  * over HTTP/2 that are not gRPC go to http/client_web.c.
  *
  * Invariants
- *  1. A call lives as long as its stream: not finish or fail, but the stream's `closed` frees it.
+ *  1. A call lives as long as its stream: the stream's `closed` frees it, and finish and fail do not.
  *  2. If a client does not read the answers on a stream, it can send at most one more window of requests: the window
  *     opens again when the answers have drained. The same holds while the call is paused.
  */
@@ -112,7 +112,8 @@ static void grpc_fail(struct client_actor *a, struct client_call *call, struct r
     connection_touch(call->connection);
 }
 
-/* Two parties may wait for a stream to drain: its ops, and its own window. */
+/* Asks the engine to report when the output of the stream has drained. The ops may wait for that. So may this file,
+ * which then lets the client send more. */
 static void arm_drained(struct client_call *call)
 {
     size_t mark = 0;

@@ -10,18 +10,18 @@
  *   access_signer.c    announces the key that checks this node's tokens
  *   access_audit.c     lines for the audit log
  *
- * Every message of an RPC and every step is checked (call/call_guard.h), so most ops need nothing from here. Ops that watch keys must check
- * them, and again in ops->rights_changed.
+ * Every message of an RPC and every step is checked (call/call_guard.h), so most ops need nothing from here. Ops that watch keys must
+ * check those keys themselves: when the watch begins, and again in ops->rights_changed.
  *
  * The copy is as new as this node's store, which may be behind. docs/decisions/0110-rights.md says why that is safe:
  *  1. Before a refusal the node catches up, and checks again.
  *  2. A write names the revision of the copy (COMMAND_CHECKED). If a right was taken away since, the state machine refuses
  *     it, and the client actor checks it again.
  *  3. CLIENT_AUTH arrives before any answer or event from a later state. A read is then checked and sent again.
- *  4. Data groups have no such order. A step names how far its node had applied group 0 (access_checked_index). The
+ *  4. The answers of other groups may overtake CLIENT_AUTH. So a step names how far its node had applied group 0 (access_checked_index). The
  *     group refuses it if users or roles have changed since, and the node catches up. The node catches up in advance for the
  *     first watcher or renewal of a stream, and while a member runs holdfast 0.2.
- *  5. Changes of members have no such order either. For them the node always catches up first.
+ *  5. The state machine does not check changes of members. For them the node always catches up first.
  *  6. A call that works without a leader may be allowed by an old copy. But the node catches up once after its start if it
  *     knows a leader and its disk works. And it waits for a leader while its rights are in doubt (cluster/duty_rights.c).
  */
@@ -33,7 +33,7 @@
 enum need_kind {
     NEED_USER,    /* any user */
     NEED_ROOT,    /* the role root */
-    NEED_CLUSTER, /* the same, for a change that the state machine does not check */
+    NEED_CLUSTER, /* the role root, for a change that the state machine does not check */
     NEED_BACKUP,  /* the role root or holdfast-backup */
     NEED_KEYS,    /* the right to read key and range_end */
     NEED_LEASE,   /* the right to write the keys of `lease`, to renew it */
@@ -92,7 +92,8 @@ void access_take_token(struct client_actor *a, const struct password_job *job);
 
 /* As call_propose, in the form that the cluster understands. */
 void access_propose_change(struct client_actor *a, struct client_call *call, const struct auth_change *change);
-/* Whether other nodes could not check a token that this node makes. access_signer_propose is the step that changes that. */
+/* Whether the cluster lacks the public key with which other nodes check the tokens of this node. access_signer_propose
+ * is the step that stores the key. */
 bool access_signer_is_missing(const struct client_actor *a);
 void access_signer_propose(struct client_actor *a, struct client_call *call);
 

@@ -62,7 +62,8 @@ static void line_send(struct client_actor *a, struct buffer *line, const char *r
     buffer_free(line);
 }
 
-/* The node's own calls, such as batches of keepalives, have no caller. Nor have calls that began before a reload turned the log on. */
+/* The node's own calls, such as batches of keepalives, have no caller and get no line. Neither do calls that began
+ * before a reload switched the audit log on. */
 static bool is_audited(const struct client_actor *a, const struct client_call *call)
 {
     return a->config.auth.audit_log[0] != '\0' && call->access != NULL && call->access->caller.method[0] != '\0';
@@ -114,7 +115,8 @@ static void add_subjects(struct buffer *line, const struct command *command)
 
 void access_audit_write(struct client_actor *a, struct client_call *call, enum err error)
 {
-    bool logs_in = call->method != NULL && call->method->kind == METHOD_AUTHENTICATE; /* it announces the node's key */
+    /* The only write of a log-in is the node's public key (access_signer.c), which is not the user's change. */
+    bool logs_in = call->method != NULL && call->method->kind == METHOD_AUTHENTICATE;
     bool reports = call->method != NULL && call->method->kind == METHOD_REPORT_BACKUP && !access_is_refusal(error);
     if (is_audited(a, call) && !call->access->changes_cluster && !logs_in && !reports) {
         struct command command = access_command(call);

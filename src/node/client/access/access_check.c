@@ -71,7 +71,8 @@ static void lease_read(struct client_actor *a, struct client_call *helper, const
     helper_done(a, helper, refusal_of_keys(a, helper->state, check->leases_access, result));
 }
 
-/* Like lease_read, but for the result of a serializable read. */
+/* As lease_read, for a read of this node's own state. That state may be old, so a refusal only makes the check ask
+ * again with a linearizable read. */
 static void lease_read_here(struct client_actor *a, struct client_call *helper, const struct result *result)
 {
     struct check_state *check = check_of(helper);
@@ -213,7 +214,8 @@ uint64_t access_checked_index(const struct client_actor *a, const struct client_
     return groups_check && !call->trusted && !call->step.rights_outdated ? a->checked_index : 0;
 }
 
-/* Whether an old copy could allow the call without any actor noticing (access.h, 4 to 6). */
+/* Whether the node must catch up before it allows the call. That is so if an old copy of the users and roles could
+ * allow it, and no later check would notice (points 4 to 6 in access.h). */
 static bool needs_newest_rights(const struct client_actor *a, const struct client_call *call, const struct need *need)
 {
     if (a->index >= a->links->checking_count) {

@@ -10,9 +10,10 @@
 #include <string.h>
 #include <strings.h>
 
-/* A simple token that is in use is extended by this fraction of auth.token_ttl_s more, so that not each call has to renew it. */
+/* Each use of a simple token extends it by auth.token_ttl_s. It gets this fraction of that time in addition, so that
+ * its session need not be renewed with every call. */
 #define RENEWAL_SHARE  8
-#define CLOCKS_APART_S 60 /* by which the clock of a token's issuer may be ahead, beside that fraction */
+#define CLOCKS_APART_S 60 /* the clock of the node that made a token may be this far ahead */
 
 /* libjwt needs about 0.6 ms for an RSA or ECDSA signature, on the thread that serves all clients. After this many wrong ones
  * in a second, the actor refuses tokens that it does not know yet with ERR_OVERLOAD. */
@@ -70,7 +71,7 @@ void access_set_credentials(struct client_call *call, const struct http_fields *
     caller->login.user[0] = '\0';
     caller->kind =
         !take_scheme(&value, "Bearer ") && take_scheme(&value, "Basic ") ? CREDENTIALS_BASIC : CREDENTIALS_TOKEN;
-    if (value.size <= TOKEN_MAX) { /* longer ones are wrong, as empty ones are */
+    if (value.size <= TOKEN_MAX) { /* a longer value stays empty, and is refused like an empty one */
         caller->credentials = bytes_copy(value);
     }
 }
@@ -237,7 +238,8 @@ enum err access_identify(struct client_actor *a, struct caller *caller)
 
 bool access_is_stranger(struct client_actor *a, struct client_call *call)
 {
-    bool logs_in = call->method != NULL && call->method->kind == METHOD_AUTHENTICATE; /* often with its old token */
+    /* A log-in counts as a stranger even if its client sends a valid old token with it. */
+    bool logs_in = call->method != NULL && call->method->kind == METHOD_AUTHENTICATE;
     return a->auth->enabled && (logs_in || access_identify(a, &access_of(call)->caller) != OK);
 }
 
@@ -247,7 +249,8 @@ void access_send_job(struct client_actor *a, struct client_call *call, struct pa
 {
     (*job)->number = call_stream_number(a, call);
     (*job)->origin = call->origin;
-    /* In a long queue each job begins just before its deadline. The call must still wait when the job is done. */
+    /* In a long queue each job begins just before its deadline. So the job gets only three quarters of the call's time,
+     * and the call is still there when the job is done. */
     uint64_t left_us = call->client_until_us > a->now_us ? call->client_until_us - a->now_us : 0;
     (*job)->deadline_us = a->now_us + MIN(left_us, a->request_timeout_us) / 4 * 3;
     ACTOR_SEND(a->links->password, *job);
@@ -287,7 +290,8 @@ void access_basic_take(struct client_actor *a, struct caller *caller, const stru
 {
     uint8_t digest[SESSION_DIGEST_BYTES];
     caller->known = job->error == OK;
-    if (auth_user(a->auth, job->login.user) != NULL) { /* another name may be a password in the wrong place */
+    /* An unknown name may be a password that was typed in the wrong place. */
+    if (auth_user(a->auth, job->login.user) != NULL) {
         caller->login = job->login;
     }
     if (caller->known) {

@@ -48,7 +48,7 @@ static bool need_of(const struct client_actor *a, const struct client_call *call
     case RULE_CLUSTER:
         *out = (struct need){.kind = NEED_CLUSTER};
         return true;
-    case RULE_LEADER: /* any other node says so at once, also without a quorum */
+    case RULE_LEADER: /* a node that does not lead refuses the call at once, so it need not catch up */
         *out = (struct need){.kind = a->state.leader_id == a->state.member_id ? NEED_CLUSTER : NEED_ROOT};
         return true;
     case RULE_ROOT:

@@ -7,7 +7,7 @@
 
 #define US_PER_SECOND UINT64_C(1000000)
 
-/* Members send each other these numbers (access_forward.c). */
+/* These numbers are sent between members (access_forward.c), so they must not change. */
 enum credentials_kind { CREDENTIALS_NONE, CREDENTIALS_CERTIFICATE, CREDENTIALS_TOKEN, CREDENTIALS_BASIC };
 
 /* The identity of a call. */
@@ -33,7 +33,8 @@ struct check_state {
     enum err error;      /* of the helper */
 };
 
-/* A call has it only if it came with credentials, needs a check, or may get into the audit log. */
+/* What this folder keeps for one call. It exists only if the call came with credentials, needs a check, or may get into
+ * the audit log. */
 struct call_access {
     struct caller caller;
     struct check_state check;

@@ -11,7 +11,8 @@
 #include "node/message.h"
 #include "node/node_actors.h"
 
-#define GRPC_RECEIVE_OVERHEAD 524288 /* by which etcd's limit for messages exceeds max-request-bytes */
+/* Etcd accepts gRPC messages that are this many bytes larger than its max-request-bytes. */
+#define GRPC_RECEIVE_OVERHEAD 524288
 
 struct client_actor {
     struct actor *actor;
@@ -25,8 +26,8 @@ struct client_actor {
     uint64_t request_timeout_us;
     size_t message_max;
 
-    uint64_t now_us; /* the time of the current handler */
-    uint64_t armed_us;
+    uint64_t now_us;            /* the time of the current handler */
+    uint64_t armed_us;          /* the time of the actor's alarm; UINT64_MAX: none is set */
     struct requester requester; /* the steps of all calls */
     struct id_map numbers;      /* calls by their stream number */
     struct deadlines deadlines;
@@ -40,7 +41,8 @@ struct client_actor {
     size_t long_lived_current;                          /* the list for new calls */
     struct client_watches *watches;                     /* of client_watch.c; NULL: not used yet */
     struct deadline leaderless;                         /* when the next calls with has_leader end */
-    uint64_t leaderless_since_us;  /* since then the node has served clients without a leader, if it knows none */
+    /* Since this time the node has served clients without a leader. It counts only while state.leader_id is 0. */
+    uint64_t leaderless_since_us;
     struct keepalives *keepalives; /* of client_lease.c; NULL: not used yet */
     uint64_t random;
     bool stopping;
@@ -59,11 +61,11 @@ struct client_actor {
     size_t early_count, early_capacity;
     struct sessions sessions;
     struct token_keys token_keys;
-    uint8_t signer[AUTH_SIGNER_BYTES]; /* their public key, if tokens are simple */
-    bool signer_used;                  /* for a token, before the cluster had it */
-    bool signer_under_way;
-    uint64_t wall_offset_us;    /* as in CLIENT_WALL_CLOCK */
-    uint64_t cluster_offset_us; /* as in CLIENT_CLUSTER_CLOCK; 0: not known yet */
+    uint8_t signer[AUTH_SIGNER_BYTES]; /* the public key of token_keys, if tokens are simple */
+    bool signer_used;                  /* this actor has made a token before the cluster knew `signer` */
+    bool signer_under_way;             /* an internal call is proposing `signer` */
+    uint64_t wall_offset_us;           /* as in CLIENT_WALL_CLOCK */
+    uint64_t cluster_offset_us;        /* as in CLIENT_CLUSTER_CLOCK; 0: not known yet */
 };
 
 /* The time since 1970. */

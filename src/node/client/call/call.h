@@ -38,14 +38,15 @@
  */
 enum call_life { CALL_OPEN, CALL_WAITS_FOR_LEADER, CALL_ENDED };
 
-/* How much the client has sent. A call leaves INPUT_EXPECTED once. */
+/* How much the client has sent. A call never returns to INPUT_EXPECTED. */
 enum call_input {
     INPUT_EXPECTED,
     INPUT_DISPATCHED,  /* the one message has arrived; never for a client-streaming method */
     INPUT_HALF_CLOSED, /* the client has ended its stream of messages */
 };
 
-/* How much of the answer the transport has sent. A call leaves OUTPUT_NOTHING once. The state stays after the end, for transport->fail. */
+/* How much of the answer the transport has sent. A call never returns to OUTPUT_NOTHING. The state is kept when the
+ * call ends, because transport->fail must know whether the header has been sent. */
 enum call_output {
     OUTPUT_NOTHING,
     OUTPUT_BEGUN,      /* the header, and perhaps whole messages */
@@ -88,8 +89,8 @@ enum step_kind {
  *               └──────────────────────── a reply says that it had no effect ────────┘
  *
  * A step is also REFUSED if the disk is full, or if it has waited too long for its turn. If its keys have moved and no newer
- * map has come yet, it goes from SENT to WAITS_FOR_MAP. STEP_NEXT_PART and STEP_QUESTION are SENT at once, and STEP_NEW_MAP only
- * WAITS_FOR_MAP. call_forget_step makes any step IDLE.
+ * map has come yet, it goes from SENT to WAITS_FOR_MAP. STEP_NEXT_PART and STEP_QUESTION are SENT at once. STEP_NEW_MAP
+ * stays in WAITS_FOR_MAP until the next map comes. call_forget_step makes any step IDLE.
  */
 enum step_state {
     STEP_IDLE,
@@ -184,7 +185,8 @@ struct client_call {
     struct stranger stranger;
     struct turn turn;
     struct call_costs costs;
-    struct bytes key; /* of an earlier step, cut short; only for a slow call or an answer in parts */
+    /* The beginning of the key of an earlier step. It is kept only for a slow call or an answer in parts. */
+    struct bytes key;
 
     /* For access/ */
     bool trusted;               /* its steps are not checked */
@@ -198,7 +200,7 @@ struct client_call {
     struct buffer unchecked;   /* bytes that may be compressed, and wait for the check of the user */
     struct http2_chunk *chunk; /* memory that call_reserve returned */
     size_t unread;             /* bytes processed, for which the client's window is not open yet */
-    /* For other transports */
+    /* The state of any other transport. Its `release` frees it. */
     void *carrier;
 };
 

@@ -50,7 +50,7 @@ void call_set_watchers(struct client_call *call, uint64_t count)
 
 /* ---- strangers ------------------------------------------------------------------------------- */
 
-/* This actor's part of what strangers get of a limit. */
+/* Strangers get a fraction of each limit, which is divided among the client actors. Returns this actor's part. */
 static uint64_t share_of_strangers(const struct client_actor *a, uint64_t limit)
 {
     return MAX(limit / STRANGERS_SHARE / a->links->checking_count, UINT64_C(1));
@@ -92,7 +92,8 @@ static void make_room_for_stranger(struct client_actor *a, const struct client_c
     bool is_own = false;
     struct stranger *stranger = strangers_oldest_of_most(&a->strangers, call->long_lived, call->origin, &is_own);
     struct client_call *oldest = CONTAINER_OF(stranger, struct client_call, stranger);
-    /* New log-ins of an address must not end those of its own that the node works on. Otherwise none of them would finish. */
+    /* A new log-in must not end an older one from the same address that the node is already working on. Otherwise a
+     * client that sends many log-ins would see none of them finish. */
     bool is_worked_on = !oldest->long_lived && oldest->input == INPUT_DISPATCHED && !call_has_ended(oldest);
     if (!is_own || !is_worked_on) {
         evict(a, oldest);
@@ -161,7 +162,7 @@ void call_transfer_charge(struct client_call *call, uint64_t waiting)
 {
     struct client_connection *c = call->connection;
     if (call_is_stranger(call)) {
-        return; /* the charge would leave the share of strangers */
+        return; /* a charge of the connection would no longer count against the share of strangers */
     }
     uint64_t more = waiting > c->held_bytes ? waiting - c->held_bytes : 0;
     uint64_t left = MIN(more, call->bytes_held);
@@ -190,7 +191,8 @@ static bool take_credits(struct client_actor *a, struct client_call *call)
     return true;
 }
 
-/* A vital call goes without a credit, if it is the only one of its kind on its connection that does. */
+/* Each connection may have one ordinary and one long-lived vital call without a credit. False: the call is not vital,
+ * or that place is taken. */
 static bool take_free_place(struct client_call *call)
 {
     bool *is_used = &call->connection->has_free_call[call->long_lived];
@@ -211,7 +213,8 @@ static bool is_vital(const struct call_request *request)
     return request->ops->long_lived ? m->rule == RULE_RENEW : m->rule != RULE_STEPS && m->kind != METHOD_COMPACT;
 }
 
-/* A health check. The files of the console need no user either, but their ops have no `reply`. */
+/* Whether the request is a health check. Over plain HTTP, that is a call that needs no user and reads something. The
+ * files of the console need no user either, but their ops have no `reply`. */
 static bool is_probe(const struct call_request *request)
 {
     return request->method != NULL ? request->method->kind == METHOD_HEALTH_CHECK

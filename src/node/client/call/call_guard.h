@@ -37,8 +37,8 @@ MUST_USE bool access_check_step(struct client_actor *a, struct client_call *call
 /* Checks the keys that only the answer to an allowed query names: those of a lease. */
 MUST_USE enum err access_check_answer(struct client_actor *a, struct client_call *call, const struct query *query,
                                       const struct result *result);
-/* call->step.command was allowed just now. If it changes users or roles, it gets the revision of that check. If it revokes a
- * lease, it gets the keys that its user may delete. */
+/* Call it when call->step.command has just been allowed. A command that changes users or roles gets the revision of the
+ * users and roles that allowed it. A command that revokes a lease gets the keys that its user may delete. */
 void access_stamp(const struct client_actor *a, struct client_call *call);
 /* For a step that was allowed just now: its checked_index, as in struct query. */
 uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call);

@@ -4,8 +4,8 @@
  *
  * etcd's client takes "no leader" as final, and gives its watchers up. But the clients of a dead
  * leader arrive at the other nodes just while these elect the next one. So such a call waits, before any of its messages is
- * read. An ordinary one is refused when the node has known no leader for an election timeout. A long-lived one ends after three,
- * whether it waits or not, because an election that needs a restarted voter takes two.
+ * read. An ordinary call is refused when the node has known no leader for one election timeout. A long-lived call ends
+ * after three, also if it began earlier. It gets more time because an election that needs a restarted voter takes two.
  */
 #include "call_parts.h"
 

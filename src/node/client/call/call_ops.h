@@ -77,7 +77,7 @@ struct call_ops {
     void (*stopping)(struct client_actor *a, struct client_call *call);
 };
 
-/* ---- answers --------- ------------------------------------------------------------------------------ */
+/* ---- answers --------------------------------------------------------------------------------- */
 
 /* The header of every response. revision 0: unset. */
 struct response_header call_header(const struct client_actor *a, int64_t revision);
@@ -120,7 +120,7 @@ void call_resume(struct client_actor *a, struct client_call *call);
  * long-lived calls are not charged, so a call that sends without being asked must limit its queue by this. */
 void call_want_drained(struct client_actor *a, struct client_call *call, uint64_t mark);
 
-/* ---- steps --------- ---------------------------------------------------------------------------------- */
+/* ---- steps ----------------------------------------------------------------------------------- */
 
 /* Append a command to the log; ops->reply or ops->refused follows. *command is encoded at once, so its views may end
  * with this function. If a change of leaders certainly lost the write, it is proposed again. */

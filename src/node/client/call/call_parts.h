@@ -25,7 +25,8 @@ static inline void call_check_slow(const struct client_call *call)
 
 /* An open call without connection, transport and ops. */
 struct client_call *call_create(struct client_actor *a);
-/* Put the call into the list of calls_each_long_lived, or take it out. That must follow call_is_listed. */
+/* Put the call into the list of calls_each_long_lived, or take it out. A call must be in it exactly
+ * while call_is_listed is true. */
 void call_list(struct client_actor *a, struct client_call *call);
 void call_unlist(struct client_call *call);
 /* Ends the call, and tells its ops. It is not freed. result: for the log line of a slow call. */

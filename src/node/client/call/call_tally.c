@@ -2,7 +2,7 @@
 /* call_tally.c: tells load/tally.h how many rows and bytes a step or a response of a watch had, and under which keys. */
 #include "call_parts.h"
 
-/* Leaves out the puts of nested transactions. */
+/* Counts the keys that a write has put. The puts of nested transactions are left out. */
 static void count_puts(struct tally *t, const struct command *command, bool succeeded, unsigned times)
 {
     struct txn_body *body = NULL;
@@ -65,7 +65,8 @@ uint64_t call_tally_step(struct client_actor *a, struct client_call *call, const
     if (times > 0) {
         count_keys(t, call, result, load, times);
     }
-    /* The answer to GetSizes does not show how many rows it has read. */
+    /* The answer to an uncounted read, such as GetSizes, does not show how many rows were read. It gets the largest
+     * weight. */
     return call->uncounted ? CALL_PART_BYTES : load.rows * LOAD_ROW_WEIGHT + load.bytes_out;
 }
 

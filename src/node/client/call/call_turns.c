@@ -2,7 +2,7 @@
 /* call_turns.c: chooses the lane (load/turns.h) of a read or write, and sends the steps whose turn has come. */
 #include "call_parts.h"
 
-#define WAITED_TO_LEFT_MAX 3 /* a step is sent only with a quarter of its time left */
+#define WAITED_TO_LEFT_MAX 3 /* a step is sent only if at least a quarter of its time is left */
 _Static_assert(TURN_ANSWER_WEIGHT_MAX == CALL_PART_BYTES, "a step gets at most one part of its answer");
 
 /* ---- the lane of a step ---------------------------------------------------------------------- */
@@ -41,7 +41,7 @@ static bool keys_of_txn_are_down(struct client_actor *a, struct view encoded)
     return is_down;
 }
 
-/* For a step of the multi actor. */
+/* Whether a step that goes to the multi actor needs a partition that has an outage. */
 static bool any_group_is_down(struct client_actor *a, const struct client_call *call)
 {
     if (!routes_have_map(&a->routes)) {
@@ -71,7 +71,7 @@ static RARE bool waits_for_leader(struct client_actor *a, const struct client_ca
     if (to->group == ROUTE_MULTI) {
         return any_group_is_down(a, call);
     }
-    bool has_replica = to->link == 0; /* without one, the relay may find no node that answers */
+    bool has_replica = to->link == 0; /* without a replica, this node must ask another one, and perhaps none answers */
     return (needs_leader || !has_replica) && outages_find(&a->state.outages, to->group) != NULL;
 }
 
@@ -95,7 +95,8 @@ bool call_take_turn(struct client_actor *a, struct client_call *call, const stru
 void call_leave_turn(struct client_actor *a, struct client_call *call)
 {
     const struct request *request = &call->step.request;
-    bool goes_on = request->sent != REQUEST_SENT_NOTHING && request->read_id == 0; /* a long read is stopped */
+    /* A long read ends together with its call. */
+    bool goes_on = request->sent != REQUEST_SENT_NOTHING && request->read_id == 0;
     if (call->turn.state == TURN_HELD && goes_on && deadline_is_set(&call->deadline)) {
         uint64_t until_us = MIN(call->deadline.at_us, a->now_us + a->request_timeout_us);
         turn_leave(&a->turns, call->party, &call->turn, request->id, until_us);

@@ -44,7 +44,8 @@ void call_send_again(struct client_actor *a, struct client_call *call);
  * that already has a turn or watchers stays with the party of its address. */
 void call_set_user(struct client_actor *a, struct client_call *call, const char *user);
 
-/* Counts work for the party and the address of a client's call. It is inline because most figures are a constant 0. */
+/* Counts work for the party and the address of a client's call. It is inline because callers pass a constant 0 for most
+ * figures, and the compiler then leaves those additions out. */
 static inline void call_tally(struct client_actor *a, const struct client_call *call, const struct load *load)
 {
     struct parties *all = &a->shared.parties;

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LINE_EVERY_US UINT64_C(5000000) /* in each client actor */
+#define LINE_EVERY_US UINT64_C(5000000) /* each client actor writes at most one line in this time */
 
 struct slow_line {
     char text[LOG_LINE_MAX];

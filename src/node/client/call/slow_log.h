@@ -13,16 +13,16 @@
 struct client_actor;
 struct client_call;
 
-/* A call waits for one of these at a time. */
+/* What a call is waiting for. It is in exactly one phase at a time. */
 enum call_phase {
-    PHASE_CLIENT, /* to send its request, or to read a part of the answer */
-    PHASE_ACCESS, /* the check of its user */
-    PHASE_TURN,   /* turns.h, or a new map of partitions */
-    PHASE_STORE,  /* the reply of a group */
+    PHASE_CLIENT, /* for the client to send its request, or to read a part of the answer */
+    PHASE_ACCESS, /* for the check of its user */
+    PHASE_TURN,   /* for its turn (load/turns.h), or for a new map of partitions */
+    PHASE_STORE,  /* for the reply of a group */
     PHASES,
 };
 
-/* In each call. */
+/* Where the time of one call has gone, and how much work it has caused. */
 struct call_costs {
     enum call_phase phase;
     bool has_steps, writes;
@@ -31,7 +31,7 @@ struct call_costs {
     uint64_t rows, bytes_in, bytes_out;
 };
 
-/* In each client actor. */
+/* Limits how many lines one client actor writes. The next line says how many were skipped. */
 struct slow_log {
     uint64_t quiet_until_us;
     uint64_t skipped;

@@ -17,7 +17,7 @@
 
 _Static_assert(CONNECTION_INPUT_BYTES == TLS_READ_BYTES, "tls_read fills the input, and tls_accept takes all of it");
 
-/* Log why a client is refused. Many clients cannot tell their users. */
+/* Log why a client is refused, because many client libraries do not show the reason to their users. */
 static void log_refusal(struct client_connection *c, const char *event, const char *reason, uint64_t now_us)
 {
     struct connection_shared *shared = c->shared;
@@ -52,7 +52,7 @@ static void watch(struct client_connection *c)
         events |= EPOLLIN;
     }
     if (c->blocked || c->dirty) {
-        events |= EPOLLOUT; /* dirty after a flush: there is more output than one turn allows */
+        events |= EPOLLOUT; /* a connection that is still dirty has more output than one flush writes */
     }
     if (events != c->watched) {
         c->watched = events;
@@ -537,7 +537,8 @@ static void flush_one(struct client_connection *c, uint64_t now_us)
     }
     for (size_t round = 0; more && !c->blocked && c->http2 != NULL; round++) {
         if (round == CONNECTION_ROUNDS_MAX) {
-            connection_touch(c); /* other connections first; the socket is writable, so this one is called again */
+            /* Serve the other connections first. The socket is writable, so this one is called again. */
+            connection_touch(c);
             break;
         }
         scratch->size = 0;

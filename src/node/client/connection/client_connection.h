@@ -40,15 +40,16 @@
 #define CONNECTIONS_WAITING_BYTES     ((uint64_t)64 * 1024 * 1024)
 /* An idle connection was measured at 13.5 KiB, nearly all of it nghttp2's. Added to that are the least output of a
  * blocked connection, and one frame. */
-#define CONNECTION_BYTES      (14 * 1024 + CONNECTION_OUTPUT_LEAST_BYTES + 16 * 1024)
-#define CONNECTION_ROUNDS_MAX 8 /* rounds of output in one flush, so that all connections get their turn */
+#define CONNECTION_BYTES (14 * 1024 + CONNECTION_OUTPUT_LEAST_BYTES + 16 * 1024)
+/* One flush writes to a connection at most this often, so that it cannot hold up the others. */
+#define CONNECTION_ROUNDS_MAX 8
 
 /* Read ahead while an HTTP/1.1 answer takes long, to notice when the client disconnects. */
 #define CONNECTION_WAITING_BYTES_MAX (64 * 1024)
 #define CONNECTION_KEEP_BYTES        (16 * 1024) /* capacity of the output buffer that is kept when it is empty */
 
-/* For a client to see that the node has ended the connection in order. A request that crosses the GOAWAY must not cause
- * a reset: the client could not tell whether it was carried out. Idle clients delay a node's stop by this time. */
+/* A connection stays open this long after its GOAWAY. A request that crosses the GOAWAY must not cause a reset, because
+ * the client could not tell whether it was carried out. Idle clients delay a node's stop by this time. */
 #define CONNECTION_DRAINED_US   UINT64_C(200000)
 #define CONNECTION_LINGER_US    UINT64_C(2000000)  /* for a client to read an answer that it did not expect */
 #define CONNECTION_REQUEST_US   UINT64_C(30000000) /* to send the rest of a request */
@@ -63,7 +64,8 @@
 
 enum connection_protocol { PROTOCOL_UNKNOWN, PROTOCOL_HTTP2, PROTOCOL_HTTP1 };
 
-/* Each reason for a refused connection is logged once a minute, and at most so many different ones. */
+/* Each reason for a refused connection is logged once a minute. At most this many different reasons are logged in
+ * it. */
 #define CONNECTION_REASONS_MAX 16
 
 struct client_call;
@@ -72,8 +74,8 @@ struct client_connection;
 /* State that all connections of one client actor share. */
 struct connection_shared {
     void *owner;                                              /* the client actor */
-    void (*closed)(void *owner, struct client_connection *c); /* as the engines are about to go */
-    /* Not more than c->drain_mark bytes wait for an HTTP/1 socket. Never from inside another call. */
+    void (*closed)(void *owner, struct client_connection *c); /* called before its engines are destroyed */
+    /* Called when at most c->drain_mark bytes wait for an HTTP/1 socket, and never from inside another callback. */
     void (*drained)(void *owner, struct client_connection *c);
     struct actor *actor;
     struct http2_shared *http2;
@@ -95,7 +97,8 @@ struct connection_shared {
     bool name_is_user; /* of client_tls */
     struct certificates certificates;
     struct metrics_tls tls_counts;
-    uint64_t reasons[CONNECTION_REASONS_MAX]; /* checksums of those that were logged in this minute */
+    /* Checksums of the reasons for refusals that were logged in this minute. */
+    uint64_t reasons[CONNECTION_REASONS_MAX];
     size_t reason_count;
     uint64_t reasons_until_us;
 };
@@ -107,7 +110,8 @@ struct client_connection {
     bool draining;  /* no new requests; close when those under way are answered */
     bool lingering; /* all output is sent; input is discarded until the client closes */
     bool input_ended;
-    bool has_free_call[2];  /* an ordinary and a long-lived one that has taken no credits (call_admission.c) */
+    /* It has an ordinary [0] or a long-lived [1] call that has taken no credit (call/call_admission.c). */
+    bool has_free_call[2];
     enum tls_mode tls_mode; /* of the address that it came to */
     bool metrics_port;      /* it came to listen_metrics: plain HTTP/1, and only health, version and metrics */
     bool plain;             /* its first byte has come, and it is served without TLS */
@@ -115,7 +119,7 @@ struct client_connection {
     int fd; /* -1: closed */
     uint32_t watched;
     char remote[SOCKET_ADDRESS_TEXT_MAX + 1]; /* the client's address: "1.2.3.4:5678" */
-    struct party *address;                    /* the same without its port */
+    struct party *address;                    /* the party of that address, without the port */
     struct party *party;                      /* of its latest call; it holds charged_bytes */
     uint64_t id, opened_us, received_bytes, calls, open_calls, watchers; /* for `holdfastctl clients` */
     /* Of the client's verified certificate: UTF-8, not empty, without control characters. NULL: there is none. */
@@ -139,8 +143,9 @@ struct client_connection {
     uint64_t linger_until_us;  /* UINT64_MAX: not lingering */
     uint64_t sent_bytes;       /* to the socket, since the connection began */
     uint64_t stall_sent_bytes; /* sent_bytes when stall_until_us was set */
-    uint64_t scarce_until_us, scarce_sent_bytes; /* the same two, while credits for bytes are scarce */
-    LIST_ENTRY(client_connection) link;          /* in `all` or `dead` */
+    /* As the two fields above, for the shorter limit while credits for bytes are scarce. */
+    uint64_t scarce_until_us, scarce_sent_bytes;
+    LIST_ENTRY(client_connection) link; /* in `all` or `dead` */
     struct client_connection *next_dirty;
 };
 
@@ -161,7 +166,7 @@ bool connection_charge(struct client_connection *c, uint64_t bytes, bool vital);
 /* The latest call is of this proven user; NULL: it has none. */
 void connection_set_user(struct client_connection *c, const char *user);
 void connection_discharge(struct client_connection *c, uint64_t bytes);
-/* Keep this many charged bytes charged until the socket has taken what is in `out` now. */
+/* The connection takes over the charge for this many bytes, until the socket has taken what is in `out` now. */
 void connection_hold(struct client_connection *c, uint64_t bytes);
 /* The HTTP/1.1 request was answered: process what the client sent after it, now or when most of the answer has been
  * sent. */
@@ -175,7 +180,7 @@ void connection_turn_away(struct client_connection *c, uint64_t now_us);
 /* Close the connection now. The engines call `closed` for its streams. */
 void connection_close(struct client_connection *c);
 
-/* It also counts for the connections that are open. 0: none. */
+/* Sets the idle timeout, also for connections that are open already. 0: there is none. */
 void connections_set_idle_timeout(struct connection_shared *shared, uint32_t timeout_s);
 /* shared->certificates have changed: close the connections that must not go on with them. */
 void connections_close_revoked(struct connection_shared *shared, uint64_t now_us);

@@ -21,7 +21,7 @@ struct awaited {
 /* call->state of all three methods. */
 struct forwarding {
     enum method_kind method;
-    uint64_t member; /* not for WatchMembers, like the next one */
+    uint64_t member; /* the target; WatchMembers uses neither this field nor `request` */
     struct bytes request;
     bool has_begun; /* WatchMembers has sent the status of this node, and has asked the others */
     size_t awaited_count;
@@ -162,7 +162,7 @@ static void watch_drained(struct client_actor *a, struct client_call *call)
 
 static void watch_message(struct client_actor *a, struct client_call *call, struct view message)
 {
-    enum err error = rpc_figures_decode(message); /* neither request has a field */
+    enum err error = rpc_figures_decode(message); /* the request has no fields, like that of WatchStatus */
     if (error != OK) {
         call_fail_with(a, call, error);
         return;

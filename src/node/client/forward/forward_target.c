@@ -101,7 +101,7 @@ static const struct call_transport forwarded_transport = {
 
 /* ---- calls ---------------------------------------------------------------------------------------- */
 
-/* Its code is GRPC_OK if this actor can run the method now. method: NULL if it is unknown. */
+/* Why this actor cannot run the method now; the code is GRPC_OK if it can. method: NULL if it is unknown. */
 static struct rpc_error refusal_of(const struct client_actor *a, const struct method *method)
 {
     if (a->auth == NULL || a->stopping || a->state.port != PORT_SERVES) {

@@ -94,12 +94,14 @@ static void health_of_all_fail(struct client_actor *a, struct client_call *call,
     web_answer_call(a, call, &answer);
 }
 
-/* call->step.map_version cannot tell this, because it rises when the same question is sent again. */
+/* The state of a check of all partitions. It keeps its own version of the map, because call->step.map_version rises
+ * when the same read is sent again. */
 struct health_probe {
-    uint64_t map_version; /* whose partitions the question names */
+    uint64_t map_version; /* of the map whose partitions the read names */
 };
 
-/* While keys switch to another group, no partition of the map stands for them. */
+/* Reads a key of each partition. While keys switch to another group, a read of the partitions would not reach that
+ * group, so the check waits for the next map. */
 static void ask_all_partitions(struct client_actor *a, struct client_call *call)
 {
     struct health_probe *probe = call->state;
@@ -113,7 +115,8 @@ static void ask_all_partitions(struct client_actor *a, struct client_call *call)
     }
 }
 
-/* A node that catches up may have asked by an old map, which lacks partitions. */
+/* A node that catches up may have read by an old map, which lacks some partitions. Then it reads again by the new
+ * one. */
 static void all_have_replied(struct client_actor *a, struct client_call *call, const struct result *result)
 {
     const struct health_probe *probe = call->state;
@@ -347,7 +350,8 @@ static void count_keys(struct client_actor *a, struct client_call *call)
 static void metrics_counted(struct client_actor *a, struct client_call *call, const struct result *result)
 {
     struct metrics_carrier *carrier = call->carrier;
-    carrier->counted = a->state.port != PORT_PROBES || client_own_alarm(a) == NULL; /* else the table is a stand-in */
+    /* A damaged node that answers only probes has set its keys aside, so its count would be wrong. */
+    carrier->counted = a->state.port != PORT_PROBES || client_own_alarm(a) == NULL;
     carrier->keys = (uint64_t)result->count;
     call_set_timer(a, call, UINT64_MAX);
     call_metrics(a, call);

@@ -63,7 +63,7 @@ struct client_call *web_admit(struct client_actor *a, const struct web_request *
 /* Send the whole answer of a call that was ended: inside the transport's finish or fail, or after call_end. May free
  * the call. */
 void web_answer_call(struct client_actor *a, struct client_call *call, const struct web_answer *answer);
-/* The same in pieces. web_finish may free the call. */
+/* As web_answer_call, for an answer that is sent in pieces. web_finish may free the call. */
 void web_begin(struct client_call *call, const struct web_answer *answer);
 void web_write(struct client_call *call, struct view piece);
 void web_finish(struct client_actor *a, struct client_call *call);

@@ -24,7 +24,7 @@
 
 #include "base/hash_table.h"
 
-/* Its connections and calls keep it alive. */
+/* A user or an address. Each of its connections and calls holds a reference, and it is freed with the last one. */
 struct party {
     struct hash_link link;
     uint64_t hash;
@@ -33,7 +33,7 @@ struct party {
     uint64_t connections, watchers;
     uint64_t calls[2]; /* ordinary and long-lived ones */
     uint64_t bytes;    /* in flight, of its connections */
-    struct load load;  /* that the tally does not have yet */
+    struct load load;  /* work that has not been moved into the tally yet */
     struct party_lane lanes[LANES];
     char name[];
 };
@@ -46,10 +46,10 @@ struct parties {
 
 /* The party with this name. It is created if necessary. The caller gets a reference. */
 struct party *party_take(struct parties *all, enum load_list list, struct view name);
-/* For party_drop. */
+/* Only party_drop calls it, when the last reference is gone. */
 void party_free(struct parties *all, struct party *party);
 
-/* Another reference. */
+/* Takes one more reference. */
 static inline struct party *party_keep(struct party *party)
 {
     party->references++;

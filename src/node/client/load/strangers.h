@@ -17,7 +17,7 @@
 #define STRANGERS_ORIGINS 256 /* addresses share these queues by their checksum */
 /* Up to this size a call is limited only by the number of calls. A log-in is always smaller. */
 #define STRANGER_SMALL_BYTES 2048
-/* The most to which a compressed message for a method that needs no user may grow. */
+/* If a method needs no user, a compressed message for it may have at most this size after decompression. */
 #define STRANGER_INFLATED_BYTES_MAX 4096
 
 struct stranger_queue {
@@ -25,14 +25,14 @@ struct stranger_queue {
     size_t count;
 };
 
-/* In each call. */
+/* The place of one call in the queue of its address. */
 struct stranger {
     struct stranger_queue *queue; /* NULL: the call is not limited here */
     TAILQ_ENTRY(stranger) link;
     uint64_t bytes; /* its part of strangers.bytes */
 };
 
-/* In each client actor. Zero-initialised is empty. The first index is 1 for long-lived calls. */
+/* All strangers of one client actor. Zero-initialised is empty. The first index is 1 for long-lived calls. */
 struct strangers {
     struct stranger_queue queues[2][STRANGERS_ORIGINS];
     size_t counts[2];

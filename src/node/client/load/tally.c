@@ -3,9 +3,9 @@
 #include "party.h"
 
 #define WINDOW_US       (TALLY_WINDOW_S * UINT64_C(1000000))
-#define EXACT_REQUESTS  128                  /* so many of each window are all counted ... */
-#define SAMPLE_EVERY    32                   /* ... and then one in so many, on average */
-#define LIGHT_WEIGHT    (UINT64_C(32) << 10) /* heavier ones are always counted */
+#define EXACT_REQUESTS  128                  /* this many light requests at the start of a window are all counted */
+#define SAMPLE_EVERY    32                   /* after those, one in this many is counted, on average */
+#define LIGHT_WEIGHT    (UINT64_C(32) << 10) /* a request that is heavier than this is always counted */
 #define PREFIX_LEVELS   3
 #define MERGED_ROWS_MAX ((size_t)4 * LOAD_ROWS_MAX)
 

@@ -4,7 +4,8 @@
  * that its client asked.
  *
  * Work is first added to its parties (party.h), which needs no search. It goes into the tables when the window or the party
- * ends. Prefixes and keys need a search for each request. So beyond the first ones of a window, light requests are sampled.
+ * ends. Prefixes and keys need a search for each request. So only the first light requests of a window are all
+ * counted there, and the later ones are sampled.
  */
 #ifndef HOLDFAST_CLIENT_TALLY_H
 #define HOLDFAST_CLIENT_TALLY_H
@@ -24,13 +25,13 @@ struct tally_window {
     struct load_table lists[LOAD_LISTS];
 };
 
-/* Zero it, and set started_us. */
+/* The counts of one client actor. To initialise it, fill it with zeros and set started_us. */
 struct tally {
     struct tally_window windows[TALLY_WINDOWS];
     size_t current;
     uint64_t until_us; /* of the current window */
     uint64_t started_us;
-    struct load without_user; /* as `load` of a party */
+    struct load without_user; /* work of calls without a user that is not in the current window yet */
     uint64_t seen;            /* light requests in the current window */
     uint64_t next_sample;     /* the value of `seen` from which the next one is counted */
     uint64_t random;
@@ -38,7 +39,8 @@ struct tally {
 
 /* The current window has ended. */
 void tally_next_window(struct parties *all, uint64_t now_us);
-/* For how many requests this one counts in the next two functions; 0: it is left out. */
+/* Decides whether the request is sampled. Returns how many requests it stands for, which the next two functions take as
+ * `times`. 0: it is left out. */
 unsigned tally_sample(struct tally *t, const struct load *load);
 /* /a/b/c counts for /a/ and for /a/b/. A key that is in no folder counts for itself. */
 void tally_count_prefixes(struct tally *t, struct view key, struct load one, unsigned times);

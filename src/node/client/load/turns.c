@@ -2,9 +2,11 @@
 /* turns.c: see turns.h. */
 #include "party.h"
 
-/* Of each lane of reads, for all client actors together. It allows about 7,000 small gets, or 32 to 500 lists. */
-#define LANE_BUDGET     (UINT64_C(16) << 20)
-#define LIST_WEIGHT_MIN (UINT64_C(32) << 10) /* large lists may follow small ones at any time */
+/* The budget of each lane of reads, for all client actors together. It allows about 7,000 small gets, or 32 to 500
+ * lists. */
+#define LANE_BUDGET (UINT64_C(16) << 20)
+/* The least that a list costs. A party whose last lists were small may send a large one at any time. */
+#define LIST_WEIGHT_MIN (UINT64_C(32) << 10)
 #define ANSWERS_IN_MEAN 8
 /* Several nodes send writes to one leader, so each uses only this fraction of raft.uncommitted_bytes_max. */
 #define UNCOMMITTED_SHARE 8
@@ -121,7 +123,8 @@ void turn_end(struct turns *turns, struct party *party, struct turn *turn)
 
 /* ---- turns whose call has ended -------------------------------------------------------------- */
 
-/* The budgets of the lanes limit their number. */
+/* The cost of a step whose call has ended, while a group may still work on it. The budgets of the lanes limit how many
+ * of these there are. */
 struct left_turn {
     struct deadline deadline;
     struct turns *turns;

@@ -35,7 +35,7 @@ enum lane_kind {
     LANES,
 };
 
-/* In each party. */
+/* What one party holds in one lane, and its steps that wait there. */
 struct party_lane {
     uint64_t held;
     uint64_t answer_weight;
@@ -43,7 +43,7 @@ struct party_lane {
     TAILQ_ENTRY(party_lane) link;
 };
 
-/* In each call. */
+/* The turn of the current step of one call. */
 struct turn {
     enum { TURN_NONE, TURN_WAITS, TURN_HELD } state;
     enum lane_kind lane;
@@ -58,7 +58,7 @@ struct lane {
     TAILQ_HEAD(waiting_parties, party_lane) waiting;
 };
 
-/* In each client actor. */
+/* The lanes of one client actor. */
 struct turns {
     struct lane lanes[LANES];
     struct id_map left; /* the turns that turn_leave has kept, by the id of their step */

@@ -2,7 +2,7 @@
 /*
  * client_auth.c: the methods of etcd's Auth service. A change is one entry in the log; the password actor hashes a password
  * before that. A question or a log-in lets this node catch up, and is then answered from the actor's copy of the users and
- * roles. For Authenticate and AuthStatus the copy counts as it is while there is no leader. So an operator can still log in
+ * roles. While there is no leader, Authenticate and AuthStatus use the copy without catching up. So an operator can still log in
  * and save a snapshot.
  */
 #include "node/client/access/access.h"
@@ -19,7 +19,7 @@ struct auth_call {
     struct auth_request request; /* points into the message */
     int64_t revision;            /* of the store, for the answer's header */
     bool announced;              /* the log-in has proposed the node's key */
-    bool catches_up;             /* the new password waits for the present users */
+    bool catches_up;             /* the node catches up before it proposes the new password */
 };
 
 static void auth_closed(struct client_actor *a, struct client_call *call)
@@ -64,7 +64,8 @@ static void propose_change(struct client_actor *a, struct client_call *call)
     }
 }
 
-/* During an upgrade only the first password of a user takes the new form, which raises the feature level or is refused. */
+/* The reply to the change, or to the catching up before it. Below the feature level of 0.4, only the first password of
+ * a user is proposed in the form of 0.4. That raises the feature level, or is refused. */
 static void change_reply(struct client_actor *a, struct client_call *call, const struct result *result)
 {
     struct auth_call *state = call->state;
@@ -132,7 +133,7 @@ static void catch_up_message(struct client_actor *a, struct client_call *call, s
     }
 }
 
-/* Every user may see the own roles and their permissions. */
+/* Any user may see which roles that user has, and their permissions. All other questions need root. */
 static bool needs_root(const struct client_actor *a, const struct client_call *call, const struct auth_change *names)
 {
     if (call->method->kind == METHOD_AUTH_STATUS || !a->auth->enabled) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* client_backup.c: GetTimes, GetBackupState and ReportBackup of holdfast.v1.Cluster. Each is one step in group 0, but for the
- * call of an idle service. */
+/* client_backup.c: GetTimes, GetBackupState and ReportBackup of holdfast.v1.Cluster. Each is one step in group 0. Only
+ * the report of an idle backup service needs no step. */
 #include "client_methods.h"
 
 #include "api/rpc/rpc_backup.h"
@@ -95,7 +95,8 @@ const struct call_ops client_get_backup_state_ops = {
 
 /* ---- ReportBackup --------------------------------------------------------------------------------- */
 
-/* The raft actor of group 0 remembers the last word of this node's service (cluster/duty_backups.c). */
+/* Tells the raft actor of group 0 that this node's backup service has called, and with which problem ("": none). That
+ * actor remembers the latest call (cluster/duty_backups.c). */
 static void tell_word(const struct client_actor *a, const char *problem, bool is_refusal)
 {
     struct raft_backup_word *m = MSG_NEW(struct raft_backup_word, RAFT_BACKUP_WORD, NULL);
@@ -115,7 +116,7 @@ static void report_reply(struct client_actor *a, struct client_call *call, const
     call_answer_encoded(a, call, &message, size);
 }
 
-/* A service without a usable user cannot tell its problem. */
+/* A service that is refused cannot report that itself, so the node notes the problem for it. */
 static void report_denied(struct client_actor *a, struct client_call *call, enum err refusal)
 {
     tell_word(a, "the node refuses it, because it does not log in as a user with the role holdfast-backup", true);
@@ -151,7 +152,8 @@ static void report_message(struct client_actor *a, struct client_call *call, str
         report_reply(a, call, &(struct result){.succeeded = false});
         return;
     }
-    /* Only a service of 0.3 asks for the place without naming the cluster. It would take the stamps of an era for times. */
+    /* Only a service of holdfast 0.3 asks to become the active one without naming the cluster. After a clock has
+     * jumped, the archive has stamps with an era (stamp.h), which that version would misread as times. */
     if (request.cluster_id == 0 && !request.call.has_report && a->state.archive_has_eras) {
         tell_word(a, "it is of holdfast 0.3, and a clock has jumped; restart it with 0.4", true);
         call_fail(a, call, service_too_old);

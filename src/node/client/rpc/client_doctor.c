@@ -16,7 +16,7 @@ struct examined {
 
 static void examine_message(struct client_actor *a, struct client_call *call, struct view message)
 {
-    enum err error = rpc_figures_decode(message); /* neither request has a field */
+    enum err error = rpc_figures_decode(message); /* the request has no fields, like that of WatchStatus */
     if (error != OK) {
         call_fail_with(a, call, error);
     } else {

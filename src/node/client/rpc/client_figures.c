@@ -43,7 +43,8 @@ static void figures_metrics(struct client_actor *a, struct client_call *call, co
                                           user != NULL ? user->name : "", a->now_us, &size);
     call_send(a, call, view_of(message, size));
     mem_free(message);
-    if (call->connection == NULL) { /* WatchMembers asks for each round (forward/forward.h) */
+    /* A forwarded call ends after one round; WatchMembers asks again (forward/forward.h). */
+    if (call->connection == NULL) {
         call_finish(a, call);
     } else {
         call_want_drained(a, call, 0);

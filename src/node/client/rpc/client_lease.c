@@ -35,7 +35,8 @@
 
 #define KEEPALIVE_BATCH_MAX ((size_t)8192) /* ids in one entry: 64 KiB */
 #define KEEPALIVE_PACE_US   UINT64_C(2000)
-/* the first wait is this fraction of the request timeout; each further one is twice as long */
+/* A batch without a reply is first proposed again after this fraction of the request timeout. Each further wait is
+ * twice as long. */
 #define KEEPALIVE_PATIENCES 8
 #define KEEPALIVE_BYTES     64 /* charged for a request and its answer */
 

@@ -62,7 +62,7 @@ struct lock_waiter {
     int64_t lease;
     bool lease_is_ours;      /* the node created it, so leaving revokes it */
     bool entered;            /* the key exists, as this call put it at put_revision */
-    int64_t create_revision; /* of our key; both together are the fencing token */
+    int64_t create_revision; /* of our key; the key and this revision are the fencing token */
     int64_t put_revision;
     size_t leave_tries;
     struct call_watches watches;
@@ -73,7 +73,7 @@ struct lock_waiter {
 static const struct call_ops worker_ops;
 static void look(struct client_actor *a, struct lock_waiter *w);
 
-/* ---- lines ---------------------------------------------------------------------------------------- */
+/* ---- queues --------------------------------------------------------------------------------------- */
 
 void lock_queue_of(struct view name, struct lock_queue *out)
 {
@@ -488,7 +488,7 @@ static void begin(struct client_actor *a, struct client_call *client, enum waite
         call_fail(a, client, rpc_error_too_many_streams);
         return;
     }
-    /* the log entry has the name eight times and the value twice */
+    /* The log entry has the name eight times and the value twice, and must fit the limit for requests. */
     if (8 * (name.size + 64) + 2 * value.size > a->config.request_bytes_max) {
         credits_give(a->streams, 1);
         call_fail(a, client, rpc_lock_error(ERR_TOO_LARGE));

@@ -95,7 +95,8 @@ static void member_add_answer(struct client_actor *a, struct client_call *call, 
 const struct call_ops client_member_add_ops = {
     .message = member_add_message, .status = member_add_answer, .closed = call_free_state};
 
-/* The leader also refuses to remove a replica of a group that has lost its majority already. The usual advice does not help then. */
+/* The leader also refuses to remove a member if a group with a replica on it has lost its majority already. The usual
+ * advice, to drain the member, does not help then. So the error names the partitions that are down. */
 static void removal_refused(struct client_actor *a, struct client_call *call, enum err error)
 {
     if (error != ERR_MEMBER_NEEDED || !client_refuse_outages(a, call, "the member stays, because")) {

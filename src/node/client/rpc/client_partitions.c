@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_partitions.c: GetPartitions of holdfast.v1.Cluster. The node asks a replica of each group in turn for its
- * state, and answers with the map of partitions. ChangePartitions proposes the next version of the map.
+ * client_partitions.c: GetPartitions of holdfast.v1.Cluster. The node asks a replica of one group after another
+ * for its state, and answers with the map of partitions. ChangePartitions proposes the next version of the map.
  *
  * A split or merge blocks all others until both of its groups have done their part, and its rows need disk space. So these checks
  * come before the proposal:
@@ -21,7 +21,8 @@
 
 /* ---- outages ------------------------------------------------------------------------------------- */
 
-/* NULL: the group can write. The state of this node has newer news about group 0 than the list of outages. */
+/* The outage that keeps the group from writing; NULL: there is none. An outage that group 0 has caused is over as soon
+ * as this node knows a leader, because a->state.leader_id is newer than the list of outages. */
 static const struct outage *outage_of(const struct client_actor *a, uint32_t group)
 {
     const struct outage *outage = outages_find(&a->state.outages, group);
@@ -64,6 +65,7 @@ bool client_refuse_outages(struct client_actor *a, struct client_call *call, con
     return true;
 }
 
+/* Whether the group itself has no leader. A group with a leader can have an outage too, if it waits for another one. */
 static bool lacks_leader(const struct client_actor *a, uint32_t group)
 {
     const struct outage *outage = outage_of(a, group);
@@ -125,7 +127,7 @@ static void describe_outage(const struct client_actor *a, const struct partition
     const struct partition *cause = outage != NULL ? partition_map_running(map, outage->cause) : NULL;
     if (lacks_leader(a, group)) {
         (void)snprintf(facts->outage, sizeof(facts->outage), "has no leader");
-        facts->leader_id = 0; /* a replica without a vote remembers the last one */
+        facts->leader_id = 0; /* a replica without a vote would still name the previous leader */
         facts->leader[0] = '\0';
     } else if (cause != NULL) {
         (void)snprintf(facts->outage, sizeof(facts->outage), "held, waits for %s", cause->name);
@@ -429,7 +431,8 @@ static void checks_begin(struct client_actor *a, struct client_call *call)
     client_probe_partitions(a, call, MIN(source, other), MAX(source, other));
 }
 
-/* Without a size the change begins anyway. A split or merge gives up by itself if a disk fills (multi_transfer.c). */
+/* The size could not be found out, so the change begins without that check. A split or merge gives up by itself if a
+ * disk fills (multi_transfer.c). */
 static void check_failed(struct client_actor *a, struct client_call *call)
 {
     const struct change *c = call->state;
@@ -468,7 +471,8 @@ static enum err next_map(const struct configuration *cluster, const struct parti
     return OK;
 }
 
-/* A cluster without partitions gets a first map before, but only for a request that is sound. */
+/* Proposes the next version of the map. A cluster without partitions first gets a map with one partition, but only if
+ * the request would be valid for that map. */
 static void propose_change(struct client_actor *a, struct client_call *call)
 {
     struct change *change = call->state;

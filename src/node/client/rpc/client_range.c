@@ -14,9 +14,10 @@
 #include "api/rpc/rpc_kv.h"
 
 #define ANSWER_BYTES_MAX ((uint64_t)INT32_MAX) /* etcd's own limit for what it sends */
-/* in the first message of RangeStream, so that the client gets it soon */
+/* The first message of RangeStream has only this many pairs, so that the client gets it soon. */
 #define STREAM_PAIRS_FIRST 10
-/* of a RangeStream in the background. Other calls wait while a part is encoded and sent */
+/* The size of a part of a RangeStream in the background. It is small because other calls wait while a part is encoded
+ * and sent. */
 #define BACKGROUND_PART_BYTES UINT64_C(65536)
 
 /* ---- Range ---------------------------------------------------------------------------------------- */
@@ -116,7 +117,8 @@ static void stream_message(struct client_actor *a, struct client_call *call, str
     enum err error = rpc_range_decode(message, &query);
     if (error != OK) {
         call_fail_with(a, call, error);
-    } else if (query.sort_order == SORT_DESCEND || query.sort_target != SORT_KEY) { /* a target alone sorts, too */
+    } else if (query.sort_order == SORT_DESCEND || query.sort_target != SORT_KEY) {
+        /* A sort_target sorts even without a sort_order. */
         call_fail(a, call, rpc_error_stream_order);
     } else if (query_has_filter(&query)) {
         call_fail(a, call, rpc_error_stream_filter);

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#define OUTAGE_CHECK_US 500000 /* while the read waits */
+#define OUTAGE_CHECK_US 500000 /* a call whose read waits looks for an outage this often */
 
 static const struct rpc_error bad_resume = {GRPC_INVALID_ARGUMENT,
                                             "holdfast: resume must be empty, or that of the answer before"};

@@ -368,7 +368,8 @@ static void pass_on(struct client_actor *a, struct client_call *call, const stru
     }
 }
 
-/* Clients match answers to requests by their order. So the watch actor gets a request that it refuses in its turn. */
+/* Clients match answers to requests by their order, so a refusal must not overtake earlier answers. Therefore the watch
+ * actor gets an invalid request in place of the denied one, and answers it after the earlier ones. */
 static void watch_denied(struct client_actor *a, struct client_call *call, enum err refusal)
 {
     const struct watch_call impossible = {.kind = WATCH_CALL_CREATE, .key = view_of("", 1), .start_revision = -1};
@@ -393,7 +394,8 @@ static void check_again(struct client_actor *a, struct client_call *call, struct
 static void watch_rights_changed(struct client_actor *a, struct client_call *call)
 {
     struct watch_state *state = call->state;
-    /* Clients give a cancelled watcher up. When the stream ends, they log in and create their watchers again. */
+    /* A client gives a cancelled watcher up for good. So end the whole stream instead: the client then logs in and
+     * creates its watchers again. */
     if ((state != NULL && !state->checked) || access_login_has_ended(a, call)) {
         call_fail_with(a, call, ERR_RIGHTS_CHANGED);
         return;
