@@ -19,9 +19,10 @@
 #define AUTH_BACKUP          "holdfast-backup" /* the role that may read all keys, and make backups */
 #define AUTH_FIRST_REVISION  1
 #define AUTH_SIGNER_BYTES    32  /* a public key of Ed25519 */
-#define AUTH_SIGNERS_MAX     128 /* then a new one replaces the oldest */
+#define AUTH_SIGNERS_MAX     128 /* when the list is full, a new key replaces the oldest */
 
-/* Every client actor has a copy. auth_parts.h says what counts. */
+/* Limits for all users and roles together, and for one role. They are needed because every client actor has a copy.
+ * auth_parts.h says what counts. */
 #define AUTH_BYTES_MAX      ((size_t)16 << 20)
 #define AUTH_ROLE_BYTES_MAX ((size_t)1 << 20)
 
@@ -74,7 +75,7 @@ struct auth {
     uint64_t unsigned_until_s; /* ... if it expires after this time */
 };
 
-/* A user has shown the right password. Tokens say this. */
+/* A log-in: the user has shown the right password. A token carries these fields. */
 struct auth_login {
     char user[AUTH_NAME_MAX + 1];
     uint64_t revision;  /* of users and roles at that time */
@@ -167,7 +168,7 @@ bool auth_allows_backup(const struct auth_user *user);
 
 /* Appends the keys to which the user has this access, which is AUTH_READ or AUTH_WRITE (key_spans.h). */
 void auth_spans(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct buffer *out);
-/* Whether those are all keys. */
+/* Whether the user has this access to all keys. */
 bool auth_allows_all(const struct auth *auth, const struct auth_user *user, enum auth_access access);
 
 /* The leases whose keys a request reaches without naming them. Zero-initialised is empty; free `ids` with mem_free. */
@@ -183,8 +184,8 @@ void auth_leases_add(const struct auth *auth, const struct auth_user *user, int6
  * also check the keys of the leases that are added to *leases. */
 bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command,
                          struct auth_leases *leases);
-/* The same for a read. The caller must also check the keys in the answer to QUERY_LEASE_TTL, and those of all leases for
- * QUERY_LEASES. */
+/* As auth_allows_command, for a read. The caller must also check the keys in the answer to QUERY_LEASE_TTL, and those
+ * of all leases for QUERY_LEASES. */
 bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query);
 
 #endif

@@ -8,12 +8,14 @@
 
 #include "base.h"
 
-#define BACKUP_NO_SERVICE  0 /* as the id of a service. A command with it brings only the result of a verification */
+/* Stands for the id of a service. A command with this id brings only the result of a verification. */
+#define BACKUP_NO_SERVICE  0
 #define BACKUP_NODE_MAX    255
 #define BACKUP_PROBLEM_MAX 2047
-#define BACKUP_SILENCE_US  UINT64_C(10000000) /* in cluster time; then another service may become the active one */
+/* After the active service has not called for this much cluster time, another one may become active. */
+#define BACKUP_SILENCE_US UINT64_C(10000000)
 
-/* The beginning of a problem in spite of which the service does all its work. */
+/* A problem whose text begins like this is only a warning: the service still does all its work. */
 #define BACKUP_PROBLEM_SHARED "another cluster shares the archive"
 
 /* holdfast.proto explains the fields. */
@@ -55,7 +57,7 @@ struct backup_status {
     uint64_t jumped_us; /* the cluster's clock has jumped after the events up to this cluster time; 0: it has not */
 };
 
-/* In place of a cluster's id: the data came from etcd or kine. So the archive need not guess an origin. */
+/* Stands for a cluster's id if the data came from etcd or kine. So the archive need not guess an origin. */
 #define BACKUP_FOREIGN_ORIGIN UINT64_MAX
 
 /* The cluster whose data a restore or a recovery has given to another one. See the message Origin of holdfast.proto. */
@@ -66,7 +68,7 @@ struct backup_origin {
     int64_t revision, archive_end;
 };
 
-/* Each answer to QUERY_BACKUP_STATE has this. */
+/* The facts about the cluster that each answer to QUERY_BACKUP_STATE has. */
 struct backup_cluster {
     uint32_t feature_level;
     struct backup_origin origin;
@@ -91,10 +93,11 @@ struct backup_ages {
     bool vacant, verification_failed;
     uint64_t silent_ms, unarchived_ms, verified_ago_ms, uncopied_ms, unverified_ms;
 };
-/* now_ms: by the cluster's clock. The status knows only of jumps that a mark has followed, so a node raises jumped_us in a copy. */
+/* now_ms: by the cluster's clock. The status learns of a jump of that clock only with the next time mark. So a node
+ * that has seen a later jump passes a copy of the status in which it has raised jumped_us. */
 struct backup_ages backup_ages_of(const struct backup_status *status, uint64_t cluster_time_us, int64_t now_ms);
 
-/* A node shows this of the active service. */
+/* The facts that a node reports about the active service. */
 struct backup_view {
     struct backup_call last;
     struct backup_ages ages;

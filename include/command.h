@@ -110,8 +110,8 @@ enum command_rule {
     OP_RULE_BLOCKED = 8,  /* after a PREPARE, the leader keeps it back until the FINISH (raft_revisions.c) */
     OP_RULE_KEY = 16,     /* a group refuses it unless the group serves its key ... */
     OP_RULE_RANGE = 32,   /* ... or all keys from its key to its range_end */
-    OP_RULE_NO_AT =
-        64, /* it comes often and its client needs no present revision, so a client actor does not put it into AT */
+    /* It comes often and its client needs no present revision, so a client actor does not put it into AT. */
+    OP_RULE_NO_AT = 64,
 };
 
 enum command_flag {
@@ -129,7 +129,8 @@ enum command_flag {
     COMMAND_JUMPED_BACK = 1024,
 };
 
-/* A wide command has so many revisions, which end with that of its AT. No other write or read gets one of them. */
+/* A command with COMMAND_WIDE takes this many revisions, of which its AT names the last. No other write or read gets
+ * one of them. */
 #define COMMAND_WIDE_REVISIONS 1024
 
 /* Members that an operation does not use are ignored. */
@@ -169,7 +170,7 @@ struct command {
 size_t command_size(const struct command *c);
 /* Encodes into out[command_size(c)]. */
 void command_encode(const struct command *c, uint8_t *out);
-/* The same into new memory, which the caller owns. */
+/* As command_encode, into new memory that the caller owns. */
 struct bytes command_bytes(const struct command *c);
 /* Decodes; views point into the input. The body of a txn and the inner command of AT are not decoded. ERR_NEWER_FORMAT,
  * ERR_TRUNCATED, ERR_MALFORMED. */
@@ -196,7 +197,7 @@ struct bytes command_at(struct view inner, uint64_t checked_index);
 uint64_t command_checked_index(struct view in);
 /* Whether the leader must give a revision to this encoded command: it is AT. */
 bool command_takes_revision(struct view in);
-/* How many it takes: 0, 1 or COMMAND_WIDE_REVISIONS. A compaction changes no key, so it takes none. Its AT names the next
+/* How many revisions the encoded command takes: 0, 1 or COMMAND_WIDE_REVISIONS. A compaction changes no key, so it takes none. Its AT names the next
  * revision, which the next write still gets. */
 uint32_t command_revision_count(struct view in);
 /* Writes the revision into such a command; other commands stay unchanged. For the leader, as command_stamp. */

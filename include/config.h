@@ -59,8 +59,8 @@ struct config_tls {
     enum tls_mode mode;                                                                         /* ... and parsed */
     char cert_file[PATH_TEXT_MAX + 1], key_file[PATH_TEXT_MAX + 1], ca_file[PATH_TEXT_MAX + 1]; /* "": not given */
     char crl_file[PATH_TEXT_MAX + 1];
-    char shared_name[MEMBER_ADDRESS_MAX +
-                     1]; /* only peer_tls: a certificate with this name may be that of any node; "": none */
+    /* Only peer_tls: a certificate with this name may be that of any node; "": none. */
+    char shared_name[MEMBER_ADDRESS_MAX + 1];
     char client_certificates_word[CONFIG_MODE_MAX + 1]; /* only client_tls */
     enum tls_mode client_certificates;
     bool name_is_user; /* only client_tls: the common name of a certificate is a user */
@@ -105,25 +105,27 @@ struct config {
      */
     const struct partition_map *partitions;
 
-    bool bootstrap;  /* an empty node creates a cluster alone */
-    bool joins_only; /* no key: an archive may have backups, so the node creates no cluster (node/process/archive_check.h) */
-    bool unlisted;   /* no key: the file has no `members`, and the only entry is made from the machine */
+    bool bootstrap; /* an empty node creates a cluster alone */
+    /* Not a key: an archive may have backups, so the node creates no cluster (node/process/archive_check.h). */
+    bool joins_only;
+    bool unlisted; /* not a key: the file has no `members`, and the only entry is made from the machine */
     char join_words[CONFIG_WORDS_MAX + 1];    /* addresses of members, as in the file ... */
     size_t join_count;                        /* ... and as a count */
     char discovery_srv[CONFIG_WORDS_MAX + 1]; /* name of SRV records whose targets are used like `join`; "": none */
-    char discovery_dns[CONFIG_WORDS_MAX + 1]; /* the same for A or AAAA records */
-    uint32_t expect;                          /* so many empty nodes that DNS names create a cluster; 0: none do */
+    char discovery_dns[CONFIG_WORDS_MAX + 1]; /* name of A or AAAA records that are used like `join`; "": none */
+    /* The number of empty nodes that DNS must name to create a cluster; 0: never. */
+    uint32_t expect;
     char join[CONFIG_JOIN_MAX][MEMBER_ADDRESS_MAX + 1];
 
     /* target number of voters for a cluster that this node creates; CONFIG_VOTERS_* */
     uint32_t voters;
-    uint32_t heal_after_s;   /* the same for the healing time; POLICY_HEAL_NEVER */
-    uint32_t remove_after_s; /* the same for the time until a silent member is removed; POLICY_REMOVE_IF_FULL */
+    uint32_t heal_after_s;   /* for such a cluster: the time until a silent voter is replaced; POLICY_HEAL_NEVER */
+    uint32_t remove_after_s; /* for such a cluster: the time until a silent member is removed; POLICY_REMOVE_IF_FULL */
     /* all members must have run a new version this long before the cluster uses its features */
     uint32_t finish_upgrade_after_s;
     char admit[CONFIG_ADMIT_MAX + 1]; /* "any" or "declared" ... */
     bool admit_declared;              /* ... parsed: only members that are listed or were added may join */
-    bool remove_after_given;          /* no key: the file has remove_after_s */
+    bool remove_after_given;          /* not a key: the file has remove_after_s */
 
     struct config_tls client_tls, peer_tls;
 
@@ -132,7 +134,7 @@ struct config {
     bool web_console, web_console_read_only;
     bool web_hosts_only;
     char web_hosts[CONFIG_WORDS_MAX + 1];   /* words separated by blanks or commas */
-    char web_origins[CONFIG_WORDS_MAX + 1]; /* the same */
+    char web_origins[CONFIG_WORDS_MAX + 1]; /* words separated by blanks or commas */
 
     uint32_t client_threads;
     uint32_t client_connections_max;
@@ -205,10 +207,10 @@ struct config {
 
     struct config_backup backup;
 
-    /* No key: the keys whose values at the last reload were not taken, with commas between them. */
+    /* Not a key of the file: the keys whose values at the last reload were not taken, with commas between them. */
     char restart_keys[2 * (CONFIG_WORDS_MAX + 1)];
     /*
-     * No key: the file at the last reload that found other values for keys that the cluster stores. NULL: there was no such reload.
+     * Not a key of the file: the file at the last reload that found other values for keys that the cluster stores. NULL: there was no such reload.
      * Like the map, it is shared and never changes. Its own `reloaded` is the one before, which an actor may still use.
      */
     const struct config *reloaded;
@@ -227,11 +229,11 @@ struct config {
  */
 MUST_USE enum err config_load(const char *path, struct config *out, struct problem *problem);
 /*
- * The same for a file that declares a cluster, on any machine: the keys of a single node get no defaults. The file may have only
+ * As config_load, for a file that declares a cluster, on any machine: the keys of a single node get no defaults. The file may have only
  * `partitions`; then all other members of *out are 0. member_count is also 0 if the nodes find each other without a list.
  */
 MUST_USE enum err config_load_declared(const char *path, struct config *out, struct problem *problem);
-/* The same for the text of such a file. `name` stands for the file in a problem. */
+/* As config_load_declared, for the text of such a file. `name` stands for the file in a problem. */
 MUST_USE enum err config_parse_declared(const char *name, struct view text, struct config *out,
                                         struct problem *problem);
 
@@ -284,15 +286,15 @@ size_t config_shared(const struct config *c, struct config_setting out[CONFIG_SH
 
 /* Whether the node asks DNS for other nodes. */
 bool config_discovers(const struct config *c);
-/* Whether it does that, or has addresses to join by. */
+/* Whether the node asks DNS for other nodes, or has addresses to join by. */
 bool config_finds_others(const struct config *c);
 
 /* The place of the member with this name; SIZE_MAX: there is none. */
 size_t config_member_find(const struct config *c, const char *name);
 /* Fills names[member_count] with the names of the members, sorted. */
 void config_member_names(const struct config *c, const char **names);
-/* Checksum of these names in any order, or else of `expect`, and of the partitions if there are any. Nodes that create a cluster together must
- * have the same one. */
+/* A checksum of the names of the members in any order, or else of `expect`, and of the partitions if there are any.
+ * Nodes that create a cluster together must have the same one. */
 uint64_t config_members_digest(const struct config *c);
 
 /* raft.idle_heartbeat_ms, or what 0 stands for. */
@@ -300,7 +302,7 @@ uint32_t config_idle_heartbeat_ms(const struct config *c);
 
 /* Split "host:port" or "[v6]:port". ERR_ADDRESS. host of host_size bytes, port in host order. */
 MUST_USE enum err address_split(const char *text, char *host, size_t host_size, uint16_t *port);
-/* The reverse. False: it is too long. */
+/* Writes "host:port" or "[v6]:port". False: it is too long. */
 bool address_join(char out[MEMBER_ADDRESS_MAX + 1], const char *host, uint16_t port);
 /* Whether the address stands for all interfaces. Only a listener can use it. */
 bool address_is_unspecified(const char *address);

@@ -56,7 +56,7 @@ enum query_kind {
 struct query {
     enum query_kind kind;
     bool serializable;
-    struct view key; /* range, and all of these */
+    struct view key; /* this field and the following ones are those of a range */
     struct view range_end;
     union {
         int64_t limit;

@@ -51,8 +51,8 @@
 
 #define ROOM_RETRY_S          1
 #define WALL_CLOCK_S          10   /* a step of the system's clock reaches the actors after this time */
-#define RELOAD_TRIES          60   /* of --reload, each for a second */
-#define RELOAD_QUESTION       (-1) /* the value of its SIGHUP; the answer has an enum reload_result */
+#define RELOAD_TRIES          60   /* --reload asks this often, and waits a second for each answer */
+#define RELOAD_QUESTION       (-1) /* --reload sends this value with its SIGHUP; the answer has an enum reload_result */
 #define LISTEN_RETRY_S        1
 #define START_TIMEOUT_US      (600 * UINT64_C(1000000)) /* TimeoutStartSec of the unit */
 #define DATABASES_DESCRIPTORS 40 /* nine connections at most, their -wal and -shm, the mark, the lock */
@@ -146,7 +146,7 @@ struct daemon {
 
 static void create_clients(struct daemon *d)
 {
-    /* relay and multi take the last places */
+    /* The relay and multi actors take the last two places in the list of client actors. */
     d->actors.client_count = MIN(d->config.client_threads, CLIENTS_MAX - 2);
     for (size_t i = 0; i < d->actors.client_count; i++) {
         struct client_actor_settings settings = {
@@ -311,7 +311,7 @@ static void tell_wall_clock(const struct node_actors *a)
 static void start(struct daemon *d)
 {
     struct node_actors *a = &d->actors;
-    /* They get no message while the cluster has no partitions. */
+    /* These four actors get no message while the cluster has no partitions, so they start only with their first one. */
     actor_start_on_demand(a->groups);
     actor_start_on_demand(a->batcher);
     actor_start_on_demand(a->relay);
@@ -362,7 +362,7 @@ static void stop_role(struct daemon *d, enum group_role role)
 static void stop(struct daemon *d)
 {
     struct node_actors *a = &d->actors;
-    size_t clients = a->client_count - 2; /* relay and multi serve the others */
+    size_t clients = a->client_count - 2; /* the relay and multi actors stop later, because the others use them */
     stop_and_join(a->listener);
     if (a->certificates != NULL) {
         stop_and_join(a->certificates);
@@ -458,7 +458,8 @@ static void leave_at_once(int number)
     _exit(EXIT_CODE_FAILURE);
 }
 
-/* These do not end the node. Other programs also send them after they have replaced a certificate or a log. */
+/* Adds the signals that must not end the node. Other programs may send them after they have replaced a certificate or a
+ * log. */
 static void add_harmless_signals(sigset_t *set)
 {
     sigaddset(set, SIGHUP);
@@ -475,7 +476,7 @@ static void block_signals(sigset_t *stopping)
     (void)signal(SIGPIPE, SIG_IGN);
 }
 
-/* systemd then waits for READY=1. */
+/* Tells systemd that a reload has begun. It then waits for READY=1. */
 static void announce_reloading(void)
 {
     struct timespec now;
@@ -491,7 +492,7 @@ static void announce_new_start(void)
     (void)sd_notifyf(0, "STATUS=Starting again\nEXTEND_TIMEOUT_USEC=%" PRIu64, START_TIMEOUT_US);
 }
 
-/* systemd waits for READY=1 also after a file that was refused. */
+/* Reloads the configuration. It sends READY=1 even if the file is refused, because systemd waits for that. */
 static void reload(struct daemon *d, const siginfo_t *signal)
 {
     announce_reloading();

@@ -79,7 +79,7 @@ static enum err enable(struct auth *auth, const struct auth_change *c, const str
     }
     auth->enabled = true;
     auth->enabled_revision = auth->revision + 1;
-    if (c->form_0_3) { /* no earlier token counts any more */
+    if (c->form_0_3) { /* enabling ends all earlier log-ins, so no unsigned token is needed any more */
         auth->signed_only = true;
         auth->unsigned_until_s = 0;
         auth_rows_write_signers(auth, writer);

@@ -5,7 +5,8 @@
 
 #include "auth.h"
 
-/* About the memory of each item beside its keys. Not sizeof, because all nodes must count the same. */
+/* Each item counts this many bytes for the limits, in addition to its keys. That is about the memory that it needs.
+ * sizeof is not used, because all nodes must count the same. */
 #define NAMED_BYTES ((size_t)384) /* a user or role */
 #define ITEM_BYTES  ((size_t)64)  /* a permission, or a role of a user */
 
@@ -27,7 +28,7 @@ void auth_rows_write_head(const struct auth *auth, const struct auth_writer *wri
 void auth_rows_write_signers(const struct auth *auth, const struct auth_writer *writer);
 void auth_rows_write_user(const struct auth *auth, const char *name, const struct auth_writer *writer);
 void auth_rows_write_role(const struct auth *auth, const char *name, const struct auth_writer *writer);
-/* The same for a permission that has a row of its own. */
+/* Writes or removes the row of a permission that has one of its own. */
 void auth_rows_write_permission(const char *role, const struct auth_permission *p, bool removed,
                                 const struct auth_writer *writer);
 

@@ -61,7 +61,8 @@ static bool advance(const struct auth_role *role, enum auth_access access, struc
     return moved;
 }
 
-/* For reading or for writing. A range without keys needs the right for its first key. */
+/* Whether the user's roles together allow the whole range. access: AUTH_READ or AUTH_WRITE, not both. An empty range
+ * needs the right for its first key. */
 static bool covers(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key,
                    struct view range_end)
 {
@@ -162,7 +163,8 @@ static bool may_write(const struct check *c, uint16_t flags, struct view key, st
     return auth_allows(c->auth, c->user, (flags & COMMAND_PREV_KV) != 0 ? AUTH_READ_WRITE : AUTH_WRITE, key, range_end);
 }
 
-/* A user who adds a key to the lease of another could keep that user from revoking it. So its other keys count, too. */
+/* A put with a lease also needs the right for the other keys of that lease. Otherwise a user could add a key to the
+ * lease of another user, who could then no longer revoke it. */
 static bool may_put(const struct check *c, uint16_t flags, struct view key, int64_t lease)
 {
     auth_leases_add(c->auth, c->user, lease, c->leases);

@@ -5,7 +5,7 @@
  *   auth            {"enabled":true,"enabled_revision":4,"restricted_revision":7,"revision":9}
  *   auth/user/NAME  {"hash":"$2b$10$...","password_revision":2,"roles":["web"]}
  *   auth/role/NAME  [{"access":3,"key":"app/","range_end":"app0"}]
- *   auth/rule/NAME/DIGEST  the same list with one further permission of a large role, so that a grant writes little
+ *   auth/rule/NAME/DIGEST  such a list with one further permission of a large role, so that a grant writes little
  *   auth/signers    {"keys":[[215,90,...]],"unsigned_until_s":0}
  *
  * A key that is no text is a list of its bytes: [0,255].

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#define EVICTION_LOOKS 32 /* sessions among which one is chosen to go */
+#define EVICTION_LOOKS 32 /* when the table is full, the session that expires first among this many is removed */
 
 struct session {
     uint8_t digest[SESSION_DIGEST_BYTES];

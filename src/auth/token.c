@@ -146,7 +146,8 @@ static char *make_jwt(const struct token_keys *keys, const struct auth_login *cl
     return token;
 }
 
-/* libjwt uses the algorithm that the token names. A client could name HS256, and sign with the public key. */
+/* Whether the token names the configured algorithm. libjwt would use any that the token names, so a client could name
+ * HS256 and sign with the public key. */
 static bool names_algorithm(const char *token, jwt_alg_t algorithm)
 {
     jwt_t *unchecked = NULL;
@@ -185,7 +186,7 @@ static bool read_claims(const json_t *claims, struct auth_login *out)
     out->revision = (uint64_t)revision;
     out->expires_s = end_s - 1;
     out->begins_s = second_of(begin);
-    /* A node has no name that an audience could mean (RFC 7519 §4.1.3). */
+    /* A token with an audience is refused, because a node has no name that it could mean (RFC 7519 §4.1.3). */
     return user != NULL && revision > 0 && end_s > 0 && (begin == NULL || json_is_number(begin)) &&
            json_object_get(claims, "aud") == NULL && auth_name_copy(view_of_text(user), out->user);
 }
@@ -199,7 +200,7 @@ static bool read_jwt(const struct token_keys *keys, const char *token, struct au
     }
     json_t *header = parsed(jwt_get_headers_json(jwt, NULL));
     json_t *claims = parsed(jwt_get_grants_json(jwt, NULL));
-    /* A node understands no extension (RFC 7515 §4.1.11). */
+    /* A token that demands an extension is refused, because a node understands none (RFC 7515 §4.1.11). */
     bool good = header != NULL && json_object_get(header, "crit") == NULL && read_claims(claims, out);
     json_decref(header);
     json_decref(claims);

@@ -26,7 +26,7 @@ struct id_map {
 void id_map_add(struct id_map *p, uint64_t id, void *value);
 /* The value; NULL if the map lacks this id. */
 void *id_map_find(const struct id_map *p, uint64_t id);
-/* The same, and remove it. */
+/* As id_map_find, and removes the id from the map. */
 void *id_map_take(struct id_map *p, uint64_t id);
 /* A copy of all values, so that the map may change while they are visited. It ends with NULL; free it with mem_free. */
 void **id_map_list(const struct id_map *p);

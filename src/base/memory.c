@@ -89,7 +89,8 @@ void mem_keep_freed(void)
     (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_BYTES_MAX);
 }
 
-/* malloc_trim returns the gaps in all heaps, but the free end only of the main thread's heap. */
+/* malloc_trim returns the gaps in all heaps, but the free end only of the main thread's heap. So this function also
+ * frees one large block, which makes glibc trim the heap of the calling thread. */
 void mem_give_back(void)
 {
     (void)malloc_trim(0);

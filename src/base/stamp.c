@@ -2,8 +2,8 @@
 /*
  * stamp.c: see stamp.h.
  *
- * stamp_find answers a time that the clock has shown once: between two readings of one era, which are not *suspect*. Readings are suspect
- * in two cases:
+ * stamp_find finds a time only if the clock has shown it exactly once, between two readings of one era that are not
+ * *suspect*. A *gap* is the time between two readings that follow each other. Readings are suspect in two cases:
  *
  *  1. The clock jumped one way, and the other way within a day. The era between these jumps is suspect.
  *  2. The clock went back, and a gap of that size lies shortly before or after. A node that restarts cannot see that its clock has
@@ -13,11 +13,12 @@
  */
 #include "stamp.h"
 
-#define TIME_MS_MAX      (STAMP_ERA_MS - INT64_C(1000000000)) /* leaves room for steps of 1 ms */
-#define ERA_MAX          (STAMP_MAX / STAMP_ERA_MS - 1)
-#define ERROR_LASTS_MS   INT64_C(86400000) /* at most, in case 1 */
-#define SURE_ERROR_MS    INT64_C(3600000)  /* a longer era is only suspect */
-#define ERROR_LASTS_SIZE 100               /* in case 2, an error lasts at most so many times its size */
+#define TIME_MS_MAX    (STAMP_ERA_MS - INT64_C(1000000000)) /* leaves room for steps of 1 ms */
+#define ERA_MAX        (STAMP_MAX / STAMP_ERA_MS - 1)
+#define ERROR_LASTS_MS INT64_C(86400000) /* in case 1, the two jumps are less than this far apart */
+#define SURE_ERROR_MS  INT64_C(3600000)  /* an era that is longer than this is never taken for a sure error */
+/* In case 2, the gap is at most this many sizes of the step away from the step. */
+#define ERROR_LASTS_SIZE 100
 
 enum clock_jump stamp_jump_of_step(int64_t step_ms)
 {
@@ -69,7 +70,8 @@ static int64_t gap_after(const struct reading *r)
     return r[1].time_ms - r[0].time_ms;
 }
 
-/* first, last: the readings of an era between two jumps in opposite directions. */
+/* Whether the clock was surely wrong in an era that lies between two jumps in opposite directions. first, last: the
+ * first and last reading of that era. */
 static bool is_error(const struct reading *first, const struct reading *last)
 {
     if (first[-1].is_error || last->time_ms - first->time_ms > SURE_ERROR_MS) {
@@ -79,6 +81,7 @@ static bool is_error(const struct reading *first, const struct reading *last)
     return gap_after(first - 1) + gap_after(last) >= -STAMP_TOLERANCE_MS;
 }
 
+/* Marks the readings that are suspect by case 1. */
 static void suspect_eras(struct reading *r, size_t count)
 {
     size_t first = 0; /* of the era that ends before `next` */
@@ -97,7 +100,8 @@ static void suspect_eras(struct reading *r, size_t count)
     }
 }
 
-/* A clock that is set by hand is not exactly right afterwards. So the gap may be a tenth less. */
+/* Whether a gap is large enough to hide the jump that this step back has undone. A clock that is set by hand is not
+ * exactly right afterwards, so the gap may be a tenth smaller than the step. */
 static bool could_undo(int64_t gap_ms, int64_t step_ms)
 {
     return gap_ms >= step_ms - MAX(step_ms / 10, (int64_t)STAMP_TOLERANCE_MS);
@@ -110,7 +114,8 @@ static void suspect_range(struct reading *first, const struct reading *last)
     }
 }
 
-/* The clock went back after `last`. It may have been ahead since a gap. */
+/* The clock went back after `last`. If an earlier gap may hide the jump forward, the readings since that gap become
+ * suspect. */
 static void suspect_before(struct reading *begin, struct reading *last, int64_t step_ms)
 {
     for (struct reading *r = last; r > begin && gap_after(r - 1) >= 0; r--) {
@@ -124,7 +129,8 @@ static void suspect_before(struct reading *begin, struct reading *last, int64_t 
     }
 }
 
-/* The clock went back before `first`. It may have been behind until a gap. */
+/* The clock went back before `first`. If a later gap may hide the jump that corrected it, the readings until that gap
+ * become suspect. */
 static void suspect_after(struct reading *first, const struct reading *end, int64_t step_ms)
 {
     for (struct reading *r = first; r + 1 < end && gap_after(r) >= 0; r++) {
@@ -138,7 +144,7 @@ static void suspect_after(struct reading *first, const struct reading *end, int6
     }
 }
 
-/* If the era before a step back is an error, the step is its correction. Then the later readings are not suspect. */
+/* Marks the readings that are suspect by case 2. If the era before a step back is an error, the step is its correction. Then the later readings are not suspect. */
 static void suspect_steps(struct reading *r, size_t count)
 {
     for (size_t i = 0; i + 1 < count; i++) {
@@ -160,7 +166,8 @@ static bool has_shown(const struct reading *r, int64_t time_ms)
            time_ms < r[1].time_ms;
 }
 
-/* Names the readings that are not suspect, and whose times are nearest to this one. */
+/* The answer for a time that no trusted reading covers. It names the nearest readings before and after that time that
+ * are not suspect. */
 static struct stamp_place doubt(const struct reading *r, size_t count, int64_t time_ms)
 {
     struct stamp_place place = {.answer = STAMP_TOO_EARLY, .before = 0, .after = count - 1};
@@ -196,10 +203,12 @@ struct stamp_place stamp_find(const int64_t *stamps, size_t count, int64_t time_
     suspect_eras(r, count + 1);
     suspect_steps(r, count + 1);
 
-    /* A clock that has gone back below earlier readings may still be wrong. Then it says nothing about its future. */
+    /* A time in the future counts as the present. But that does not hold while the present time is below earlier
+     * readings, because the clock may then still be wrong. */
     bool caught_up = r[count].time_ms + STAMP_TOLERANCE_MS >= latest_ms;
     r[count].time_ms = caught_up ? INT64_MAX : r[count].time_ms + STAMP_TOLERANCE_MS;
-    /* A clock that is still behind would claim such a time for its last reading. */
+    /* The span from the last reading to the present is not trusted for a time that is below an earlier reading. A clock
+     * that was still behind at its last reading would make that span cover such a time. */
     bool is_in_past = caught_up && time_ms < latest_ms;
     struct stamp_place shown = {.answer = STAMP_DOUBTFUL};
     size_t times_shown = 0, times_trusted = 0;

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #define OVERDUE_PERIODS      2
-#define OVERDUE_MARGIN_S     600    /* for the work itself, if the period is short */
+#define OVERDUE_MARGIN_S     600    /* time for the work itself, which matters if the period is short */
 #define UNVERIFIED_OUTSIDE_S 172800 /* if the service does not verify, an operator's job should do it daily */
 
 void backup_call_encode(const struct backup_call *call, struct buffer *out)
@@ -147,10 +147,9 @@ static uint64_t cluster_age_ms(uint64_t then_us, uint64_t now_us)
     return (MAX(now_us, then_us) - then_us) / 1000;
 }
 
-/*
- * Cluster time gives the least age that an event can have. The cluster's clock also counts the time without a leader, so it gives the
- * age unless it has jumped since. 0 means "never", so an age is at least 1.
- */
+/* The age of an event, by two clocks (struct backup_moment). Cluster time stands still without a leader, so it gives
+ * only the least possible age. The cluster's clock gives the true age, unless it has jumped since the event. The result
+ * 0 means that there is no such event, so an age is at least 1. */
 static uint64_t age_ms(const struct backup_status *status, struct backup_moment then, struct backup_moment now)
 {
     if (then.ms == 0) {
@@ -158,7 +157,8 @@ static uint64_t age_ms(const struct backup_status *status, struct backup_moment 
     }
     uint64_t by_clock_ms = (uint64_t)MAX(now.ms - then.ms, INT64_C(1));
     if (then.us == 0) {
-        /* The row is from below FEATURE_LEVEL_0_4. A time in the future must at least not hide a dead service. */
+        /* The event was stored below FEATURE_LEVEL_0_4, so it has no cluster time. If its time is in the future, the
+         * age of the last call is used, so that a dead service is still noticed. */
         bool is_in_future = then.ms - now.ms > STAMP_TOLERANCE_MS;
         return is_in_future ? MAX(cluster_age_ms(status->called_us, now.us), by_clock_ms) : by_clock_ms;
     }

@@ -415,7 +415,7 @@ bool command_grows(const struct command *c)
         mem_free(body);
         return puts;
     }
-    case COMMAND_AT: /* inside AT */
+    case COMMAND_AT: /* an inner command must not have an inner one, so it counts as unreadable */
     case COMMAND_CHECKED:
         return true;
     case COMMAND_DELETE_RANGE:

@@ -298,7 +298,6 @@ _Static_assert(_Alignof(struct txn_compare) >= _Alignof(struct txn_op), "behind 
 
 /* ---- looking at a tree --------------------------------------------------------------------------- */
 
-/* The operation that the last call returned is in a list of `ops`, at `at`. */
 void txn_walk_begin(struct txn_walk *w, const struct txn_body *body)
 {
     *w = (struct txn_walk){.depth = 1};

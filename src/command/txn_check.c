@@ -68,7 +68,7 @@ static enum err check_op(const struct txn_op *op)
     case TXN_DELETE_RANGE:
         return op->key.size == 0 ? ERR_KEY_EMPTY : OK;
     case TXN_TXN:
-        return OK; /* its header is checked together with what its parent leaves it */
+        return OK; /* the walk checks the sizes of its lists later, against the limit that its parent leaves */
     case TXN_NONE:
         break;
     }

@@ -84,7 +84,7 @@ static bool is_text(const struct config_key *key)
            key->type == CONFIG_HEX;
 }
 
-/* Such a key is empty if the file does not have it, until it gets its default. */
+/* Whether the file may leave the key out. Its field is then empty, and may get a default later. */
 static bool may_be_missing(const struct config_key *key)
 {
     return key->type == CONFIG_WORDS || key->type == CONFIG_BOUND || key->type == CONFIG_HEX ||
@@ -778,7 +778,9 @@ static void print_value(struct buffer *out, const struct config_key *key, const 
 
 static void print_members(struct buffer *out, const struct config *c)
 {
-    const char *comment = c->unlisted ? "# " : ""; /* an entry in the file would fix the address */
+    /* If the node has made its own entry, the list is printed as a comment. In a file it would stop the address from
+     * following that of the machine. */
+    const char *comment = c->unlisted ? "# " : "";
     buffer_printf(out, "\n%s" CONFIG_MEMBERS " = (\n", comment);
     for (size_t i = 0; i < c->member_count; i++) {
         buffer_printf(out, "%s    {", comment);
@@ -807,7 +809,7 @@ static void print_bound(struct buffer *out, const char *key, const struct bytes 
     buffer_printf(out, "\";");
 }
 
-/* Only the keys that say something: each of the others would have to be empty. */
+/* Prints the list of partitions. Keys that a partition does not use are left out. */
 static void print_partitions(struct buffer *out, const struct partition_map *partitions)
 {
     size_t count = partitions != NULL ? partitions->count : 0;

@@ -25,8 +25,8 @@ enum config_type {
     CONFIG_NODES,  /* a list of names; may be missing or empty */
 };
 
-/* A node takes a new value of a key at a restart, or also at a reload. The backup service takes its keys at its own start.
- * The cluster stores the values of the others. */
+/* When a new value of a key takes effect: at a restart of the node, also at a reload, at the start of the backup
+ * service, or when it is applied to the cluster, which stores it. */
 enum config_change { CONFIG_RESTART, CONFIG_RELOAD, CONFIG_SERVICE, CONFIG_CLUSTER };
 
 struct config_key {
@@ -104,11 +104,11 @@ struct config_lines {
 /* Checks relations between keys. Each key must be valid by itself. Sets the fields that depend on others (request_timeout_ms,
  * and node_index if the file has `node`). */
 MUST_USE enum err config_check(struct config *c, const struct config_lines *lines, const struct config_problem *at);
-/* The part of that which compares sizes. */
+/* The part of config_check that compares sizes. */
 MUST_USE enum err config_check_sizes(const struct config *c, const struct config_lines *lines,
                                      const struct config_problem *at);
 #define CONFIG_ADDRESS_FORM "host:port or [IPv6]:port with a port of 1 to 65535"
-/* Gives a host without a port this one, unless it is 0. False: the text is no address, and is unchanged. */
+/* Adds the port to an address that has none, unless `port` is 0. False: the text is no address, and is unchanged. */
 bool address_complete(char address[MEMBER_ADDRESS_MAX + 1], uint16_t port);
 /* Checks the value of a CONFIG_LISTEN key, and writes it to the key's zeroed field, with all ports and without blanks. */
 MUST_USE enum err config_listen_read(const struct config_key *key, const char *text, char *out, unsigned line,

@@ -32,7 +32,8 @@
     "expected node = \"NAME\"; in this file, " \
     "or the name in the environment variable " CONFIG_NODE_VARIABLE
 
-/* For a refusal that the network or a name server may end, without a change of the file. */
+/* Changes the code of a refusal to ERR_NOT_FOUND. That tells the caller that the same file may work later, when the
+ * network or a name server has come up. */
 static enum err refuse_for_now(enum err refusal)
 {
     ASSERT(refusal == ERR_CONFIG);
@@ -266,7 +267,7 @@ static enum route route_to(const char *address, char host[HOST_SIZE])
     return route;
 }
 
-/* The same for the first other node that has a route. ROUTE_LOOPBACK: the whole cluster is on this machine. */
+/* As route_to, for the first other node that has a route. ROUTE_LOOPBACK: the whole cluster is on this machine. */
 static enum route route_to_others(const struct config *c, char host[HOST_SIZE])
 {
     bool others_unknown = c->member_count == 1 && (c->bootstrap || config_discovers(c));
@@ -340,7 +341,8 @@ static size_t find_addresses(int family, char host[HOST_SIZE])
     return count;
 }
 
-/* Of several addresses it takes the one on the way to the other nodes, if that is known. False: the machine has none. */
+/* Finds this machine's address. If it has several, it takes the one on the way to the other nodes, if that is known.
+ * False: the machine has none. */
 static bool find_own_host(const struct config *c, char host[HOST_SIZE])
 {
     char other[MEMBER_ADDRESS_MAX + 1], routed[HOST_SIZE];

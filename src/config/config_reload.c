@@ -54,8 +54,9 @@ static bool adds_member(const struct config *before, const struct config *after,
     return false;
 }
 
-/* A node reads its own entry only at its start. It also keeps the list of names from its start, which it needs in two cases: it
- * admits only declared members, or the new file has no other way to find the cluster. */
+/* Whether a change of `members` needs a restart. A node reads its own entry only at its start. It also keeps the list
+ * of names from its start. That list matters in two cases: the node admits only declared members, or the new file has
+ * no other way to find the cluster. */
 static bool members_need_restart(const struct config *running, const struct config *file)
 {
     const struct config_member *was = &running->members[running->node_index], *is = &file->members[file->node_index];
@@ -109,7 +110,7 @@ enum err config_reload(const char *path, const struct config *running, const str
     }
     /*
      * An empty node that lists only itself and has `join` waits for a cluster. Its new file may list all members in place of `join`.
-     * With the old list and without `join`, it would create a cluster alone. So the last address to join by waits for the restart, too.
+     * With the old list and without `join`, it would create a cluster alone. So a change that removes the last way to join takes effect only at the restart, too.
      */
     char stored[CONFIG_STORED_KEYS_SIZE];
     bool keeps_joining =

@@ -29,7 +29,8 @@
 #define MIB (UINT64_C(1024) * KIB)
 #define GIB (UINT64_C(1024) * MIB)
 
-/* The number of a request has room for no more client threads; test_config.c asserts the equality. */
+/* The id of a request names its client thread, and has room for this many. test_config.c asserts that this equals
+ * CLIENTS_MAX. */
 #define CONFIG_CLIENT_THREADS_MAX 64
 
 /* One append carries up to append_bytes_max bytes, and then at most one more entry. Both, with their headers, must fit

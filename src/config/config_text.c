@@ -29,7 +29,7 @@ struct scan {
     const char *text;
     size_t size, at;
     unsigned line;
-    size_t comma;  /* after the last one in `out`, if only blanks and comments followed; 0: none */
+    size_t comma;  /* the position in `out` after the last comma, if only blanks and comments followed; 0: none */
     bool in_bound; /* the last word was `from` or `to` */
     bool hides_texts;
     bool after_text; /* the last token was a text */

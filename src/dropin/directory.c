@@ -4,7 +4,7 @@
  *
  * The commands for the move put etcd's files into the folder DROPIN_KEPT of the data directory, which may be a mount point. While
  * that folder exists, an empty node creates no cluster. So a forgotten or failed restore cannot end in an empty store that serves.
- * In turn, a plain file in the place of etcd's folder `member` keeps etcd from starting.
+ * Conversely, a plain file in the place of etcd's folder `member` keeps etcd from starting.
  */
 #include "dropin/dropin_internal.h"
 
@@ -167,7 +167,7 @@ static void check_files(struct dropin *d)
     }
 }
 
-/* etcd creates them, too. data_dir_take reports a failure. */
+/* Creates the folders above the data directory, as etcd does. data_dir_take reports a failure later. */
 static void make_parents(struct dropin *d, const char *directory)
 {
     for (const char *at = directory; (at = strchr(at + 1, '/')) != NULL && at[1] != '\0';) {
@@ -213,7 +213,8 @@ enum exit_code dropin_install(struct dropin *d, const char **path)
     if (d->failed) {
         return EXIT_CODE_DATA_FORMAT;
     }
-    if (has(d, DROPIN_KEPT)) { /* also beside a raft.db: a node that still waits has one */
+    /* This holds even if raft.db exists, because a node that still waits for a cluster has one. */
+    if (has(d, DROPIN_KEPT)) {
         translate_join(d);
     }
     check_files(d);

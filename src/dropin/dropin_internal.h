@@ -40,7 +40,7 @@ struct dropin {
     struct texts owned;
     struct setting *settings;         /* indexed as flag_table */
     struct setting *own;              /* indexed as config_keys */
-    struct choice *choices;           /* the same; the key members.name stands for the whole list */
+    struct choice *choices;           /* indexed as config_keys; the key members.name stands for the whole list */
     struct texts unknown, overridden; /* sources that etcd ignores, too */
     struct texts other_peers;         /* addresses of the other listed members */
     const char *first_name;           /* of the listed members; only this one converts etcd's data */

@@ -7,7 +7,7 @@
 
 enum flag_use {
     FLAG_USED,    /* `text` names the keys that it sets */
-    FLAG_GUARD,   /* the same, and it restricts access */
+    FLAG_GUARD,   /* as FLAG_USED, and it restricts access */
     FLAG_IGNORED, /* holdfast does not need it; `text` is NULL, or says what differs */
     FLAG_REFUSED, /* unless it has its default; `text` says why */
 };

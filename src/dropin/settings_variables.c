@@ -43,7 +43,7 @@ static const char *read_value(const char **text, struct buffer *out)
     return quote != '\0' ? "a quote is not closed" : NULL;
 }
 
-/* The same for NAME=VALUE. */
+/* As read_value, for a whole NAME=VALUE. */
 static const char *read_assignment(const char **text, struct buffer *out)
 {
     const char *exported = text_after(*text, "export ");

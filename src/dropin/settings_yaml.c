@@ -48,7 +48,7 @@ static const char *scalar_of(const yaml_node_t *node)
     return strlen(text) == node->data.scalar.length ? text : NULL;
 }
 
-/* The same, and a list of texts gets commas between them. The result is a copy. */
+/* As scalar_of, but a list of texts is joined with commas. The result is a copy. */
 static const char *value_of(struct yaml_file *f, const yaml_node_t *node)
 {
     bool is_list = node->type == YAML_SEQUENCE_NODE;

@@ -36,7 +36,8 @@ uint64_t translate_duration_ms(struct dropin *d, const struct setting *s, const 
     return ms;
 }
 
-/* For keys where a smaller value than etcd's allows nothing more. */
+/* Sets the key, and lowers a value that is too large for it. Use it only where a smaller value than etcd's lifts no
+ * restriction. */
 static void set_at_most(struct dropin *d, const char *key, struct setting *s, uint64_t number)
 {
     uint64_t most = config_keys[output_find(key)].most;

@@ -10,7 +10,8 @@
 
 /* ---- the report ----------------------------------------------------------------------------------- */
 
-/* Below FEATURE_LEVEL_0_4 the row must stay as holdfast 0.3 writes it, and the struct must stay as the row. */
+/* Stores the status in its system row. Below FEATURE_LEVEL_0_4 the row has only the fields of holdfast 0.3. The status
+ * is decoded from the row again, so that it is the same as on a node that has just loaded the row. */
 static void write_row(struct kv *kv)
 {
     struct backup_status *s = &kv->backups.status;
@@ -23,16 +24,15 @@ static void write_row(struct kv *kv)
     buffer_free(&row);
 }
 
-/* 0 would mean that it is not known. */
+/* The present cluster time. It is at least 1, because 0 in the status means that a time is not known. */
 static uint64_t present_us(const struct kv *kv)
 {
     return MAX(kv->cluster_time_us, UINT64_C(1));
 }
 
-/*
- * The cluster time of a time of day, as the two clocks of the last call give it. It is not before least_us. A time after that call
- * may come from a clock that was ahead. It gets least_us, so that no age is too small.
- */
+/* Converts a time of day into cluster time. The service's last call is the reference, because both of its times are
+ * known. The result is at least least_us. A time after that call may come from a clock that was ahead. It gets
+ * least_us, so that no age is too small. */
 static uint64_t cluster_time_of(const struct backup_status *s, int64_t time_ms, uint64_t least_us)
 {
     int64_t age_ms = s->last.time_ms - time_ms;
@@ -43,7 +43,8 @@ static uint64_t cluster_time_of(const struct backup_status *s, int64_t time_ms, 
     return MAX(s->called_us - (uint64_t)MAX(age_ms, INT64_C(0)) * 1000, least_us);
 }
 
-/* Call it before the status changes. */
+/* Gives a status from below FEATURE_LEVEL_0_4 the cluster times that it lacks, once the cluster has that level. Call it
+ * before the status changes. */
 static void upgrade_status(struct kv *kv)
 {
     struct backup_status *s = &kv->backups.status;
@@ -56,7 +57,8 @@ static void upgrade_status(struct kv *kv)
     s->verified_us = cluster_time_of(s, verified_ms, 0);
 }
 
-/* The row keeps the time, because a compaction may remove its mark while the service is away. */
+/* Notes the time of the first revision that is not archived. The row keeps that time, because a compaction may remove
+ * its mark (times.h) while the service is away. */
 static void take_unarchived(struct kv *kv, int64_t archived_revision, uint64_t last_called_us)
 {
     struct backup_status *s = &kv->backups.status;
@@ -69,7 +71,8 @@ static void take_unarchived(struct kv *kv, int64_t archived_revision, uint64_t l
     s->unarchived_since_us = cluster_time_of(s, stamp_time_ms(stamp), least_us);
 }
 
-/* A service repeats what it knows, so a later verification stays. But a time in the future neither stays nor comes. */
+/* Notes the time of a verification. A service repeats the last one that it knows, so a later one in the status is kept.
+ * From FEATURE_LEVEL_0_4 on, a reported time in the future is ignored, and a stored one may be replaced. */
 static void take_verified(struct backup_status *s, int64_t verified_ms)
 {
     int64_t kept_ms = s->last.report.verified_ms;
@@ -82,7 +85,8 @@ static void take_verified(struct backup_status *s, int64_t verified_ms)
     }
 }
 
-/* A new full copy counts for all that is archived when it is reported. */
+/* Notes since when the archive has had changes that no full copy contains. A new full copy is taken to contain all that
+ * is archived when it is reported. */
 static void take_copy(struct backup_status *s, const struct backup_report *report, struct backup_moment now)
 {
     const struct backup_report *last = &s->last.report;
@@ -137,12 +141,14 @@ void backups_note_mark(struct kv *kv)
         kv_marked_revision(kv) > s->last.report.archived_revision) {
         upgrade_status(kv);
         s->unarchived_since_ms = times_after(kv, s->last.report.archived_revision);
-        s->unarchived_since_us = MAX(present_us(kv), s->jumped_us + 1); /* the mark has the clock after a jump */
+        /* The mark was made after the last jump of the clock. */
+        s->unarchived_since_us = MAX(present_us(kv), s->jumped_us + 1);
         write_row(kv);
     }
 }
 
-/* Only here is the revision known: `holdfastctl recover` keeps entries that the table has not applied yet. */
+/* Records the cluster from which a recovery has taken the data, and the last revision of that cluster. `holdfastctl
+ * recover` cannot do that itself: it keeps entries that are not applied yet, so it does not know the revision. */
 static void write_origin(struct kv *kv, uint64_t heir_id)
 {
     const struct backup_origin origin = {
@@ -156,7 +162,7 @@ static void write_origin(struct kv *kv, uint64_t heir_id)
 void backups_note_cluster(struct kv *kv, uint64_t cluster_id)
 {
     bool recovered = cluster_id != kv->backups.cluster_id && cluster_id != 0 && kv->backups.cluster_id != 0;
-    /* Below that level, a member with holdfast 0.3 may apply the same entry, and must get the same rows. */
+    /* Below FEATURE_LEVEL_0_4, a member with holdfast 0.3 may apply the same entry, and must get the same rows. */
     if (recovered && kv->feature_level >= FEATURE_LEVEL_0_4) {
         write_origin(kv, cluster_id);
     }

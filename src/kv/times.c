@@ -10,7 +10,7 @@
 
 #define TIME_MS_MAX       (INT64_C(1) << 62)
 #define TIME_NAME_MAX     32
-#define TIMES_TRIMMED_MAX 4096 /* by one entry: a few milliseconds */
+#define TIMES_TRIMMED_MAX 4096 /* marks that one entry removes at most; that takes a few milliseconds */
 #define JUMP_KEPT_MS      INT64_C(86400000)
 
 static const struct time_mark *mark_at(const struct times *t, size_t at)
@@ -52,10 +52,9 @@ static size_t count_through(const struct times *t, bool by_stamp, int64_t number
     return low;
 }
 
-/*
- * A time is doubtful because of the marks on both sides of a jump. If only the earlier ones were removed, it would get a wrong answer.
- * So compaction removes no marks until it has passed the newest jump by JUMP_KEPT_MS.
- */
+/* Whether the marks around a jump of the clock must stay. The marks on both sides of a jump show that the clock has
+ * shown some times twice or never. If only the earlier ones were removed, a question for such a time would get a wrong
+ * answer. So no marks are removed until compaction has passed the newest jump by JUMP_KEPT_MS. */
 static bool shows_recent_jump(const struct kv *kv, int64_t needed_revision)
 {
     const struct times *t = &kv->times;
@@ -165,7 +164,8 @@ static void encode(const struct times *t, size_t at, struct buffer *out)
     buffer_u8(out, (uint8_t)jump_before(t, at));
 }
 
-/* A leader makes at most one mark a second. So this one has not got the time of the clock, which was less than that of the mark before. */
+/* Whether the mark was *pushed*: the clock was not past the mark before, so the mark got that one's stamp plus 1 ms.
+ * Nothing else gives such a small distance, because a leader makes at most one mark a second. */
 static bool was_pushed(const struct times *t, size_t at)
 {
     return at > 0 && at < t->count && mark_at(t, at)->stamp == mark_at(t, at - 1)->stamp + 1;

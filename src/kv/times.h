@@ -7,7 +7,7 @@
  * A mark holds its time as a stamp (stamp.h). From FEATURE_LEVEL_0_4 on, a jump of the clock begins an era. Below that level all marks
  * are in era 0, so after a clock was ahead they follow each other by a millisecond until the true time has caught up.
  *
- * Each mark is a system row. This struct has the same in a form that is quick to search.
+ * Each mark is a system row. struct times has a copy of them in a form that is quick to search.
  *
  * Invariants
  *  1. Revisions and stamps both grow from mark to mark.

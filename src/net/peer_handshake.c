@@ -171,7 +171,7 @@ enum err peer_handshake_check(const struct handshake_facts *facts, const struct 
                       "correct 'node' in its configuration, or let it join a cluster ('join')",
                       other->name, own->name);
     }
-    /* A certificate proves the name, but Raft counts ids. */
+    /* A certificate proves only the name, but Raft counts votes by id. So the id must not be that of another member. */
     int owner = configuration_find(facts->configuration, other->member_id);
     if (owner >= 0 && strcmp(facts->configuration->members[owner].name, other->name) != 0) {
         return refuse(why, ERR_IDENTITY,

@@ -117,7 +117,7 @@ void peer_greeting_encode(enum peer_frame_type type, const struct peer_greeting 
     /* Holdfast 0.1 sends no more than this, and ignores what follows. */
     buffer_u16(out, (uint16_t)hello->feature_level);
     buffer_view(out, view_of_text(hello->release));
-    /* The same for holdfast 0.2. */
+    /* Holdfast 0.2 sends no more than this, and ignores what follows. */
     buffer_view(out, view_of_text(hello->zone));
     buffer_u8(out, (uint8_t)(hello->preference + LEADER_PRIORITY_DEFAULT));
     buffer_u8(out, (uint8_t)((hello->expects ? HELLO_EXPECTS : 0) | (hello->unlisted ? HELLO_UNLISTED : 0)));

@@ -165,7 +165,8 @@ static int compare_services(const struct resolve_service *a, const struct resolv
     return names != 0 ? names : (int)a->port - (int)b->port;
 }
 
-/* Keeps the first targets in their order, each once. So the order in the answer makes no difference. */
+/* Inserts a target into the sorted list, unless it is there already. A full list loses its last target. So the order in
+ * the answer makes no difference. */
 static void add_service(struct resolve_services *services, const char *host, uint16_t port, uint16_t priority,
                         uint16_t weight)
 {

@@ -69,9 +69,10 @@ void resolve_destroy(struct resolver **r); /* cancels a lookup; NULL is allowed 
 /* Start a lookup; none may be running. host: a name or an IP address, borrowed for the call. port: copied into the
  * addresses. */
 void resolve_start(struct resolver *r, const char *host, uint16_t port);
-/* The same for the SRV records of "_service._proto.domain". resolve_take_services returns the answer. */
+/* As resolve_start, for the SRV records of "_service._proto.domain". resolve_take_services returns the answer. */
 void resolve_start_services(struct resolver *r, const char *name);
-/* The same for all addresses of a name, as targets with this port. Only those of one family, so that each machine counts once. */
+/* As resolve_start_services, but the targets are all addresses of a name, with this port. Only one family is looked up,
+ * so that each machine counts once. */
 void resolve_start_hosts(struct resolver *r, const char *name, int family, uint16_t port);
 /* End a lookup without an answer. Does nothing if none is running. */
 void resolve_cancel(struct resolver *r);

@@ -152,7 +152,8 @@ static enum err refuse_listening(const char *address, int error_number, struct p
     return ERR_ADDRESS;
 }
 
-/* A group that may replace the socket may also use it. */
+/* The permissions of a Unix socket. Its owner may use it. So may its group, if that may write the folder and could
+ * therefore replace the socket anyway. */
 static mode_t mode_of_socket(const char *path)
 {
     struct sockaddr_un copy = address_of_path(path);

@@ -82,7 +82,7 @@ void socket_tune_peer(int fd, uint32_t timeout_ms);
 
 /* Start to connect without waiting. The socket is writable when that has ended. ERR_ADDRESS with errno set. */
 MUST_USE enum err socket_connect_start(const struct socket_address *address, int *out);
-/* The same for the path of a Unix socket. */
+/* As socket_connect_start, for the path of a Unix socket. */
 MUST_USE enum err socket_connect_path(const char *path, int *out);
 
 enum socket_connected {

@@ -129,7 +129,8 @@ static void name_cas(struct tls_context *context, STACK_OF(X509) * all)
     for (int i = 0; i < sk_X509_num(all); i++) {
         bytes += 2 + i2d_X509_NAME(X509_get_subject_name(sk_X509_value(all, i)), NULL);
     }
-    for (int i = 0; bytes <= CA_NAMES_BYTES_MAX && i < sk_X509_num(all); i++) { /* without names any CA may do */
+    /* If the names are too long together, none is sent. A client may then offer a certificate of any CA. */
+    for (int i = 0; bytes <= CA_NAMES_BYTES_MAX && i < sk_X509_num(all); i++) {
         int added = SSL_CTX_add_client_CA(context->ssl, sk_X509_value(all, i));
         ASSERT(added == 1);
     }
@@ -217,7 +218,8 @@ static void set_options(SSL_CTX *ssl, enum tls_use use, enum tls_mode client_cer
 static bool verifies(const struct tls_context *context, X509_STORE *trusted, int purpose, char why[TLS_REASON_MAX])
 {
     STACK_OF(X509) *chain = NULL;
-    if (trusted == SSL_CTX_get_cert_store(context->ssl)) { /* else it is checked alone */
+    /* Against any other store, the certificate is checked without its chain. */
+    if (trusted == SSL_CTX_get_cert_store(context->ssl)) {
         (void)SSL_CTX_get0_chain_certs(context->ssl, &chain);
     }
     X509_STORE_CTX *check = X509_STORE_CTX_new();

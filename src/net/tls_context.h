@@ -2,7 +2,7 @@
 /*
  * tls_context.h: a certificate, its key, the trusted CAs and their revocation lists, ready for connections (tls.h).
  *
- * Only the sessions of a context change (tls_sessions.h).
+ * A context never changes, except for its sessions (tls_sessions.h).
  * New files make a new context. Each holder has its own copy. Copies and connections refer to
  * one object of OpenSSL, which counts its references and may be used by several threads. So a session ticket from one
  * client thread is valid at the others, until the files change.

@@ -7,7 +7,7 @@
 
 #include <openssl/ssl.h>
 
-/* For TLS 1.2. */
+/* Decides whether a ticket of TLS 1.2 may resume its session. It may not after the client's certificate has expired. */
 static SSL_TICKET_RETURN judge_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *name, size_t name_size,
                                       SSL_TICKET_STATUS status, void *argument)
 {

@@ -29,7 +29,7 @@ const char *x509_date(int64_t seconds, char out[X509_DATE_SIZE]);
 char *x509_common_name(const X509 *certificate);
 /* Is `node` the common name or one of the DNS names? Wildcards and "localhost" as a DNS name do not count. */
 bool x509_names_node(const X509 *certificate, const char *node);
-/* The same for only the alternative names, which may be NULL. */
+/* As x509_names_node, but looks only at these alternative names, which may be NULL. */
 bool x509_hosts_name_node(const GENERAL_NAMES *hosts, const char *node);
 /*
  * Is the certificate valid for the node as TLS matches hosts: in any case of letters, and with wildcards (RFC 9525 §6.3)? The
@@ -38,7 +38,7 @@ bool x509_hosts_name_node(const GENERAL_NAMES *hosts, const char *node);
 bool x509_fits_node(X509 *certificate, const char *node, const char *address);
 /* Is the host, a DNS name or an IP address, among the alternative names? Wildcards count. */
 bool x509_has_host(X509 *certificate, const char *host);
-/* The same for the host of "host:port". */
+/* As x509_has_host, for the host of "host:port". */
 bool x509_names_host(X509 *certificate, const char *address);
 /* The subject, for messages: "/CN=n1". It has no double quotes and no control characters. */
 void x509_subject(const X509 *certificate, char *out, size_t out_size);

@@ -116,7 +116,7 @@ void rpc_lease_keepalive_write(const struct response_header *header, const struc
     (void)proto_uint_put(out, LEASE_TTL, (uint64_t)lease->ttl_s);
 }
 
-/* The same fields as in a keepalive's answer. etcd never sets the fourth, `error`. */
+/* The answer to a grant has the fields of a keepalive's answer. etcd never sets the fourth, `error`. */
 size_t rpc_lease_grant_size(const struct response_header *header, const struct result *result)
 {
     ASSERT(result->lease_count == 1);

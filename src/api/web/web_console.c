@@ -13,7 +13,8 @@
 /* The page has this word where the node writes its mode and the members' addresses. */
 #define SETTINGS_MARK "@SETTINGS@"
 
-/* The members' addresses follow. Trusted Types make the browser refuse every text that a script offers as HTML. */
+/* The Content-Security-Policy of the console; write_policy appends the members' addresses. Trusted Types make the
+ * browser refuse every text that a script offers as HTML. */
 #define POLICY                                                                                               \
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; base-uri 'none'; "       \
     "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; " \
@@ -27,7 +28,8 @@ static void append(struct buffer *out, const char *text)
     buffer_append(out, text, strlen(text));
 }
 
-/* The colon before the port. NULL: the address, which another node has sent, is not safe in a header and in HTML. */
+/* Returns the colon before the port. NULL: the address is not safe in a header and in HTML. It must be checked, because
+ * another node has sent it. */
 static const char *port_of(const char *address)
 {
     const char *colon = strrchr(address, ':');
@@ -158,7 +160,7 @@ bool web_console_only_reads(const char *method, struct view path)
         "cluster/plan",
         "cluster/member/ask",
         "cluster/member/watch",
-        "cluster/check", /* it can also start a scan, which a node does by itself, too */
+        "cluster/check", /* it can start a scan, but that changes no data, and nodes scan by themselves too */
     };
     if (strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0 || strcmp(method, "OPTIONS") == 0) {
         return true;

@@ -18,7 +18,8 @@ bool web_route_take_version(struct view *path);
 
 /* The HTTP status for a gRPC code. */
 int web_status_of_code(uint8_t code);
-/* The same for plain HTTP. It answers 401 to missing or wrong credentials, where etcd's gateway answers 400. */
+/* The HTTP status for an error of plain HTTP. It is that of the gRPC code, except for missing or wrong credentials:
+ * they get 401, where etcd's gateway answers 400. */
 int web_status_of_error(struct rpc_error error);
 /* The text of a status, as etcd's gateways write it into the errors of streams. */
 const char *web_status_text(int status);

@@ -33,8 +33,8 @@ struct check_state {
     enum err error;      /* of the helper */
 };
 
-/* What this folder keeps for one call. It exists only if the call came with credentials, needs a check, or may get into
- * the audit log. */
+/* The state of this folder for one call. It exists only if the call came with credentials, needs a check, or may get
+ * into the audit log. */
 struct call_access {
     struct caller caller;
     struct check_state check;

@@ -13,7 +13,7 @@
 struct client_actor;
 struct client_call;
 
-/* What a call is waiting for. It is in exactly one phase at a time. */
+/* A call is in exactly one phase at a time. In each phase it waits for something else. */
 enum call_phase {
     PHASE_CLIENT, /* for the client to send its request, or to read a part of the answer */
     PHASE_ACCESS, /* for the check of its user */

@@ -350,7 +350,7 @@ static void count_keys(struct client_actor *a, struct client_call *call)
 static void metrics_counted(struct client_actor *a, struct client_call *call, const struct result *result)
 {
     struct metrics_carrier *carrier = call->carrier;
-    /* A damaged node that answers only probes has set its keys aside, so its count would be wrong. */
+    /* A damaged node that answers only probes lacks its table of keys, so its count would be wrong. */
     carrier->counted = a->state.port != PORT_PROBES || client_own_alarm(a) == NULL;
     carrier->keys = (uint64_t)result->count;
     call_set_timer(a, call, UINT64_MAX);

@@ -35,7 +35,7 @@ enum lane_kind {
     LANES,
 };
 
-/* What one party holds in one lane, and its steps that wait there. */
+/* The share that one party holds in one lane, and its steps that wait there. */
 struct party_lane {
     uint64_t held;
     uint64_t answer_weight;
