@@ -71,15 +71,15 @@ struct actor_ops {
     /* Frees the private struct. actor_destroy calls it after the last handler has returned; in the simulator, so does
      * the crash of a node. */
     void (*destroy)(void *self);
-    /* Threads that this actor sends to are woken when it has handled its batch, and again after its flush. On a shared thread
-     * they are woken when all of its actors have run. Then they get many messages at once. While the thread waits for a disk,
-     * so do its earlier messages, but not those of other senders. Under a high load it also lets its wakers finish
-     * (src/actor/throughput.h). */
+    /* Threads that this actor sends to are woken when it has handled its batch, and again after its flush. On a shared
+     * thread they are woken when all of its actors have run. Then they get many messages at once. While the thread
+     * waits for a disk, so do its earlier messages, but not those of other senders. Under a high load it also lets its
+     * wakers finish (src/actor/throughput.h). */
     bool wakes_late;
 };
 
-/* Messages that an actor handles between two flushes, and between two checks of its descriptors. Then the other actors of
- * its thread have their turn. */
+/* Messages that an actor handles between two flushes, and between two checks of its descriptors. Then the other actors
+ * of its thread have their turn. */
 #define ACTOR_BATCH_MAX 512
 
 /*
@@ -93,8 +93,8 @@ struct actor *actor_create(const struct actor_ops *ops, void *self, const char *
 
 /*
  * A thread that runs any number of actors in turn, each for up to ACTOR_BATCH_MAX messages. It needs three descriptors,
- * its actors need none. An actor that has nothing to do costs only memory. A handler that takes long (a write to a disk)
- * delays all actors of its thread. The thread begins when the first of them starts.
+ * its actors need none. An actor that has nothing to do costs only memory. A handler that takes long (a write to a
+ * disk) delays all actors of its thread. The thread begins when the first of them starts.
  *
  * name   copied; shown by the system's tools, which cut it off after 15 bytes
  */
@@ -109,8 +109,8 @@ void actor_thread_destroy(struct actor_thread *thread);
 
 /* Lets the actor run. Call it once. */
 void actor_start(struct actor *a);
-/* In place of actor_start, and before any thread can send to the actor: it starts with its first message, or when it is asked
- * to stop. Until then it needs no thread. Not in the simulator. */
+/* In place of actor_start, and before any thread can send to the actor: it starts with its first message, or when it is
+ * asked to stop. Until then it needs no thread. Not in the simulator. */
 void actor_start_on_demand(struct actor *a);
 
 /* Moves *m to the inbox of `to` and sets *m to NULL. Any thread may call it, also one that runs no actor. */
@@ -186,14 +186,15 @@ NO_RETURN void actor_fatal(enum exit_code code, const char *event, const char *d
  * supervisor starts it again. In the simulator the node restarts. Does not return.
  */
 NO_RETURN void actor_start_again(enum log_level level, const char *event, const char *detail);
-/* The arguments of main, for actor_start_again; borrowed for the life of the process. True: that function has started this process,
- * which now has its name again. */
+/* The arguments of main, for actor_start_again; borrowed for the life of the process. True: that function has started
+ * this process, which now has its name again. */
 bool actor_set_program(char *const *arguments);
 
 /* ---- from outside (main, tests) ---------------------------------------------------------------- */
 
-/* Gives a running actor other handlers and another private struct, as if by a message. The old struct is destroyed without
- * `stop`, the deadline is cleared, and the new `started` is called. The address stays valid. The actor watches no descriptors. */
+/* Gives a running actor other handlers and another private struct, as if by a message. The old struct is destroyed
+ * without `stop`, the deadline is cleared, and the new `started` is called. The address stays valid. The actor watches
+ * no descriptors. */
 void actor_replace(struct actor *a, const struct actor_ops *ops, void *self);
 
 /* Asks the actor to stop and returns at once. Further calls have no effect. */
@@ -202,8 +203,8 @@ void actor_stop(struct actor *a);
 /*
  * Waits until the actor has stopped and its last handler has returned. A thread of its own has then ended.
  *
- * An actor may join another one of the same thread only if this needs no waiting. That is so if it has handled a message
- * that the other one sent before it called actor_stopped, in the same handler.
+ * An actor may join another one of the same thread only if this needs no waiting. That is so if it has handled a
+ * message that the other one sent before it called actor_stopped, in the same handler.
  */
 void actor_join(struct actor *a);
 
@@ -212,7 +213,8 @@ void actor_join(struct actor *a);
  * The other actors of its thread go on. */
 void actor_destroy(struct actor *a);
 
-/* In place of log_set_level, before the first thread starts. Afterwards actor_set_log_level may change the level at any time. */
+/* In place of log_set_level, before the first thread starts. Afterwards actor_set_log_level may change the level at any
+ * time. */
 void actor_share_log_level(enum log_level level);
 void actor_set_log_level(enum log_level level);
 

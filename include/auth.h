@@ -132,8 +132,9 @@ struct auth_change {
     uint64_t checked_revision; /* of the users and roles that allowed it; 0: authentication was off */
 };
 
-/* Appends: u8 kind (plus 128 with form_0_3, plus 64 with form_0_4), u8 access, then user, role, hash, key and range_end, each as
- * a u32 size and its bytes, then u64 unsigned_until_s (only AUTH_SIGNER) and u64 checked_revision. */
+/* Appends: u8 kind (plus 128 with form_0_3, plus 64 with form_0_4), u8 access, then user, role, hash, key and
+ * range_end, each as a u32 size and its bytes, then u64 unsigned_until_s (only AUTH_SIGNER) and u64
+ * checked_revision. */
 void auth_change_encode(const struct auth_change *change, struct buffer *out);
 /* Replaces checked_revision in bytes that end with an encoded change. */
 void auth_change_stamp(struct bytes *encoded, uint64_t checked_revision);
@@ -180,8 +181,8 @@ struct auth_leases {
 /* Adds the lease, unless the user may write all keys. */
 void auth_leases_add(const struct auth *auth, const struct auth_user *user, int64_t id, struct auth_leases *leases);
 
-/* Whether the user has the rights for all keys that the request names, in both branches of a transaction. The caller must
- * also check the keys of the leases that are added to *leases. */
+/* Whether the user has the rights for all keys that the request names, in both branches of a transaction. The caller
+ * must also check the keys of the leases that are added to *leases. */
 bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command,
                          struct auth_leases *leases);
 /* As auth_allows_command, for a read. The caller must also check the keys in the answer to QUERY_LEASE_TTL, and those

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup_report.h: what a cluster knows about its backup service. The service is a client, and runs on several machines. Each one
- * proposes COMMAND_BACKUP again and again. Group 0 accepts the command from one service at a time, and keeps its last report.
+ * backup_report.h: what a cluster knows about its backup service. The service is a client, and runs on several
+ * machines. Each one proposes COMMAND_BACKUP again and again. Group 0 accepts the command from one service at a time,
+ * and keeps its last report.
  */
 #ifndef HOLDFAST_BACKUP_REPORT_H
 #define HOLDFAST_BACKUP_REPORT_H
@@ -35,7 +36,8 @@ struct backup_call {
     struct backup_report report;
 };
 
-/* The time of an event by two clocks. The cluster's clock may be wrong, and cluster time stands still without a leader. */
+/* The time of an event by two clocks. The cluster's clock may be wrong, and cluster time stands still without a
+ * leader. */
 struct backup_moment {
     int64_t ms;  /* since 1970; 0: there is no such event */
     uint64_t us; /* cluster time; 0: not known */

@@ -2,7 +2,8 @@
 /*
  * backup_writer.h: makes a backup file (restore.h) from single keys and changes. Offline, in holdfastctl.
  *
- * Nothing is synced, because the file is temporary. After an error, only close the writer. Errors: ERR_DISK_FULL, ERR_IO.
+ * Nothing is synced, because the file is temporary. After an error, only close the writer. Errors: ERR_DISK_FULL,
+ * ERR_IO.
  */
 #ifndef HOLDFAST_BACKUP_WRITER_H
 #define HOLDFAST_BACKUP_WRITER_H
@@ -18,11 +19,12 @@ MUST_USE enum err backup_writer_open(const char *folder, uint64_t cluster_id, st
                                      struct problem *problem);
 void backup_writer_close(struct backup_writer **w); /* NULL is fine */
 
-/* *out: borrowed until the next call. ERR_NOT_FOUND: there is no further pair. It may give leases and rows to the writer. */
+/* *out: borrowed until the next call. ERR_NOT_FOUND: there is no further pair. It may give leases and rows to the
+ * writer. */
 typedef enum err backup_pair_fn(void *context, struct key_value *out);
 /*
- * Writes the first keys, each of which comes once. That is much faster than backup_writer_put if they are not in the order of their
- * revisions. It needs room for another copy of them in TMPDIR. Other errors of `next` are returned.
+ * Writes the first keys, each of which comes once. That is much faster than backup_writer_put if they are not in the
+ * order of their revisions. It needs room for another copy of them in TMPDIR. Other errors of `next` are returned.
  */
 MUST_USE enum err backup_writer_fill(struct backup_writer *w, backup_pair_fn *next, void *context);
 
@@ -38,7 +40,8 @@ MUST_USE enum err backup_writer_forget_state(struct backup_writer *w);
 /* Completes the file. A key whose lease was not given gets one that ends a second after the restore. */
 MUST_USE enum err backup_writer_finish(struct backup_writer *w, int64_t revision);
 
-/* ---- a file with history. Use these in place of fill, put, delete and finish, which keep only the newest state of each key. */
+/* ---- a file with history. Use these in place of fill, put, delete and finish, which keep only the newest state of
+ * each key. */
 
 /* Changes must ascend, and fit into a change id (kv_table.h). A put with version 0 gets the next version of its key.
  * ERR_INVALID: it deletes or updates a key that is deleted. */

@@ -1,22 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * balance.h: chooses the nodes of the automatic partitions (`replicas = 3`). A pure function, which the leader of group 0 calls
- * about once a second. A *move* is a new list of nodes for one partition. The leader writes it into the map, and the partition's
- * group does the rest (placement.h).
+ * balance.h: chooses the nodes of the automatic partitions (`replicas = 3`). A pure function, which the leader of group
+ * 0 calls about once a second. A *move* is a new list of nodes for one partition. The leader writes it into the map,
+ * and the partition's group does the rest (placement.h).
  *
- * The *weight* of a partition is its share of all bytes plus its share of all writes. The *load* of a member is the sum of the
- * weights of its replicas. Moves have these reasons, in this order:
+ * The *weight* of a partition is its share of all bytes plus its share of all writes. The *load* of a member is the sum
+ * of the weights of its replicas. Moves have these reasons, in this order:
  *
  *   repair   a node is silent for heal_after_s, draining or no member, or the partition has the wrong number of nodes
  *   zones    two replicas share a zone, and another zone has fewer
  *   load     a member would still have clearly more load than the target had before
  *
  * Rules
- *  1. One move at a time. A repair waits only for other repairs. No move waits for one that cannot go on because a node is
- *     silent or its group has no leader.
+ *  1. One move at a time. A repair waits only for other repairs. No move waits for one that cannot go on because a node
+ *     is silent or its group has no leader.
  *  2. A target has been steady for `stable_us`, and has disk space for the replica.
- *  3. A move for load never puts more replicas into one zone, and lowers the sum of the squares of all loads by a margin, alone or
- *     together with a lighter replica that then goes the other way. So replicas do not swing, also if the weights change a little.
+ *  3. A move for load never puts more replicas into one zone, and lowers the sum of the squares of all loads by a
+ *     margin, alone or together with a lighter replica that then goes the other way. So replicas do not swing, also if
+ *     the weights change a little.
  *  4. Nothing moves while the autopilot is paused. Only repairs begin during a split or merge.
  */
 #ifndef HOLDFAST_BALANCE_H

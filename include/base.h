@@ -296,7 +296,8 @@ void buffer_free(struct buffer *b);
 /* Append formatted text of any length, without a NUL at its end. No argument may point into the buffer. */
 void buffer_printf(struct buffer *b, const char *format, ...) PRINTF_LIKE(2, 3);
 void buffer_vprintf(struct buffer *b, const char *format, va_list arguments) PRINTF_LIKE(2, 0);
-/* Replaces the contents by the least key after this one: the key and a zero byte. The key must not lie in the buffer. */
+/* Replaces the contents by the least key after this one: the key and a zero byte. The key must not lie in the
+ * buffer. */
 void buffer_key_after(struct buffer *b, struct view key);
 /* Appends the range_end of all keys with this prefix, as etcd writes it. */
 void buffer_prefix_end(struct buffer *b, struct view prefix);

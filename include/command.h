@@ -47,7 +47,8 @@
  *   (3) for work of several groups; always inside AT
  *   (4) with COMMAND_FORM_0_3 the format is 5, and a revocation has the keys that it may delete (key_spans.h).
  *       With COMMAND_FORM_0_4 the format of AUTH is 6
- *   (5) with COMMAND_FORM_0_4 the format is 6, the flags may tell of a jump of the clock, and the leader's cluster time u64 comes first
+ *   (5) with COMMAND_FORM_0_4 the format is 6, the flags may tell of a jump of the clock, and the leader's cluster time
+ *   u64 comes first
  *
  * In a cluster with partitions, several Raft groups share one order of revisions. There, AT contains each command that
  * may change keys, and says which revision its changes have. A command without AT has the revision after the store's
@@ -197,14 +198,14 @@ struct bytes command_at(struct view inner, uint64_t checked_index);
 uint64_t command_checked_index(struct view in);
 /* Whether the leader must give a revision to this encoded command: it is AT. */
 bool command_takes_revision(struct view in);
-/* How many revisions the encoded command takes: 0, 1 or COMMAND_WIDE_REVISIONS. A compaction changes no key, so it takes none. Its AT names the next
- * revision, which the next write still gets. */
+/* How many revisions the encoded command takes: 0, 1 or COMMAND_WIDE_REVISIONS. A compaction changes no key, so it
+ * takes none. Its AT names the next revision, which the next write still gets. */
 uint32_t command_revision_count(struct view in);
 /* Writes the revision into such a command; other commands stay unchanged. For the leader, as command_stamp. */
 void command_set_revision(uint8_t *encoded, size_t size, int64_t revision);
 
-/* Whether the command may make the store larger: a put, a txn with a put in any branch, or a new lease. A txn or AT whose
- * contents cannot be read counts too. */
+/* Whether the command may make the store larger: a put, a txn with a put in any branch, or a new lease. A txn or AT
+ * whose contents cannot be read counts too. */
 bool command_grows(const struct command *c);
 
 /* The lease ids of a keepalive. To build them, append each with buffer_u64. */
@@ -288,7 +289,8 @@ struct result {
 struct result *result_create(void);
 /* Appends a copy of *kv (without the value if keys_only). */
 void result_add(struct result *r, const struct key_value *kv, bool keys_only);
-/* The answer to a command or query between nodes, such as a decision of two_phase.h. It travels as the value of the only pair. */
+/* The answer to a command or query between nodes, such as a decision of two_phase.h. It travels as the value of the
+ * only pair. */
 void result_set_message(struct result *r, struct view message);
 /* Borrowed from the result, which may be NULL. Empty: it has none. */
 struct view result_message(const struct result *r);

@@ -100,8 +100,8 @@ struct config {
     struct config_member members[MEMBERS_MAX]; /* in the file's order */
     size_t node_index;                         /* this process in `members` */
     /*
-     * The first map of a cluster that this node creates. NULL: the cluster is not partitioned. Copies of the struct share
-     * the map, and it never changes. config_free frees it.
+     * The first map of a cluster that this node creates. NULL: the cluster is not partitioned. Copies of the struct
+     * share the map, and it never changes. config_free frees it.
      */
     const struct partition_map *partitions;
 
@@ -210,15 +210,16 @@ struct config {
     /* Not a key of the file: the keys whose values at the last reload were not taken, with commas between them. */
     char restart_keys[2 * (CONFIG_WORDS_MAX + 1)];
     /*
-     * Not a key of the file: the file at the last reload that found other values for keys that the cluster stores. NULL: there was no such reload.
-     * Like the map, it is shared and never changes. Its own `reloaded` is the one before, which an actor may still use.
+     * Not a key of the file: the file at the last reload that found other values for keys that the cluster stores.
+     * NULL: there was no such reload. Like the map, it is shared and never changes. Its own `reloaded` is the one
+     * before, which an actor may still use.
      */
     const struct config *reloaded;
 };
 
 /*
- * Reads a libconfig file for the node on this machine. If the file leaves out `node` or a listen address, this may wait for name
- * servers.
+ * Reads a libconfig file for the node on this machine. If the file leaves out `node` or a listen address, this may wait
+ * for name servers.
  *
  * path     borrowed
  * out      filled completely, or untouched
@@ -229,8 +230,9 @@ struct config {
  */
 MUST_USE enum err config_load(const char *path, struct config *out, struct problem *problem);
 /*
- * As config_load, for a file that declares a cluster, on any machine: the keys of a single node get no defaults. The file may have only
- * `partitions`; then all other members of *out are 0. member_count is also 0 if the nodes find each other without a list.
+ * As config_load, for a file that declares a cluster, on any machine: the keys of a single node get no defaults. The
+ * file may have only `partitions`; then all other members of *out are 0. member_count is also 0 if the nodes find each
+ * other without a list.
  */
 MUST_USE enum err config_load_declared(const char *path, struct config *out, struct problem *problem);
 /* As config_load_declared, for the text of such a file. `name` stands for the file in a problem. */
@@ -247,8 +249,8 @@ struct config_client {
 MUST_USE enum err config_load_client(const char *path, struct config_client *out, struct problem *problem);
 
 /*
- * Makes the configuration with which a node goes on after a reload: that of `running`, with the keys of `file` that the table marks
- * with RELOAD or SERVICE. Sets out->restart_keys. *out shares the map of partitions with `running`.
+ * Makes the configuration with which a node goes on after a reload: that of `running`, with the keys of `file` that the
+ * table marks with RELOAD or SERVICE. Sets out->restart_keys. *out shares the map of partitions with `running`.
  *
  * path  of the file, for the problem
  *
@@ -263,7 +265,8 @@ static inline const struct config *config_declared(const struct config *c)
 }
 
 #define CONFIG_STORED_KEYS_SIZE 128
-/* Names the keys that the cluster stores, and that differ between two files of a node, with commas between them. False: none does. */
+/* Names the keys that the cluster stores, and that differ between two files of a node, with commas between them. False:
+ * none does. */
 bool config_stored_changes(const struct config *before, const struct config *after, char out[CONFIG_STORED_KEYS_SIZE]);
 /* Logs each key that a reload has changed. Returns their number. */
 size_t config_log_changes(const struct config *before, const struct config *after);

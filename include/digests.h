@@ -2,11 +2,11 @@
 /*
  * digests.h: the members of a group compare themselves by digests (docs/decisions/0140-damage.md).
  *
- * The *digest* at a log index stands for everything that the entries up to there have changed (src/kv/digest.h). Two replicas whose
- * digests differ at one index differ at all later ones.
+ * The *digest* at a log index stands for everything that the entries up to there have changed (src/kv/digest.h). Two
+ * replicas whose digests differ at one index differ at all later ones.
  *
- * Members are seldom at the same index. So each keeps its digests at the last multiples of 1, 2, 4, 8 and so on. Members that are n
- * entries apart then usually share an index about 2n entries back.
+ * Members are seldom at the same index. So each keeps its digests at the last multiples of 1, 2, 4, 8 and so on.
+ * Members that are n entries apart then usually share an index about 2n entries back.
  */
 #ifndef HOLDFAST_DIGESTS_H
 #define HOLDFAST_DIGESTS_H

@@ -32,8 +32,8 @@ const char *inspect_notes(const struct inspect *s);
 
 /* Whether the text ends with a whole statement and its semicolon. */
 bool inspect_is_complete(const char *sql);
-/* Runs the first statement of *sql to its end, keeps the answer, and moves *sql behind it. A large answer is kept in a temporary
- * file. ERR_INVALID: the statement has failed, or would write. ERR_IO. */
+/* Runs the first statement of *sql to its end, keeps the answer, and moves *sql behind it. A large answer is kept in a
+ * temporary file. ERR_INVALID: the statement has failed, or would write. ERR_IO. */
 MUST_USE enum err inspect_run(struct inspect *s, const char **sql, struct problem *problem);
 
 enum cell_kind { CELL_NULL, CELL_NUMBER, CELL_TEXT, CELL_BLOB };
@@ -45,15 +45,16 @@ struct inspect_cell {
 /* The columns of the last answer. There are none after an empty statement. */
 size_t inspect_column_count(const struct inspect *s);
 const char *inspect_column_name(const struct inspect *s, size_t column);
-/* The next cell of that answer, row by row; borrowed until the next call. ERR_NOT_FOUND after the last; then it begins again.
- * ERR_IO, also if it is interrupted. */
+/* The next cell of that answer, row by row; borrowed until the next call. ERR_NOT_FOUND after the last; then it begins
+ * again. ERR_IO, also if it is interrupted. */
 MUST_USE enum err inspect_next_cell(struct inspect *s, struct inspect_cell *out);
 
-/* Writes all views as tables into an empty file. The keys and their history are those of *revision. ERR_INVALID, ERR_IO: the caller
- * removes the file. */
+/* Writes all views as tables into an empty file. The keys and their history are those of *revision. ERR_INVALID,
+ * ERR_IO: the caller removes the file. */
 MUST_USE enum err inspect_save(struct inspect *s, const char *path, int64_t *revision, struct problem *problem);
 
-/* True if kv.db says that authentication is on, or the log has a later change of users or roles. False also without files. */
+/* True if kv.db says that authentication is on, or the log has a later change of users or roles. False also without
+ * files. */
 bool inspect_auth_may_be_on(const char *data_dir);
 
 #endif

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * key_spans.h: a set of keys, such as all that a user may write. With it, a group that knows no users can check the keys of a
- * lease.
+ * key_spans.h: a set of keys, such as all that a user may write. With it, a group that knows no users can check the
+ * keys of a lease.
  *
- * The encoding is a u32 count, then `from` and `to` of each span, each as a u32 size and its bytes. The spans ascend, and do not
- * overlap.
+ * The encoding is a u32 count, then `from` and `to` of each span, each as a u32 size and its bytes. The spans ascend,
+ * and do not overlap.
  */
 #ifndef HOLDFAST_KEY_SPANS_H
 #define HOLDFAST_KEY_SPANS_H

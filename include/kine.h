@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kine.h: reads the SQLite file of kine, the store of k3s. kine must be stopped. Nothing is written to the file or beside it. */
+/* kine.h: reads the SQLite file of kine, the store of k3s. kine must be stopped. Nothing is written to the file or
+ * beside it. */
 #ifndef HOLDFAST_KINE_H
 #define HOLDFAST_KINE_H
 

@@ -106,7 +106,8 @@ struct kv_parts {
      * the size of all pairs (whole_bytes) and of the largest one (pair_bytes), the count and whether there are more. If
      * NULL, the last part tells the count. */
     size_t (*pair_bytes)(const struct key_value *pair);
-    /* A step reads only a few values, because entries wait for it. The sizes that the first part tells then lack the values. */
+    /* A step reads only a few values, because entries wait for it. The sizes that the first part tells then lack the
+     * values. */
     bool background;
 };
 /* Call it before the first step. Only ranges use it. Copied. */
@@ -234,10 +235,11 @@ struct kv_served kv_served(const struct kv *kv);
 struct partition;
 void kv_batch_add_partition(struct kv_batch *b, const struct partition *p);
 
-/* The number of the PREPARE that holds this group (two_phase.h); 0: the group is free. A prepared group refuses writes with
- * ERR_PREPARED. A read at a greater revision waits, because the commit may get that revision or an earlier one. */
+/* The number of the PREPARE that holds this group (two_phase.h); 0: the group is free. A prepared group refuses writes
+ * with ERR_PREPARED. A read at a greater revision waits, because the commit may get that revision or an earlier one. */
 int64_t kv_prepared(const struct kv *kv);
-/* An unfinished two-phase commit: the one that has prepared this group, or else the oldest one that this group has decided. */
+/* An unfinished two-phase commit: the one that has prepared this group, or else the oldest one that this group has
+ * decided. */
 struct kv_commit {
     bool holds; /* this group is prepared, `number` is that of its PREPARE, and another group decides */
     uint32_t decider;
@@ -250,7 +252,8 @@ int64_t kv_revision(const struct kv *kv);
 /* kv.db holds every change up to this revision; newer ones are in memory. */
 int64_t kv_committed_revision(const struct kv *kv);
 int64_t kv_compact_revision(const struct kv *kv);
-/* A watch that begins before this revision would lack events, even if it is not compacted (KV_EVENTS_FROM_ROW). 0: none does. */
+/* A watch that begins before this revision would lack events, even if it is not compacted (KV_EVENTS_FROM_ROW). 0: none
+ * does. */
 int64_t kv_events_from(const struct kv *kv);
 uint64_t kv_applied_index(const struct kv *kv);
 uint64_t kv_applied_term(const struct kv *kv);

@@ -4,7 +4,8 @@
  *
  * These files in a group's folder belong to it:
  *
- *   kv-<n>.db-damaged   one line that says what is wrong with kv-<n>.db. While it exists, the node does not use that table
+ *   kv-<n>.db-damaged   one line that says what is wrong with kv-<n>.db. While it exists, the node does not use that
+ *                       table
  *   kv-empty.db         takes the place of the damaged table for the actors, and is never written
  *   damaged.db          the last damaged table, after a good copy has replaced it
  *   repairs             how many tables were replaced, when, and why the last one was
@@ -20,7 +21,8 @@
 /* A scan reads a whole table in slices. Each slice is a read transaction of its own, so the table may be in use. */
 struct kv_scan;
 
-/* SQLite checks the structure of a file in one piece, at some 100 MiB a second. So it does that only for files up to a size. */
+/* SQLite checks the structure of a file in one piece, at some 100 MiB a second. So it does that only for files up to a
+ * size. */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define KV_STRUCTURE_SLOW_BYTES (UINT64_C(4) << 20) /* for a scan in the background */
 #else                                               /* the simulator: its tables count as large */
@@ -31,8 +33,8 @@ struct kv_scan;
 
 /* The first step opens the file. structure_bytes_max is one of the limits above. */
 struct kv_scan *kv_scan_create(const char *data_dir, uint32_t group, uint64_t generation, uint64_t structure_bytes_max);
-/* Reads one slice. *bytes: about how much that was. ERR_CORRUPT: kv_scan_damage says why. ERR_IO, ERR_BUSY_FILE. After an error
- * or the end, do not step again. */
+/* Reads one slice. *bytes: about how much that was. ERR_CORRUPT: kv_scan_damage says why. ERR_IO, ERR_BUSY_FILE. After
+ * an error or the end, do not step again. */
 MUST_USE enum err kv_scan_step(struct kv_scan *s, uint64_t *bytes, bool *done);
 /* An estimate of what is done, below 1000. */
 uint32_t kv_scan_permille(const struct kv_scan *s);

@@ -36,11 +36,11 @@ void kv_hasher_close(struct kv_hasher **h);
 /*
  * Starts to hash the committed data, up to a revision (0: all). A read transaction stays open until the last step.
  *
- * at_watermark  the store is one group of a cluster with partitions, and has all changes that it will ever have up to this
- *               revision. So the revision may be later than the store's own.
+ * at_watermark  the store is one group of a cluster with partitions, and has all changes that it will ever have up to
+ *               this revision. So the revision may be later than the store's own.
  *
- * ERR_MOVED: the store is such a group, and `at_watermark` is false. ERR_FUTURE_REVISION, ERR_COMPACTED, ERR_IO, ERR_CORRUPT.
- * After an error nothing was started.
+ * ERR_MOVED: the store is such a group, and `at_watermark` is false. ERR_FUTURE_REVISION, ERR_COMPACTED, ERR_IO,
+ * ERR_CORRUPT. After an error nothing was started.
  */
 MUST_USE enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermark, enum kv_hash_form form);
 /* Reads at most rows_max rows of history. An error ends the hash. */
@@ -72,22 +72,24 @@ struct kv_snapshot;
 MUST_USE enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t generation, uint32_t slot,
                                     struct kv_snapshot **out, struct problem *problem);
 /*
- * Copies or checks about `pages` pages of 4096 bytes. *done: the copy is complete, sound and on the disk. ERR_CORRUPT: the copy is
- * damaged, and probably the table too. After an error, only close.
+ * Copies or checks about `pages` pages of 4096 bytes. *done: the copy is complete, sound and on the disk. ERR_CORRUPT:
+ * the copy is damaged, and probably the table too. After an error, only close.
  */
 MUST_USE enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done);
 /*
- * Turns the complete copy of group 0 into the table of a cluster without partitions. Call it with each part of a range over
- * all keys. They replace the keys and the history of the copy, which is complete again after the last part. After an
- * error, only close.
+ * Turns the complete copy of group 0 into the table of a cluster without partitions. Call it with each part of a range
+ * over all keys. They replace the keys and the history of the copy, which is complete again after the last part. After
+ * an error, only close.
  */
 struct result;
 MUST_USE enum err kv_snapshot_fill(struct kv_snapshot *s, const struct result *part);
 void kv_snapshot_facts(const struct kv_snapshot *s, struct kv_snapshot_facts *out);
 /* Reads bytes of the complete copy. */
 MUST_USE enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, size_t size);
-/* Cuts KV_SNAPSHOT_SHRINK_BYTES off a copy, complete or not, that is no longer needed. Freeing a large file at once would block the disk.
- * False: little is left, or it failed. Then close the copy and remove it. After the first call, only shrink or close. */
+/* Cuts KV_SNAPSHOT_SHRINK_BYTES off a copy, complete or not, that is no longer needed. Freeing a large file at once
+ * would block the disk.
+ * False: little is left, or it failed. Then close the copy and remove it. After the first call, only shrink or
+ * close. */
 bool kv_snapshot_shrink(struct kv_snapshot *s);
 /* Closes; the file stays until kv_snapshot_remove. NULL is fine. */
 void kv_snapshot_close(struct kv_snapshot **s);

@@ -27,8 +27,8 @@ static inline int64_t change_revision(uint64_t id)
     return (int64_t)(id >> CHANGE_SUB_BITS);
 }
 
-/* How far the row at this depth jumps back (src/kv/history.h). `depth` is written greedily as a sum of numbers 2^k - 1, and the width is
- * the least term. depth > 0. */
+/* How far the row at this depth jumps back (src/kv/history.h). `depth` is written greedily as a sum of numbers 2^k - 1,
+ * and the width is the least term. depth > 0. */
 static inline uint64_t history_jump_width(uint64_t depth)
 {
     ASSERT(depth > 0);
@@ -136,8 +136,8 @@ void kv_batch_free(struct kv_batch **b);
  */
 MUST_USE enum err kv_generation_find(const char *data_dir, uint32_t group, uint64_t named, uint64_t *out);
 /*
- * Removes the generations before and after the current one, which a finished or interrupted installation left. A damaged one
- * is kept aside (kv_check.h). ERR_IO.
+ * Removes the generations before and after the current one, which a finished or interrupted installation left. A
+ * damaged one is kept aside (kv_check.h). ERR_IO.
  */
 MUST_USE enum err kv_generations_clean(const char *data_dir, uint32_t group, uint64_t current);
 /* Removes all files of a group other than 0, which are closed. After a crash meanwhile they are not usable. ERR_IO. */
@@ -152,7 +152,8 @@ struct kv_writer;
 MUST_USE enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_writer **out,
                                  struct kv_meta *meta, struct problem *problem);
 void kv_writer_close(struct kv_writer **w);
-/* Closes the writer of a node that stops. It leaves the -wal and -shm, which sqlite3 needs if its user may only read. */
+/* Closes the writer of a node that stops. It leaves the -wal and -shm, which sqlite3 needs if its user may only
+ * read. */
 void kv_writer_leave(struct kv_writer **w);
 /* Frees cached pages. */
 void kv_writer_release_idle(struct kv_writer *w);
@@ -191,8 +192,9 @@ bool kv_writer_compacting(const struct kv_writer *w);
 int64_t kv_writer_compacted(const struct kv_writer *w);
 /* Call between transactions: runs a checkpoint when the WAL is past its limit, or always if idle. */
 MUST_USE enum err kv_writer_maintain(struct kv_writer *w, bool idle);
-/* Whether the last commit was a batch whose pages the next batch will probably change again (docs/decisions/0007). Then only an idle
- * kv_writer_maintain runs a checkpoint. So the WAL takes at most KV_WRITER_KEPT_BYTES_MAX of pages besides the next batch. */
+/* Whether the last commit was a batch whose pages the next batch will probably change again (docs/decisions/0007). Then
+ * only an idle kv_writer_maintain runs a checkpoint. So the WAL takes at most KV_WRITER_KEPT_BYTES_MAX of pages besides
+ * the next batch. */
 bool kv_writer_postpones_checkpoint(const struct kv_writer *w);
 /* As log_db_give_back. */
 MUST_USE enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more);
@@ -214,15 +216,17 @@ void kv_reader_release_idle(struct kv_reader *r);
 void kv_reader_release(struct kv_reader *r);
 /* Whether a snapshot is open. */
 bool kv_reader_is_open(const struct kv_reader *r);
-/* Marks the file as damaged (kv_check.h). *reason is replaced if the reader has found the damage itself; then it is borrowed from
- * the reader. ERR_IO, ERR_DISK_FULL. */
+/* Marks the file as damaged (kv_check.h). *reason is replaced if the reader has found the damage itself; then it is
+ * borrowed from the reader. ERR_IO, ERR_DISK_FULL. */
 MUST_USE enum err kv_reader_mark_damaged(const struct kv_reader *r, const char **reason);
-/* Rows are checked against their checksums, and are valid until the next call on the reader. ERR_NOT_FOUND, ERR_IO, ERR_CORRUPT. */
+/* Rows are checked against their checksums, and are valid until the next call on the reader. ERR_NOT_FOUND, ERR_IO,
+ * ERR_CORRUPT. */
 MUST_USE enum err kv_reader_current(struct kv_reader *r, struct view key, struct kv_current *out);
 MUST_USE enum err kv_reader_history(struct kv_reader *r, uint64_t change, struct kv_history *out);
 /* The size of this row's value, without reading the value. So it is not checked. */
 MUST_USE enum err kv_reader_value_size(struct kv_reader *r, uint64_t change, size_t *out);
-/* Like kv_reader_value_size, and also reads the link to the key's row before. ERR_NOT_FOUND: the key has no such row. */
+/* Like kv_reader_value_size, and also reads the link to the key's row before. ERR_NOT_FOUND: the key has no such
+ * row. */
 struct kv_row_size {
     uint64_t value_size, previous_change;
 };

@@ -18,8 +18,8 @@ struct log_db;
 
 #define LOG_KEPT_NAME "raft-damaged.db" /* in data_dir: the newest damaged raft.db */
 
-/* Checks the structure of the raft.db of a stopped node, and the checksum of each entry. It writes nothing. ERR_CORRUPT and other
- * errors are explained in `problem`. */
+/* Checks the structure of the raft.db of a stopped node, and the checksum of each entry. It writes nothing. ERR_CORRUPT
+ * and other errors are explained in `problem`. */
 MUST_USE enum err log_db_check(const char *data_dir, struct problem *problem);
 
 /* Identity of this node, drawn when the data directory is empty. */
@@ -73,13 +73,13 @@ void log_db_identity(const struct log_db *db, struct node_identity *out);
  * starts after the end of the KV table is refused and left unchanged. */
 void log_db_set_has_others(struct log_db *db, bool has_others);
 
-/* Whether raft.db or raft.mark has a trace of the group. Then the group must not begin again on this disk, because it may
- * have voted. ERR_IO */
+/* Whether raft.db or raft.mark has a trace of the group. Then the group must not begin again on this disk, because it
+ * may have voted. ERR_IO */
 MUST_USE enum err log_db_knows_group(struct log_db *db, uint32_t group, bool *out);
 /*
- * Gives up this node's replica of a group other than 0, in a transaction of its own: deletes its entries, and forgets its
- * table. Term and vote stay. If the node returns to the group, it does not vote until it has caught up, because it has
- * forgotten entries that it acknowledged. Call log_db_recover again then.
+ * Gives up this node's replica of a group other than 0, in a transaction of its own: deletes its entries, and forgets
+ * its table. Term and vote stay. If the node returns to the group, it does not vote until it has caught up, because it
+ * has forgotten entries that it acknowledged. Call log_db_recover again then.
  *
  * ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL
  */
@@ -88,16 +88,16 @@ MUST_USE enum err log_db_drop_group(struct log_db *db, uint32_t group);
 MUST_USE enum err log_db_was_dropped(struct log_db *db, uint32_t group, bool *out);
 /*
  * Begins the log of a new group, in one transaction: empty, after the entry of index and term 1 that stands for the
- * group's first state, in term 1 and without a vote. Call it before log_db_recover of a group whose first state is in kv.
- * It changes nothing if this disk knows the group.
+ * group's first state, in term 1 and without a vote. Call it before log_db_recover of a group whose first state is in
+ * kv. It changes nothing if this disk knows the group.
  *
  * ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL
  */
 MUST_USE enum err log_db_begin_group(struct log_db *db, uint32_t group, const struct kv_meta *kv);
 
 /*
- * Reads the state of a group, checks every row, and repairs what it can. Call it once per group after log_db_open, not in
- * a transaction.
+ * Reads the state of a group, checks every row, and repairs what it can. Call it once per group after log_db_open, not
+ * in a transaction.
  *
  * kv   borrowed; from that group's KV table. Its generation is recorded in raft.db. An applied_index beyond the last
  *      entry, or an entry of another term there, proves damage too. The log then restarts after kv->applied_index.
@@ -108,9 +108,9 @@ MUST_USE enum err log_db_begin_group(struct log_db *db, uint32_t group, const st
  * A damaged group gets the durable may-not-vote flag before this returns. persist_sequence, term and vote are the
  * greater ones of file and mark. Entries from the first bad row on are removed; the leader sends them again.
  *
- * ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL; ERR_CORRUPT: the file cannot be repaired. These change nothing: ERR_TOO_FAR_BEHIND: entries
- * between kv->applied_index and the log's start are missing, and no other member can supply them. ERR_CLUSTER_MISMATCH:
- * the table belongs to another cluster.
+ * ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL; ERR_CORRUPT: the file cannot be repaired. These change nothing:
+ * ERR_TOO_FAR_BEHIND: entries between kv->applied_index and the log's start are missing, and no other member can supply
+ * them. ERR_CLUSTER_MISMATCH: the table belongs to another cluster.
  */
 MUST_USE enum err log_db_recover(struct log_db *db, uint32_t group, const struct kv_meta *kv,
                                  struct log_recovered *out);
@@ -126,8 +126,8 @@ MUST_USE enum err log_db_set_generation(struct log_db *db, uint32_t group, uint6
 MUST_USE enum err log_db_read(struct log_db *db, uint32_t group, uint64_t from, uint64_t to, uint64_t bytes_max,
                               struct entries **out);
 
-/* Reads all entries after `after` up to `last` into one block; NULL if there are none. For the start of a group. Errors as
- * log_db_read. */
+/* Reads all entries after `after` up to `last` into one block; NULL if there are none. For the start of a group. Errors
+ * as log_db_read. */
 MUST_USE enum err log_db_read_after(struct log_db *db, uint32_t group, uint64_t after, uint64_t last,
                                     struct entries **out);
 
@@ -147,7 +147,8 @@ MUST_USE enum err log_db_persist(struct log_db *db, uint32_t group, const struct
  * Callable at any time. */
 void log_db_observe(struct log_db *db, uint32_t group, uint64_t leader_id, uint64_t commit_index);
 MUST_USE enum err log_db_set_cluster_id(struct log_db *db, uint64_t cluster_id);
-/* Trims the log up to and including through_index, but deletes at most rows_max rows. *more: some are left (trap 23). */
+/* Trims the log up to and including through_index, but deletes at most rows_max rows. *more: some are left (trap
+ * 23). */
 MUST_USE enum err log_db_trim(struct log_db *db, uint32_t group, uint64_t through_index, uint32_t rows_max, bool *more);
 /* Runs COMMIT with synchronous=FULL, then writes the mark, with an fdatasync only when term or vote changed. Every
  * error but ERR_DISK_FULL is final. ERR_DISK_FULL is final too if it came from the mark; then the next log_db_begin
@@ -156,8 +157,8 @@ MUST_USE enum err log_db_commit(struct log_db *db);
 /* Call between transactions. Runs at most one checkpoint: when the WAL is past the soft limit and `idle`, or
  * past the hard limit. Unless room on the disk is `tight`, both limits grow with the recent entries. */
 MUST_USE enum err log_db_maintain(struct log_db *db, bool idle, bool tight);
-/* For a full disk, where the WAL cannot grow: runs a checkpoint, so that the next commit writes from the WAL's start. Errors as
- * log_db_maintain. */
+/* For a full disk, where the WAL cannot grow: runs a checkpoint, so that the next commit writes from the WAL's start.
+ * Errors as log_db_maintain. */
 MUST_USE enum err log_db_restart_wal(struct log_db *db);
 /* Call between transactions. Gives a slice of raft.db's free pages back to the file system. scarce: the disk is short
  * of room. *more: call again soon. ERR_BUSY_FILE, ERR_DISK_FULL: nothing was done, try again later. */
@@ -180,13 +181,14 @@ MUST_USE enum err log_db_renew(struct log_db *db, uint64_t given_id, uint64_t se
 const char *log_db_damage(const struct log_db *db);
 /* Records in the mark that this run ends because of that damage. ERR_IO, ERR_DISK_FULL */
 MUST_USE enum err log_db_note_damage(struct log_db *db);
-/* Whether starting again is useless: the previous run also ended because of damage, and this run either found none at its start
- * or has not caught up since. */
+/* Whether starting again is useless: the previous run also ended because of damage, and this run either found none at
+ * its start or has not caught up since. */
 bool log_db_new_start_has_not_helped(struct log_db *db);
-/* Whether raft.mark says that raft.db is this node's. ERR_IDENTITY: it is another node's. ERR_NOT_FOUND: it does not say. ERR_IO */
+/* Whether raft.mark says that raft.db is this node's. ERR_IDENTITY: it is another node's. ERR_NOT_FOUND: it does not
+ * say. ERR_IO */
 MUST_USE enum err log_db_find_owner(const char *data_dir, const char *cluster, const char *node);
-/* Copies the rows of the closed raft.db into a new file, if only its structure is damaged. *done: that has worked, and the old file
- * is LOG_KEPT_NAME now. ERR_IO. ERR_DISK_FULL: there is no room to try it, and nothing has changed. */
+/* Copies the rows of the closed raft.db into a new file, if only its structure is damaged. *done: that has worked, and
+ * the old file is LOG_KEPT_NAME now. ERR_IO. ERR_DISK_FULL: there is no room to try it, and nothing has changed. */
 MUST_USE enum err log_db_rebuild(const char *data_dir, bool *done);
 /* Renames a closed raft.db to LOG_KEPT_NAME, durably. The next log_db_open finds it lost. ERR_IO */
 MUST_USE enum err log_db_set_aside(const char *data_dir);

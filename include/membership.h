@@ -10,7 +10,8 @@
  * A member id is a random 64-bit number, drawn when an empty data directory is first used. A node with a wiped disk is
  * a new member, and ids are never reused (trap 42). So a configuration also lists the ids of former members, the latest
  * REMOVED_MAX of them. The cluster refuses a node with such an id, and tells it so when it asks for a vote (trap 7).
- * A member that was removed for its silence is not among them. Its disk has kept all its promises, so it may join again.
+ * A member that was removed for its silence is not among them. Its disk has kept all its promises, so it may join
+ * again.
  *
  * The configuration also contains the operator's policy (struct membership_policy): how many members should vote, and
  * after how much silence a voter is replaced. The autopilot (pilot.h) changes the configuration to match the policy. It
@@ -42,7 +43,8 @@ struct member {
     bool voter_outgoing;
     bool leaving;  /* joint: an outgoing voter that is not in the new configuration */
     bool draining; /* an operator wants it neither to vote nor to lead; from FEATURE_LEVEL_0_2 on */
-    /* The id under which it was declared; 0: it was not. It equals `id`, unless the member joined below FEATURE_LEVEL_0_3. */
+    /* The id under which it was declared; 0: it was not. It equals `id`, unless the member joined below
+     * FEATURE_LEVEL_0_3. */
     uint64_t added_as;
     /* The id with which the node of a declared member called; 0: none. Only that node may take `id`. */
     uint64_t joined_as;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * outlook.h: which losses the cluster would survive now, as any node sees it. A pure function. A voter counts if it is connected
- * to this node, and in a data group if its leader also reports that it has caught up.
+ * outlook.h: which losses the cluster would survive now, as any node sees it. A pure function. A voter counts if it is
+ * connected to this node, and in a data group if its leader also reports that it has caught up.
  */
 #ifndef HOLDFAST_OUTLOOK_H
 #define HOLDFAST_OUTLOOK_H
@@ -9,8 +9,8 @@
 #include "balance.h"
 
 struct outlook {
-    /* Why the next machine should not be replaced yet. "": every group has all its voters, and this node could take a vote in
-     * each group of which it is a host. */
+    /* Why the next machine should not be replaced yet. "": every group has all its voters, and this node could take a
+     * vote in each group of which it is a host. */
     char unsettled[PILOT_REASON_MAX];
     size_t at_risk_count;                       /* groups with a leader that the loss of one more member can stop */
     char first_at_risk[PARTITION_NAME_MAX + 1]; /* a partition or "group 0"; "": none */

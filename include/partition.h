@@ -17,8 +17,8 @@
 #include "base.h"
 #include "membership.h"
 
-/* Raft groups are numbered. Group 0 always exists, and also has the duties that concern the whole node: the first start,
- * the members, the connections to other nodes. */
+/* Raft groups are numbered. Group 0 always exists, and also has the duties that concern the whole node: the first
+ * start, the members, the connections to other nodes. */
 #define GROUP_DEFAULT 0
 
 #define PARTITIONS_MAX       512
@@ -35,7 +35,8 @@ struct partition {
     struct bytes to;                   /* the first key after it; empty: to the end of the keys */
     uint32_t group;                    /* never used again for another partition */
     uint32_t voters;                   /* how many members should vote in the group; 0: as many as in group 0 */
-    /* The cluster chooses `nodes`, as many as `voters` says (balance.h). For operators this is `replicas`. From FEATURE_LEVEL_0_3 on. */
+    /* The cluster chooses `nodes`, as many as `voters` says (balance.h). For operators this is `replicas`. From
+     * FEATURE_LEVEL_0_3 on. */
     bool automatic;
     /* The names of the members that should serve the partition; none: any member. */
     size_t node_count;
@@ -46,7 +47,8 @@ struct partition {
      */
     size_t founder_count;
     uint64_t founders[PARTITION_NODES_MAX];
-    /* The keys with which the group began. A founder may start late, and must begin with the same state as the others. */
+    /* The keys with which the group began. A founder may start late, and must begin with the same state as the
+     * others. */
     enum partition_origin origin;
     struct bytes first_from, first_to; /* only with PARTITION_BEGAN_OTHERWISE */
 };
@@ -67,8 +69,8 @@ struct partition_transfer {
     uint32_t source, target;
     struct bytes from, to;
     uint64_t copied_rows, copied_bytes; /* for operators; some seconds old */
-    /* A group that runs although it has no keys: the target of a split before the switch, or the source of a merge after
-     * it. Its bounds mean nothing. */
+    /* A group that runs although it has no keys: the target of a split before the switch, or the source of a merge
+     * after it. Its bounds mean nothing. */
     bool has_spare;
     struct partition spare;
 };
@@ -104,8 +106,8 @@ void partition_map_span(const struct partition_map *m, struct view key, struct v
                         size_t *last);
 /* The partition that the group serves; NULL: none. */
 const struct partition *partition_map_of_group(const struct partition_map *m, uint32_t group);
-/* The groups that have to run: those of the partitions, then the spare one of a transfer, then group 0 if it has no partition.
- * The count searches the partitions, so take it once before a loop. */
+/* The groups that have to run: those of the partitions, then the spare one of a transfer, then group 0 if it has no
+ * partition. The count searches the partitions, so take it once before a loop. */
 size_t partition_map_group_count(const struct partition_map *m);
 const struct partition *partition_map_group_at(const struct partition_map *m, size_t at);
 /* As partition_map_of_group, but it also finds the groups that run without keys. */
@@ -142,7 +144,8 @@ bool partition_has(const struct partition *p, struct view key);
  */
 MUST_USE enum err partition_map_check(const struct partition_map *m, size_t *at, char *problem);
 
-/* Whether the bound consists of printable ASCII without quotes and backslashes, so that operators can type it as text. */
+/* Whether the bound consists of printable ASCII without quotes and backslashes, so that operators can type it as
+ * text. */
 bool partition_bound_is_text(struct view bound);
 
 #define PARTITION_BOUND_TEXT_MAX 80
@@ -160,15 +163,15 @@ const char *partition_range_text(struct view from, struct view to, char *out);
 #define PARTITION_OUTAGE_TEXT_MAX  384
 #define PARTITION_OUTAGES_TEXT_MAX 1984 /* several of them */
 
-/* `partition b (the keys from "m/" on) has no leader`. If `cause` is another group: `... is held, waits for a`. The map must
- * run `group`. out has PARTITION_OUTAGE_TEXT_MAX bytes; returns out. */
+/* `partition b (the keys from "m/" on) has no leader`. If `cause` is another group: `... is held, waits for a`. The map
+ * must run `group`. out has PARTITION_OUTAGE_TEXT_MAX bytes; returns out. */
 const char *partition_outage_text(const struct partition_map *m, uint32_t group, uint32_t cause, char *out);
 
 #define PARTITION_DIFFERENCE_MAX 512
 
-/* Compares the partitions of a configuration file with those that the cluster uses: names, bounds, voters and nodes. False:
- * they are the same. Else `out` (PARTITION_DIFFERENCE_MAX bytes) says the first difference. It has no double quotes, so it
- * fits in a field of a log line. */
+/* Compares the partitions of a configuration file with those that the cluster uses: names, bounds, voters and nodes.
+ * False: they are the same. Else `out` (PARTITION_DIFFERENCE_MAX bytes) says the first difference. It has no double
+ * quotes, so it fits in a field of a log line. */
 bool partition_map_difference(const struct partition_map *listed, const struct partition_map *used, char *out);
 
 /* The feature level that members need to use the map (feature.h). */
@@ -182,9 +185,9 @@ MUST_USE enum err partition_map_decode(struct view in, struct partition_map *out
 /* ---- split and merge ----------------------------------------------------------------------------- */
 
 /*
- * These functions turn a copy of the cluster's map into its next version. COMMAND_MAP with the old version makes that the
- * map of the cluster, and the leader of group 0 does the rest. After ERR_INVALID the map is unchanged, and `problem`
- * (PARTITION_PROBLEM_MAX bytes) says why.
+ * These functions turn a copy of the cluster's map into its next version. COMMAND_MAP with the old version makes that
+ * the map of the cluster, and the leader of group 0 does the rest. After ERR_INVALID the map is unchanged, and
+ * `problem` (PARTITION_PROBLEM_MAX bytes) says why.
  */
 
 /* The first map of a cluster that began without partitions: group 0 has all keys. *m has no partitions. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * partition_request.h: an operator's request to change the partitions, and the map that it leads to. The node that gets the
- * request proposes this map. holdfastctl uses the same function for its plans.
+ * partition_request.h: an operator's request to change the partitions, and the map that it leads to. The node that gets
+ * the request proposes this map. holdfastctl uses the same function for its plans.
  */
 #ifndef HOLDFAST_PARTITION_REQUEST_H
 #define HOLDFAST_PARTITION_REQUEST_H
@@ -27,9 +27,9 @@ struct partition_request {
 
 /* NULL: no partition has the name. */
 const struct partition *partition_map_named(const struct partition_map *m, const char *name);
-/* Turns the map, which has partitions, into its next version. A move of the partition in group 0 begins a transfer, as a split does.
- * The new group has no founders yet. After ERR_INVALID the map is
- * unchanged, and `problem` (PARTITION_PROBLEM_MAX bytes) says why. */
+/* Turns the map, which has partitions, into its next version. A move of the partition in group 0 begins a transfer, as
+ * a split does. The new group has no founders yet. After ERR_INVALID the map is unchanged, and `problem`
+ * (PARTITION_PROBLEM_MAX bytes) says why. */
 MUST_USE enum err partition_request_apply(const struct partition_request *r, struct partition_map *m, char *problem);
 
 #endif

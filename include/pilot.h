@@ -16,7 +16,8 @@
  *     §4.2.1), and its disk and log are sound.
  *  5. The number of voters is odd wherever the members allow it. It changes from 3 to 5 and from 5 to 3 in one joint
  *     step (trap 40).
- *  6. The voters spread over the zones. A vote goes to the zone with the fewest voters, and leaves the one with the most.
+ *  6. The voters spread over the zones. A vote goes to the zone with the fewest voters, and leaves the one with the
+ *     most.
  *  7. The same view gives the same decision. Ties are broken by name.
  */
 #ifndef HOLDFAST_PILOT_H
@@ -94,7 +95,8 @@ const struct pilot_member *pilot_seen(const struct pilot_view *view, uint64_t id
 bool pilot_is_sound(const struct pilot_member *seen);
 /* Whether a leader with the preference `own` should hand over to this voter because of their leader priorities. */
 bool pilot_prefers(const struct pilot_view *view, const struct member *voter, int own);
-/* The voter to which the leader should hand over, because it is draining or has a lower priority. 0: it goes on leading. */
+/* The voter to which the leader should hand over, because it is draining or has a lower priority. 0: it goes on
+ * leading. */
 uint64_t pilot_successor(const struct pilot_view *view);
 
 /* How many members should vote. PILOT_VOTERS_AUTO: 5 if there are at least five long-lived members, 3 if there are at

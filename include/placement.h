@@ -3,17 +3,19 @@
  * placement.h: which members have a replica of a partition's Raft group, which of them vote, and which one leads. Pure
  * functions, as those of pilot.h, which decides the same for group 0.
  *
- * The *hosts* of a partition are the members in its list `nodes`, or all members if it has no list. Each host has a replica.
- * Without `nodes` and `voters`, the voters of the cluster vote. The list of an automatic partition comes from balance.h.
+ * The *hosts* of a partition are the members in its list `nodes`, or all members if it has no list. Each host has a
+ * replica. Without `nodes` and `voters`, the voters of the cluster vote. The list of an automatic partition comes from
+ * balance.h.
  *
  * Rules
  *  1. A member joins a group as a learner, and votes only when it has caught up.
- *  2. A voter that is silent, draining or no host keeps its vote until a host can take it. So the quorum never shrinks for
- *     these reasons. The exception is a draining one among an even number, because the others tolerate as many failures.
+ *  2. A voter that is silent, draining or no host keeps its vote until a host can take it. So the quorum never shrinks
+ *     for these reasons. The exception is a draining one among an even number, because the others tolerate as many
+ *     failures.
  *  3. After a change a strict majority of the voters is alive and caught up.
  *  4. A member that is no host first loses its vote, and its replica in a later change.
- *  5. The leader hands over before it loses its vote, so that clients do not wait for an election. It also hands over to a
- *     voter with a higher leader priority.
+ *  5. The leader hands over before it loses its vote, so that clients do not wait for an election. It also hands over
+ *     to a voter with a higher leader priority.
  *  6. Votes go to the zones that have the fewest, also if that takes the vote from a sound member.
  */
 #ifndef HOLDFAST_PLACEMENT_H
@@ -31,8 +33,8 @@ size_t placement_voters(const struct partition *p, const struct configuration *c
  * first_map is NULL unless the cluster is being created. Then all members are alive, so an automatic partition gets
  * those that have the fewest replicas in that map. */
 void placement_found(struct partition *p, const struct configuration *cluster, const struct partition_map *first_map);
-/* Whether the group has the replicas and the number of voters that the partition asks for. If not, `reason` says what is
- * missing, in at most PILOT_REASON_MAX bytes. */
+/* Whether the group has the replicas and the number of voters that the partition asks for. If not, `reason` says what
+ * is missing, in at most PILOT_REASON_MAX bytes. */
 bool placement_is_reached(const struct partition *p, const struct configuration *cluster,
                           const struct configuration *group, char *reason);
 
@@ -89,10 +91,12 @@ void placement_spread(const struct group_report *reports, size_t count, bool gat
 
 /* ---- groups that cannot write ----------------------------------------------------------------------- */
 
-/* A group whose leader has not reported for some election timeouts, or one that waits for the decision of such a group. */
+/* A group whose leader has not reported for some election timeouts, or one that waits for the decision of such a
+ * group. */
 struct outage {
     uint32_t group;
-    /* The group without a leader. If it is another one, this group is prepared and waits for that decider (two_phase.h). */
+    /* The group without a leader. If it is another one, this group is prepared and waits for that decider
+     * (two_phase.h). */
     uint32_t cause;
 };
 
@@ -121,8 +125,8 @@ const struct room *rooms_find(const struct rooms *rooms, uint64_t id);
 bool rooms_note(struct rooms *rooms, uint64_t id, uint64_t bytes);
 /* The room that a split or merge needs on each host of its target. The rows also pass through the log. */
 uint64_t placement_transfer_bytes(uint64_t row_bytes, uint64_t log_keep_bytes);
-/* A host of the partition that is known to have less room than `bytes`; NULL: none. Members of `except` do not count; it may be
- * NULL. */
+/* A host of the partition that is known to have less room than `bytes`; NULL: none. Members of `except` do not count;
+ * it may be NULL. */
 const struct member *placement_lacks_room(const struct partition *p, const struct configuration *cluster,
                                           const struct configuration *except, const struct rooms *rooms,
                                           uint64_t bytes);

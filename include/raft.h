@@ -83,8 +83,8 @@ enum raft_message_type {
  *   read_index_reply      read_id, read_index, granted; not granted: ask again, the leader is new or gone
  *   install_snapshot      last_included_index and _term (with `from` they identify the snapshot), offset, chunk,
  *                         chunk_checksum, total_bytes; done: the last chunk. The core of the receiver gets
- *                         the message for its term only; the node takes the chunk. repairs: the receiver has asked for it, and
- *                         the sender need not lead
+ *                         the message for its term only; the node takes the chunk. repairs: the receiver has asked for
+ *                         it, and the sender need not lead
  *   install_snapshot_     the same identity; offset: bytes that are durable, so the next one to send (an
  *     reply               interrupted transfer continues there); granted: accepted; done: installed and durable,
  *                         or not needed; neither: given up, or from an old term
@@ -137,7 +137,8 @@ struct raft_message {
         bool server_leaves; /* relay: the server is about to stop */
         bool repairs;       /* install_snapshot */
     };
-    /* forward_refused: ERR_NOT_LEADER, ERR_OVERLOAD, ERR_NOT_AGREED, or ERR_LEADER_CHANGED while the leader hands over */
+    /* forward_refused: ERR_NOT_LEADER, ERR_OVERLOAD, ERR_NOT_AGREED, or ERR_LEADER_CHANGED while the leader hands
+     * over */
     enum err refusal;
     bool flag_removed; /* the receiver was a member and has been removed (trap 7) */
     /* append_reply, read_index: the sender's log is damaged, so its answer does not count for reads (trap 22) */
@@ -181,8 +182,8 @@ struct raft_boot {
     const struct configuration *configuration;
     uint64_t configuration_index; /* the index of its entry, or any index from there to applied_index */
     bool voting_suspended;        /* the log has lost entries (trap 22) */
-    /* kv.db is damaged, and applied_index is trimmed_index. Until a snapshot is installed, the node votes and acknowledges, but
-     * neither applies nor stands for election. */
+    /* kv.db is damaged, and applied_index is trimmed_index. Until a snapshot is installed, the node votes and
+     * acknowledges, but neither applies nor stands for election. */
     bool lacks_table;
     uint64_t last_persist_sequence; /* sequence numbers continue after this one */
     uint32_t election_timeout_ms, heartbeat_ms;
@@ -198,7 +199,8 @@ struct raft_boot {
      * off
      * (trap 10). Nodes always set it. */
     bool vote_guard;
-    /* This is not group 0. A member that has left may return under its id, because it keeps its term and vote. Heartbeats are
+    /* This is not group 0. A member that has left may return under its id, because it keeps its term and vote.
+     * Heartbeats are
  * due at multiples of their interval, so that those of all groups of a node travel together. */
     bool data_group;
     uint64_t pace_us; /* a busy leader may hold back messages for this long, to send them together (pace.c); 0: never */
@@ -377,8 +379,8 @@ struct raft_read_answer {
     enum err error; /* OK, or ERR_LEADER_CHANGED: ask again for the batch, or let it fail */
 };
 
-/* Work for the caller after a step. Zero-initialise once, and reuse it with raft_effects_clear. All that pointers refer to
- * belongs to the effects until the caller takes it and sets the pointer to NULL. */
+/* Work for the caller after a step. Zero-initialise once, and reuse it with raft_effects_clear. All that pointers refer
+ * to belongs to the effects until the caller takes it and sets the pointer to NULL. */
 struct raft_effects {
     bool has_persist; /* at most one per step, only from FLUSH */
     struct raft_persist persist;
@@ -446,7 +448,8 @@ struct raft_status {
     uint64_t disk_age_us, leader_disk_age_us;
     bool disk_hangs; /* disk_age_us has reached disk_stall_ms */
     bool low_space;  /* this node's disk is nearly full */
-    /* this node's disk or, as far as is known, that of another voter is nearly full: writes that need space must wait */
+    /* this node's disk or, as far as is known, that of another voter is nearly full: writes that need space must
+     * wait */
     bool cluster_low_space;
     size_t read_batches_waiting;
     uint64_t uncommitted_bytes, cache_bytes;

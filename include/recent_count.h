@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* recent_count.h: counts the events of the last span_us. An event is forgotten up to an eighth of the span too early. */
+/* recent_count.h: counts the events of the last span_us. An event is forgotten up to an eighth of the span too
+ * early. */
 #ifndef HOLDFAST_RECENT_COUNT_H
 #define HOLDFAST_RECENT_COUNT_H
 

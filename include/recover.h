@@ -45,7 +45,8 @@ struct recover_found {
  * cluster, node  names from the configuration file
  * seed           randomness, for the case that a member id is needed (then there is nothing to recover)
  *
- * ERR_NOT_FOUND: no cluster, or this node is not a member. ERR_UNIMPLEMENTED: the cluster has several partitions. Other errors are those of log_db_open and kv_writer_open.
+ * ERR_NOT_FOUND: no cluster, or this node is not a member. ERR_UNIMPLEMENTED: the cluster has several partitions. Other
+ * errors are those of log_db_open and kv_writer_open.
  */
 MUST_USE enum err recover_look(const char *data_dir, const char *cluster, const char *node, uint32_t group,
                                uint64_t seed, struct recover **out, struct problem *problem);

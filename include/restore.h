@@ -74,14 +74,17 @@ MUST_USE enum err backup_first_key(struct backup *b, struct view from, struct ke
 MUST_USE enum err backup_lease_ttl(struct backup *b, int64_t lease, int64_t *ttl_s);
 
 /*
- * Gives users, leases and all changes that clients can read to the sink. Leases are ordered by their ids as unsigned numbers.
- * ERR_INVALID: it is one group of a cluster with partitions. ERR_CORRUPT. Other errors of the sink are returned without a `problem`.
+ * Gives users, leases and all changes that clients can read to the sink. Leases are ordered by their ids as unsigned
+ * numbers.
+ * ERR_INVALID: it is one group of a cluster with partitions. ERR_CORRUPT. Other errors of the sink are returned without
+ * a `problem`.
  */
 MUST_USE enum err backup_contents(struct backup *b, struct backup_sink *sink, struct problem *problem);
 
 /*
- * Replaces the history that backup_contents gives, from backup_history_end on. The file stays as it is. Add the changes from the
- * compacted revision on in their order, and the older keys in any order. After an error, only close the backup.
+ * Replaces the history that backup_contents gives, from backup_history_end on. The file stays as it is. Add the changes
+ * from the compacted revision on in their order, and the older keys in any order. After an error, only close the
+ * backup.
  *
  * ERR_IO: of a temporary file. ERR_CORRUPT: the changes do not lead to the backup's keys.
  */

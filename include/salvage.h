@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * salvage.h: a backup from the tables of one node, after a majority was lost for good, or when the only copy is damaged. It works
- * offline: the caller has locked the data directory. It does not read raft.db, so a folder group-N may come from another node.
+ * salvage.h: a backup from the tables of one node, after a majority was lost for good, or when the only copy is
+ * damaged. It works offline: the caller has locked the data directory. It does not read raft.db, so a folder group-N
+ * may come from another node.
  *
- * Each table has what its replica had applied. The replicas have stopped at different moments, so the backup may have only a
- * part of a transaction of those last moments. For the same reason each table says which keys it has, and not the map.
+ * Each table has what its replica had applied. The replicas have stopped at different moments, so the backup may have
+ * only a part of a transaction of those last moments. For the same reason each table says which keys it has, and not
+ * the map.
  */
 #ifndef HOLDFAST_SALVAGE_H
 #define HOLDFAST_SALVAGE_H
@@ -30,18 +32,20 @@ struct salvage {
 
     /* What salvage_copy has left out, because it is damaged. */
     size_t gap_count, gap_capacity;
-    /* In a gap, `from` is the last key that is saved or the start of a range, and `to` is the next such key or the end. */
+    /* In a gap, `from` is the last key that is saved or the start of a range, and `to` is the next such key or the
+     * end. */
     struct salvage_range *gaps;
     bool lacks_users;   /* all users and roles are left out */
     bool lacks_leases;  /* some leases are left out */
     uint64_t key_count; /* the keys that were saved */
 };
 
-/* Finds the table for each key. Call salvage_free also after an error, which `problem` explains. ERR_NOT_FOUND: the directory
- * has no table. ERR_CLUSTER_MISMATCH: a table is from another cluster. ERR_CORRUPT, ERR_NEWER_FORMAT, ERR_IO. */
+/* Finds the table for each key. Call salvage_free also after an error, which `problem` explains. ERR_NOT_FOUND: the
+ * directory has no table. ERR_CLUSTER_MISMATCH: a table is from another cluster. ERR_CORRUPT, ERR_NEWER_FORMAT,
+ * ERR_IO. */
 MUST_USE enum err salvage_look(const char *data_dir, struct salvage *out, struct problem *problem);
-/* Makes the backup in snapshot slot 0 of group 0, without the missing ranges. The caller closes *out and removes the slot, also
- * after an error. Errors are those of kv_snapshot_begin. */
+/* Makes the backup in snapshot slot 0 of group 0, without the missing ranges. The caller closes *out and removes the
+ * slot, also after an error. Errors are those of kv_snapshot_begin. */
 MUST_USE enum err salvage_copy(struct salvage *s, struct kv_snapshot **out, struct problem *problem);
 void salvage_free(struct salvage *s);
 

@@ -26,7 +26,8 @@ void space_close(struct space **space);
  * too. May block in the file system. ERR_IO: nothing is known. */
 MUST_USE enum err space_look(struct space *s, bool starting, struct disk_usage *out);
 
-/* Whether less than `bytes` is free now; false if that cannot be measured. Any thread may ask. May block in the file system. */
+/* Whether less than `bytes` is free now; false if that cannot be measured. Any thread may ask. May block in the file
+ * system. */
 bool space_lacks(const char *data_dir, uint64_t bytes);
 
 #endif

@@ -2,9 +2,9 @@
 /*
  * stamp.h: readings of a clock that may jump. The marks of revisions and the points of an archive have such times.
  *
- * An *era* is a stretch in which the clock has not jumped. A *stamp* is one number: era * STAMP_ERA_MS + milliseconds since 1970.
- * So stamps always grow, and still tell what the clock has shown. In era 0 a stamp is simply the time. Later eras need
- * FEATURE_LEVEL_0_4. An odd era begins with a jump forward, and an even one with a jump back.
+ * An *era* is a stretch in which the clock has not jumped. A *stamp* is one number: era * STAMP_ERA_MS + milliseconds
+ * since 1970. So stamps always grow, and still tell what the clock has shown. In era 0 a stamp is simply the time.
+ * Later eras need FEATURE_LEVEL_0_4. An odd era begins with a jump forward, and an even one with a jump back.
  */
 #ifndef HOLDFAST_STAMP_H
 #define HOLDFAST_STAMP_H
@@ -41,7 +41,8 @@ enum clock_jump stamp_jump_of_step(int64_t step_ms);
  * The stamp of the reading that follows another one. It is always greater.
  *
  * previous  0: this is the first reading
- * jump      what the caller has seen the clock do since then. A step back by more than the tolerance counts as JUMP_BACK in any case
+ * jump      what the caller has seen the clock do since then. A step back by more than the tolerance counts as
+ *           JUMP_BACK in any case
  */
 int64_t stamp_next(int64_t previous, int64_t time_ms, enum clock_jump jump);
 
@@ -57,8 +58,8 @@ enum stamp_answer {
 struct stamp_place {
     enum stamp_answer answer;
     int64_t stamp; /* STAMP_FOUND: the time, in the era that has it */
-    /* Indexes of readings. STAMP_FOUND: `before` is the last one up to `stamp`. STAMP_DOUBTFUL: the time is probably near one of them,
-     * or between them. */
+    /* Indexes of readings. STAMP_FOUND: `before` is the last one up to `stamp`. STAMP_DOUBTFUL: the time is probably
+     * near one of them, or between them. */
     size_t before, after;
 };
 

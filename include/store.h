@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * store.h: how holdfast keeps data on a disk. Only src/store and src/files use SQLite. The contracts of src/store are in
+ * store.h: how holdfast keeps data on a disk. Only src/store and src/files use SQLite. The contracts of src/store are
+ * in
  *
  *   log_db.h        raft.db: log, term, vote and identity of the node
  *   kv_table.h      kv.db: keys, revisions and leases; written in batches, read by key and by range

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* text.h: copies and splits text, and checks text that users wrote: UTF-8, byte-order marks, and characters that only look like ASCII. */
+/* text.h: copies and splits text, and checks text that users wrote: UTF-8, byte-order marks, and characters that only
+ * look like ASCII. */
 #ifndef HOLDFAST_TEXT_H
 #define HOLDFAST_TEXT_H
 

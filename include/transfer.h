@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * transfer.h: a range of keys goes from one group, the *source*, to another one, the *target*, with its history. A split is a
- * transfer to a new group, and a merge is the transfer of all keys of a group. The rows travel in the log of the target.
+ * transfer.h: a range of keys goes from one group, the *source*, to another one, the *target*, with its history. A
+ * split is a transfer to a new group, and a merge is the transfer of all keys of a group. The rows travel in the log of
+ * the target.
  *
  *   phase of the map   source                          target
  *   copying                                            EXPECT   compaction waits
@@ -14,8 +15,8 @@
  *   cleaning           READ_WINDOW, DROP ...           END
  *   cancelling         END                             READ_WINDOW, DROP ...
  *
- * The leader of group 0 proposes the steps (node/multi/multi_transfer.c). Each step is answered with the state of its group,
- * and has no effect if it comes twice or late. So a new leader begins the phase from its first step.
+ * The leader of group 0 proposes the steps (node/multi/multi_transfer.c). Each step is answered with the state of its
+ * group, and has no effect if it comes twice or late. So a new leader begins the phase from its first step.
  */
 #ifndef HOLDFAST_TRANSFER_H
 #define HOLDFAST_TRANSFER_H
@@ -34,11 +35,14 @@ enum transfer_kind {
     /* The body of QUERY_TRANSFER. The answer is the value of one pair. ERR_OVERLOAD: ask again later. */
     TRANSFER_READ_ROWS,   /* the next IMPORT; `more`: kv.db has further rows */
     TRANSFER_READ_WINDOW, /* the next DROP */
-    TRANSFER_READ_MIDDLE, /* a key at which to split the group; no pair if it uses at most `after` bytes, or has one key */
-    /* Since 0.3, for src/node/multi/key_sizes.h. Reads rows after the change `after`; those before have `through` bytes. The answer
-     * has sample keys, and last the step with both numbers moved on. It has no pair if the group uses at most `id` bytes. */
+    /* A key at which to split the group. The answer has no pair if it uses at most `after` bytes, or has one key. */
+    TRANSFER_READ_MIDDLE,
+    /* Since 0.3, for src/node/multi/key_sizes.h. Reads rows after the change `after`; those before have `through`
+     * bytes. The answer has sample keys, and last the step with both numbers moved on. It has no pair if the group uses
+     * at most `id` bytes. */
     TRANSFER_READ_SIZES,
-    /* Since 0.3, also for backups. Has no pair, and gets ERR_OVERLOAD until the replica has scanned its kv.db for this question. */
+    /* Since 0.3, also for backups. Has no pair, and gets ERR_OVERLOAD until the replica has scanned its kv.db for this
+     * question. */
     TRANSFER_READ_SCANNED,
 };
 

@@ -1,26 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * two_phase.h: two-phase commit. It changes keys of several groups at one revision, or changes none. It carries a transaction, a
- * range delete, or the end of leases.
+ * two_phase.h: two-phase commit. It changes keys of several groups at one revision, or changes none. It carries a
+ * transaction, a range delete, or the end of leases.
  *
  * The *coordinator* is the multi actor of any node, and keeps nothing on disk. The group with the lowest number is the
  * *decider*: its log has the decision. The other groups are *participants*. The coordinator proposes these commands:
  *
- *   1. PREPARE in each participant, the highest group first. The group logs the request, and votes with its *checks*: which
- *      compares hold, and which operations it would refuse. From then on it is *prepared*, and refuses other writes.
+ *   1. PREPARE in each participant, the highest group first. The group logs the request, and votes with its *checks*:
+ *      which compares hold, and which operations it would refuse. From then on it is *prepared*, and refuses other
+ *      writes.
  *   2. DECIDE in the decider, with the checks of the participants. This entry commits or aborts. A commit changes the
  *      decider's keys, and leaves a record of the decision. The revision of this entry is the revision of the commit.
  *   3. FINISH in each participant. It commits or aborts the PREPARE that it names, and has no effect on another one.
  *   4. DONE in the decider, when all participants have finished. The decider drops its record.
  *
- * The order of step 1 prevents deadlocks, because a commit waits only for groups below those that it has prepared. Group 0
- * is never prepared, so its other duties always go on.
+ * The order of step 1 prevents deadlocks, because a commit waits only for groups below those that it has prepared.
+ * Group 0 is never prepared, so its other duties always go on.
  *
- * Recovery: if a participant waits too long, any node may propose RESOLVE in the decider. That returns the decision, or aborts
- * an undecided commit for good. RESOLVE must be a log entry, because a replica that only reads its state may lack the decision.
+ * Recovery: if a participant waits too long, any node may propose RESOLVE in the decider. That returns the decision, or
+ * aborts an undecided commit for good. RESOLVE must be a log entry, because a replica that only reads its state may
+ * lack the decision.
  *
- * Every command travels in a COMMAND_AT, so it has a number that the cluster uses only once. The number of the first PREPARE is
- * the *commit id*.
+ * Every command travels in a COMMAND_AT, so it has a number that the cluster uses only once. The number of the first
+ * PREPARE is the *commit id*.
  */
 #ifndef HOLDFAST_TWO_PHASE_H
 #define HOLDFAST_TWO_PHASE_H
@@ -40,16 +42,16 @@ enum two_phase_kind {
         2, /* the same for one lease, with COMMAND_WIDE. Sub numbers count on through its revisions */
 };
 
-/* The work of one group: the request, and the keys [from, to) that this group handles. All groups get the same request, so that
- * their answers have the same form. Values that only other groups need are left out. */
+/* The work of one group: the request, and the keys [from, to) that this group handles. All groups get the same request,
+ * so that their answers have the same form. Values that only other groups need are left out. */
 struct two_phase_part {
     enum two_phase_kind kind;
     struct view from, to; /* as in partition.h: `to` empty: to the end of the keys */
     struct view body;
 };
 
-/* The checks of a group. Compare i is the i-th compare of the whole encoded transaction, and operation i the i-th operation. The
- * checks of several groups are joined item by item, and the greater value counts. */
+/* The checks of a group. Compare i is the i-th compare of the whole encoded transaction, and operation i the i-th
+ * operation. The checks of several groups are joined item by item, and the greater value counts. */
 enum two_phase_compare {
     TWO_PHASE_NOT_HERE = 0, /* other groups have the keys of this compare */
     TWO_PHASE_ABSENT_FAILS = 1,
@@ -63,8 +65,8 @@ struct two_phase_checks {
     struct view ops;      /* a byte each: two_phase_refusal_code */
 };
 
-/* A refusal of an operation, as a byte that all versions understand; 0 for OK. The error must be one that an operation of
- * a transaction can have. */
+/* A refusal of an operation, as a byte that all versions understand; 0 for OK. The error must be one that an operation
+ * of a transaction can have. */
 uint8_t two_phase_refusal_code(enum err error);
 enum err two_phase_refusal_error(uint8_t code);
 
@@ -95,7 +97,8 @@ enum two_phase_outcome {
     TWO_PHASE_OVER = 2,      /* all participants have finished, or the decider has forgotten this old commit */
 };
 
-/* The answer to DECIDE and RESOLVE, and the decider's record. Unless it is committed, it has only the id and the state. */
+/* The answer to DECIDE and RESOLVE, and the decider's record. Unless it is committed, it has only the id and the
+ * state. */
 struct two_phase_decision {
     uint64_t commit_id;
     enum two_phase_outcome state;
@@ -120,7 +123,8 @@ struct two_phase_lease {
     struct view within;   /* the keys that this client may delete (key_spans.h); empty: all */
 };
 
-/* From feature level 3 on: in a body, this stands for the deadline 0, and `within` follows as a u32 size and its bytes. */
+/* From feature level 3 on: in a body, this stands for the deadline 0, and `within` follows as a u32 size and its
+ * bytes. */
 #define TWO_PHASE_LEASE_WITHIN UINT64_MAX
 #define TWO_PHASE_LEASE_DENIED 2 /* in the path of a decision: the lease has other keys, and stays */
 
@@ -129,8 +133,8 @@ static inline uint64_t two_phase_id(const struct two_phase_decide *d)
     return d->participants[0].number;
 }
 
-/* Makes the FINISH for the PREPARE with this number. It aborts unless the decision commits exactly this PREPARE, because a request
- * that arrived twice can prepare a group a second time. Views are borrowed from the decision. */
+/* Makes the FINISH for the PREPARE with this number. It aborts unless the decision commits exactly this PREPARE,
+ * because a request that arrived twice can prepare a group a second time. Views are borrowed from the decision. */
 void two_phase_finish_of(const struct two_phase_decision *d, uint32_t group, uint64_t number,
                          struct two_phase_finish *out);
 
@@ -154,8 +158,8 @@ void two_phase_checks_join(struct buffer *compares, struct buffer *ops, const st
 
 /* ---- the state of a group ---------------------------------------------------------------------------- */
 
-/* A decider keeps so many records that wait for DONE; further commits wait. It remembers the ids of so many ended commits. A
- * commit has to begin again if that many newer ones have ended while it was under way. */
+/* A decider keeps so many records that wait for DONE; further commits wait. It remembers the ids of so many ended
+ * commits. A commit has to begin again if that many newer ones have ended while it was under way. */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define TWO_PHASE_RECORDS_MAX 1024
 #define TWO_PHASE_ENDED_MAX   4096
@@ -189,20 +193,24 @@ void two_phase_free(struct two_phase **c);
 /* Other bounds than TWO_PHASE_RECORDS_MAX and TWO_PHASE_ENDED_MAX, for tests. */
 void two_phase_set_bounds(struct two_phase *c, size_t records_max, size_t ended_max);
 
-/* The number of the PREPARE that holds this group; 0: it is free. A prepared group accepts no write. A read at a later revision
- * than this number waits, because the commit may get that revision or an earlier one. */
+/* The number of the PREPARE that holds this group; 0: it is free. A prepared group accepts no write. A read at a later
+ * revision than this number waits, because the commit may get that revision or an earlier one. */
 uint64_t two_phase_prepared(const struct two_phase *c);
-/* The PREPARE that holds this group, with its commit id. The group must be prepared. Borrowed until two_phase_release. */
+/* The PREPARE that holds this group, with its commit id. The group must be prepared. Borrowed until
+ * two_phase_release. */
 const struct two_phase_prepare *two_phase_prepare_of(const struct two_phase *c);
 
-/* Prepares the group, and copies the PREPARE. ERR_PREPARED: it is prepared already. ERR_INVALID: the commit id is not below `number`. */
+/* Prepares the group, and copies the PREPARE. ERR_PREPARED: it is prepared already. ERR_INVALID: the commit id is not
+ * below `number`. */
 MUST_USE enum err two_phase_prepare_group(struct two_phase *c, uint64_t number,
                                           const struct two_phase_prepare *prepare);
-/* Whether the FINISH names the PREPARE that holds this group. The caller carries out its part, and then releases the group. */
+/* Whether the FINISH names the PREPARE that holds this group. The caller carries out its part, and then releases the
+ * group. */
 bool two_phase_is_finished_by(const struct two_phase *c, const struct two_phase_finish *o);
 void two_phase_release(struct two_phase *c);
 
-/* Whether this group may decide now. OK: the caller calls two_phase_commit or two_phase_abort. ERR_PREPARED, ERR_OVERLOAD: later.
+/* Whether this group may decide now. OK: the caller calls two_phase_commit or two_phase_abort. ERR_PREPARED,
+ * ERR_OVERLOAD: later.
  * ERR_ABORTED: never. ERR_DECIDED: the DECIDE arrived twice, and the first one has committed. */
 MUST_USE enum err two_phase_may_decide(const struct two_phase *c, uint64_t commit_id);
 /* Copies the decision. */

@@ -39,16 +39,16 @@ enum query_kind {
     QUERY_REVISION,  /* reads nothing. The answer's revision is at_revision, its count the store's own revision */
     QUERY_TRANSFER,  /* for a split or merge: `body` (transfer.h) */
     /* Only for group 0. These two are refused with ERR_NOT_AGREED below FEATURE_LEVEL_0_3. */
-    /* `limit` marks after `revision`, or the one that was the newest at at_ms. The answer's message has the oldest mark that is kept,
-     * and then these. Each is a revision i64, a time of day i64 and a clock_jump u8 (stamp.h). Unless the answer has `succeeded`,
-     * at_ms is doubtful, and these are the two nearest marks. */
+    /* `limit` marks after `revision`, or the one that was the newest at at_ms. The answer's message has the oldest mark
+     * that is kept, and then these. Each is a revision i64, a time of day i64 and a clock_jump u8 (stamp.h). Unless the
+     * answer has `succeeded`, at_ms is doubtful, and these are the two nearest marks. */
     QUERY_TIMES,
-    /* A digest, and a backup_cluster (backup_report.h) as the message. Unless the digest is known_digest, system rows follow as
-     * further pairs, and all leases. */
+    /* A digest, and a backup_cluster (backup_report.h) as the message. Unless the digest is known_digest, system rows
+     * follow as further pairs, and all leases. */
     QUERY_BACKUP_STATE,
     QUERY_SIZES, /* keys and bytes by folder: sizes.h. Holdfast 0.2 refuses it with ERR_UNIMPLEMENTED */
-    /* Keepalives, with ids in `body` as in COMMAND_LEASE_KEEPALIVE, and the same answer. Unless that has `succeeded`, the command
-     * must be proposed. Only from FEATURE_LEVEL_0_3 on. */
+    /* Keepalives, with ids in `body` as in COMMAND_LEASE_KEEPALIVE, and the same answer. Unless that has `succeeded`,
+     * the command must be proposed. Only from FEATURE_LEVEL_0_3 on. */
     QUERY_LEASE_RENEW,
 };
 
@@ -86,8 +86,8 @@ struct query {
         uint64_t known_digest; /* backup state */
         uint64_t next_change;  /* sizes */
     };
-    /* txn: encoded. lease ttl with want_keys: empty, or key_spans.h. Then a group answers only with its first key outside of
-     * the spans, and the lease 0 stands for all leases. Holdfast 0.2 ignores the spans. */
+    /* txn: encoded. lease ttl with want_keys: empty, or key_spans.h. Then a group answers only with its first key
+     * outside of the spans, and the lease 0 stands for all leases. Holdfast 0.2 ignores the spans. */
     struct view body;
     /* The leader's cluster time when the read was confirmed; the raft actor sets it. 0 (serializable): use the latest
      * time that this node's state machine knows. */
@@ -100,8 +100,8 @@ struct query {
     /* If a compaction has passed at_revision, read at the store's own revision instead, which is later. Otherwise such
      * a read is refused with ERR_COMPACTED. */
     bool may_be_later;
-    /* In a cluster with partitions: the user's rights were checked with the log of group 0 up to this index. If they may have
-     * changed after it, a linearizable read is refused with ERR_RIGHTS_CHANGED. 0: it is not refused. */
+    /* In a cluster with partitions: the user's rights were checked with the log of group 0 up to this index. If they
+     * may have changed after it, a linearizable read is refused with ERR_RIGHTS_CHANGED. 0: it is not refused. */
     uint64_t checked_index;
 };
 
@@ -187,8 +187,8 @@ void txn_body_totals(const struct txn_body *body, size_t *compares, size_t *ops)
 struct view txn_body_first_key(const struct txn_body *body);
 /* No branch has a put or a delete range, so it is answered as a query, without a log entry. */
 bool txn_body_is_read_only(const struct txn_body *body);
-/* Visits all keys and ranges: those of the compares and of both branches, also in nested transactions. Ends as soon as `test`
- * returns true, and returns whether it has. */
+/* Visits all keys and ranges: those of the compares and of both branches, also in nested transactions. Ends as soon as
+ * `test` returns true, and returns whether it has. */
 typedef bool txn_keys_fn(void *context, struct view key, struct view range_end);
 bool txn_body_any_keys(const struct txn_body *body, txn_keys_fn *test, void *context);
 /* A branch has a put, so the transaction may need room. */

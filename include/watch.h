@@ -120,8 +120,8 @@ void watch_batch_free(struct watch_batch **b);
 #define WATCH_REASON_TOO_MANY  "holdfast: too many watchers on this node (client.watchers_max)"
 #define WATCH_REASON_TOO_LARGE "holdfast: the events of one revision are too large (watch.response_bytes_max)"
 
-/* Only the multi actor gets it: the group does not serve the keys any more. The response has the revision up to which the
- * watcher has got all events. */
+/* Only the multi actor gets it: the group does not serve the keys any more. The response has the revision up to which
+ * the watcher has got all events. */
 #define WATCH_REASON_MOVED "holdfast: another group serves these keys"
 
 #endif

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* holdfast_etcd.c: holdfast-etcd, which stands in for the program etcd. It writes a configuration (src/dropin), and becomes holdfastd. */
+/* holdfast_etcd.c: holdfast-etcd, which stands in for the program etcd. It writes a configuration (src/dropin), and
+ * becomes holdfastd. */
 #include "api/version.h"
 #include "dropin/dropin.h"
 
@@ -11,7 +12,8 @@
 
 #define DAEMON "holdfastd"
 
-/* Runs the daemon beside this program, or else the one in PATH: installers copy `etcd` to other places. Returns only if it fails. */
+/* Runs the daemon beside this program, or else the one in PATH: installers copy `etcd` to other places. Returns only if
+ * it fails. */
 static void become_daemon(const char *config_path)
 {
     char own[PATH_MAX] = "", beside[PATH_MAX + sizeof(DAEMON)], path[PATH_MAX];

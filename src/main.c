@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * main.c: holdfastd. It reads the configuration, locks the data directory, opens the databases and the listening
- * sockets, creates and starts the actors, and waits for signals. At SIGHUP it reloads the configuration. At SIGTERM it stops them in the order of the work: first
- * the listener, then the clients, last the databases.
+ * sockets, creates and starts the actors, and waits for signals. At SIGHUP it reloads the configuration. At SIGTERM it
+ * stops them in the order of the work: first the listener, then the clients, last the databases.
  *
  * Only this file of the daemon calls random_id and handles signals. A second SIGTERM or SIGINT ends the
  * process at once; all acknowledged writes are on disk.
@@ -503,7 +503,8 @@ static void reload(struct daemon *d, const siginfo_t *signal)
     }
 }
 
-/* --reload: unlike kill, it waits for the outcome. It asks again, because the kernel drops a SIGHUP while another one is pending. */
+/* --reload: unlike kill, it waits for the outcome. It asks again, because the kernel drops a SIGHUP while another one
+ * is pending. */
 static enum exit_code ask_to_reload(pid_t pid)
 {
     static const char *const texts[] = {
@@ -720,7 +721,8 @@ static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, st
     }
 }
 
-/* Whether the node may run with the files that it has opened. False: it ends with *code, which is 0 if a signal came. */
+/* Whether the node may run with the files that it has opened. False: it ends with *code, which is 0 if a signal
+ * came. */
 static bool may_start(struct daemon *d, const sigset_t *stopping, enum exit_code *code)
 {
     *code = judge_table(d);

@@ -249,8 +249,8 @@ static bool alert(struct actor *a)
     return true;
 }
 
-/* Wakes the actors thread by thread, and overwrites the array. A shared thread first gets all of its wake-ups, so that it runs
- * these actors in one round. */
+/* Wakes the actors thread by thread, and overwrites the array. A shared thread first gets all of its wake-ups, so that
+ * it runs these actors in one round. */
 static void wake(struct actor **actors, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -271,8 +271,8 @@ static void wake(struct actor **actors, size_t count)
     }
 }
 
-/* The kernel often runs a woken thread in place of its waker. It would handle one message, sleep, and be woken again. So a
- * sender with wakes_late only notes its receivers on other threads. */
+/* The kernel often runs a woken thread in place of its waker. It would handle one message, sleep, and be woken again.
+ * So a sender with wakes_late only notes its receivers on other threads. */
 static void post(struct actor *to, struct msg *m)
 {
     const struct actor *a = current_actor;

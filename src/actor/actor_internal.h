@@ -64,8 +64,8 @@ struct actor {
 /* For a system call that fails only when the machine lacks a resource that the process needs. */
 NO_RETURN void actor_fatal_errno(const char *event);
 
-/* Starts run(argument) on a new thread that takes no signals, unless *launched says that this was done. Several threads may
- * call it at a time. */
+/* Starts run(argument) on a new thread that takes no signals, unless *launched says that this was done. Several threads
+ * may call it at a time. */
 void actor_launch_thread(bool *launched, pthread_t *thread, void *(*run)(void *argument), void *argument);
 
 /* ---- calls of handlers, for the thread that runs the actor -------------------------------------- */
@@ -100,8 +100,8 @@ void actor_prepare_sleep(struct poller *poller, uint64_t now_us);
 
 void actor_thread_add(struct actor *a, struct actor_thread *t);
 
-/* Tells the thread that the actor has something to do. Only for the caller that found the actor asleep (inbox_alert), and
- * for its start. Any thread may call it. */
+/* Tells the thread that the actor has something to do. Only for the caller that found the actor asleep (inbox_alert),
+ * and for its start. Any thread may call it. */
 void actor_thread_add_wake_up(struct actor *a);
 /* Must follow one or more of these calls. Wakes the thread if it sleeps. */
 void actor_thread_alert(struct actor_thread *t);

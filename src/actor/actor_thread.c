@@ -13,7 +13,8 @@
  *   1. Take all wake-ups, and list their actors. Also list those with a ready descriptor or a deadline that has passed.
  *   2. Run one round of each listed actor, as actor.c describes it. An actor whose batch was full is listed again,
  *      behind the others. So a busy actor delays another one by at most a batch.
- *   3. Wake the receivers of the actors with wakes_late. If the actors have sent to each other, a later round does that.
+ *   3. Wake the receivers of the actors with wakes_late. If the actors have sent to each other, a later round does
+ *      that.
  *   4. Sleep, if no actor is listed.
  * An actor that has nothing to do is in none of these steps.
  *

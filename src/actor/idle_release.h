@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * idle_release.h: decides when an actor gives up its caches. That is after it has worked, and then had almost nothing to do for a while.
- * Heartbeats and health checks never end, so the rule looks at the time spent in handlers, not at the last message.
+ * idle_release.h: decides when an actor gives up its caches. That is after it has worked, and then had almost nothing
+ * to do for a while. Heartbeats and health checks never end, so the rule looks at the time spent in handlers, not at
+ * the last message.
  */
 #ifndef HOLDFAST_ACTOR_IDLE_RELEASE_H
 #define HOLDFAST_ACTOR_IDLE_RELEASE_H
@@ -24,7 +25,8 @@ uint64_t idle_release_look_at_us(const struct idle_release *r);
 /* True once for each time that the actor has become idle. */
 bool idle_release_is_due(struct idle_release *r, uint64_t busy_us, uint64_t now_us);
 
-/* Returning memory to the system locks all heaps in turn. So a thread does it once in a period, however many actors it has. */
+/* Returning memory to the system locks all heaps in turn. So a thread does it once in a period, however many actors it
+ * has. */
 struct thread_trim {
     uint64_t next_us;
     bool postponed; /* one of its actors releases memory again at next_us */

@@ -47,10 +47,10 @@ bool inbox_push(struct inbox *inbox, struct msg *m)
 bool inbox_alert(struct inbox *inbox)
 {
     /*
-     * acq_rel. Release: the link of inbox_add is visible to the consumer if its exchange comes later (promise 5). Acquire:
-     * keeps the readers of the release sequence ordered as well; it costs nothing on a locked instruction. It is an
-     * exchange even when `asleep` is probably false. A plain load could be satisfied before the link store left this
-     * processor, and the wake-up would be lost.
+     * acq_rel. Release: the link of inbox_add is visible to the consumer if its exchange comes later (promise 5).
+     * Acquire: keeps the readers of the release sequence ordered as well; it costs nothing on a locked instruction. It
+     * is an exchange even when `asleep` is probably false. A plain load could be satisfied before the link store left
+     * this processor, and the wake-up would be lost.
      */
     return atomic_exchange_explicit(&inbox->asleep, false, memory_order_acq_rel);
 }

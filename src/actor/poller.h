@@ -12,8 +12,8 @@
  * Invariants
  *  1. The eventfd and the timerfd are edge-triggered and never read. Each write and each expiry is one edge, and the
  *     thread then checks messages and deadlines anyway.
- *  2. The report of a descriptor counts only if its generation is that of the newest poller_watch. An earlier handler of
- *     the same report may have closed the descriptor, and a new one may have got its number.
+ *  2. The report of a descriptor counts only if its generation is that of the newest poller_watch. An earlier handler
+ *     of the same report may have closed the descriptor, and a new one may have got its number.
  */
 #ifndef HOLDFAST_POLLER_H
 #define HOLDFAST_POLLER_H

@@ -20,7 +20,8 @@ struct throughput {
     bool batching;
 };
 
-/* Sets the policy of the calling thread. messages: all that it has handled. Returns when to call again at the latest. */
+/* Sets the policy of the calling thread. messages: all that it has handled. Returns when to call again at the
+ * latest. */
 uint64_t throughput_adapt(struct throughput *t, uint64_t messages, uint64_t now_us);
 /* Returns to the policy with which the thread was started. */
 void throughput_end(struct throughput *t);

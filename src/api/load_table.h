@@ -2,9 +2,9 @@
 /*
  * load_table.h: the names that cause the most work, in a table of limited size.
  *
- * This is the Space-Saving algorithm (Metwally, Agrawal and El Abbadi, 2005). When the table is full, a new name replaces
- * the row with the lowest rank, and continues that rank. A name with more than 1 / rows_max of all weight is certain to have a
- * row. The figures of a row are only those that were counted since it got its name.
+ * This is the Space-Saving algorithm (Metwally, Agrawal and El Abbadi, 2005). When the table is full, a new name
+ * replaces the row with the lowest rank, and continues that rank. A name with more than 1 / rows_max of all weight is
+ * certain to have a row. The figures of a row are only those that were counted since it got its name.
  */
 #ifndef HOLDFAST_API_LOAD_TABLE_H
 #define HOLDFAST_API_LOAD_TABLE_H

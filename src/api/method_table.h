@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * method_table.h: every remote procedure call, once. method.[ch] make the enum and the descriptions from this table, and
- * src/node/client/rpc/client_methods.[ch] take the ops from it.
+ * method_table.h: every remote procedure call, once. method.[ch] make the enum and the descriptions from this table,
+ * and src/node/client/rpc/client_methods.[ch] take the ops from it.
  *
  * X(name, path, streaming, rule, json_path, ops, request, response)
  *

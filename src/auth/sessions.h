@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * sessions.h: the credentials that a client actor has found to be right, by their SHA-256. So a signature or a password is
- * checked once, and a simple token stays valid while it is in use.
+ * sessions.h: the credentials that a client actor has found to be right, by their SHA-256. So a signature or a password
+ * is checked once, and a simple token stays valid while it is in use.
  */
 #ifndef HOLDFAST_CLIENT_SESSIONS_H
 #define HOLDFAST_CLIENT_SESSIONS_H

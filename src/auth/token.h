@@ -3,9 +3,10 @@
  * token.h: the tokens that a client gets for its password. Every node can check them, and none has to store them.
  *
  * A simple token is MAC.USER.REVISION.EXPIRY.SIGNER.SIGNATURE, with all but the two numbers in hexadecimal.
- *  - SIGNATURE is an Ed25519 signature of USER to SIGNER. A node draws the private key at its start, and keeps it only in
- *    memory. So no file and no backup can make a token. SIGNER is the beginning of the public key (struct auth).
- *  - MAC is an HMAC-SHA-256 of the rest, with the hash of the user's password as its key. It refuses wrong tokens cheaply.
+ *  - SIGNATURE is an Ed25519 signature of USER to SIGNER. A node draws the private key at its start, and keeps it only
+ *    in memory. So no file and no backup can make a token. SIGNER is the beginning of the public key (struct auth).
+ *  - MAC is an HMAC-SHA-256 of the rest, with the hash of the user's password as its key. It refuses wrong tokens
+ *    cheaply.
  * Holdfast 0.2 ends its tokens after EXPIRY, and checks only the MAC. So both versions accept each other's tokens.
  *
  * A JSON Web Token has etcd's claims: username, revision and exp.

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * deadlines.h: a binary heap of times, whose members are embedded in the objects that wait. Most requests are answered long
- * before their deadline, and most deadlines are later than all existing ones. So most members are added and removed at the
- * end of the heap, which is cheap. A zeroed heap is empty, and a zeroed deadline is in no heap.
+ * deadlines.h: a binary heap of times, whose members are embedded in the objects that wait. Most requests are answered
+ * long before their deadline, and most deadlines are later than all existing ones. So most members are added and
+ * removed at the end of the heap, which is cheap. A zeroed heap is empty, and a zeroed deadline is in no heap.
  *
  * Invariants
  *  1. items[d->place - 1] == d for every member.
@@ -35,7 +35,8 @@ void deadlines_set(struct deadlines *heap, struct deadline *d, uint64_t at_us);
 void deadlines_clear(struct deadlines *heap, struct deadline *d);
 /* The earliest deadline; NULL if there is none. */
 struct deadline *deadlines_first(const struct deadlines *heap);
-/* Remove each deadline up to now_us, the earliest first, and call its `expired` with `self`. That function may change the heap. */
+/* Remove each deadline up to now_us, the earliest first, and call its `expired` with `self`. That function may change
+ * the heap. */
 void deadlines_run(struct deadlines *heap, void *self, uint64_t now_us);
 /* Frees the heap's own memory. The heap must be empty. */
 void deadlines_free(struct deadlines *heap);

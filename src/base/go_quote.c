@@ -12,7 +12,8 @@ static void append_text(struct buffer *out, const char *text)
     buffer_append(out, text, strlen(text));
 }
 
-/* Marks that change the direction of text, break the line, or cannot be seen. Words and emoji need U+200C and U+200D. */
+/* Marks that change the direction of text, break the line, or cannot be seen. Words and emoji need U+200C and
+ * U+200D. */
 static bool is_layout_mark(uint32_t code)
 {
     return code == 0x61c || code == 0x200b || code == 0x200e || code == 0x200f || (code >= 0x2028 && code <= 0x202e) ||

@@ -14,7 +14,8 @@
  * U+00A0, U+00AD, and marks that change the layout, such as U+202E.
  */
 void go_quote(struct view bytes, struct buffer *out);
-/* Whether a terminal cannot show the bytes in one line: they have control characters or layout marks, or are no UTF-8. */
+/* Whether a terminal cannot show the bytes in one line: they have control characters or layout marks, or are no
+ * UTF-8. */
 bool go_quote_is_needed(struct view bytes);
 /* As go_quote, if that is needed. Other text is appended unchanged. */
 void go_quote_if_needed(struct view bytes, struct buffer *out);

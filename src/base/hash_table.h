@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * hash_table.h: a chained hash table whose links are embedded in its items. It grows by one bucket per item (linear hashing,
- * Litwin 1980), so no insertion waits for a rehash of all items. It never shrinks. A zeroed table is empty.
+ * hash_table.h: a chained hash table whose links are embedded in its items. It grows by one bucket per item (linear
+ * hashing, Litwin 1980), so no insertion waits for a rehash of all items. It never shrinks. A zeroed table is empty.
  *
  * The table knows no keys. To find an item, the owner walks hash_table_chain and compares its own fields.
  *
  * Invariants
  *  1. The buckets 0 .. round + split - 1 are in use. `round` is a power of two, or 0 while there are no buckets.
- *  2. The bucket of an item is its hash modulo `round`. If that bucket is below `split`, it is the hash modulo 2 * round.
+ *  2. The bucket of an item is its hash modulo `round`. If that bucket is below `split`, it is the hash modulo 2 *
+ *     round.
  */
 #ifndef HOLDFAST_HASH_TABLE_H
 #define HOLDFAST_HASH_TABLE_H
@@ -100,7 +101,8 @@ static inline void hash_table_remove(struct hash_table *t, const struct hash_lin
     t->count--;
 }
 
-/* Returns the next item, or NULL at the end. The caller may remove and free that item, but may not change the table otherwise. */
+/* Returns the next item, or NULL at the end. The caller may remove and free that item, but may not change the table
+ * otherwise. */
 void *hash_table_next(const struct hash_table *t, struct hash_cursor *cursor);
 /* Frees the buckets, and calls free_item for each item unless it is NULL. The table is empty afterwards. */
 void hash_table_free(struct hash_table *t, void (*free_item)(void *item));

@@ -8,7 +8,8 @@
  * Invariants
  *  1. A line is at most LOG_LINE_MAX bytes and holds no control character. So a name from a client or a peer can
  *     neither forge a second line nor send commands to a terminal.
- *  2. Sink, level and its source are set before the first thread starts and only read afterwards. Each thread has its own speaker.
+ *  2. Sink, level and its source are set before the first thread starts and only read afterwards. Each thread has its
+ *     own speaker.
  *  3. The wall clock is read only for the text of the line. No decision uses it.
  */
 #include "base.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * random.c: deterministic pseudo-random numbers (splitmix64, Steele, Lea and Flood 2014). The caller owns the state.
- * The same seed gives the same numbers in every build, so the simulator can replay a run. Only random_id gets its numbers
- * from the kernel.
+ * The same seed gives the same numbers in every build, so the simulator can replay a run. Only random_id gets its
+ * numbers from the kernel.
  */
 #include "base.h"
 

@@ -6,8 +6,9 @@
  * *suspect*. A *gap* is the time between two readings that follow each other. Readings are suspect in two cases:
  *
  *  1. The clock jumped one way, and the other way within a day. The era between these jumps is suspect.
- *  2. The clock went back, and a gap of that size lies shortly before or after. A node that restarts cannot see that its clock has
- *     jumped, so such a gap may be the other jump. The readings between the gap and the step back are suspect.
+ *  2. The clock went back, and a gap of that size lies shortly before or after. A node that restarts cannot see that
+ *     its clock has jumped, so such a gap may be the other jump. The readings between the gap and the step back are
+ *     suspect.
  *
  * The present time counts as a last reading.
  */
@@ -144,7 +145,8 @@ static void suspect_after(struct reading *first, const struct reading *end, int6
     }
 }
 
-/* Marks the readings that are suspect by case 2. If the era before a step back is an error, the step is its correction. Then the later readings are not suspect. */
+/* Marks the readings that are suspect by case 2. If the era before a step back is an error, the step is its correction.
+ * Then the later readings are not suspect. */
 static void suspect_steps(struct reading *r, size_t count)
 {
     for (size_t i = 0; i + 1 < count; i++) {
@@ -159,7 +161,8 @@ static void suspect_steps(struct reading *r, size_t count)
     }
 }
 
-/* Whether the clock has shown this time between a reading and the next one. A gap that leads into or out of an error does not count. */
+/* Whether the clock has shown this time between a reading and the next one. A gap that leads into or out of an error
+ * does not count. */
 static bool has_shown(const struct reading *r, int64_t time_ms)
 {
     return r[0].suspect == r[1].suspect && stamp_jump(r[0].stamp, r[1].stamp) == JUMP_NONE && r[0].time_ms <= time_ms &&

@@ -28,8 +28,8 @@ bool cli_parse_lease(const char *text, int64_t *out)
 #define ENDPOINT_BLANKS " \t\r\n"
 
 /*
- * Parse one endpoint: "host:port", "http://host:port/", "https://host:port/", "unix://PATH" or "unixs://PATH". On error return false and write
- * what is wrong to `problem`.
+ * Parse one endpoint: "host:port", "http://host:port/", "https://host:port/", "unix://PATH" or "unixs://PATH". On error
+ * return false and write what is wrong to `problem`.
  */
 static bool take_endpoint(const char *text, size_t size, char *out, enum endpoint_scheme *scheme, char *problem)
 {

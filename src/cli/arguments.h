@@ -20,7 +20,8 @@ enum endpoint_scheme { SCHEME_NONE, SCHEME_HTTP, SCHEME_HTTPS };
 
 struct credentials;
 
-/* A copy borrows all that the original owns. In all fields, NULL or 0 means that the option is not given and has no default. */
+/* A copy borrows all that the original owns. In all fields, NULL or 0 means that the option is not given and has no
+ * default. */
 struct cli_arguments {
     /* The command. */
     const struct usage_command *usage; /* its row */

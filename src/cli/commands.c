@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * commands.c: the table of holdfastctl's commands, and of the options that several of them share. The parser, --help, the
- * manual page and the completions use it; usage/usage.h explains the columns. To add a command, write its function and
- * its row, and show its example in docs/holdfastctl.md, which the tests compare with this table.
+ * commands.c: the table of holdfastctl's commands, and of the options that several of them share. The parser, --help,
+ * the manual page and the completions use it; usage/usage.h explains the columns. To add a command, write its function
+ * and its row, and show its example in docs/holdfastctl.md, which the tests compare with this table.
  */
 #include "commands.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * main.c: holdfastctl, the command line client. Runs one command of the table in commands.c. Most commands use etcd's v3 API
- * and work with any server that has it.
+ * main.c: holdfastctl, the command line client. Runs one command of the table in commands.c. Most commands use etcd's
+ * v3 API and work with any server that has it.
  *
  * Each other folder holds the commands of its name, except connection/ and output/, which all commands use. Read
  * connection/session.h first, and then keys/kv_commands.c as an example of a command.

@@ -5,7 +5,8 @@
  *
  * Invariants
  *  1. used <= size in each chunk. The newest chunk is the first of the list.
- *  2. While kv_capacity is 1, `kvs` lies in the first chunk that was made. Most results have one pair, and so save an allocation.
+ *  2. While kv_capacity is 1, `kvs` lies in the first chunk that was made. Most results have one pair, and so save an
+ *     allocation.
  */
 #include "command.h"
 

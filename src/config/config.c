@@ -4,8 +4,8 @@
  * complete struct, or one sentence with file and line. config_table.h has everything about a single key. config_check.c
  * checks the relations between keys. config_partitions.c makes the map of partitions.
  *
- * config_node.c fills in the keys that differ from node to node. No option or environment variable overrides a key of the file.
- * Each actor gets a copy of the values.
+ * config_node.c fills in the keys that differ from node to node. No option or environment variable overrides a key of
+ * the file. Each actor gets a copy of the values.
  *
  * Invariants
  *  1. Nothing is guessed: an unknown key, a wrong type or a number out of range is refused at every level of the file.

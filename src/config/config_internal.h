@@ -101,8 +101,8 @@ struct config_lines {
     const unsigned *keys; /* indexed as config_keys; 0: not given */
 };
 
-/* Checks relations between keys. Each key must be valid by itself. Sets the fields that depend on others (request_timeout_ms,
- * and node_index if the file has `node`). */
+/* Checks relations between keys. Each key must be valid by itself. Sets the fields that depend on others
+ * (request_timeout_ms, and node_index if the file has `node`). */
 MUST_USE enum err config_check(struct config *c, const struct config_lines *lines, const struct config_problem *at);
 /* The part of config_check that compares sizes. */
 MUST_USE enum err config_check_sizes(const struct config *c, const struct config_lines *lines,
@@ -110,25 +110,27 @@ MUST_USE enum err config_check_sizes(const struct config *c, const struct config
 #define CONFIG_ADDRESS_FORM "host:port or [IPv6]:port with a port of 1 to 65535"
 /* Adds the port to an address that has none, unless `port` is 0. False: the text is no address, and is unchanged. */
 bool address_complete(char address[MEMBER_ADDRESS_MAX + 1], uint16_t port);
-/* Checks the value of a CONFIG_LISTEN key, and writes it to the key's zeroed field, with all ports and without blanks. */
+/* Checks the value of a CONFIG_LISTEN key, and writes it to the key's zeroed field, with all ports and without
+ * blanks. */
 MUST_USE enum err config_listen_read(const struct config_key *key, const char *text, char *out, unsigned line,
                                      const struct config_problem *at);
 /* Checks that the listen addresses differ, when config_node_complete has set them. */
 MUST_USE enum err config_check_listen(const struct config *c, const struct config_lines *lines,
                                       const struct config_problem *at);
 
-/* Fills in what an element of `members` leaves out: its host is its name and the reverse, and the ports are the usual ones. */
+/* Fills in what an element of `members` leaves out: its host is its name and the reverse, and the ports are the usual
+ * ones. */
 MUST_USE enum err config_member_complete(struct config_member *member, unsigned line, const struct config_problem *at);
 /*
- * Fills in this node's own keys, as far as the file leaves them out: node and node_index, its entry in `members`, data_dir,
- * listen_client and listen_peer. Call it after config_check. The errors are those of config_load.
+ * Fills in this node's own keys, as far as the file leaves them out: node and node_index, its entry in `members`,
+ * data_dir, listen_client and listen_peer. Call it after config_check. The errors are those of config_load.
  */
 MUST_USE enum err config_node_complete(struct config *c, const struct config_lines *lines,
                                        const struct config_problem *at);
 
 /*
- * Makes the map of partitions from the elements of the file, in any order, and sets c->partitions. The members of *c must
- * be checked.
+ * Makes the map of partitions from the elements of the file, in any order, and sets c->partitions. The members of *c
+ * must be checked.
  */
 MUST_USE enum err config_partitions_make(struct config *c, const struct config_partition *listed, size_t count,
                                          const struct config_problem *at);

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * config_node.c: fills in the keys that differ from node to node, so that one file serves all machines. Read
- * config_node_complete first. This is the only file of the folder that looks at the machine: at its environment, its host name
- * and its addresses. It does so only for keys that the file leaves out. Looking up a name may block.
+ * config_node_complete first. This is the only file of the folder that looks at the machine: at its environment, its
+ * host name and its addresses. It does so only for keys that the file leaves out. Looking up a name may block.
  *
  * The default listen address of a port depends on what protects it:
  *  - A port that requires certificates listens on all interfaces.
  *  - Any other port listens only on the address of the member. So a public interface of the machine stays closed.
  *
- * Debian's /etc/hosts gives the machine's own name the address 127.0.1.1, which other machines cannot reach. The node then
- * listens on the address from which it reaches the other nodes. Clients on this machine get the loopback address, too.
+ * Debian's /etc/hosts gives the machine's own name the address 127.0.1.1, which other machines cannot reach. The node
+ * then listens on the address from which it reaches the other nodes. Clients on this machine get the loopback address,
+ * too.
  *
  * The default data_dir does not contain the node's name. A machine that takes another name by mistake then finds the
  * wrong identity there, and does not start. With a directory for each name it would start empty.
@@ -142,7 +143,8 @@ static enum match match_address(const struct config_member *member, const struct
     return local ? MATCH_ADDRESS : MATCH_NONE;
 }
 
-/* Fills matches[member_count], and returns the best of them. Names are looked up only if none is that of the machine. */
+/* Fills matches[member_count], and returns the best of them. Names are looked up only if none is that of the
+ * machine. */
 static enum match match_members(const struct config *c, const char *host_name, enum match *matches)
 {
     enum match best = MATCH_NONE;

@@ -87,8 +87,8 @@ static int compare_placed(const void *left, const void *right)
 }
 
 /*
- * Group 0 has the voters of the cluster, so it gets the first partition that asks for no others. The other groups follow
- * in the order of the keys. Returns the next free number.
+ * Group 0 has the voters of the cluster, so it gets the first partition that asks for no others. The other groups
+ * follow in the order of the keys. Returns the next free number.
  */
 static uint32_t number_groups(struct placed *items, size_t count)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* config_reload.c: compares the configuration of a running node with its file, by the column `change` of config_table.h. */
+/* config_reload.c: compares the configuration of a running node with its file, by the column `change` of
+ * config_table.h. */
 #include "config_internal.h"
 
 #include <stdio.h>
@@ -109,8 +110,9 @@ enum err config_reload(const char *path, const struct config *running, const str
         }
     }
     /*
-     * An empty node that lists only itself and has `join` waits for a cluster. Its new file may list all members in place of `join`.
-     * With the old list and without `join`, it would create a cluster alone. So a change that removes the last way to join takes effect only at the restart, too.
+     * An empty node that lists only itself and has `join` waits for a cluster. Its new file may list all members in
+     * place of `join`. With the old list and without `join`, it would create a cluster alone. So a change that removes
+     * the last way to join takes effect only at the restart, too.
      */
     char stored[CONFIG_STORED_KEYS_SIZE];
     bool keeps_joining =

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * config_shared.c: the keys that should have the same value on all nodes. Otherwise the behaviour of the cluster depends on the node
- * that leads, or on the node that a client asks. Sizes of caches and pools belong to the machine, and are not among them.
+ * config_shared.c: the keys that should have the same value on all nodes. Otherwise the behaviour of the cluster
+ * depends on the node that leads, or on the node that a client asks. Sizes of caches and pools belong to the machine,
+ * and are not among them.
  */
 #include "config_internal.h"
 

@@ -8,14 +8,15 @@
  *   group     "" for a key at the top of the file; "members" and "partitions" for a key of each element in that list
  *   change    RELOAD: a running node takes a new value at a reload. RESTART: only at its next start.
  *             SERVICE: the backup service takes it at its next start, and the node needs no restart.
- *             CLUSTER: it counts when the cluster is created. Afterwards the cluster stores it, and `holdfastctl cluster apply`
- *             changes it. But a node announces its own entry of `members`, and takes that at its next start
+ *             CLUSTER: it counts when the cluster is created. Afterwards the cluster stores it, and `holdfastctl
+ *             cluster apply` changes it. But a node announces its own entry of `members`, and takes that at its next
+ *             start
  *   type      an enum config_type of config_internal.h
  *   owner     the struct that contains the field
  *   least, most   of the number, or of the text's length in bytes
- *   fallback  the value of a number that is not given. A text with 0 must be given, unless `least` is 0: then it is empty.
- *             Any other text gets its default in config_node.c. It has DERIVED here, or if it is an address, the port that
- *             a host alone stands for
+ *   fallback  the value of a number that is not given. A text with 0 must be given, unless `least` is 0: then it is
+ *             empty. Any other text gets its default in config_node.c. It has DERIVED here, or if it is an address, the
+ *             port that a host alone stands for
  *   text      a description, for error messages and operators
  *
  * Keep keys of one group together; the printed form has this order.

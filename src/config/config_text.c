@@ -9,10 +9,11 @@
  *  - An @include of an unreadable file ends the process from inside the scanner. One file is enough for a
  *    configuration, so @include is refused.
  *  - A comma after the last element of a list is an error. So that comma is left out.
- *  - A syntax error at a text leaks the memory of that text, and a node parses what any user sends to Plan. So the syntax is first
- *    checked in a copy that has a number in place of each text.
+ *  - A syntax error at a text leaks the memory of that text, and a node parses what any user sends to Plan. So the
+ *    syntax is first checked in a copy that has a number in place of each text.
  *
- * The bound of a partition must be the key that the operator sees in the file. So it must be UTF-8, with known escapes only.
+ * The bound of a partition must be the key that the operator sees in the file. So it must be UTF-8, with known escapes
+ * only.
  *
  * All other errors are left to libconfig.
  */
@@ -80,7 +81,8 @@ static enum err copy_block_comment(struct scan *s)
     return config_refuse(s->problem, line, "comment is not closed; expected */");
 }
 
-/* Check the escape that begins here. libconfig leaves out \x00, and its versions differ in the escapes that they know. */
+/* Check the escape that begins here. libconfig leaves out \x00, and its versions differ in the escapes that they
+ * know. */
 static enum err check_escape(const struct scan *s)
 {
     char kind = peek(s, 1);

@@ -2,9 +2,9 @@
 /*
  * directory.c: holdfast-etcd's work in the data directory. It refuses etcd's data, or writes the configuration there.
  *
- * The commands for the move put etcd's files into the folder DROPIN_KEPT of the data directory, which may be a mount point. While
- * that folder exists, an empty node creates no cluster. So a forgotten or failed restore cannot end in an empty store that serves.
- * Conversely, a plain file in the place of etcd's folder `member` keeps etcd from starting.
+ * The commands for the move put etcd's files into the folder DROPIN_KEPT of the data directory, which may be a mount
+ * point. While that folder exists, an empty node creates no cluster. So a forgotten or failed restore cannot end in an
+ * empty store that serves. Conversely, a plain file in the place of etcd's folder `member` keeps etcd from starting.
  */
 #include "dropin/dropin_internal.h"
 
@@ -59,7 +59,8 @@ static const char *shell_word(struct dropin *d, const char *text)
     return word;
 }
 
-/* The operator's shell has neither the variables nor the directory of the service. So the command has all settings in it. */
+/* The operator's shell has neither the variables nor the directory of the service. So the command has all settings in
+ * it. */
 static const char *restore_command(struct dropin *d)
 {
     struct texts words = {0};
@@ -189,7 +190,8 @@ static bool file_equals(const char *path, const char *text)
     return equal;
 }
 
-/* An unchanged file is not written, so a node also restarts on a full disk. Each start repairs a file that a crash has cut off. */
+/* An unchanged file is not written, so a node also restarts on a full disk. Each start repairs a file that a crash has
+ * cut off. */
 static void write_file(struct dropin *d, const char *path, const char *text)
 {
     if (file_equals(path, text)) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * dropin.h: turns the settings with which etcd starts into a configuration of holdfast. `holdfastctl config from-etcd` prints it,
- * and holdfast-etcd starts a node with it (docs/decisions/0181).
+ * dropin.h: turns the settings with which etcd starts into a configuration of holdfast. `holdfastctl config from-etcd`
+ * prints it, and holdfast-etcd starts a node with it (docs/decisions/0181).
  *
  *   flags.c                      the table of etcd's flags; read it first
  *   settings*.c                  read the command line, variables and YAML into one value for each flag
@@ -29,8 +29,8 @@ struct dropin *dropin_create(const char *program);
 void dropin_free(struct dropin *d);
 
 /*
- * Call the next four functions in their order. False, or an exit code: the mistake has been printed to standard error, with the name
- * of etcd's setting. Then only dropin_free may follow.
+ * Call the next four functions in their order. False, or an exit code: the mistake has been printed to standard error,
+ * with the name of etcd's setting. Then only dropin_free may follow.
  */
 
 /* words: etcd's arguments, ended by NULL; borrowed until dropin_free. */
@@ -39,7 +39,8 @@ MUST_USE bool dropin_read_flags(struct dropin *d, char *const *words, enum dropi
 MUST_USE bool dropin_read_rest(struct dropin *d, const char *variables_path);
 /* *config is a text that holdfastd accepts; borrowed until dropin_free. */
 MUST_USE bool dropin_translate(struct dropin *d, const char **config);
-/* Writes the configuration into the data directory, unless that has etcd's data. *path is borrowed until dropin_free. */
+/* Writes the configuration into the data directory, unless that has etcd's data. *path is borrowed until
+ * dropin_free. */
 MUST_USE enum exit_code dropin_install(struct dropin *d, const char **path);
 
 /* Says on standard error what became of each setting, or only of those that do not work as in etcd. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * dropin_internal.h: shared by the files of this folder. All texts live until dropin_free. After dropin_refuse the work may go on
- * with what it has: only the first mistake is printed, and the entrances of dropin.h return false.
+ * dropin_internal.h: shared by the files of this folder. All texts live until dropin_free. After dropin_refuse the work
+ * may go on with what it has: only the first mistake is printed, and the entrances of dropin.h return false.
  */
 #ifndef HOLDFAST_DROPIN_INTERNAL_H
 #define HOLDFAST_DROPIN_INTERNAL_H

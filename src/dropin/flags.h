@@ -26,7 +26,8 @@ struct flag {
 extern const struct flag flag_table[];
 extern const size_t flag_count;
 
-/* The name has no dashes before it. It may begin with "experimental-", as many flags did at first. NULL: etcd has no such flag. */
+/* The name has no dashes before it. It may begin with "experimental-", as many flags did at first. NULL: etcd has no
+ * such flag. */
 const struct flag *flag_find(const char *name);
 
 #endif

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* output.c: collects the chosen keys, writes them in the order of holdfast's table, and reports what became of each setting. */
+/* output.c: collects the chosen keys, writes them in the order of holdfast's table, and reports what became of each
+ * setting. */
 #include "dropin/dropin_internal.h"
 
 #include "config/config_internal.h"

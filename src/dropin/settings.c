@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * settings.c: finds the value of each flag, by etcd's rules. The last of two equal flags counts. An empty variable is not set.
- * A flag and its variable must not contradict each other. A YAML file replaces both.
+ * settings.c: finds the value of each flag, by etcd's rules. The last of two equal flags counts. An empty variable is
+ * not set. A flag and its variable must not contradict each other. A YAML file replaces both.
  */
 #include "dropin/dropin_internal.h"
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * settings_yaml.c: reads etcd's --config-file. Its keys are the names of the flags, in any case, but some of them are in groups.
- * etcd ignores unknown keys. Here an unknown group, or an unknown key in a group, is refused: it may be a misspelt restriction.
+ * settings_yaml.c: reads etcd's --config-file. Its keys are the names of the flags, in any case, but some of them are
+ * in groups. etcd ignores unknown keys. Here an unknown group, or an unknown key in a group, is refused: it may be a
+ * misspelt restriction.
  */
 #include "dropin/dropin_internal.h"
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* translate_addresses.c: etcd's names and URLs become the listen addresses, the members, and the rules for membership. */
+/* translate_addresses.c: etcd's names and URLs become the listen addresses, the members, and the rules for
+ * membership. */
 #include "dropin/dropin_internal.h"
 
 #include "config.h"
@@ -13,7 +14,8 @@ struct url {
     const char *address; /* host:port, or the whole URL of a Unix socket */
 };
 
-/* etcd takes any text as a name or token. The checksum keeps different texts apart. Stored names depend on this rule. */
+/* etcd takes any text as a name or token. The checksum keeps different texts apart. Stored names depend on this
+ * rule. */
 static const char *name_for(struct dropin *d, const char *text)
 {
     if (text_is_name(text) && strlen(text) <= MEMBER_NAME_MAX) {
@@ -285,7 +287,8 @@ static void translate_membership(struct dropin *d)
         size_t odd = d->other_peers.count / 2 * 2 + 1;
         output_number(d, "membership.voters", NULL, MIN(odd, (size_t)POLICY_VOTERS_MAX));
     }
-    /* The first member of a cluster that has grown still lists only itself. After a lost disk it must wait for a call of the others. */
+    /* The first member of a cluster that has grown still lists only itself. After a lost disk it must wait for a call
+     * of the others. */
     if (!joins && d->other_peers.count == 0 && !d->peer_is_local) {
         output_set(d, "bootstrap", NULL, "true");
     }

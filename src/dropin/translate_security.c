@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* translate_security.c: the settings of TLS, tokens and browsers. Each restriction holds in the result, or is refused. */
+/* translate_security.c: the settings of TLS, tokens and browsers. Each restriction holds in the result, or is
+ * refused. */
 #include "dropin/dropin_internal.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * digest.h: keeps the digest of digests.h while entries are applied. It begins at the entry that brings FEATURE_LEVEL_0_3, with the
- * leases and system rows of that moment. From then on each entry is mixed into it.
+ * digest.h: keeps the digest of digests.h while entries are applied. It begins at the entry that brings
+ * FEATURE_LEVEL_0_3, with the leases and system rows of that moment. From then on each entry is mixed into it.
  *
  * It may cover only what all replicas share at an index. So it leaves out the links between rows of history, and the
  * keys of a large deletion, which are collected later. The order of the changes of one entry may differ too, so their

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * hash.c: computes one number for the whole logical state, to compare nodes. It covers the leases, system rows, every key in order,
- * and each key's revisions from the newest back to the one that is readable at the compact revision.
+ * hash.c: computes one number for the whole logical state, to compare nodes. It covers the leases, system rows, every
+ * key in order, and each key's revisions from the newest back to the one that is readable at the compact revision.
  *
  * It leaves out where a row is stored, how far compaction has deleted rows, and the jump pointers (a chain whose jump
  * led to a compacted row is built differently). So two nodes with the same log have the same hash, even if their flush

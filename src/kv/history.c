@@ -6,8 +6,9 @@
  * memory carries both jumps of its newest row. So a key that changes often reads a row only for every fourth put, and
  * that row is usually in memory too. Depths up to 5 never need one.
  *
- * A key that changes seldom has no node, and its rows may have to come from the disk. So a row with a far parent jumps only to
- * that parent. A walk cannot skip such rows. So it reads a few more rows for each OVERLAY_FAR_REVISIONS that it goes back.
+ * A key that changes seldom has no node, and its rows may have to come from the disk. So a row with a far parent jumps
+ * only to that parent. A walk cannot skip such rows. So it reads a few more rows for each OVERLAY_FAR_REVISIONS that it
+ * goes back.
  */
 #include "history.h"
 
@@ -176,8 +177,8 @@ enum err history_was_alive(struct kv *kv, struct view key, uint64_t newest, uint
     return error;
 }
 
-/* The jump pointer of a row; 0 for a row that compaction may remove. A jump of 0 is never followed, so a chain built on it
- * stays correct. It is only slower for revisions before the compact revision, which no client may read. */
+/* The jump pointer of a row; 0 for a row that compaction may remove. A jump of 0 is never followed, so a chain built on
+ * it stays correct. It is only slower for revisions before the compact revision, which no client may read. */
 static enum err jump_of(struct kv *kv, struct view key, uint64_t change, uint64_t *out)
 {
     struct kv_history row = {0};

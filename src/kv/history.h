@@ -8,8 +8,8 @@
  *
  * Invariants
  *  1. previous_change and jump_change are 0, or less than the row's change and of the same key.
- *  2. The row at depth d (1 is the oldest) jumps to the row at depth d - history_jump_width(d). It may jump less far if a row in
- *     between, or the row itself, has a far parent (overlay_is_far).
+ *  2. The row at depth d (1 is the oldest) jumps to the row at depth d - history_jump_width(d). It may jump less far if
+ *     a row in between, or the row itself, has a far parent (overlay_is_far).
  *  3. A pointer to a change at or below the compact revision may lead to a row that compaction removed. No look-up at
  *     or above the compact revision follows such a jump. If previous_change leads to a removed row, the key was deleted
  *     at that change.
@@ -43,7 +43,8 @@ MUST_USE enum err history_row_size(struct kv *kv, struct view key, uint64_t chan
 MUST_USE enum err history_find(struct kv *kv, struct view key, uint64_t newest, uint64_t at_most,
                                struct kv_history *out, uint64_t *rows_read);
 
-/* As history_find, but tells only whether the key existed. For a key that was deleted next, it does not read the row with the value. */
+/* As history_find, but tells only whether the key existed. For a key that was deleted next, it does not read the row
+ * with the value. */
 MUST_USE enum err history_was_alive(struct kv *kv, struct view key, uint64_t newest, uint64_t at_most, bool *out,
                                     uint64_t *rows_read);
 

@@ -24,8 +24,8 @@
  *   key cache      packed parts of the table `current`           memory/key_cache.h
  *   kv.db
  *
- * memory/merge.h shows them as one ordered scan. Beside them, memory/key_counts.h counts the keys of each part of the key space,
- * and write/large_delete.h hides the keys of a deletion that is not written yet.
+ * memory/merge.h shows them as one ordered scan. Beside them, memory/key_counts.h counts the keys of each part of the
+ * key space, and write/large_delete.h hides the keys of a deletion that is not written yet.
  *
  * Invariants
  *  1. Every change of an applied entry is either in overlay.open and, encoded for the flush actor, in `open`; or both
@@ -142,8 +142,9 @@ struct key_range key_range_of(struct view key, struct view range_end);
 struct newest {
     struct large_delete *ended_by;
     struct overlay_node *node; /* NULL: not in memory */
-    struct kv_current
-        current; /* change 0: the key never existed. The key lives as long as the argument, the node and the reader's row */
+    /* Its change is 0 if the key never existed. Its key lives as long as the argument, the node and the reader's
+     * row. */
+    struct kv_current current;
 };
 MUST_USE enum err newest_of(struct kv *kv, struct view key, struct newest *out);
 /* The value of the key's newest revision, which exists; valid until the next call of the reader. */

@@ -70,7 +70,8 @@ static bool shows_recent_jump(const struct kv *kv, int64_t needed_revision)
     return compacted <= before_era || mark_at(t, compacted - 1)->stamp - mark_at(t, before_era)->stamp < JUMP_KEPT_MS;
 }
 
-/* A backup service may have read changes that are compacted now, and asks for their marks only when it makes their file. */
+/* A backup service may have read changes that are compacted now, and asks for their marks only when it makes their
+ * file. */
 static int64_t first_needed_revision(const struct kv *kv)
 {
     const struct backup_status *backup = kv_backup_status(kv);
@@ -179,7 +180,8 @@ static struct stamp_place find(const struct times *t, int64_t time_ms, int64_t n
     }
     struct stamp_place place = stamp_find(stamps, t->count, time_ms, now_ms);
     mem_free(stamps);
-    /* Pushed marks show that the mark before them is too late. Their revisions may well have been made before this time. */
+    /* Pushed marks show that the mark before them is too late. Their revisions may well have been made before this
+     * time. */
     if (place.answer == STAMP_FOUND && (was_pushed(t, place.before + 1) || was_pushed(t, place.before + 2))) {
         place.answer = STAMP_DOUBTFUL;
         place.after = place.before + 1;

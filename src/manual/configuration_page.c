@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * configuration_page.c: holdfast.conf(5). The table of the configuration has each key's name, range and default; the
- * comment above a key in the sample file says why an operator would change it. Comments before the first heading ("# ----")
- * are about the whole file.
+ * comment above a key in the sample file says why an operator would change it. Comments before the first heading ("#
+ * ----") are about the whole file.
  */
 #include "config/config_internal.h"
 #include "manual/pages.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* block_pool.c: see block_pool.h. Blocks of list n have at least 8 + 16 n bytes, which are the sizes that glibc uses. */
+/* block_pool.c: see block_pool.h. Blocks of list n have at least 8 + 16 n bytes, which are the sizes that glibc
+ * uses. */
 #include "block_pool.h"
 
 #include <malloc.h>

@@ -20,8 +20,8 @@
  *     cluster id known, never the reverse.
  *  3. Boot numbers of a member never fall. A node with an older number has lost promises that it made since. It is
  *     refused with ERR_OLDER_FILES and must join again as a new member.
- *  4. A node with the `joined_as` of a member is refused, and gets the id of that member. A node with an emptied disk has
- *     drawn another id, so it never gets the id under which it may have voted.
+ *  4. A node with the `joined_as` of a member is refused, and gets the id of that member. A node with an emptied disk
+ *     has drawn another id, so it never gets the id under which it may have voted.
  */
 #ifndef HOLDFAST_NET_PEER_HANDSHAKE_H
 #define HOLDFAST_NET_PEER_HANDSHAKE_H
@@ -75,8 +75,8 @@ MUST_USE enum err peer_handshake_note(struct peer_hello *known, const struct pee
  *   accept                           plain  TLS       TLS
  *   require                        refused  TLS       TLS
  *
- * A node with "accept" dials with TLS. If the answer is not TLS, it dials once in plain text. A refused certificate never
- * leads to plain text.
+ * A node with "accept" dials with TLS. If the answer is not TLS, it dials once in plain text. A refused certificate
+ * never leads to plain text.
  */
 
 /* Does the next dial use TLS? unanswered: the last dial used TLS, and the other node did not answer with TLS. */

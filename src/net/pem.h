@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * pem.h: brings a PEM file (RFC 7468) into the strict form that OpenSSL reads. OpenSSL skips all else in silence, which can hide
- * a CA. Here blocks may be indented, joined without a line end, or folded in any way. Text between them is a comment, and "#"
- * before a block turns it off. Keys and certificates in other forms are refused by name.
+ * pem.h: brings a PEM file (RFC 7468) into the strict form that OpenSSL reads. OpenSSL skips all else in silence, which
+ * can hide a CA. Here blocks may be indented, joined without a line end, or folded in any way. Text between them is a
+ * comment, and "#" before a block turns it off. Keys and certificates in other forms are refused by name.
  */
 #ifndef HOLDFAST_NET_PEM_H
 #define HOLDFAST_NET_PEM_H

@@ -65,8 +65,8 @@ enum socket_accepted socket_accept(int listening_fd, int *out);
 
 /*
  * Accept no connections for a while: those that wait are reset and new ones are refused, so that clients go to another
- * node at once. The socket keeps its port and stays readable: do not watch it meanwhile. At a Unix socket connections wait instead,
- * because it could not listen again.
+ * node at once. The socket keeps its port and stays readable: do not watch it meanwhile. At a Unix socket connections
+ * wait instead, because it could not listen again.
  */
 void socket_pause(int listening_fd);
 /* Listen again. False: another process listens there, or there is no memory. */

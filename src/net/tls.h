@@ -34,8 +34,8 @@ bool tls_sniff(struct view first);
 /*
  * The accepting side. The connection keeps the context alive.
  *
- * first       bytes that were already read from the socket; copied. The next tls_read takes them, and reads nothing else.
- *             At most TLS_READ_BYTES.
+ * first       bytes that were already read from the socket; copied. The next tls_read takes them, and reads nothing
+ *             else. At most TLS_READ_BYTES.
  * only_http1  choose HTTP/1.1 if the client offers it beside HTTP/2
  */
 struct tls *tls_accept(const struct tls_context *context, struct view first, bool only_http1);
@@ -72,8 +72,8 @@ bool tls_names_host(const struct tls *t, const char *address);
 /* Is it valid for that node as a host (x509_fits_node)? */
 bool tls_fits_node(const struct tls *t, const char *node, const char *address);
 /*
- * The port has a new context. Do its lists revoke the other side's certificate? A handshake that is under way with older lists
- * must end, too. False for NULL.
+ * The port has a new context. Do its lists revoke the other side's certificate? A handshake that is under way with
+ * older lists must end, too. False for NULL.
  */
 bool tls_must_end(const struct tls *t, const struct tls_context *context);
 /* The subject of the other side's certificate, for messages. */

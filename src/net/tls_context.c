@@ -238,8 +238,8 @@ static bool verifies(const struct tls_context *context, X509_STORE *trusted, int
 }
 
 /*
- * A chain may end with an expired cross-certificate, which clients with a newer root do not need. So an expired CA in the file
- * counts only if it has signed the certificate itself, and nothing else can take its place.
+ * A chain may end with an expired cross-certificate, which clients with a newer root do not need. So an expired CA in
+ * the file counts only if it has signed the certificate itself, and nothing else can take its place.
  */
 static void find_expiry(struct tls_context *context)
 {

@@ -25,7 +25,8 @@ static SSL_TICKET_RETURN judge_ticket(SSL *ssl, SSL_SESSION *session, const unsi
     return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
 }
 
-/* OpenSSL has one option for the tickets of both versions, and reads it before any callback can see the chosen version. */
+/* OpenSSL has one option for the tickets of both versions, and reads it before any callback can see the chosen
+ * version. */
 /* NOLINTNEXTLINE(readability-non-const-parameter): OpenSSL sets the type */
 static int choose_tickets(SSL *ssl, int *alert, void *argument)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tls_sessions.h: lets clients resume sessions. A resumed session skips the check of the client's certificate. So it ends
- * with that certificate, and with the context, which new CAs or revocation lists replace.
+ * tls_sessions.h: lets clients resume sessions. A resumed session skips the check of the client's certificate. So it
+ * ends with that certificate, and with the context, which new CAs or revocation lists replace.
  *
  * With TLS 1.3 the context keeps the newest sessions, and a ticket only names one. With TLS 1.2 the ticket contains the
  * session, because Go's clients resume in no other way. Decision 0111 has the reasons.

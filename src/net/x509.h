@@ -32,8 +32,9 @@ bool x509_names_node(const X509 *certificate, const char *node);
 /* As x509_names_node, but looks only at these alternative names, which may be NULL. */
 bool x509_hosts_name_node(const GENERAL_NAMES *hosts, const char *node);
 /*
- * Is the certificate valid for the node as TLS matches hosts: in any case of letters, and with wildcards (RFC 9525 §6.3)? The
- * host is the node's name, or the host of its peer address if that is the name with a domain: "n1.example.org:2380" for n1.
+ * Is the certificate valid for the node as TLS matches hosts: in any case of letters, and with wildcards (RFC 9525
+ * §6.3)? The host is the node's name, or the host of its peer address if that is the name with a domain:
+ * "n1.example.org:2380" for n1.
  */
 bool x509_fits_node(X509 *certificate, const char *node, const char *address);
 /* Is the host, a DNS name or an IP address, among the alternative names? Wildcards count. */

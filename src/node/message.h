@@ -10,7 +10,8 @@
  * that. A receiver may change a message's kind and send it on without a copy: a read travels client -> raft -> apply in
  * one allocation.
  *
- * Requests to a group and their answers may travel to another node. A new field of one needs a line in relay/relay_wire.c.
+ * Requests to a group and their answers may travel to another node. A new field of one needs a line in
+ * relay/relay_wire.c.
  */
 #ifndef HOLDFAST_MESSAGE_H
 #define HOLDFAST_MESSAGE_H
@@ -54,8 +55,9 @@ struct group_actors {
     uint64_t link;
 };
 
-/* groups -> the actors that all groups share (LOG_GROUP, SPACE_GROUP, RAFT_GROUP and from there PEER_GROUP): this node runs a replica of the group,
- * by these actors. They keep it in a table, node/groups/group_links.h. Without actors: the replica has ended. */
+/* groups -> the actors that all groups share (LOG_GROUP, SPACE_GROUP, RAFT_GROUP and from there PEER_GROUP): this node
+ * runs a replica of the group, by these actors. They keep it in a table, node/groups/group_links.h. Without actors: the
+ * replica has ended. */
 struct group_told {
     struct msg base;
     struct group_actors actors;
@@ -77,8 +79,8 @@ struct group_told {
 /* RAFT_, LOG_, APPLY_, FLUSH_, WATCH_, SNAPSHOT_, PEER_ and CLIENT_METRICS carry struct node_metrics (node_metrics.h).
  * It starts at the client actor that serves /metrics, visits all other actors, and comes back. */
 
-/* RAFT_, APPLY_, WATCH_, SNAPSHOT_, CLIENT_, GROUPS_, DISCOVERY_ and SUPERVISOR_RELOAD: the configuration from now on. reload.h has
- * the senders. Only keys that config_table.h marks with RELOAD differ from those at the start. */
+/* RAFT_, APPLY_, WATCH_, SNAPSHOT_, CLIENT_, GROUPS_, DISCOVERY_ and SUPERVISOR_RELOAD: the configuration from now on.
+ * reload.h has the senders. Only keys that config_table.h marks with RELOAD differ from those at the start. */
 struct reloaded {
     struct msg base;
     struct config config; /* does not own its partitions */
@@ -212,8 +214,8 @@ struct raft_change_members {
 /*
  * client -> raft -> apply -> client (CLIENT_STATUS). raft and apply fill in their fields.
  *
- * In a partitioned cluster, the client actor sends it on to apply of each other group on this node. These add their files
- * and revisions, so that the answer is about all keys here.
+ * In a partitioned cluster, the client actor sends it on to apply of each other group on this node. These add their
+ * files and revisions, so that the answer is about all keys here.
  */
 struct node_status {
     struct msg base;
@@ -236,7 +238,8 @@ struct node_status {
     struct stage_durations stages;
 };
 
-/* apply of group 0 -> raft: the newest revision that has a time, and the state of backups. It comes before RAFT_APPLIED. */
+/* apply of group 0 -> raft: the newest revision that has a time, and the state of backups. It comes before
+ * RAFT_APPLIED. */
 struct raft_times {
     struct msg base;
     int64_t marked_revision, marked_ms;
@@ -309,8 +312,8 @@ struct raft_log_entries {
     struct entries *entries;
 };
 
-/* flush -> raft (RAFT_KV_DURABLE): kv.db holds everything up to this index. snapshot -> raft (RAFT_INSTALLED): the received snapshot
- * of this generation is in use, and another can be received. */
+/* flush -> raft (RAFT_KV_DURABLE): kv.db holds everything up to this index. snapshot -> raft (RAFT_INSTALLED): the
+ * received snapshot of this generation is in use, and another can be received. */
 struct raft_index {
     struct msg base;
     uint32_t group;
@@ -346,8 +349,8 @@ struct raft_checksums {
 
 /*
  * RAFT_HASHED carries struct client_snapshot, snapshot -> raft: the hash that raft has asked for.
- * RAFT_CONDITION carries struct group_told, raft of a data group -> raft of group 0, while the replica is not sound and once after.
- * RAFT_CHECK_STATE carries struct node_metrics, to each replica of the node: add struct replica_check.
+ * RAFT_CONDITION carries struct group_told, raft of a data group -> raft of group 0, while the replica is not sound and
+ * once after. RAFT_CHECK_STATE carries struct node_metrics, to each replica of the node: add struct replica_check.
  */
 
 /*
@@ -367,8 +370,8 @@ struct raft_placement {
     struct partition partition;
 };
 
-/* raft of a leader -> batcher (BATCHER_REPORT), about once a second. batcher -> raft on another node (RAFT_REPORT), if the
- * report lacks that node. */
+/* raft of a leader -> batcher (BATCHER_REPORT), about once a second. batcher -> raft on another node (RAFT_REPORT), if
+ * the report lacks that node. */
 struct group_reported {
     struct msg base;
     struct group_report report;
@@ -446,7 +449,8 @@ struct log_member_starts {
     struct member_starts starts;
 };
 
-/* raft -> log: after RAFT_RENEW. Give this node a new member id and restart the process. The old id is not used again. */
+/* raft -> log: after RAFT_RENEW. Give this node a new member id and restart the process. The old id is not used
+ * again. */
 struct log_renew {
     struct msg base;
     uint64_t given_id; /* 0: draw one from the seed */
@@ -454,7 +458,8 @@ struct log_renew {
     char told_by[MEMBER_NAME_MAX + 1];
 };
 
-/* groups -> log (LOG_FIND_GROUP) -> groups (GROUPS_FOUND): what raft.db knows of a group. LOG_DROP_GROUP deletes its log before. */
+/* groups -> log (LOG_FIND_GROUP) -> groups (GROUPS_FOUND): what raft.db knows of a group. LOG_DROP_GROUP deletes its
+ * log before. */
 struct group_find {
     struct msg base;
     uint32_t group;
@@ -464,8 +469,8 @@ struct group_find {
     uint64_t generation; /* of its table, as named in raft.db */
 };
 
-/* groups -> log (LOG_OPEN_GROUP) -> groups (GROUPS_OPENED): read the log of the group, whose table is open. With `begin`
- * the group is new, and its log begins now. */
+/* groups -> log (LOG_OPEN_GROUP) -> groups (GROUPS_OPENED): read the log of the group, whose table is open. With
+ * `begin` the group is new, and its log begins now. */
 struct group_open {
     struct msg base;
     uint32_t group;
@@ -490,8 +495,9 @@ enum groups_kind {
     GROUPS_RETIRED
 };
 
-/* apply of group 0 -> groups, and as RAFT_MAP to raft of group 0: the partitions of the cluster, at the start and after each
- * change. raft also gets version 0: the configuration lists partitions, but the store was written without a map. */
+/* apply of group 0 -> groups, and as RAFT_MAP to raft of group 0: the partitions of the cluster, at the start and after
+ * each change. raft also gets version 0: the configuration lists partitions, but the store was written without a
+ * map. */
 struct groups_map {
     struct msg base;
     struct partition_map map; /* owned */
@@ -499,19 +505,21 @@ struct groups_map {
 
 /* GROUPS_IDENTITY carries struct peer_identity, raft of group 0 -> groups, as to the peers. */
 
-/* GROUPS_LOG_READY carries struct group_told, the answer to LOG_GROUP: the log actor answers the group's messages now. */
+/* GROUPS_LOG_READY carries struct group_told, the answer to LOG_GROUP: the log actor answers the group's messages
+ * now. */
 
-/* GROUPS_LEFT carries struct group_told, raft -> groups: the group goes on without this replica, which is silent from now on.
- * GROUPS_REPAIRED carries struct group_told, raft -> groups: the replica has a table again, so clients may use it.
- * GROUPS_RETIRED carries nothing: an actor of a replica has closed its files (node/groups/retired.h). */
+/* GROUPS_LEFT carries struct group_told, raft -> groups: the group goes on without this replica, which is silent from
+ * now on. GROUPS_REPAIRED carries struct group_told, raft -> groups: the replica has a table again, so clients may use
+ * it. GROUPS_RETIRED carries nothing: an actor of a replica has closed its files (node/groups/retired.h). */
 
 /* ---- to batcher --------------------------------------------------------------------------------- */
 
 /* node/groups/batcher_actor.h lists its other messages. */
 enum batcher_kind { BATCHER_REPORT = 880, BATCHER_TURN_WANTED, BATCHER_TURN_DONE };
 
-/* BATCHER_TURN_WANTED and BATCHER_TURN_DONE carry nothing, raft of a leader -> batcher (partition/write_turns.h). The batcher gives
- * the turn by a RAFT_SEQUENCE_REPLY with this number, which no question has. Its `writes` is the number of leaders in the turn. */
+/* BATCHER_TURN_WANTED and BATCHER_TURN_DONE carry nothing, raft of a leader -> batcher (partition/write_turns.h). The
+ * batcher gives the turn by a RAFT_SEQUENCE_REPLY with this number, which no question has. Its `writes` is the number
+ * of leaders in the turn. */
 #define QUESTION_TURN 0
 
 /* ---- to peer ------------------------------------------------------------------------------------ */
@@ -618,7 +626,8 @@ enum apply_kind {
     APPLY_CONDEMN,
     APPLY_RELOAD,
     APPLY_SCANNED, /* struct raft_scanned; snapshot -> apply: a fast scan is over */
-    /* struct msg; flush -> apply: a full disk or a lock holds up the batch. Sent once. APPLY_FLUSHED follows if the stall ends. */
+    /* struct msg; flush -> apply: a full disk or a lock holds up the batch. Sent once. APPLY_FLUSHED follows if the
+     * stall ends. */
     APPLY_FLUSH_STALLED,
 };
 
@@ -756,8 +765,8 @@ struct watch_create {
     bool handed_over; /* watch -> multi, after WATCH_HAND_OVER: the client has this watcher already, with this id */
 };
 
-/* watch -> multi, when a cluster gets partitions: the multi actor continues this stream of a client. A WATCH_CREATE follows
- * for each of its watchers. */
+/* watch -> multi, when a cluster gets partitions: the multi actor continues this stream of a client. A WATCH_CREATE
+ * follows for each of its watchers. */
 struct watch_hand_over {
     struct msg base;
     uint64_t stream;
@@ -824,7 +833,8 @@ enum snapshot_kind {
 /*
  * client or raft -> apply (APPLY_SNAPSHOT) -> snapshot (SNAPSHOT_BEGIN): make a hash of kv.db, or a copy of it. apply
  * keeps the request until kv.db holds everything that was applied when it came. The answer is CLIENT_SNAPSHOT to a
- * client, and RAFT_SNAPSHOT_READY for a member. With partitions, a request without member, at_watermark or fill_id gets ERR_MOVED.
+ * client, and RAFT_SNAPSHOT_READY for a member. With partitions, a request without member, at_watermark or fill_id gets
+ * ERR_MOVED.
  */
 struct snapshot_request {
     struct msg base;
@@ -962,8 +972,8 @@ struct client_survey {
     struct survey *survey; /* owned; api/rpc/rpc_survey.h */
 };
 
-/* client -> raft of group 0 (RAFT_FORWARDED_CALL) -> a client actor of another member, or of this one (CLIENT_FORWARDED_CALL): a call
- * for that member, or its answer (client/forward/forward.h). It may get lost. */
+/* client -> raft of group 0 (RAFT_FORWARDED_CALL) -> a client actor of another member, or of this one
+ * (CLIENT_FORWARDED_CALL): a call for that member, or its answer (client/forward/forward.h). It may get lost. */
 struct forwarded_call {
     struct msg base;
     uint64_t member; /* the receiver; at the receiver the sender */
@@ -985,11 +995,12 @@ struct client_barrier {
  * and ends when it is complete or when its client leaves (APPLY_READ_ON with `over`). */
 
 /* CLIENT_UNKNOWN carries struct client_barrier: this replica will not see some entries, because a snapshot has replaced
- * them (from apply) or because it ends (from raft). So the outcome of writes to this group with ids up to this one that are still unanswered is unknown. */
+ * them (from apply) or because it ends (from raft). So the outcome of writes to this group with ids up to this one that
+ * are still unanswered is unknown. */
 
-/* groups -> relay -> every client actor and the multi actor, at the start and after each change: which group serves which keys,
- * and the actors of the groups. The relay names itself for groups without a replica here. Each message replaces the one before.
- * Without partitions there is none. */
+/* groups -> relay -> every client actor and the multi actor, at the start and after each change: which group serves
+ * which keys, and the actors of the groups. The relay names itself for groups without a replica here. Each message
+ * replaces the one before. Without partitions there is none. */
 struct client_groups {
     struct msg base;
     struct partition_map map; /* owned */
@@ -999,7 +1010,8 @@ struct client_groups {
 /* A message without a map and without groups, with room for so many. */
 struct client_groups *client_groups_new(size_t capacity);
 
-/* apply of a leader -> multi: the coordinator of this two-phase commit is silent, so recover it (partition/coordinator.h). */
+/* apply of a leader -> multi: the coordinator of this two-phase commit is silent, so recover it
+ * (partition/coordinator.h). */
 struct client_recover {
     struct msg base;
     uint32_t decider;
@@ -1059,7 +1071,8 @@ struct client_watch {
     struct watch_batch *batch;
 };
 
-/* apply of group 0 -> every client actor: the users and roles. It comes before any answer or event from a later state. */
+/* apply of group 0 -> every client actor: the users and roles. It comes before any answer or event from a later
+ * state. */
 struct client_auth {
     struct msg base;
     struct auth *all;    /* replaces the copy; NULL: apply `change` to the copy */
@@ -1076,8 +1089,8 @@ struct client_session {
     struct auth_login login;
 };
 
-/* main -> every client actor, now and then: the time since 1970 is now_us + offset_us. Tokens and the audit log need it.
- * The times of revisions and backups come from the cluster's clock instead (cluster/cluster_clock.h). */
+/* main -> every client actor, now and then: the time since 1970 is now_us + offset_us. Tokens and the audit log need
+ * it. The times of revisions and backups come from the cluster's clock instead (cluster/cluster_clock.h). */
 struct client_wall_clock {
     struct msg base;
     uint64_t offset_us;

@@ -245,8 +245,9 @@ static bool has_other_voter(const struct config *config, const struct configurat
 }
 
 /*
- * Replaces a damaged raft.db of this node. Its rows are kept if all of them can be read. Otherwise the node goes on as after the loss
- * of the file (docs/decisions/0057), unless a write can be only there. `problem` has the damage; on an error it also says what to do.
+ * Replaces a damaged raft.db of this node. Its rows are kept if all of them can be read. Otherwise the node goes on as
+ * after the loss of the file (docs/decisions/0057), unless a write can be only there. `problem` has the damage; on an
+ * error it also says what to do.
  */
 static enum err replace_log(const struct config *config, bool accept_damaged_log, struct problem *problem)
 {

@@ -43,8 +43,8 @@ struct node_stores {
 };
 
 /* Open everything under config->data_dir. On an error nothing stays open, `problem` explains it, and the result is the
- * exit code of the process. seed: randomness for a first start. A damaged raft.db is replaced if another voter has the log, and
- * with accept_damaged_log in any case. */
+ * exit code of the process. seed: randomness for a first start. A damaged raft.db is replaced if another voter has the
+ * log, and with accept_damaged_log in any case. */
 MUST_USE enum exit_code node_stores_open(const struct config *config, uint64_t seed, bool accept_damaged_log,
                                          struct node_stores *out, struct problem *problem);
 void node_stores_close(struct node_stores *stores);
@@ -63,8 +63,8 @@ void node_hello(const struct config *config, const struct node_stores *stores, u
  * tail may still be truncated, so only the Raft core uses it. */
 const struct configuration *node_configuration(const struct node_stores *stores);
 
-/* Create the actors of one group: raft, apply, watch, flush and snapshot. The stores move in, except the log. hello: this
- * node's. seed: for election timeouts and ids. */
+/* Create the actors of one group: raft, apply, watch, flush and snapshot. The stores move in, except the log. hello:
+ * this node's. seed: for election timeouts and ids. */
 void node_create_group(const struct config *config, const struct peer_hello *hello, struct node_stores *stores,
                        uint64_t seed, struct node_actors *actors);
 /* Create timer, log, raft, apply, watch, flush and snapshot; the stores move in. seed: for election timeouts and

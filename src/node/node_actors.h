@@ -8,7 +8,8 @@
 
 #include "message.h"
 
-/* The actors that each group has for itself, in the order in which they close kv.db. Only if the writer is last does SQLite remove the WAL. */
+/* The actors that each group has for itself, in the order in which they close kv.db. Only if the writer is last does
+ * SQLite remove the WAL. */
 enum group_role { GROUP_RAFT, GROUP_APPLY, GROUP_WATCH, GROUP_SNAPSHOT, GROUP_FLUSH, GROUP_ROLES };
 
 /* Complete before the first actor starts, and unchanged while any actor runs. */
@@ -23,7 +24,8 @@ struct node_actors {
     struct actor *timer, *log;
     struct actor *groups; /* NULL: this node runs only group 0 */
     /* Serves requests that concern several groups. For the groups it is one more client, so it is
-     * also the last one in `clients`. Its thread does not start until the cluster has partitions. NULL in some tests. */
+     * also the last one in `clients`. Its thread does not start until the cluster has partitions. NULL in some
+     * tests. */
     struct actor *multi;
     bool starts_with_map;         /* kv.db of group 0 had a map of partitions when the node started */
     struct actor *relay;          /* in `clients` before multi; NULL without `groups` */
@@ -35,7 +37,8 @@ struct node_actors {
     struct actor *discovery;      /* NULL in the simulator */
     struct actor *certificates;   /* NULL without TLS, and in the simulator */
     struct credits *answer_bytes; /* limits the bytes of answers to reads; NULL in the simulator: no limit */
-    /* One credit each, for a slow and a fast scan, so that the replicas take turns. NULL: they scan at the same time. */
+    /* One credit each, for a slow and a fast scan, so that the replicas take turns. NULL: they scan at the same
+     * time. */
     struct credits *scan_turns[2];
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];
@@ -51,7 +54,8 @@ struct node_actors {
     char peer_names[MEMBERS_MAX][MEMBER_NAME_MAX + 1]; /* of the listed members */
 };
 
-/* Whether the client at this place is relay or multi. A message would start its thread, so send none without partitions. */
+/* Whether the client at this place is relay or multi. A message would start its thread, so send none without
+ * partitions. */
 static inline bool node_client_is_for_partitions(const struct node_actors *actors, size_t at)
 {
     return actors->clients[at] == actors->relay || actors->clients[at] == actors->multi;

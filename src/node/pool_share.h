@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * pool_share.h: how much of a pool one party, which is a user or an address, may take. The pools are those of the group `client` in the configuration.
+ * pool_share.h: how much of a pool one party, which is a user or an address, may take. The pools are those of the group
+ * `client` in the configuration.
  *
- * The end of each pool is a reserve. A party gets a piece of it only while it holds no more than it leaves to the others.
- * Requests, streams and watchers have their reserve beyond the configured limit, so that a single client can use all of that
- * limit. The limits of bytes and connections are those of memory and file descriptors, so they include their reserve.
+ * The end of each pool is a reserve. A party gets a piece of it only while it holds no more than it leaves to the
+ * others. Requests, streams and watchers have their reserve beyond the configured limit, so that a single client can
+ * use all of that limit. The limits of bytes and connections are those of memory and file descriptors, so they include
+ * their reserve.
  */
 #ifndef HOLDFAST_NODE_POOL_SHARE_H
 #define HOLDFAST_NODE_POOL_SHARE_H

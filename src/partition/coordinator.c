@@ -3,11 +3,11 @@
  * coordinator.c: see coordinator.h.
  *
  * Rules
- *  1. PREPARE, FINISH, RESOLVE and DONE may be proposed twice. A second PREPARE gets another number, so the FINISH of the
- *     first does not end it. Recovery aborts it later.
+ *  1. PREPARE, FINISH, RESOLVE and DONE may be proposed twice. A second PREPARE gets another number, so the FINISH of
+ *     the first does not end it. Recovery aborts it later.
  *  2. DECIDE is proposed again only if the last one had no effect. Otherwise RESOLVE tells what happened.
- *  3. The coordinator aborts by itself only before the first DECIDE. Afterwards a copy of that command may be under way, and
- *     could commit after the participants have aborted. So then only RESOLVE aborts.
+ *  3. The coordinator aborts by itself only before the first DECIDE. Afterwards a copy of that command may be under
+ *     way, and could commit after the participants have aborted. So then only RESOLVE aborts.
  */
 #include "coordinator.h"
 
@@ -128,7 +128,8 @@ void coordinator_free(struct coordinator **c)
 
 /* ---- commands -------------------------------------------------------------------------------------------------- */
 
-/* Lists the participants in the order of their PREPAREs, each with its own sub numbers. Returns the first free sub number. */
+/* Lists the participants in the order of their PREPAREs, each with its own sub numbers. Returns the first free sub
+ * number. */
 static uint64_t number_changes(const struct coordinator *c, struct two_phase_participant *participants)
 {
     uint64_t first_sub = 0;
@@ -225,7 +226,7 @@ bool coordinator_next(struct coordinator *c, struct coordinator_command *out)
     return true;
 }
 
-/* ---- answers ------------------------------------------------------------------------------------------------------ */
+/* ---- answers ----------------------------------------------------------------------------------------------------- */
 
 static enum effect effect_of(enum err error)
 {
@@ -446,7 +447,7 @@ void coordinator_stop(struct coordinator *c)
     }
 }
 
-/* ---- the client ---------------------------------------------------------------------------------------------------- */
+/* ---- the client -------------------------------------------------------------------------------------------------- */
 
 bool coordinator_has_answer(const struct coordinator *c)
 {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * coordinator.h: carries out one two-phase commit (two_phase.h). It says which command to propose in which group, and takes
- * the answers.
+ * coordinator.h: carries out one two-phase commit (two_phase.h). It says which command to propose in which group, and
+ * takes the answers.
  *
- * A coordinator may stop at any moment, with its node. The leader of a prepared group notices that, and a coordinator without a
- * client ends the commit (coordinator_recover).
+ * A coordinator may stop at any moment, with its node. The leader of a prepared group notices that, and a coordinator
+ * without a client ends the commit (coordinator_recover).
  *
  *   PREPARE, highest group first ──▶ DECIDE in the lowest ──▶ FINISH in all prepared groups ──▶ DONE
  *      │ refused, or no answer          │ no answer: RESOLVE      ▲
@@ -41,8 +41,8 @@ struct coordinator_command {
  * grows     the commit may make the store larger
  */
 struct coordinator *coordinator_create(const struct coordinator_part *parts, size_t count, bool want_all, bool grows);
-/* Ends a commit whose coordinator is silent. group and number: of the PREPARE that waits. number 0: none waits, but the decider
- * has a record without DONE. */
+/* Ends a commit whose coordinator is silent. group and number: of the PREPARE that waits. number 0: none waits, but the
+ * decider has a record without DONE. */
 struct coordinator *coordinator_recover(uint32_t decider, uint64_t commit_id, uint32_t group, uint64_t number);
 void coordinator_free(struct coordinator **c);
 
@@ -62,7 +62,8 @@ void coordinator_stop(struct coordinator *c);
 /* Whether the client can have its answer. The coordinator may still have commands to propose. */
 bool coordinator_has_answer(const struct coordinator *c);
 /*
- * The answer for the client. OK: it is committed. ERR_ABORTED: it is aborted, and may be tried again from the beginning.
+ * The answer for the client. OK: it is committed. ERR_ABORTED: it is aborted, and may be tried again from the
+ * beginning.
  * ERR_TIMEOUT: not known, or the results are lost. Others: the refusal of a group, with no effect.
  */
 enum err coordinator_error(const struct coordinator *c);

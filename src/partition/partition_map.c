@@ -6,7 +6,8 @@
  * u32, nodes (u16 and names), founders (u16 and u64 each). `from` is not stored, because it is the end of the partition
  * before. So a decoded map cannot have gaps or overlaps. Each partition ends with its origin u8 and its first bounds.
  * The transfer follows: phase u8, and unless that is 0: id u64, source u32, target u32, from, to, rows u64, bytes u64,
- * u8 whether there is a spare partition, and that partition. In format 2 each partition ends with u8 whether it is automatic.
+ * u8 whether there is a spare partition, and that partition. In format 2 each partition ends with u8 whether it is
+ * automatic.
  */
 #include "partition.h"
 #include "feature.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * read_points.h: how a node of a partitioned cluster makes its reads of a group linearizable. It asks the leader for an
- * index and a revision, applies the log up to the index, and reads as of the revision (revision_client.h). It uses no I/O,
- * clock or thread. The caller keeps the reads.
+ * index and a revision, applies the log up to the index, and reads as of the revision (revision_client.h). It uses no
+ * I/O, clock or thread. The caller keeps the reads.
  *
  * Rules
  *  1. Reads wait in batches. A batch is closed when its question is sent, and no later read joins it.

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * revision_client.h: how the leader of a group gets revisions from the sequencer (sequencer.h) for the writes and reads that wait
- * with it. It uses no I/O, clock or thread. The caller keeps the writes and reads, and gives each the ticket that it
- * gets here.
+ * revision_client.h: how the leader of a group gets revisions from the sequencer (sequencer.h) for the writes and reads
+ * that wait with it. It uses no I/O, clock or thread. The caller keeps the writes and reads, and gives each the ticket
+ * that it gets here.
  *
  * Rules
  *  1. One question is under way. Its answer is for what waited when it was asked, never for what came later: another
@@ -20,7 +20,8 @@
 
 #include "sequencer.h"
 
-/* Zero-initialise it, and keep it as long as the process runs, so that the numbers of questions are never used again. */
+/* Zero-initialise it, and keep it as long as the process runs, so that the numbers of questions are never used
+ * again. */
 struct revision_client {
     uint64_t term;                      /* in which this node leads the group; 0: it does not */
     uint64_t ticket;                    /* the last that was given out */
@@ -32,9 +33,9 @@ struct revision_client {
     int64_t revision;                   /* the greatest that this leader has used for a write or told a read */
 };
 
-/* The writes and reads that an answer is for. First answer the reads with `revision` and the last index of the log. Then append the writes in
- * the order of their tickets, with the revisions that follow `revision`. A write that was given up in the meantime
- * uses none. */
+/* The writes and reads that an answer is for. First answer the reads with `revision` and the last index of the log.
+ * Then append the writes in the order of their tickets, with the revisions that follow `revision`. A write that was
+ * given up in the meantime uses none. */
 struct revision_grant {
     uint64_t through; /* writes and reads with tickets up to this one */
     int64_t revision;
@@ -49,9 +50,9 @@ void revision_client_stop(struct revision_client *client);
 uint64_t revision_client_write(struct revision_client *client, uint32_t revisions);
 uint64_t revision_client_read(struct revision_client *client);
 
-/* Begin a question for all that waits, and fill it in without member_id and group. False: nothing waits, or a question is
- * under way. Call it only when an entry of this leader's term is committed. Before that the next leader may come with an
- * older log, which has writes that a read would lack. */
+/* Begin a question for all that waits, and fill it in without member_id and group. False: nothing waits, or a question
+ * is under way. Call it only when an entry of this leader's term is committed. Before that the next leader may come
+ * with an older log, which has writes that a read would lack. */
 bool revision_client_ask(struct revision_client *client, struct sequence_question *out);
 /* The question that is under way, to send it again; false: none. */
 bool revision_client_repeat(const struct revision_client *client, struct sequence_question *out);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * two_phase_code.c: encodes and decodes the commands of two_phase.h, their answers, and the record of a decision. The log and
- * kv.db have them, so a change of the encoding needs a new operation.
+ * two_phase_code.c: encodes and decodes the commands of two_phase.h, their answers, and the record of a decision. The
+ * log and kv.db have them, so a change of the encoding needs a new operation.
  *
  *   part         u8 kind, from, to, body           (a view is a u32 size and its bytes, a number is little-endian)
  *   checks       u64 changes, compares, ops

@@ -4,9 +4,10 @@
  *
  * How long a decider must remember a decision:
  *  1. A participant may need it for recovery until it has finished. So a commit has a record until DONE comes.
- *  2. Afterwards the id must still be known. Otherwise a DECIDE that was sent twice would commit again, and a late DECIDE
- *     would commit what the participants have aborted.
- *  3. Ids are forgotten in their order, so one number stands for all of them: `forgotten`. No id up to it is decided again.
+ *  2. Afterwards the id must still be known. Otherwise a DECIDE that was sent twice would commit again, and a late
+ *     DECIDE would commit what the participants have aborted.
+ *  3. Ids are forgotten in their order, so one number stands for all of them: `forgotten`. No id up to it is decided
+ *     again.
  *
  * The rows are in kv.db, so their names must stay. ID is the commit id as decimal text of a fixed length.
  *

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * two_phase_txn.c: which branches of a transaction run when several groups have its keys, and whether it is refused. Every
- * group reports its checks (struct two_phase_checks), and the decider chooses from all of them.
+ * two_phase_txn.c: which branches of a transaction run when several groups have its keys, and whether it is refused.
+ * Every group reports its checks (struct two_phase_checks), and the decider chooses from all of them.
  *
- * The rules are those of a transaction in one group (src/kv/write/txn.c). All branches are chosen on the store as it was
- * before, then the puts are checked in order, then the ranges. A missing key counts only if no group has a key of the
- * compare's range.
+ * The rules are those of a transaction in one group (src/kv/write/txn.c). All branches are chosen on the store as it
+ * was before, then the puts are checked in order, then the ranges. A missing key counts only if no group has a key of
+ * the compare's range.
  *
- * The compares of a decoded tree lie behind each other in memory, in the order of the encoding, and so do its operations
- * (txn_body_decode). So the number of a compare is its distance from the first one.
+ * The compares of a decoded tree lie behind each other in memory, in the order of the encoding, and so do its
+ * operations (txn_body_decode). So the number of a compare is its distance from the first one.
  */
 #include "two_phase.h"
 

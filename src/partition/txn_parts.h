@@ -11,13 +11,13 @@
 #include "command.h"
 #include "partition.h"
 
-/* Marks the partitions that a transaction touches, in any of its branches. touched has map->count items. Returns how many
- * there are. */
+/* Marks the partitions that a transaction touches, in any of its branches. touched has map->count items. Returns how
+ * many there are. */
 size_t txn_parts_touched(const struct txn_body *body, const struct partition_map *map, bool *touched);
 
 /*
- * Appends the encoding that one group gets: without the values that only other groups need, and with ranges over several
- * partitions in key order, so that txn_parts_join can sort them.
+ * Appends the encoding that one group gets: without the values that only other groups need, and with ranges over
+ * several partitions in key order, so that txn_parts_join can sort them.
  */
 void txn_parts_encode(const struct txn_body *body, const struct partition_map *map, size_t partition,
                       struct buffer *out);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * txn_parts_join.c: makes one answer of those of several groups; see txn_parts.h. The order of work for a range is that of
- * src/kv/read/range.c: filter, sort, cut to the limit.
+ * txn_parts_join.c: makes one answer of those of several groups; see txn_parts.h. The order of work for a range is that
+ * of src/kv/read/range.c: filter, sort, cut to the limit.
  */
 #include "txn_parts.h"
 

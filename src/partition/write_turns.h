@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * write_turns.h: the leaders of one node write in common *turns*. Then their writes share a round of the sequencer, a write to
- * each socket, and a sync on each node. docs/decisions/0139-many-groups.md has the numbers.
+ * write_turns.h: the leaders of one node write in common *turns*. Then their writes share a round of the sequencer, a
+ * write to each socket, and a sync on each node. docs/decisions/0139-many-groups.md has the numbers.
  *
  *  1. A leader has writes that need revisions, and *waits* for a turn.
  *  2. If no turn is under way, one begins for all leaders that wait. They ask the sequencer, and append.
- *  3. Each of them is *done* when its entries are on this node's disk. The turn ends with the last one, or at its deadline.
+ *  3. Each of them is *done* when its entries are on this node's disk. The turn ends with the last one, or at its
+ *     deadline.
  *
  * So a single write begins its turn at once, and a turn never waits for the followers of a data group.
  * Turns only delay questions, as a network may. The order of revisions does not depend on them.

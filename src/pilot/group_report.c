@@ -52,7 +52,8 @@ static size_t led_by(const uint64_t *leaders, size_t count, uint64_t id)
     return led;
 }
 
-/* All members of the cluster vote in the group. `first` is the report of group 0, which lists them; NULL: there is none. */
+/* All members of the cluster vote in the group. `first` is the report of group 0, which lists them; NULL: there is
+ * none. */
 static bool is_everywhere(const struct group_report *r, const struct group_report *first)
 {
     bool all = first != NULL;

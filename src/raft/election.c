@@ -53,7 +53,8 @@ static bool is_hurried(const struct raft *r)
            (r->leader == 0 || r->leader == r->lost_peer);
 }
 
-/* All voters lose the leader at the same moment. They stand one after the other, so that they do not split the votes. */
+/* All voters lose the leader at the same moment. They stand one after the other, so that they do not split the
+ * votes. */
 static uint64_t turn_us(const struct raft *r)
 {
     const struct configuration *c = membership_current(r);
@@ -65,7 +66,8 @@ static uint64_t turn_us(const struct raft *r)
     return r->heartbeat_us / 5 + before * r->heartbeat_us / 2;
 }
 
-/* The last messages of a dead leader may arrive after the news of its connection. One that lives sends another heartbeat. */
+/* The last messages of a dead leader may arrive after the news of its connection. One that lives sends another
+ * heartbeat. */
 static uint64_t next_deadline_us(const struct raft *r)
 {
     uint64_t wait_us = r->election_timeout_us + r->election_spread_us;
@@ -104,8 +106,8 @@ void election_init(struct raft *r, bool restarted)
     draw_timeout(r);
     /* Trap 10. A node on its first start has acknowledged no leader, so it may vote at once. */
     r->vote_from_us = restarted ? r->now_us + r->election_timeout_us : 0;
-    /* A replica that a move has just added votes only when a leader has filled it. That leader has its new answers then,
-     * which promise nothing. */
+    /* A replica that a move has just added votes only when a leader has filled it. That leader has its new answers
+     * then, which promise nothing. */
     if (r->data_group && !r->leader_lease && r->voting_suspended && r->log.last_index == 0) {
         r->vote_from_us = 0;
     }
@@ -308,7 +310,8 @@ void election_tick(struct raft *r)
         become_pre_candidate(r);
         return;
     }
-    /* A standby, or a voter that may not stand, forgets the silent leader too. Its node then does what it can without one. */
+    /* A standby, or a voter that may not stand, forgets the silent leader too. Its node then does what it can without
+     * one. */
     if (r->leader != 0) {
         r->leader = 0;
         read_index_leader_changed(r);

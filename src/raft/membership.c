@@ -217,7 +217,8 @@ uint64_t configuration_quorum_value(const struct configuration *c, uint64_t (*va
  * and the declared members: their number, and for each its id, flags and a text.
  * Format 3 adds a flag for members that are being drained, and the feature level. Members that announce no level cannot
  * read it, so it is written only from level 1 on.
- * Format 4, from level 3 on, ends with remove_after_s, and with the zone, the leader priority and joined_as of each member.
+ * Format 4, from level 3 on, ends with remove_after_s, and with the zone, the leader priority and joined_as of each
+ * member.
  */
 
 enum {

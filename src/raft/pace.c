@@ -11,12 +11,12 @@
  * PACE_TOKENS_MAX. So nothing waits under a light load. If a member of the last quorum falls silent, the others get the
  * entries with their next token, and form the next quorum.
  *
- * With partitions, each write needs a round of group 0. The members outside the last quorum get such a round only if it is
- * still open at the end of the interval.
+ * With partitions, each write needs a round of group 0. The members outside the last quorum get such a round only if it
+ * is still open at the end of the interval.
  *
- * An idle leader sends fewer heartbeats. A member counts as idle when it has needed nothing else for an election timeout, and has
- * answered each heartbeat before the next. Leases, reads by the leader's lease and partitions keep the short interval, because
- * their timing follows the heartbeats.
+ * An idle leader sends fewer heartbeats. A member counts as idle when it has needed nothing else for an election
+ * timeout, and has answered each heartbeat before the next. Leases, reads by the leader's lease and partitions keep the
+ * short interval, because their timing follows the heartbeats.
  *
  * Invariants
  *  1. This file only delays, as a network may. No guarantee of Raft depends on it.

@@ -254,7 +254,8 @@ static void received(struct raft *r, const struct raft_message *m, struct raft_e
         election_told_removed(r);
         return;
     }
-    /* The term of a pre-vote is one that no node has taken yet. Neither the request nor a granted answer changes ours. */
+    /* The term of a pre-vote is one that no node has taken yet. Neither the request nor a granted answer changes
+     * ours. */
     bool hypothetical = m->type == RAFT_REQUEST_PRE_VOTE || (m->type == RAFT_PRE_VOTE_REPLY && m->granted);
     if (m->term < r->current_term) {
         received_old(r, m);

@@ -22,8 +22,9 @@
 /* ---- bounds ------------------------------------------------------------------------------------ */
 
 #ifndef HOLDFAST_SMALL_BOUNDS
-#define OUTBOX_MAX               256 /* messages held for the disk; beyond it the oldest are dropped, as a network may */
-#define PERSISTS_OUTSTANDING_MAX 64  /* beyond it entries wait for the next persist */
+/* So many messages may wait for the disk. Beyond that the oldest are dropped, as a network may drop them. */
+#define OUTBOX_MAX               256
+#define PERSISTS_OUTSTANDING_MAX 64    /* beyond it entries wait for the next persist */
 #define INFLIGHT_MAX             256   /* append messages under way to one follower */
 #define READ_ROUNDS_MAX          4     /* rounds (leader) or asked batches (follower) outstanding */
 #define READ_REQUESTS_MAX        256   /* own batches and followers' requests held by a leader */
@@ -43,12 +44,13 @@
 #define LOG_TRIM_STEP_ENTRIES    5
 #endif
 
-#define READ_RETRY_US                  UINT64_C(20000) /* a question not answered by then is asked again, at the earliest */
-#define LEASE_PARTS                    3               /* a lease is this many quarters of what was promised */
-#define LOG_TRIM_SLACK_BYTES           (1 << 20)       /* of large entries, fewer are kept and fewer are worth a trim */
-#define LOG_MEAN_ENTRIES               16              /* about so many count for raft_log.mean_bytes */
-#define LOG_KEEP_MARKS                 16              /* log_keep_bytes is kept to a sixteenth */
-#define LOG_KEEP_FACTOR                4 /* of log_keep_bytes may lie behind a snapshot that is on its way */
+/* A question without an answer is asked again after this time, at the earliest. */
+#define READ_RETRY_US                  UINT64_C(20000)
+#define LEASE_PARTS                    3         /* a lease is this many quarters of what was promised */
+#define LOG_TRIM_SLACK_BYTES           (1 << 20) /* of large entries, fewer are kept and fewer are worth a trim */
+#define LOG_MEAN_ENTRIES               16        /* about so many count for raft_log.mean_bytes */
+#define LOG_KEEP_MARKS                 16        /* log_keep_bytes is kept to a sixteenth */
+#define LOG_KEEP_FACTOR                4         /* of log_keep_bytes may lie behind a snapshot that is on its way */
 #define PROGRESS_MAX                   (2 * MEMBERS_MAX) /* members, and former ones that do not know it yet */
 #define TELL_REMOVED_ELECTION_TIMEOUTS 10                /* how long a former member is told of its removal */
 #define CLUSTER_TIME_MAX_US            (UINT64_MAX / 2)  /* no cluster lives that long; a greater time could overflow */

@@ -459,7 +459,7 @@ bool replication_has_quorum_contact(struct raft *r)
     return heard >= r->now_us || r->now_us - heard < r->election_timeout_us;
 }
 
-/* ---- sending --------------------------------------------------------------------------------------------------------- */
+/* ---- sending ----------------------------------------------------------------------------------------------------- */
 
 /* Send one append_entries at next_index - 1. Takes the entries, which begin at next_index. NULL: none. */
 static void send_append(struct raft *r, struct progress *p, struct entries *entries, struct raft_effects *out)

@@ -112,7 +112,8 @@ void transfer_flush(struct raft *r, struct raft_effects *out)
 }
 
 /* If a member is ready, the cluster need not wait for an election timeout. This leader cannot wait for the
- * acknowledgement of its last entries, so it is enough that they were sent. A target that lacks them ignores the message. */
+ * acknowledgement of its last entries, so it is enough that they were sent. A target that lacks them ignores the
+ * message. */
 void transfer_leave(struct raft *r, struct raft_effects *out)
 {
     ASSERT(r->role == RAFT_LEADER);

@@ -129,8 +129,8 @@ enum err db_checkpoint(struct db *db)
     return OK;
 }
 
-/* Commits are slower while the WAL file grows, and a large truncation stalls them. So the file keeps the size that a postponed
- * checkpoint needs, and shrinks in steps. */
+/* Commits are slower while the WAL file grows, and a large truncation stalls them. So the file keeps the size that a
+ * postponed checkpoint needs, and shrinks in steps. */
 static enum err keep_wal_file(struct db *db)
 {
     char pragma[64];
@@ -254,8 +254,8 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
 }
 
 /*
- * SQLite does not sync the truncation of a WAL. A power cut could bring the beginning of the old WAL back, and SQLite would lay its
- * older pages over the newer database (trap 64).
+ * SQLite does not sync the truncation of a WAL. A power cut could bring the beginning of the old WAL back, and SQLite
+ * would lay its older pages over the newer database (trap 64).
  */
 static int sync_emptied_wal(struct db *db)
 {

@@ -53,8 +53,8 @@ enum err data_dir_check_origin(const char *data_dir, struct problem *problem)
 }
 
 /*
- * Create the directory if it is missing, and make its name durable. If root creates it, it gets the owner of its parent: the
- * user of the service. False: errno says why.
+ * Create the directory if it is missing, and make its name durable. If root creates it, it gets the owner of its
+ * parent: the user of the service. False: errno says why.
  */
 static bool make_directory(const char *data_dir)
 {
@@ -85,7 +85,8 @@ static bool make_directory(const char *data_dir)
     return synced;
 }
 
-/* Take all rights of other users from a file that an earlier version or a copy has left. This does not open the file. */
+/* Take all rights of other users from a file that an earlier version or a copy has left. This does not open the
+ * file. */
 static void close_to_others(DIR *dir, const char *name)
 {
     struct stat facts;

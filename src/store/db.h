@@ -122,7 +122,8 @@ struct db {
  * ERR_NEWER_FORMAT, ERR_CORRUPT (also for a file that is not holdfast's), ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL.
  */
 MUST_USE enum err db_open(struct db *db, const struct db_settings *settings, bool *created, struct problem *problem);
-/* Closing leaves an empty -wal, and the -shm. Without them, sqlite3 fails for a user who may not write into the folder. */
+/* Closing leaves an empty -wal, and the -shm. Without them, sqlite3 fails for a user who may not write into the
+ * folder. */
 void db_keep_wal(struct db *db);
 /* Closes; harmless on a zeroed struct. */
 void db_close(struct db *db);
@@ -131,7 +132,8 @@ MUST_USE enum err db_set_cache(struct db *db, uint64_t kib);
 /* Frees cached pages. */
 void db_release_idle(struct db *db);
 
-/* Opens a file without its WAL and without locks, for reading. Returns a result code of SQLite. Close *out also after an error. */
+/* Opens a file without its WAL and without locks, for reading. Returns a result code of SQLite. Close *out also after
+ * an error. */
 int db_open_immutable(const char *path, sqlite3 **out);
 /* Opens a file for reading, with a parameter of SQLite's URIs such as "immutable=1". The result is as above. */
 int db_open_read_only(const char *path, const char *parameter, sqlite3 **out);
@@ -143,8 +145,8 @@ MUST_USE enum err db_files_remove(const char *path);
 /* Maps an SQLite result code to an error. Except for SQLITE_BUSY it marks the handle failed, and logs the error. Damage
  * is only noted, as by db_damaged. */
 MUST_USE enum err db_error(struct db *db, int rc, const char *what);
-/* The error for each further call on a failed handle: ERR_CORRUPT if damage made it fail, otherwise ERR_IO. So damage is
- * reported even if a call without a result, such as db_figures, has found it. */
+/* The error for each further call on a failed handle: ERR_CORRUPT if damage made it fail, otherwise ERR_IO. So damage
+ * is reported even if a call without a result, such as db_figures, has found it. */
 MUST_USE enum err db_failure(const struct db *db);
 /* Notes what is wrong with the file, and returns ERR_CORRUPT. The text must not have keys or values. */
 MUST_USE enum err db_damaged(struct db *db, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -206,7 +208,8 @@ MUST_USE enum err db_maintain(struct db *db, bool idle);
 MUST_USE enum err db_give_back(struct db *db, bool scarce, bool *more);
 /* Runs a checkpoint now. The WAL file keeps its size, so the next commit can use that room. */
 MUST_USE enum err db_checkpoint(struct db *db);
-/* Copies the whole WAL into the database and truncates it, durably. If a connection reads, it copies as much as possible. */
+/* Copies the whole WAL into the database and truncates it, durably. If a connection reads, it copies as much as
+ * possible. */
 MUST_USE enum err db_checkpoint_all(struct db *db);
 /* Calls db_checkpoint_all if the WAL file is longer than DB_WAL_SCARCE_BYTES. */
 MUST_USE enum err db_shorten_wal(struct db *db);

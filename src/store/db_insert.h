@@ -3,8 +3,8 @@
  * db_insert.h: inserts a known number of rows, several with each statement. SQLite then opens the table and searches
  * its end once for all of them.
  *
- * For each row: call db_insert_next, bind the columns, and call db_insert_bound. Do not stop before the last row, unless
- * db_insert_bound fails or db_insert_abandon follows. Bound bytes must stay valid until the last row.
+ * For each row: call db_insert_next, bind the columns, and call db_insert_bound. Do not stop before the last row,
+ * unless db_insert_bound fails or db_insert_abandon follows. Bound bytes must stay valid until the last row.
  */
 #ifndef HOLDFAST_STORE_DB_INSERT_H
 #define HOLDFAST_STORE_DB_INSERT_H

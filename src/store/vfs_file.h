@@ -3,8 +3,8 @@
  * vfs_file.h: reads and writes plain files through the default SQLite VFS. These are raft.mark, and the write-ahead log
  * when it is scanned or written again before SQLite opens it.
  *
- * The functions of libc would pass by the simulator's disk, which is an SQLite VFS in memory. Files that are used through this
- * interface lose, tear and fail writes there as they would on a real disk.
+ * The functions of libc would pass by the simulator's disk, which is an SQLite VFS in memory. Files that are used
+ * through this interface lose, tear and fail writes there as they would on a real disk.
  *
  * Never use it for a live database or its -shm (trap 57): closing any descriptor of those drops SQLite's POSIX locks. A
  * -wal carries no locks and may be read.
@@ -38,8 +38,8 @@ MUST_USE enum err vfs_file_truncate(struct vfs_file *file, uint64_t size);
 MUST_USE enum err vfs_file_exists(const char *path, bool *out);
 /* Removes the file if it exists, durably. ERR_IO */
 MUST_USE enum err vfs_file_remove(const char *path);
-/* Writes the file's bytes again, so that the next sync takes all of them to the disk. A missing file is no error. ERR_IO,
- * ERR_DISK_FULL. */
+/* Writes the file's bytes again, so that the next sync takes all of them to the disk. A missing file is no error.
+ * ERR_IO, ERR_DISK_FULL. */
 MUST_USE enum err vfs_file_rewrite(const char *path);
 /* Makes these bytes the contents of the file, durably. A missing file is created. ERR_IO, ERR_DISK_FULL. */
 MUST_USE enum err vfs_file_store(const char *path, struct view bytes);

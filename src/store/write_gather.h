@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * write_gather.h: joins the writes of a commit to the write-ahead log (WAL), and those of a checkpoint to the database file.
+ * write_gather.h: joins the writes of a commit to the write-ahead log (WAL), and those of a checkpoint to the database
+ * file.
  *
- * SQLite writes each page with a call of its own, and the header of its frame with another. For the time of a commit or checkpoint
- * this module replaces the methods of the file, and passes adjacent bytes on in large writes. It works with any VFS.
+ * SQLite writes each page with a call of its own, and the header of its frame with another. For the time of a commit or
+ * checkpoint this module replaces the methods of the file, and passes adjacent bytes on in large writes. It works with
+ * any VFS.
  *
  * Invariants
  *  1. The write of the commit frame's page returns only when all frames are in the file. So SQLite learns of a full
  *     disk from a write, before it syncs and before it shows the transaction to readers.
  *  2. Bytes reach the file in the order in which SQLite wrote them, and before any other use of the file.
- *  3. SQLite learns of a failed write before it counts the frames of a checkpoint as copied. A complete checkpoint ends by
- *     truncating the file, and that call returns the error. One that a reader limits ends without such a call. SQLite finds
- *     that reader by a lock that fails, before it writes. Then nothing is joined. A commit of another process
- *     would make the checkpoint incomplete, too. So the checkpoint must hold the write lock, or fail to get it.
+ *  3. SQLite learns of a failed write before it counts the frames of a checkpoint as copied. A complete checkpoint ends
+ *     by truncating the file, and that call returns the error. One that a reader limits ends without such a call.
+ *     SQLite finds that reader by a lock that fails, before it writes. Then nothing is joined. A commit of another
+ *     process would make the checkpoint incomplete, too. So the checkpoint must hold the write lock, or fail to get it.
  */
 #ifndef HOLDFAST_STORE_WRITE_GATHER_H
 #define HOLDFAST_STORE_WRITE_GATHER_H

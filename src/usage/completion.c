@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * completion.c: lists the words that may come next on a command line, for the shells. They come from the program's table:
+ * completion.c: lists the words that may come next on a command line, for the shells. They come from the program's
+ * table:
  *
  *   holdfastctl __complete get --ord        prints "--order=", a tab, and what the option does
  *
- * The last word is the one that the user types now; it may be empty. The line ":files" asks the shell to complete a file
- * name, ":command" a command and its arguments. The scripts in shell/ translate this for each shell.
+ * The last word is the one that the user types now; it may be empty. The line ":files" asks the shell to complete a
+ * file name, ":command" a command and its arguments. The scripts in shell/ translate this for each shell.
  */
 #include "usage/usage_internal.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * parse.c: parses a command line according to a program's table. getopt_long reads the options, so they may be anywhere,
- * may be abbreviated, and take their value after "=" or as the next word.
+ * parse.c: parses a command line according to a program's table. getopt_long reads the options, so they may be
+ * anywhere, may be abbreviated, and take their value after "=" or as the next word.
  *
  * The first mistake is reported after all words have been read, because the message names the command.
  */
@@ -261,7 +261,8 @@ static bool takes_option(const struct usage_program *program, const struct usage
     return option->everywhere;
 }
 
-/* An option that the command does not use is a mistake, because the user expects an effect. A harmless one gets a warning. */
+/* An option that the command does not use is a mistake, because the user expects an effect. A harmless one gets a
+ * warning. */
 static void check_unused_options(struct parse *p)
 {
     const char *command = p->line->command->name;

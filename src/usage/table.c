@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* table.c: finds commands and options in a program's table, and splits the text that describes a command's arguments. */
+/* table.c: finds commands and options in a program's table, and splits the text that describes a command's
+ * arguments. */
 #include "usage/usage_internal.h"
 
 #include <string.h>

@@ -109,7 +109,8 @@ struct usage_program {
     size_t option_count;
     const struct usage_set *const *sets;
     size_t set_count;
-    /* Options that a command may ignore, because they cannot change its result: "force|detail". Others are refused. May be NULL. */
+    /* Options that a command may ignore, because they cannot change its result: "force|detail". Others are refused. May
+     * be NULL. */
     const char *harmless;
     const struct usage_exit *exits;               /* the last has no text; may be NULL */
     const struct usage_term *environment, *files; /* the last has no name; may be NULL */
@@ -148,7 +149,7 @@ MUST_USE bool usage_time(const char *text, uint64_t *out_ms);
 /* The index of a word in "simple|json|table", or -1. */
 int usage_choice(const char *text, const char *choices);
 
-/* ---- access to the table, for help, manual pages and completions -------------------------------------------------------- */
+/* ---- access to the table, for help, manual pages and completions ------------------------------------------------- */
 
 /* One word of a command's arguments. */
 struct usage_argument {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * doctor.h: turns the answers of the members into findings. It is a pure function, which holdfastctl calls directly and the console
- * through Diagnose. Each kind of finding appears at most once, and names the members that it concerns.
+ * doctor.h: turns the answers of the members into findings. It is a pure function, which holdfastctl calls directly and
+ * the console through Diagnose. Each kind of finding appears at most once, and names the members that it concerns.
  *
- * The input may come from any client. Any field may be missing, and only the beginnings of long lists are read. The texts of the findings
- * are UTF-8 without control characters.
+ * The input may come from any client. Any field may be missing, and only the beginnings of long lists are read. The
+ * texts of the findings are UTF-8 without control characters.
  */
 #ifndef HOLDFAST_API_DOCTOR_H
 #define HOLDFAST_API_DOCTOR_H

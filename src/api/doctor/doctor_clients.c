@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* doctor_clients.c: names the connected clients whose certificates expire soon. A client may be connected to several members. */
+/* doctor_clients.c: names the connected clients whose certificates expire soon. A client may be connected to several
+ * members. */
 #include "doctor_internal.h"
 
 #include "certificate_facts.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* doctor_cluster.c: checks whether the cluster works, and which failures it would survive: leaders, members, replicas and versions. */
+/* doctor_cluster.c: checks whether the cluster works, and which failures it would survive: leaders, members, replicas
+ * and versions. */
 #include "doctor_internal.h"
 
 #include "damage.h"

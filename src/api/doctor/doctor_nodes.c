@@ -101,8 +101,9 @@ static double median(const double *values, size_t count)
 }
 
 /*
- * A member reads its clock at some time between question and answer. So its lead over the client's clock lies between a least and a
- * greatest value, and a slow answer proves nothing. Members are compared with their median. The client's clock only breaks a tie.
+ * A member reads its clock at some time between question and answer. So its lead over the client's clock lies between a
+ * least and a greatest value, and a slow answer proves nothing. Members are compared with their median. The client's
+ * clock only breaks a tie.
  */
 static void check_clocks(struct doctor *d)
 {

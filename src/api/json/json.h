@@ -50,8 +50,8 @@ MUST_USE enum err json_to_proto(const ProtobufCMessageDescriptor *type, struct v
 MUST_USE enum err json_from_proto(const ProtobufCMessageDescriptor *type, struct view message, struct buffer *out);
 
 /*
- * As json_from_proto, for a message that comes in pieces, each of which has whole fields. Fields must come in the order of their
- * numbers, and a singular field only once, as in all answers of a node.
+ * As json_from_proto, for a message that comes in pieces, each of which has whole fields. Fields must come in the order
+ * of their numbers, and a singular field only once, as in all answers of a node.
  */
 struct json_pieces {
     const ProtobufCMessageDescriptor *type;

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster_plan.h: lists the steps from the present cluster to the one that a file declares. The order keeps each step safe:
- * missing nodes are added before others are removed, and the leader moves a vote from one node to another in one joint step.
- * The functions are pure: they take a configuration and the leader's answer, and return steps.
+ * cluster_plan.h: lists the steps from the present cluster to the one that a file declares. The order keeps each step
+ * safe: missing nodes are added before others are removed, and the leader moves a vote from one node to another in one
+ * joint step. The functions are pure: they take a configuration and the leader's answer, and return steps.
  *
- * The file declares the nodes (`members`) and the number of voters (`membership.voters`), but not which nodes vote. So a
- * cluster that has replaced a failed voter still matches the file. Each step is followed by a new plan, so an apply that
- * was stopped continues at the same place.
+ * The file declares the nodes (`members`) and the number of voters (`membership.voters`), but not which nodes vote. So
+ * a cluster that has replaced a failed voter still matches the file. Each step is followed by a new plan, so an apply
+ * that was stopped continues at the same place.
  */
 #ifndef HOLDFAST_API_CLUSTER_PLAN_H
 #define HOLDFAST_API_CLUSTER_PLAN_H

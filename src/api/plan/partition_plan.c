@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* partition_plan.c: see partition_plan.h. Merges come before splits, so that a cluster has as few groups as possible in between. */
+/* partition_plan.c: see partition_plan.h. Merges come before splits, so that a cluster has as few groups as possible in
+ * between. */
 #include "partition_plan.h"
 
 #include <stdio.h>

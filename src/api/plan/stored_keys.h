@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * stored_keys.h: compares a node's file with the cluster, in the keys whose values the cluster stores (CLUSTER in config_table.h).
- * `holdfastctl cluster apply` with that file ends each difference. Pure functions.
+ * stored_keys.h: compares a node's file with the cluster, in the keys whose values the cluster stores (CLUSTER in
+ * config_table.h). `holdfastctl cluster apply` with that file ends each difference. Pure functions.
  */
 #ifndef HOLDFAST_API_STORED_KEYS_H
 #define HOLDFAST_API_STORED_KEYS_H

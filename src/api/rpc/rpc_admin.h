@@ -3,8 +3,8 @@
  * rpc_admin.h: the remaining methods of etcd's Maintenance service: Alarm, MoveLeader, Downgrade.
  * Decodes requests and encodes responses; pure functions.
  *
- * holdfast raises and ends its only alarm by itself (rpc_damage.h), and has no downgrades. A request that would start one of
- * them is refused with an explanation.
+ * holdfast raises and ends its only alarm by itself (rpc_damage.h), and has no downgrades. A request that would start
+ * one of them is refused with an explanation.
  */
 #ifndef HOLDFAST_API_RPC_ADMIN_H
 #define HOLDFAST_API_RPC_ADMIN_H

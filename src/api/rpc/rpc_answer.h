@@ -11,7 +11,8 @@
 #include "holdfast.pb-c.h"
 #include "rpc.pb-c.h"
 
-/* Returns `prefix_size` bytes for the caller to fill, then the message. *size: of the message alone. Free with mem_free. */
+/* Returns `prefix_size` bytes for the caller to fill, then the message. *size: of the message alone. Free with
+ * mem_free. */
 uint8_t *rpc_pack(const ProtobufCMessage *message, size_t prefix_size, size_t *size);
 Etcdserverpb__ResponseHeader rpc_header(const struct response_header *header);
 /* The header of answers in holdfast.proto. */

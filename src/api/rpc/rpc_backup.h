@@ -18,7 +18,8 @@ struct report_request {
 /* ERR_MALFORMED */
 MUST_USE enum err rpc_get_times_decode(struct view in, struct query *out);
 MUST_USE enum err rpc_get_backup_state_decode(struct view in, struct query *out);
-/* Also ERR_INVALID: there is no service_id, or one with `idle`, a number is out of range, or a text is too long or no UTF-8. */
+/* Also ERR_INVALID: there is no service_id, or one with `idle`, a number is out of range, or a text is too long or no
+ * UTF-8. */
 MUST_USE enum err rpc_report_backup_decode(struct view in, struct report_request *out);
 
 /* These encode the result of the query or command. Free the messages with mem_free. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rpc_damage.h: the messages about damaged replicas: Check of holdfast.proto, and the answer to etcd's Alarm. Pure functions. */
+/* rpc_damage.h: the messages about damaged replicas: Check of holdfast.proto, and the answer to etcd's Alarm. Pure
+ * functions. */
 #ifndef HOLDFAST_API_RPC_DAMAGE_H
 #define HOLDFAST_API_RPC_DAMAGE_H
 

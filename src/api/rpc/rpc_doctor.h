@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rpc_doctor.h: the messages of Examine and Diagnose (holdfast.proto). Pure functions. Free their results with mem_free. */
+/* rpc_doctor.h: the messages of Examine and Diagnose (holdfast.proto). Pure functions. Free their results with
+ * mem_free. */
 #ifndef HOLDFAST_API_RPC_DOCTOR_H
 #define HOLDFAST_API_RPC_DOCTOR_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rpc_figures.h: the messages of holdfast.v1.Cluster/WatchStatus (holdfast.proto): the cluster as a node knows it, and a
- * few of the node's metrics. Pure functions.
+ * rpc_figures.h: the messages of holdfast.v1.Cluster/WatchStatus (holdfast.proto): the cluster as a node knows it, and
+ * a few of the node's metrics. Pure functions.
  */
 #ifndef HOLDFAST_API_RPC_FIGURES_H
 #define HOLDFAST_API_RPC_FIGURES_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rpc_forward.h: the messages of AskMember, TellMember and WatchMembers (holdfast.proto). They wrap those of other methods, which stay
- * encoded. Pure functions. */
+/* rpc_forward.h: the messages of AskMember, TellMember and WatchMembers (holdfast.proto). They wrap those of other
+ * methods, which stay encoded. Pure functions. */
 #ifndef HOLDFAST_API_RPC_FORWARD_H
 #define HOLDFAST_API_RPC_FORWARD_H
 

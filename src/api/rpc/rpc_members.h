@@ -23,8 +23,8 @@ MUST_USE enum err rpc_member_promote_decode(struct view in, struct member_reques
 /* Which URLs of an answer begin with https. */
 enum { URLS_PLAIN = 0, URLS_PEER_TLS = 1, URLS_CLIENT_TLS = 2 };
 
-/* Encode responses, with `prefix_size` bytes before the message for gRPC's prefix. *size: of the message alone. Free with
- * mem_free. Members are sorted by id, and addresses are written as URLs. Declared members are included, but have
+/* Encode responses, with `prefix_size` bytes before the message for gRPC's prefix. *size: of the message alone. Free
+ * with mem_free. Members are sorted by id, and addresses are written as URLs. Declared members are included, but have
  * no name yet. */
 /* Also the answer to MemberRemove, MemberUpdate and MemberPromote, which has the same fields. */
 uint8_t *rpc_member_list_encode(const struct response_header *header, const struct configuration *configuration,

@@ -28,8 +28,8 @@ MUST_USE enum err rpc_status_decode(struct view in);
 /* *known: the request names the service "", which is the whole server. */
 MUST_USE enum err rpc_health_decode(struct view in, bool *known);
 
-/* Encode responses, with `prefix_size` bytes before the message for gRPC's prefix. *size: of the message alone. Free with
- * mem_free. */
+/* Encode responses, with `prefix_size` bytes before the message for gRPC's prefix. *size: of the message alone. Free
+ * with mem_free. */
 uint8_t *rpc_status_encode(const struct response_header *header, const struct status_facts *facts, size_t prefix_size,
                            size_t *size);
 

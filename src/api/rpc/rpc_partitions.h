@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * rpc_partitions.h: the answer of holdfast.v1.Cluster/GetPartitions (holdfast.proto), from the map of partitions and what
- * the node knows of the groups. holdfastctl reads the answer as a map again. Also ChangePartitions. Pure functions.
+ * rpc_partitions.h: the answer of holdfast.v1.Cluster/GetPartitions (holdfast.proto), from the map of partitions and
+ * what the node knows of the groups. holdfastctl reads the answer as a map again. Also ChangePartitions. Pure
+ * functions.
  */
 #ifndef HOLDFAST_API_RPC_PARTITIONS_H
 #define HOLDFAST_API_RPC_PARTITIONS_H
@@ -33,8 +34,8 @@ MUST_USE enum err rpc_get_partitions_decode(struct view in);
 /* facts: one for each partition of the map. Returns `prefix_size` bytes, then the message, as in rpc_answer.h. */
 uint8_t *rpc_get_partitions_encode(const struct response_header *header, const struct partition_map *map,
                                    const struct partition_facts *facts, size_t prefix_size, size_t *size);
-/* The map in an answer, without founders and transfer. A cluster without partitions has PARTITION_FIRST_NAME. The caller frees
- * *out. ERR_MALFORMED */
+/* The map in an answer, without founders and transfer. A cluster without partitions has PARTITION_FIRST_NAME. The
+ * caller frees *out. ERR_MALFORMED */
 MUST_USE enum err rpc_partitions_map(const Holdfast__V1__GetPartitionsResponse *response, struct partition_map *out);
 
 void rpc_change_partitions_request(const struct partition_request *r, struct buffer *out);

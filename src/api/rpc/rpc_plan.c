@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rpc_plan.c: see rpc_plan.h. The response is written step by step, because the request of each step is encoded already. */
+/* rpc_plan.c: see rpc_plan.h. The response is written step by step, because the request of each step is encoded
+ * already. */
 #include "rpc_plan.h"
 
 #include "api/plan/cluster_plan.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rpc_plan.h: answers Plan (holdfast.proto) with the planners that `holdfastctl cluster plan` uses (api/plan). A pure function. */
+/* rpc_plan.h: answers Plan (holdfast.proto) with the planners that `holdfastctl cluster plan` uses (api/plan). A pure
+ * function. */
 #ifndef HOLDFAST_API_RPC_PLAN_H
 #define HOLDFAST_API_RPC_PLAN_H
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rpc_survey.h: GetLoad, GetClients, CloseClient and GetEvents of holdfast.v1.Cluster. A *survey* is one of these questions, with
- * the answers that the actors of a node have added. */
+/* rpc_survey.h: GetLoad, GetClients, CloseClient and GetEvents of holdfast.v1.Cluster. A *survey* is one of these
+ * questions, with the answers that the actors of a node have added. */
 #ifndef HOLDFAST_API_RPC_SURVEY_H
 #define HOLDFAST_API_RPC_SURVEY_H
 

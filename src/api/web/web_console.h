@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * web_console.h: the files of the web console (src/web) as answers, and what a read-only console may ask. Pure functions.
+ * web_console.h: the files of the web console (src/web) as answers, and what a read-only console may ask. Pure
+ * functions.
  */
 #ifndef HOLDFAST_API_WEB_CONSOLE_H
 #define HOLDFAST_API_WEB_CONSOLE_H
@@ -27,7 +28,8 @@ struct web_console_request {
     bool read_only;
 };
 
-/* The answer to a GET: 200, 304 or 404. It points into `policy` and `body`, which must be empty; the caller frees them. */
+/* The answer to a GET: 200, 304 or 404. It points into `policy` and `body`, which must be empty; the caller frees
+ * them. */
 struct web_answer web_console_answer(const struct web_console_request *request, struct buffer *policy,
                                      struct buffer *body);
 

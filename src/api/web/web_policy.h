@@ -31,7 +31,8 @@ bool web_origin_is_listed(const struct config *config, struct view origin);
  * Is the origin the web console of this cluster? That is a page from the address that the request goes to, or from the
  * client address of a member. Always false if the console is turned off.
  *
- *   host    as for web_host_allowed. Here "*" in web.hosts does not count: it would let every page write, by DNS rebinding.
+ *   host    as for web_host_allowed. Here "*" in web.hosts does not count: it would let every page write, by DNS
+ *           rebinding.
  *   secure  the request came over TLS. Then a page that came without TLS does not count.
  */
 bool web_origin_is_console(const struct config *config, const struct configuration *members, struct view origin,

@@ -22,7 +22,8 @@ static const struct usage_option option_rows[] = {
 };
 const struct usage_set archive_options = OPTION_SET(archive_options, option_rows);
 
-/* path: the value of the option, or NULL. A secret is read now: a mistake shows early, and children of fork() get what a pipe had. */
+/* path: the value of the option, or NULL. A secret is read now: a mistake shows early, and children of fork() get what
+ * a pipe had. */
 static enum err replace_key(const char *option, const char *path, bool is_secret, char key[PATH_TEXT_MAX + 1],
                             struct problem *problem)
 {

@@ -16,7 +16,8 @@ enum archive_machine { ON_NODE, ANYWHERE };
  * machine    where the command may run. It becomes ON_NODE if this machine is one of the file's nodes
  * out        zeroed; free it with config_free, also after an error
  *
- * Errors are those of config_load. ERR_CONFIG also if the file names no archive, or if an option names no readable file.
+ * Errors are those of config_load. ERR_CONFIG also if the file names no archive, or if an option names no readable
+ * file.
  */
 MUST_USE enum err archive_config_load(const struct cli_arguments *arguments, enum archive_machine *machine,
                                       struct config *out, struct problem *problem);

@@ -2,15 +2,17 @@
 /*
  * archive_file.h: the names and the contents of the files of an archive. Read this file first, then catalog.h.
  *
- * A *point* is a revision with a stamp (stamp.h). A full copy has the keys, leases, users and map at one point, in parts. A file of changes leads
- * from one point to the next. Its revision stays the same if only leases, users or the map have changed.
+ * A *point* is a revision with a stamp (stamp.h). A full copy has the keys, leases, users and map at one point, in
+ * parts. A file of changes leads from one point to the next. Its revision stays the same if only leases, users or the
+ * map have changed.
  *
  *   CLUSTER-ID/full/REVISION-STAMP-BEGUN/PART-SHA256[.last].zst[.age]
  *   CLUSTER-ID/changes/REVISION-STAMP-REVISION-STAMP-SHA256.zst[.age]
  *   CLUSTER-ID/origin/ID-REVISION-STAMP          an empty file, for a cluster that has replaced another one
  *
- * BEGUN is in milliseconds since 1970. SHA256 is of the stored bytes, so a file can be checked without the private key, and two services
- * never write different bytes under one name. The contents are a header, which repeats the name's facts, and records (format 1).
+ * BEGUN is in milliseconds since 1970. SHA256 is of the stored bytes, so a file can be checked without the private key,
+ * and two services never write different bytes under one name. The contents are a header, which repeats the name's
+ * facts, and records (format 1).
  */
 #ifndef HOLDFAST_CLI_ARCHIVE_FILE_H
 #define HOLDFAST_CLI_ARCHIVE_FILE_H
@@ -101,7 +103,8 @@ bool record_next(struct reader *in, struct record *out);
 
 /* ---- whole files --------------------------------------------------------------------------------- */
 
-/* Compresses, encrypts and stores the records. Sets f->encrypted and f->sha256. Errors are those of age_encrypt and bucket_put. */
+/* Compresses, encrypts and stores the records. Sets f->encrypted and f->sha256. Errors are those of age_encrypt and
+ * bucket_put. */
 MUST_USE enum err archive_file_write(struct bucket *bucket, const struct config_backup *settings,
                                      struct archive_file *f, struct view records, struct problem *problem);
 /* Fetches the stored bytes. ERR_CORRUPT: the file is missing, or does not have the SHA-256 of its name. ERR_IO. */
@@ -109,7 +112,8 @@ MUST_USE enum err archive_file_fetch(struct bucket *bucket, const struct archive
                                      struct problem *problem);
 /*
  * Replaces the stored bytes by the contents. *records points into them.
- * ERR_CORRUPT: damaged, or not the file that its name says. ERR_NEWER_FORMAT. ERR_CONFIG, ERR_PERMISSION_DENIED: no key fits.
+ * ERR_CORRUPT: damaged, or not the file that its name says. ERR_NEWER_FORMAT. ERR_CONFIG, ERR_PERMISSION_DENIED: no key
+ * fits.
  */
 MUST_USE enum err archive_file_open(const struct config_backup *settings, const struct archive_file *f,
                                     struct buffer *bytes, struct reader *records, struct problem *problem);

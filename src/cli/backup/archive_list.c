@@ -62,7 +62,8 @@ static void list_spans(struct lister *l, const struct relative *r)
     mem_free(spans);
 }
 
-/* after: the end of a span, or 0 for the time before the first span. Retention leaves gaps only before old full copies. */
+/* after: the end of a span, or 0 for the time before the first span. Retention leaves gaps only before old full
+ * copies. */
 static void list_hole(struct lister *l, const struct catalog *c, struct point after)
 {
     struct problem why = {""};

@@ -90,8 +90,9 @@ static void break_chain(struct archiver *a, const char *reason)
 /* ---- the end of a file --------------------------------------------------------------------------- */
 
 /*
- * The marks decide where a file ends. A file does not reach across a jump of the clock: it ends with the last mark before the jump, and
- * the next one ends with the first mark after it. So the names of the files show which times are doubtful.
+ * The marks decide where a file ends. A file does not reach across a jump of the clock: it ends with the last mark
+ * before the jump, and the next one ends with the first mark after it. So the names of the files show which times are
+ * doubtful.
  */
 struct ending {
     int64_t revision; /* the file ends here at the latest */
@@ -113,7 +114,8 @@ static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__
         followed->marked_revision = mark->revision;
         return;
     }
-    /* If the clock has jumped and returned between two marks, no mark has a flag. The archiver may still have seen the first jump. */
+    /* If the clock has jumped and returned between two marks, no mark has a flag. The archiver may still have seen the
+     * first jump. */
     if (e->jump == JUMP_NONE && mark->time_ms > followed->jump_after_ms) {
         e->jump = stamp_jump_of_step(followed->jumped_ms);
     }
@@ -137,7 +139,8 @@ static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__
     e->done = e->closed || is_last;
 }
 
-/* No mark has closed the file. So it ends with the present time, unless the clock may have jumped since its last mark. */
+/* No mark has closed the file. So it ends with the present time, unless the clock may have jumped since its last
+ * mark. */
 static void take_present(struct archiver *a, struct ending *e)
 {
     struct followed *followed = &a->next.followed;
@@ -157,7 +160,8 @@ static void take_present(struct archiver *a, struct ending *e)
     }
 }
 
-/* The cluster keeps a limited number of marks. The time of the revisions that have lost theirs is as doubtful as after a jump. */
+/* The cluster keeps a limited number of marks. The time of the revisions that have lost theirs is as doubtful as after
+ * a jump. */
 static bool marks_are_lost(const struct archiver *a, const Holdfast__V1__TimeMark *oldest)
 {
     return oldest != NULL && oldest->revision > a->end.revision &&
@@ -199,7 +203,8 @@ static enum err find_end(struct archiver *a, struct ending *e, struct problem *p
 static enum err make_file(struct archiver *a, int64_t revision, struct side_state *now, struct problem *problem)
 {
     struct next_file *next = &a->next;
-    /* The watch may be ahead. Its later revisions were made after the clock was read, so they wait for the next file. */
+    /* The watch may be ahead. Its later revisions were made after the clock was read, so they wait for the next
+     * file. */
     struct ending ending = {.revision = MIN(a->feed.through, revision), .present = a->feed.through >= revision};
     enum err error = find_end(a, &ending, problem);
     if (error != OK) {
@@ -243,7 +248,8 @@ static enum err extend_chain(struct archiver *a, int64_t revision, struct side_s
     return lost ? OK : lag;
 }
 
-/* The cluster has read its clock at some time during each call. So only a step beyond the durations of two calls is a jump. */
+/* The cluster has read its clock at some time during each call. So only a step beyond the durations of two calls is a
+ * jump. */
 static void take_clock(struct archiver *a, int64_t cluster_ms, uint64_t asked_ms)
 {
     uint64_t answered_ms = grpc_channel_clock_ms();

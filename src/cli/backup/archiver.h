@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * archiver.h: makes the files of changes, while this service is the active one. It never touches the storage: its owner uploads
- * each file, and tells it the outcome.
+ * archiver.h: makes the files of changes, while this service is the active one. It never touches the storage: its owner
+ * uploads each file, and tells it the outcome.
  *
- * A *chain* is a sequence of such files, each of which begins at the end of the one before. The archiver continues the chain that the
- * last active service has reported, so a start needs no list of the archive. It begins a new chain if there is none, or if the changes
- * that the chain lacks cannot be read. A chain is *anchored*, and can be restored, once a full copy of one of its points is complete.
+ * A *chain* is a sequence of such files, each of which begins at the end of the one before. The archiver continues the
+ * chain that the last active service has reported, so a start needs no list of the archive. It begins a new chain if
+ * there is none, or if the changes that the chain lacks cannot be read. A chain is *anchored*, and can be restored,
+ * once a full copy of one of its points is complete.
  *
  * Invariants
- *  1. The cluster had made the revision of a point or a mark by the time of its stamp. So a restore never has a later write.
+ *  1. The cluster had made the revision of a point or a mark by the time of its stamp. So a restore never has a later
+ *     write.
  *  2. With a chain, the feed has all changes after `end` up to its `through`.
  *  3. A file that is ready begins at `end`, and ends with a greater stamp.
  */
@@ -22,8 +24,8 @@
 #define ARCHIVER_FILE_EVERY_MS 5000 /* at most one file in this time, unless files are full */
 
 /*
- * How far the chain has followed the cluster's clock. A mark tells of a jump, but only with the next write. A file may end with the present
- * time before that. So the archiver also compares the cluster's clock with its own steady one.
+ * How far the chain has followed the cluster's clock. A mark tells of a jump, but only with the next write. A file may
+ * end with the present time before that. So the archiver also compares the cluster's clock with its own steady one.
  */
 struct followed {
     int64_t marked_revision;  /* the marks up to here are in the chain */
@@ -79,12 +81,13 @@ struct archiver {
  * digest   of the side state at `end`; 0: unknown
  */
 void archiver_resume(struct archiver *a, struct point end, int64_t through, uint64_t digest);
-/* Collects changes until a time of grpc_channel_clock_ms, or until they fill a file. A failure shows again in archiver_prepare. */
+/* Collects changes until a time of grpc_channel_clock_ms, or until they fill a file. A failure shows again in
+ * archiver_prepare. */
 void archiver_collect(struct archiver *a, uint64_t due_ms);
 bool archiver_is_due(const struct archiver *a, uint64_t now_ms);
 /*
- * Makes `next` ready with all changes up to now, or as many as fill a file, unless nothing has changed. Or begins a chain.
- * After an error nothing is lost, and `next` may be ready with the changes so far.
+ * Makes `next` ready with all changes up to now, or as many as fill a file, unless nothing has changed. Or begins a
+ * chain. After an error nothing is lost, and `next` may be ready with the changes so far.
  * ERR_CLUSTER_MISMATCH: the node now belongs to another cluster. ERR_CLOSED. ERR_TIMEOUT: the watch is behind.
  */
 MUST_USE enum err archiver_prepare(struct archiver *a, struct problem *problem);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup_commands.c: backup run, backup list, backup verify and backup restore. All of them take the archive from a node's configuration. */
+/* backup_commands.c: backup run, backup list, backup verify and backup restore. All of them take the archive from a
+ * node's configuration. */
 #include "archive_config.h"
 #include "archive_list.h"
 #include "backup_report.h"
@@ -66,7 +67,8 @@ static int with_setup(const struct cli_arguments *arguments, enum archive_machin
     return code;
 }
 
-/* Options take precedence over the group `backup`. The files that this group names exist only on the machines of nodes. */
+/* Options take precedence over the group `backup`. The files that this group names exist only on the machines of
+ * nodes. */
 static enum cli_exit connect_as_configured(struct setup *s)
 {
     struct cli_arguments *a = &s->arguments;
@@ -231,7 +233,8 @@ static int64_t last_revision(const struct relative *r)
     return greatest;
 }
 
-/* The greatest revision of all clusters with the name of the head. Clients may have seen it, also after the restored point. */
+/* The greatest revision of all clusters with the name of the head. Clients may have seen it, also after the restored
+ * point. */
 static int64_t greatest_revision(const struct restoring *r)
 {
     const struct family *f = &r->setup->family;

@@ -76,7 +76,8 @@ static uint32_t good_parts(const struct catalog *c, const struct listed *first)
     return count;
 }
 
-/* This reads `restorable` only of entries that end at `end`. So catalog_link can call it before later entries are linked. */
+/* This reads `restorable` only of entries that end at `end`. So catalog_link can call it before later entries are
+ * linked. */
 const struct listed *catalog_ending_at(const struct catalog *c, struct point end)
 {
     size_t low = 0, high = c->count;

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * catalog.h: what the names of one cluster's files say: which points can be restored, and from which files. It reads no file.
+ * catalog.h: what the names of one cluster's files say: which points can be restored, and from which files. It reads no
+ * file.
  *
- * A point can be restored if a complete full copy has it, or if a file of changes leads to it from such a point. Two services may
- * have written changes from the same point, while one took over from the other. Both files are right, and one of them is a dead end.
+ * A point can be restored if a complete full copy has it, or if a file of changes leads to it from such a point. Two
+ * services may have written changes from the same point, while one took over from the other. Both files are right, and
+ * one of them is a dead end.
  */
 #ifndef HOLDFAST_CLI_CATALOG_H
 #define HOLDFAST_CLI_CATALOG_H
@@ -25,9 +27,10 @@ struct listed {
  * Zero-initialised is empty.
  *
  * Invariants, after catalog_link
- *  1. All entries are of one cluster, and are sorted by the stamp of their end. Changes stand before the full copies of the same point,
- *     and the parts of a copy stand together in their order.
- *  2. A restorable entry is not bad. It is the last part of a complete copy, or its `before` is restorable and ends where it begins.
+ *  1. All entries are of one cluster, and are sorted by the stamp of their end. Changes stand before the full copies of
+ *     the same point, and the parts of a copy stand together in their order.
+ *  2. A restorable entry is not bad. It is the last part of a complete copy, or its `before` is restorable and ends
+ *     where it begins.
  */
 struct catalog {
     struct listed *entries;
@@ -63,7 +66,8 @@ const struct listed *catalog_newest(const struct catalog *c);
 const struct listed *catalog_ending_at(const struct catalog *c, struct point end);
 /*
  * The target for a time of day. Its stamp may be before or after all entries.
- * False: the cluster's clock has jumped, so the time is doubtful (stamp_find). Then `problem` names the nearest revisions.
+ * False: the cluster's clock has jumped, so the time is doubtful (stamp_find). Then `problem` names the nearest
+ * revisions.
  */
 bool catalog_target_at(const struct catalog *c, int64_t time_ms, int64_t now_ms, struct target *out,
                        struct problem *problem);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * change_feed.h: a watch over all keys, which collects their changes as records. It works only while change_feed_run is called, and
- * begins the watch again after a break.
+ * change_feed.h: a watch over all keys, which collects their changes as records. It works only while change_feed_run is
+ * called, and begins the watch again after a break.
  *
- * Invariant: the first `whole_bytes` of `records` are all changes up to the revision `through` that the user has not taken yet.
+ * Invariant: the first `whole_bytes` of `records` are all changes up to the revision `through` that the user has not
+ * taken yet.
  */
 #ifndef HOLDFAST_CLI_CHANGE_FEED_H
 #define HOLDFAST_CLI_CHANGE_FEED_H
@@ -16,7 +17,8 @@ struct change_feed {
     const struct cli_arguments *arguments;
     size_t endpoint; /* of the arguments */
     uint64_t cluster_id;
-    /* If set, it gets each event in place of `records`, also of a revision that a break leaves incomplete. Its error ends the run. */
+    /* If set, it gets each event in place of `records`, also of a revision that a break leaves incomplete. Its error
+     * ends the run. */
     enum err (*take)(struct change_feed *f, const Mvccpb__Event *event, struct problem *problem);
     struct buffer records;
     size_t whole_bytes;
@@ -36,8 +38,9 @@ struct change_feed {
  * revision  one that the cluster has; INT64_MAX: none
  * due_ms    of grpc_channel_clock_ms
  *
- * ERR_COMPACTED: the changes after `through` are lost. ERR_CLOSED: call it again later. ERR_CLUSTER_MISMATCH: the node belongs
- * to another cluster, for example after a restore. ERR_TOO_LARGE: the next revision is too large for a watch, or for a file.
+ * ERR_COMPACTED: the changes after `through` are lost. ERR_CLOSED: call it again later. ERR_CLUSTER_MISMATCH: the node
+ * belongs to another cluster, for example after a restore. ERR_TOO_LARGE: the next revision is too large for a watch,
+ * or for a file.
  */
 MUST_USE enum err change_feed_run(struct change_feed *f, int64_t revision, uint64_t due_ms, struct problem *problem);
 bool change_feed_is_full(const struct change_feed *f);

@@ -11,7 +11,8 @@
 #define RETRY_MS_MIN        UINT64_C(2000)
 #define RETRY_MS_MAX        UINT64_C(3600000)
 #define RETRY_URGENT_MS_MAX UINT64_C(60000) /* while the archive cannot be restored */
-/* The pause after a survey is so many times its duration, within these limits. So a large archive is listed less often. */
+/* The pause after a survey is so many times its duration, within these limits. So a large archive is listed less
+ * often. */
 #define SURVEY_PAUSE_TIMES  200
 #define SURVEY_PAUSE_MS_MIN UINT64_C(20000)
 #define SURVEY_PAUSE_MS_MAX UINT64_C(3600000)

@@ -2,8 +2,10 @@
 /*
  * chores.h: the work of the active service beside the files of changes. One chore runs at a time, as a job:
  *
- *   survey        at the start, and then again and again. It finds what is missing in the archive, and other clusters (survey.h)
- *   full copy     when the chain is not anchored, after a failed verification, and every backup.full_every_s if something has changed
+ *   survey        at the start, and then again and again. It finds what is missing in the archive, and other clusters
+ *                 (survey.h)
+ *   full copy     when the chain is not anchored, after a failed verification, and every backup.full_every_s if
+ *                 something has changed
  *   removal       of old files, after each full copy
  *   verification  every backup.verify_every_s
  *
@@ -47,7 +49,8 @@ struct chores {
     uint64_t pause_ms[CHORE_KINDS]; /* after that job; 0: it has not failed */
 };
 
-/* The service has become the active one, and its archiver has resumed the chain if there is one. Arguments: as in struct Backup. */
+/* The service has become the active one, and its archiver has resumed the chain if there is one. Arguments: as in
+ * struct Backup. */
 void chores_begin(struct chores *c, int64_t copy_ms, uint64_t verified_ago_ms);
 /* A verification has succeeded or failed, perhaps on another machine. */
 void chores_note_verification(struct chores *c, bool sound);

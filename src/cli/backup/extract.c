@@ -14,7 +14,8 @@
 #define HASH_ROWS 256
 /* Temporary files are cheaper to read than the archive. So their pace is so many times backup.bytes_per_second. */
 #define REREAD_SPEEDUP 2
-/* A change costs as much as so many bytes of a full copy, beside its own. Otherwise small changes would have almost no pace. */
+/* A change costs as much as so many bytes of a full copy, beside its own. Otherwise small changes would have almost no
+ * pace. */
 #define CHANGE_COST_BYTES 2048
 
 struct extraction {
@@ -103,7 +104,8 @@ static enum err open_entry(struct extraction *x)
     return error == ERR_NOT_FOUND ? ERR_IO : error;
 }
 
-/* ERR_NOT_FOUND: the route has no further record. With only_copy, the route counts only up to the end of its full copy. */
+/* ERR_NOT_FOUND: the route has no further record. With only_copy, the route counts only up to the end of its full
+ * copy. */
 static enum err next_record(struct extraction *x, bool only_copy, struct record *r)
 {
     while (x->records.size == 0) {

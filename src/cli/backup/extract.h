@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * extract.h: makes a temporary backup file (restore.h) from an archive, as of one revision or time. Restore, verification and undo
- * then use that file. No server takes part, so no lease ends meanwhile and every key keeps its revisions.
+ * extract.h: makes a temporary backup file (restore.h) from an archive, as of one revision or time. Restore,
+ * verification and undo then use that file. No server takes part, so no lease ends meanwhile and every key keeps its
+ * revisions.
  *
- * A file that is damaged, missing or foreign is named on stderr. If other files lead to the same target, they are used instead.
+ * A file that is damaged, missing or foreign is named on stderr. If other files lead to the same target, they are used
+ * instead.
  *
- * The service records leases, users and the map at the end of each file of changes. A target inside a file gets the users and the map
- * of the point before, and the leases of both points.
+ * The service records leases, users and the map at the end of each file of changes. A target inside a file gets the
+ * users and the map of the point before, and the leases of both points.
  */
 #ifndef HOLDFAST_CLI_EXTRACT_H
 #define HOLDFAST_CLI_EXTRACT_H
@@ -43,8 +45,8 @@ struct extracted {
 
 /*
  * Call extracted_free also after an error.
- * ERR_NOT_FOUND: the target cannot be restored, and `problem` names the last good point. ERR_IO, ERR_DISK_FULL, and the errors of
- * archive_file_open about keys and formats.
+ * ERR_NOT_FOUND: the target cannot be restored, and `problem` names the last good point. ERR_IO, ERR_DISK_FULL, and the
+ * errors of archive_file_open about keys and formats.
  */
 MUST_USE enum err extract(const struct extract_order *order, struct extracted *out, struct problem *problem);
 /*

@@ -91,8 +91,9 @@ bool family_has_origin(const struct relative *r)
 }
 
 /*
- * Holdfast 0.3 has recorded no origin. But its restore shows in the revisions: the new cluster begins far above the end of the old one,
- * and later. Of the clusters that fit, the one with the greatest last revision becomes the origin of `r`.
+ * Holdfast 0.3 has recorded no origin. But its restore shows in the revisions: the new cluster begins far above the end
+ * of the old one, and later. Of the clusters that fit, the one with the greatest last revision becomes the origin of
+ * `r`.
  */
 static void guess_origin(const struct family *f, struct relative *r)
 {

@@ -2,11 +2,13 @@
 /*
  * family.h: the clusters in an archive, and which of them a restore takes. It reads no file.
  *
- * A restore or a recovery makes a new cluster with a new folder. The service of that cluster records its *origin*: the cluster that it
- * has replaced, and where the archive of that one ended. So clusters are ordered by descent, and no clock takes part.
+ * A restore or a recovery makes a new cluster with a new folder. The service of that cluster records its *origin*: the
+ * cluster that it has replaced, and where the archive of that one ended. So clusters are ordered by descent, and no
+ * clock takes part.
  *
- * A cluster is a *head* if no other one has replaced it, or if its archive has gone on after that. A restore takes the only head. There
- * are several if unrelated clusters share a name and an archive, or if a restored copy runs beside its origin. Then the operator chooses.
+ * A cluster is a *head* if no other one has replaced it, or if its archive has gone on after that. A restore takes the
+ * only head. There are several if unrelated clusters share a name and an archive, or if a restored copy runs beside its
+ * origin. Then the operator chooses.
  */
 #ifndef HOLDFAST_CLI_FAMILY_H
 #define HOLDFAST_CLI_FAMILY_H
@@ -44,7 +46,8 @@ struct relative *family_member(const struct family *f, uint64_t cluster_id);
 bool family_has_origin(const struct relative *r);
 bool family_descends(const struct family *f, const struct relative *r, const struct relative *ancestor);
 bool family_is_head(const struct family *f, const struct relative *r);
-/* ERR_NOT_FOUND: the family is empty. ERR_CLUSTER_MISMATCH: there are several heads, and `problem` has a line for each. */
+/* ERR_NOT_FOUND: the family is empty. ERR_CLUSTER_MISMATCH: there are several heads, and `problem` has a line for
+ * each. */
 MUST_USE enum err family_head(const struct family *f, struct relative **out, struct problem *problem);
 
 /* An operator asks for a revision, or else a time of day. Both 0: the newest point. */
@@ -61,8 +64,8 @@ struct choice {
 };
 
 /*
- * Finds the cluster that had the data at that revision or time: `head`, or one that it has replaced. catalog_find may still refuse
- * the target. ERR_NOT_FOUND: the time is doubtful, or no cluster of the line has a file.
+ * Finds the cluster that had the data at that revision or time: `head`, or one that it has replaced. catalog_find may
+ * still refuse the target. ERR_NOT_FOUND: the time is doubtful, or no cluster of the line has a file.
  */
 MUST_USE enum err family_choose(const struct family *f, struct relative *head, struct restore_request request,
                                 struct choice *out, struct problem *problem);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * full_copy.h: writes a full copy of one point. It reads the keys as a stream, at the pace of backup.bytes_per_second. So it needs no room
- * on the node's disk, and its memory does not grow with the store.
+ * full_copy.h: writes a full copy of one point. It reads the keys as a stream, at the pace of backup.bytes_per_second.
+ * So it needs no room on the node's disk, and its memory does not grow with the store.
  */
 #ifndef HOLDFAST_CLI_FULL_COPY_H
 #define HOLDFAST_CLI_FULL_COPY_H

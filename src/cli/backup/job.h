@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * job.h: runs a function in a child process, so that long work and slow storage do not hold up the backup service. The child has a copy of all
- * memory, but no connection of its parent. It ends with its parent.
+ * job.h: runs a function in a child process, so that long work and slow storage do not hold up the backup service. The
+ * child has a copy of all memory, but no connection of its parent. It ends with its parent.
  */
 #ifndef HOLDFAST_CLI_JOB_H
 #define HOLDFAST_CLI_JOB_H
@@ -30,9 +30,11 @@ struct job {
 /* ERR_IO. */
 MUST_USE enum err job_start(struct job *j, const struct config_backup *archive, job_fn *work, void *context,
                             struct problem *problem);
-/* The child runs this. It opens the archive, calls `work`, and closes the archive. Errors are those of bucket_open and `work`. */
+/* The child runs this. It opens the archive, calls `work`, and closes the archive. Errors are those of bucket_open and
+ * `work`. */
 MUST_USE enum err job_do(const struct config_backup *archive, job_fn *work, void *context, struct problem *problem);
-/* True once, when the job has ended. Then *error and `problem` are those of the function. It waits for that at most wait_ms. */
+/* True once, when the job has ended. Then *error and `problem` are those of the function. It waits for that at most
+ * wait_ms. */
 bool job_ended(struct job *j, uint32_t wait_ms, enum err *error, struct problem *problem);
 /* Ends the child, and waits for that. Harmless if none runs. */
 void job_cancel(struct job *j);

@@ -156,7 +156,8 @@ struct removal {
     size_t removed;
 };
 
-/* A *stretch* is a complete copy with the entries up to the next one. Returns the end of the stretch that begins at `first`. */
+/* A *stretch* is a complete copy with the entries up to the next one. Returns the end of the stretch that begins at
+ * `first`. */
 static size_t end_of_stretch(const struct catalog *c, size_t first)
 {
     for (size_t i = first; i < c->count; i++) {

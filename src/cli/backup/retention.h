@@ -2,9 +2,9 @@
 /*
  * retention.h: which files of a cluster's archive are no longer needed.
  *
- * Kept are the first full copy of each of the last hours, days and weeks (UTC) that have one, and the newest copy. Periods without a copy
- * do not count, so an idle cluster loses nothing. All changes since the oldest hourly or daily copy are kept, with the files that
- * they need.
+ * Kept are the first full copy of each of the last hours, days and weeks (UTC) that have one, and the newest copy.
+ * Periods without a copy do not count, so an idle cluster loses nothing. All changes since the oldest hourly or daily
+ * copy are kept, with the files that they need.
  *
  * Invariant: an entry that is kept needs only entries that are kept.
  */
@@ -18,7 +18,8 @@ int64_t retention_horizon(const struct catalog *c, const struct config_backup *s
 /* Returns one flag for each entry; free them with mem_free. */
 bool *retention_keeps(const struct catalog *c, const struct config_backup *settings);
 /*
- * Removes the other files, the oldest ones first. A bucket may lock young files, so it is no error if only some can be removed.
+ * Removes the other files, the oldest ones first. A bucket may lock young files, so it is no error if only some can be
+ * removed.
  * ERR_IO: the archive cannot be listed, or none of these files can be removed.
  */
 MUST_USE enum err retention_prune(struct bucket *bucket, const struct config_backup *settings,

@@ -2,8 +2,8 @@
 /*
  * scratch.h: a private folder in TMPDIR or /var/tmp, for one restored file. A process has at most one.
  *
- * The file has all keys, and may be large. So SIGINT, SIGTERM, SIGHUP and SIGPIPE remove it, and scratch_make removes those that killed
- * processes of the same user have left.
+ * The file has all keys, and may be large. So SIGINT, SIGTERM, SIGHUP and SIGPIPE remove it, and scratch_make removes
+ * those that killed processes of the same user have left.
  */
 #ifndef HOLDFAST_CLI_SCRATCH_H
 #define HOLDFAST_CLI_SCRATCH_H

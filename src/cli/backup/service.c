@@ -2,14 +2,16 @@
 /*
  * service.c: the loop of the backup service. Each node runs one, which talks only to that node.
  *
- * The cluster says which service is active (ReportBackup). The others ask every second whether that place is vacant, and try the archive
- * once a minute. Safety does not rest on this election: files of two active services do not harm each other (catalog.h).
+ * The cluster says which service is active (ReportBackup). The others ask every second whether that place is vacant,
+ * and try the archive once a minute. Safety does not rest on this election: files of two active services do not harm
+ * each other (catalog.h).
  *
- * The active service makes files of changes in this loop (archiver.h), and has chores beside it (chores.h). Only jobs touch the storage,
- * so the service goes on reporting while that is slow.
+ * The active service makes files of changes in this loop (archiver.h), and has chores beside it (chores.h). Only jobs
+ * touch the storage, so the service goes on reporting while that is slow.
  *
- * A service that archives nothing, or cannot reach the archive, resigns, because the fault may be that of its machine. After errors it does so soon. While an upload or
- * the watch is only slow, it waits longer each time: the next service would probably be as slow.
+ * A service that archives nothing, or cannot reach the archive, resigns, because the fault may be that of its machine.
+ * After errors it does so soon. While an upload or the watch is only slow, it waits longer each time: the next service
+ * would probably be as slow.
  */
 #include "service.h"
 
@@ -196,8 +198,8 @@ static void collect_check(struct service *s)
 /* ---- while it is not active ---------------------------------------------------------------------- */
 
 /*
- * Tell the own node whether this service could take over. A failure is ignored: a node with holdfast 0.3 does not know the
- * request, and a node that refuses the user remembers the refusal itself.
+ * Tell the own node whether this service could take over. A failure is ignored: a node with holdfast 0.3 does not know
+ * the request, and a node that refuses the user remembers the refusal itself.
  */
 static void tell_node(struct service *s)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* side_state.h: what an archive has beside the keys: leases, users, roles and the map. It turns their changes into records. */
+/* side_state.h: what an archive has beside the keys: leases, users, roles and the map. It turns their changes into
+ * records. */
 #ifndef HOLDFAST_CLI_SIDE_STATE_H
 #define HOLDFAST_CLI_SIDE_STATE_H
 

@@ -32,8 +32,8 @@ static void look_at_chain(const struct catalog *c, const struct survey_order *or
 }
 
 /*
- * If a restore has replaced this cluster, the archive must show that it still runs. So the floor makes the service write one
- * more file, even if no client writes.
+ * If a restore has replaced this cluster, the archive must show that it still runs. So the floor makes the service
+ * write one more file, even if no client writes.
  */
 static void look_at_successors(const struct family *f, uint64_t cluster_id, struct survey *out)
 {

@@ -16,8 +16,8 @@ struct survey_order {
 
 struct survey {
     struct point copy; /* the full copy with which a restore of `end` begins. All 0: `end` cannot be restored */
-    /* Holdfast 0.3 may report a later revision than its last file has, if no key has changed. This is the end of such a file at the stamp
-     * of `resumed`. All 0: there is none. */
+    /* Holdfast 0.3 may report a later revision than its last file has, if no key has changed. This is the end of such a
+     * file at the stamp of `resumed`. All 0: there is none. */
     struct point true_end;
     /* The chain must go beyond this stamp: a restore would otherwise take another file, or another cluster. */
     int64_t floor_stamp;
@@ -25,7 +25,8 @@ struct survey {
     char warning[SURVEY_WARNING_MAX + 1]; /* why a restore would ask which cluster is meant; "": it would not */
 };
 
-/* For the active service. It also records the cluster's origin in the archive, if that is missing. ERR_IO, ERR_DISK_FULL. */
+/* For the active service. It also records the cluster's origin in the archive, if that is missing. ERR_IO,
+ * ERR_DISK_FULL. */
 MUST_USE enum err survey_archive(struct bucket *bucket, const struct survey_order *order, struct survey *out,
                                  struct problem *problem);
 

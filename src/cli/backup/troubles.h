@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* troubles.h: the problems of a backup service. Each kind stays until that work succeeds. The cluster shows the most important one. */
+/* troubles.h: the problems of a backup service. Each kind stays until that work succeeds. The cluster shows the most
+ * important one. */
 #ifndef HOLDFAST_CLI_TROUBLES_H
 #define HOLDFAST_CLI_TROUBLES_H
 

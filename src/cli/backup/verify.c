@@ -2,8 +2,8 @@
 /*
  * verify.c: see verify.h.
  *
- *  1. The service's last report names a point. A file is written before it is reported, so the archive must have that point. This is the
- *     only way to notice that the newest files are missing.
+ *  1. The service's last report names a point. A file is written before it is reported, so the archive must have that
+ *     point. This is the only way to notice that the newest files are missing.
  *  2. The cluster hashes its keys at that revision. This comes early, because compaction may remove the revision.
  *  3. The point is restored into a temporary file, and hashed.
  *  4. The cluster learns the result. After a failure, the service verifies too, and then makes a new full copy.

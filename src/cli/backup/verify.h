@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* verify.h: restores the newest point of the running cluster's archive into a temporary file, and compares its hash with the cluster's. */
+/* verify.h: restores the newest point of the running cluster's archive into a temporary file, and compares its hash
+ * with the cluster's. */
 #ifndef HOLDFAST_CLI_VERIFY_H
 #define HOLDFAST_CLI_VERIFY_H
 
@@ -16,8 +17,8 @@ struct verified {
 };
 
 /*
- * ERR_CORRUPT: the archive is not sound, and a new full copy would help. ERR_CLOSED: the cluster gives no hash. Other errors are those
- * of extract().
+ * ERR_CORRUPT: the archive is not sound, and a new full copy would help. ERR_CLOSED: the cluster gives no hash. Other
+ * errors are those of extract().
  */
 MUST_USE enum err verify_archive(const struct cli_arguments *arguments, const struct config *config,
                                  struct bucket *bucket, struct verified *out, struct problem *problem);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bench.h: puts load on any etcd v3 server: one thread, many connections, many calls at the same time. A *kind* makes the
- * requests (bench_kinds.c, bench_keep_alive.c, bench_watch.c). The loop (bench_load.c) decides when they are sent and
- * measures them. bench_command.c reads the command line and prints the result.
+ * bench.h: puts load on any etcd v3 server: one thread, many connections, many calls at the same time. A *kind* makes
+ * the requests (bench_kinds.c, bench_keep_alive.c, bench_watch.c). The loop (bench_load.c) decides when they are sent
+ * and measures them. bench_command.c reads the command line and prints the result.
  *
- * There are two kinds of loop. Closed: a call starts when the one before has ended, so a slow server gets fewer requests.
- * Open (--rate): call n is due at n / rate, even if earlier calls have not ended. If all calls are in use it waits, and
- * its latency still counts from the time it was due. So a pause of the server shows in every call that it delays.
+ * There are two kinds of loop. Closed: a call starts when the one before has ended, so a slow server gets fewer
+ * requests. Open (--rate): call n is due at n / rate, even if earlier calls have not ended. If all calls are in use it
+ * waits, and its latency still counts from the time it was due. So a pause of the server shows in every call that it
+ * delays.
  *
  * A closed loop counts the calls that ended between warm-up and end. An open loop counts those that were due then,
  * however late they ended.

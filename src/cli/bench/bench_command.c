@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bench_command.c: `holdfastctl bench KIND`: reads the command line, opens connections to the endpoints one after another, and
- * prints the result. bench.h explains the measurement.
+ * bench_command.c: `holdfastctl bench KIND`: reads the command line, opens connections to the endpoints one after
+ * another, and prints the result. bench.h explains the measurement.
  */
 #include "bench.h"
 #include "cli/commands.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bench_watch.c: creates many watchers and measures the number and delay of their events. It reads only the needed fields
- * of a response instead of unpacking it, so that the receiver is not the bottleneck.
+ * bench_watch.c: creates many watchers and measures the number and delay of their events. It reads only the needed
+ * fields of a response instead of unpacking it, so that the receiver is not the bottleneck.
  *
  * Each value begins with the time its put was due at, by this process's clock. So an event shows its own delay.
  *

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * certs_commands.c: `holdfastctl certs`: a private CA in a directory (certs_files.h). Reports go to standard
- * error. Standard output has only lines for the configuration file or the shell. A command writes all its files or none (file_set.h).
+ * error. Standard output has only lines for the configuration file or the shell. A command writes all its files or none
+ * (file_set.h).
  */
 #include "certs_commands.h"
 
@@ -148,7 +149,8 @@ static bool issue(struct authority *ca, const struct certs_place *place, GENERAL
     return good;
 }
 
-/* Whether an existing certificate can stay: it has its key, this CA has signed it, and it is neither expired nor revoked. */
+/* Whether an existing certificate can stay: it has its key, this CA has signed it, and it is neither expired nor
+ * revoked. */
 static bool is_current(const struct authority *ca, const struct certs_place *place, X509 *certificate)
 {
     return certificate != NULL && file_set_exists(&ca->files, place->key) &&

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* certs_commands.h: the parts of `holdfastctl certs create` that `config new` uses too. Functions that fail have printed why. */
+/* certs_commands.h: the parts of `holdfastctl certs create` that `config new` uses too. Functions that fail have
+ * printed why. */
 #ifndef HOLDFAST_CLI_CERTS_COMMANDS_H
 #define HOLDFAST_CLI_CERTS_COMMANDS_H
 
@@ -18,10 +19,12 @@ struct certs_options {
 
 /* Is it a list of names and IP addresses, with commas between them? NULL is an empty list. */
 MUST_USE bool certs_check_hosts(const char *list);
-/* Add the files of a new directory, options->directory, to the set: a CA, an empty list of revoked certificates, all members, and one user. */
+/* Add the files of a new directory, options->directory, to the set: a CA, an empty list of revoked certificates, all
+ * members, and one user. */
 MUST_USE bool certs_create_all(struct file_set *set, const struct certs_options *options, const struct config *config,
                                const char *user);
-/* Print client_tls and peer_tls, for files in options->install_dir. with_list: they also name ca.crl. shared_name may be empty. */
+/* Print client_tls and peer_tls, for files in options->install_dir. with_list: they also name ca.crl. shared_name may
+ * be empty. */
 void certs_print_groups(const struct certs_options *options, bool with_list, const char *shared_name, FILE *out);
 
 #endif

@@ -94,7 +94,8 @@ static void append_other_cas(const char *path, BIO *out)
     tls_files_free(&old);
 }
 
-/* A client that trusts only the root needs all CAs between it and the certificate. They may be in any order in the CA's file. */
+/* A client that trusts only the root needs all CAs between it and the certificate. They may be in any order in the CA's
+ * file. */
 static void append_chain(X509 *certificate, struct view ca_file, BIO *out)
 {
     const char *why = NULL;

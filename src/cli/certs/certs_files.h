@@ -34,7 +34,8 @@ void certs_locate(const char *directory, enum certs_kind kind, const char *name,
 /* Read the first certificate of the file, and its key if that is wanted. Free *out in any case. */
 MUST_USE bool certs_read(const struct file_set *set, const struct certs_place *place, bool with_key,
                          struct certs_pair *out);
-/* Write key and certificate, the latter with the intermediate CAs above it. ca_path: the file to copy beside them; NULL for the CA itself. */
+/* Write key and certificate, the latter with the intermediate CAs above it. ca_path: the file to copy beside them; NULL
+ * for the CA itself. */
 MUST_USE bool certs_write(struct file_set *set, const struct certs_place *place, const struct certs_pair *pair,
                           const char *ca_path);
 

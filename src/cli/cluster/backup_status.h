@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup_status.h: the state of backups, as `status` and `cluster status` print it. Nothing is printed if `backup` is NULL. */
+/* backup_status.h: the state of backups, as `status` and `cluster status` print it. Nothing is printed if `backup` is
+ * NULL. */
 #ifndef HOLDFAST_CLI_BACKUP_STATUS_H
 #define HOLDFAST_CLI_BACKUP_STATUS_H
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster_leave.c: `cluster leave`, for a machine that ends for good. It drains the member, waits for the autopilot, and removes the
- * member. It does not wait for a vote that no other member can take. The leader still refuses a removal that would cost a group its
- * majority.
+ * cluster_leave.c: `cluster leave`, for a machine that ends for good. It drains the member, waits for the autopilot,
+ * and removes the member. It does not wait for a vote that no other member can take. The leader still refuses a removal
+ * that would cost a group its majority.
  */
 #include "cluster_manage.h"
 
@@ -179,7 +179,8 @@ static void ask_others(const Holdfast__V1__GetClusterResponse *c, const char *na
     }
 }
 
-/* A call may fail through a change of the leader and still take effect. So after a failure this looks whether the member is gone. */
+/* A call may fail through a change of the leader and still take effect. So after a failure this looks whether the
+ * member is gone. */
 static enum cli_exit remove_member(struct cli_session *session, const Holdfast__V1__Member *m)
 {
     Holdfast__V1__ReplaceRequest request;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster_manage.c: the `cluster` commands that make one change: scale, remove-after, replace, drain, undrain, pause and
- * resume. They use holdfast's own service (holdfast.proto). Any node answers, and forwards changes to the leader.
+ * cluster_manage.c: the `cluster` commands that make one change: scale, remove-after, replace, drain, undrain, pause
+ * and resume. They use holdfast's own service (holdfast.proto). Any node answers, and forwards changes to the leader.
  */
 #include "cluster_manage.h"
 

@@ -16,7 +16,8 @@ enum cli_exit cluster_set_remove_after(struct cli_session *session, uint32_t aft
 /*
  * Print the state of the cluster. CLI_FAILED if it has no leader.
  *
- * fails_on_outage  also fail if a partition is down or a replica is damaged. A command whose change has worked passes false
+ * fails_on_outage  also fail if a partition is down or a replica is damaged. A command whose change has worked passes
+ *                  false
  */
 enum cli_exit cluster_print(struct cli_session *session, bool fails_on_outage);
 /* Sleep between two looks at the cluster. */
@@ -24,7 +25,8 @@ void cluster_pause_a_little(void);
 
 /* Whether the member is a node of an automatic partition. */
 bool cluster_has_automatic(const struct cli_session *session, const char *name);
-/* Drains the member, and waits until it has no vote that another member could take. *stop ends the waiting; it may be NULL. */
+/* Drains the member, and waits until it has no vote that another member could take. *stop ends the waiting; it may be
+ * NULL. */
 enum cli_exit cluster_hand_over(struct cli_session *session, const char *name, const volatile sig_atomic_t *stop);
 
 #endif

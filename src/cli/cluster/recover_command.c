@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * recover_command.c: recover works without any running server. It reads a survivor's data directory and prints the contents of a
- * cluster of this node alone (--plan), or creates that cluster (--force). recover.h has the rules. With -o json it prints one
- * object with the same facts.
+ * recover_command.c: recover works without any running server. It reads a survivor's data directory and prints the
+ * contents of a cluster of this node alone (--plan), or creates that cluster (--force). recover.h has the rules. With
+ * -o json it prints one object with the same facts.
  */
 #include "cli/commands.h"
 #include "cli/output/listing.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* compare_command.c: `compare A B` prints the differences between two running stores. It prints no values: they may be secrets. */
+/* compare_command.c: `compare A B` prints the differences between two running stores. It prints no values: they may be
+ * secrets. */
 #include "inventory.h"
 #include "key_scan.h"
 

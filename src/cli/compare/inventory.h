@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * inventory.h: the leases, users or roles of a side as a sorted list of items, so that one loop compares all of them. The user
- * "app" with one role is two items: ("app", "") and ("app", "role \"editor\""). A store has no revisions of these: they are read as they are now.
+ * inventory.h: the leases, users or roles of a side as a sorted list of items, so that one loop compares all of them.
+ * The user "app" with one role is two items: ("app", "") and ("app", "role \"editor\""). A store has no revisions of
+ * these: they are read as they are now.
  */
 #ifndef HOLDFAST_CLI_INVENTORY_H
 #define HOLDFAST_CLI_INVENTORY_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * key_scan.h: reads all keys of a side in order, at its revision. A comparison is only right if the server lists its keys
- * as etcd does, so the scan checks each page: its cluster, the order of its keys, and at the end their number.
+ * key_scan.h: reads all keys of a side in order, at its revision. A comparison is only right if the server lists its
+ * keys as etcd does, so the scan checks each page: its cluster, the order of its keys, and at the end their number.
  */
 #ifndef HOLDFAST_CLI_KEY_SCAN_H
 #define HOLDFAST_CLI_KEY_SCAN_H

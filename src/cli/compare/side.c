@@ -149,7 +149,8 @@ static uint64_t addresses_checksum(struct side *side)
     return sum;
 }
 
-/* The id alone does not tell: etcd computes it from its flags, so all stores with the default peer address have the same one. */
+/* The id alone does not tell: etcd computes it from its flags, so all stores with the default peer address have the
+ * same one. */
 bool side_is_one_cluster(struct side sides[SIDES])
 {
     if (sides[0].cluster_id != sides[1].cluster_id) {

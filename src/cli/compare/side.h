@@ -19,7 +19,8 @@ struct side {
     bool is_kine;
 };
 
-/* Fill the zeroed sides from the command line, and read their files and passwords. Call side_end for each, also after an error. */
+/* Fill the zeroed sides from the command line, and read their files and passwords. Call side_end for each, also after
+ * an error. */
 enum cli_exit side_begin_both(struct side sides[SIDES], const struct cli_arguments *arguments);
 void side_end(struct side *side);
 

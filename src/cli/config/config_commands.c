@@ -5,13 +5,15 @@
  *   holdfast.conf   the same for all machines
  *   node-NAME.sh    the bundle of a machine: it installs that file and the node's certificate, and starts the node
  *   node.sh         instead, if DNS names the machines: one bundle and one certificate for all of them
- *   operator.sh     the bundle of the operator: it installs the file of holdfastctl and the certificate of root, and waits for the cluster
+ *   operator.sh     the bundle of the operator: it installs the file of holdfastctl and the certificate of root, and
+ *                   waits for the cluster
  *   certs/          the CA, as `holdfastctl certs` keeps it. Its key is in no bundle
  *
- * `config bundle` writes the bundles again. They follow from the other files alone. Both commands write all their files or none.
+ * `config bundle` writes the bundles again. They follow from the other files alone. Both commands write all their files
+ * or none.
  *
- * A bundle is a shell script that has its files in it. So one command both copies and runs it: ssh HOST sh <BUNDLE. Its work is
- * in a function that the last line calls, so a bundle that was cut off on its way does nothing.
+ * A bundle is a shell script that has its files in it. So one command both copies and runs it: ssh HOST sh <BUNDLE. Its
+ * work is in a function that the last line calls, so a bundle that was cut off on its way does nothing.
  */
 #include "cli/certs/certs_commands.h"
 #include "cli/certs/certs_files.h"
@@ -204,7 +206,8 @@ static enum err check_as_member(const struct setup *s, size_t member, const stru
     return error;
 }
 
-/* Could the node or the user work with the files? A bundle with an empty file or the wrong key must not replace a good one. */
+/* Could the node or the user work with the files? A bundle with an empty file or the wrong key must not replace a good
+ * one. */
 static bool are_usable(const struct setup *s, enum certs_kind kind, const char *name, const struct tls_files *files)
 {
     struct problem problem = {""};
@@ -370,7 +373,8 @@ int command_config_new(const struct cli_arguments *arguments)
     return code;
 }
 
-/* Reads holdfast.conf. The bundles get it as a here-document, so it has to end with a line end, and must not end that document. */
+/* Reads holdfast.conf. The bundles get it as a here-document, so it has to end with a line end, and must not end that
+ * document. */
 static bool read_directory(struct setup *s, struct problem *problem)
 {
     char path[CERTS_PATH_SIZE];

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * ask.h: calls several servers at the same time, one question for each. A server that hangs, or a slow name server, delays
- * only its own question.
+ * ask.h: calls several servers at the same time, one question for each. A server that hangs, or a slow name server,
+ * delays only its own question.
  *
- * A question for a member goes through its *entry*, the endpoint that the operator has named (AskMember in holdfast.proto). So it works
- * behind a load balancer and through a tunnel. The member's own address is tried, too, if the entry cannot forward the question, or
- * has not answered within a second: either of them may be old, or they may be cut off from each other.
+ * A question for a member goes through its *entry*, the endpoint that the operator has named (AskMember in
+ * holdfast.proto). So it works behind a load balancer and through a tunnel. The member's own address is tried, too, if
+ * the entry cannot forward the question, or has not answered within a second: either of them may be old, or they may be
+ * cut off from each other.
  */
 #ifndef HOLDFAST_CLI_ASK_H
 #define HOLDFAST_CLI_ASK_H
@@ -46,7 +47,8 @@ struct cli_asking {
     uint64_t dial_ms; /* from then on a question no longer waits only for its entry */
     struct credentials *credentials;
     uint32_t timeout_ms;
-    /* The caller sets it after cli_ask_start for long work: the deadline does not hold for a server that answers pings. */
+    /* The caller sets it after cli_ask_start for long work: the deadline does not hold for a server that answers
+     * pings. */
     bool patient;
 };
 
@@ -66,7 +68,8 @@ void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, si
 bool cli_ask_wait(struct cli_asking *asking, uint32_t wait_ms, enum cli_ask_goal goal);
 /* The first question with an answer whose status is OK, or NULL. */
 const struct cli_question *cli_ask_found(const struct cli_asking *asking);
-/* The unpacked answer, for cli_free. NULL: `q` is NULL, has no answer with the status OK, or its answer cannot be read. */
+/* The unpacked answer, for cli_free. NULL: `q` is NULL, has no answer with the status OK, or its answer cannot be
+ * read. */
 void *cli_ask_response(const struct cli_question *q);
 /* Cancel unfinished questions and free the answers. */
 void cli_ask_end(struct cli_asking *asking);

@@ -23,7 +23,8 @@ struct credentials {
     uint64_t logins;
 };
 
-/* Lets *option name a file of the user's configuration, unless it is given. A relative path begins at that configuration. */
+/* Lets *option name a file of the user's configuration, unless it is given. A relative path begins at that
+ * configuration. */
 static void take_user_path(const char **option, const char *config_path, const char *path, char **kept)
 {
     if (*option == NULL && path[0] != '\0') {
@@ -35,7 +36,8 @@ static void take_user_path(const char **option, const char *config_path, const c
     }
 }
 
-/* Gives the endpoints the schemes that they have in `listed`. False, and nothing is changed, if one is not in that list. */
+/* Gives the endpoints the schemes that they have in `listed`. False, and nothing is changed, if one is not in that
+ * list. */
 static bool take_schemes(struct cli_arguments *a, const struct cli_arguments *listed)
 {
     enum endpoint_scheme schemes[ENDPOINTS_MAX] = {SCHEME_NONE};
@@ -65,8 +67,8 @@ static bool find_user_config(char *path, size_t size)
 }
 
 /*
- * The user's file says how to reach a cluster. Options take precedence. Endpoints that it does not list may belong to another
- * cluster, so they get its certificates only if an option or a variable names the file.
+ * The user's file says how to reach a cluster. Options take precedence. Endpoints that it does not list may belong to
+ * another cluster, so they get its certificates only if an option or a variable names the file.
  */
 static enum cli_exit load_user_config(struct credentials *c, struct cli_arguments *a)
 {

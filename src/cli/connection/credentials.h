@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * credentials.h: how holdfastctl shows one cluster who it is, and which servers it trusts: the TLS options, the user, and
- * the current token. All channels to that cluster share them (grpc_channel.h), also those to members that no endpoint
- * names. So a command logs in only once. `compare` calls two clusters, and has credentials for each.
+ * credentials.h: how holdfastctl shows one cluster who it is, and which servers it trusts: the TLS options, the user,
+ * and the current token. All channels to that cluster share them (grpc_channel.h), also those to members that no
+ * endpoint names. So a command logs in only once. `compare` calls two clusters, and has credentials for each.
  */
 #ifndef HOLDFAST_CLI_CREDENTIALS_H
 #define HOLDFAST_CLI_CREDENTIALS_H
@@ -13,8 +13,8 @@
 #include "net/tls_context.h"
 
 /*
- * Read the files and the password, and set arguments->credentials. The caller frees them, also after an error. An error has
- * been printed.
+ * Read the files and the password, and set arguments->credentials. The caller frees them, also after an error. An error
+ * has been printed.
  *
  * arguments  borrowed until then. It gets what --config and --node-config add
  */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * each_member.h: calls a method at all members at the same time. It needs no leader, and a member that hangs delays only its own answer.
+ * each_member.h: calls a method at all members at the same time. It needs no leader, and a member that hangs delays
+ * only its own answer.
  *
  *     struct each_member all;
  *     if (each_member_open(arguments, &all) == CLI_OK) {
@@ -34,7 +35,8 @@ struct asked_member {
 struct each_member {
     size_t count;
     struct asked_member *members; /* sorted by name; without those that were added and have not started yet */
-    /* The caller sets it for long work: a member may take any time while it answers pings, and lines of progress name this. */
+    /* The caller sets it for long work: a member may take any time while it answers pings, and lines of progress name
+     * this. */
     const char *waits_for;
     const char *entry; /* the endpoint through which the members are asked (cli/connection/ask.h) */
     struct credentials *credentials;
@@ -42,7 +44,8 @@ struct each_member {
     Etcdserverpb__MemberListResponse *list;
 };
 
-/* Gets the members from any endpoint. Any result but CLI_OK has been explained on stderr, and leaves nothing to close. */
+/* Gets the members from any endpoint. Any result but CLI_OK has been explained on stderr, and leaves nothing to
+ * close. */
 enum cli_exit each_member_open(const struct cli_arguments *arguments, struct each_member *out);
 /* One round. request: borrowed; NULL for an empty one. Returns the number of responses. */
 size_t each_member_ask(struct each_member *all, enum method_kind method, const ProtobufCMessage *request);

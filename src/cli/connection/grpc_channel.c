@@ -122,7 +122,8 @@ static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t
     return (ssize_t)count;
 }
 
-/* Decode a percent-encoded status message. Invalid escapes stay unchanged. It may quote a key or a name, and is only printed. */
+/* Decode a percent-encoded status message. Invalid escapes stay unchanged. It may quote a key or a name, and is only
+ * printed. */
 static void decode_text(struct view in, char out[GRPC_ANSWER_TEXT_MAX + 1])
 {
     size_t used = 0;

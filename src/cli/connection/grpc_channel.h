@@ -13,7 +13,8 @@
  *     `transport` set when the connection broke first. In the second case the outcome of a write is unknown,
  *     unless `refused` says that the server never accepted the call.
  *  2. The channel repeats a call only if the server has refused its token before any answer. Everything else is
- *     the owner's decision. A stream whose token is refused later ends as UNAVAILABLE, so that its owner opens it again.
+ *     the owner's decision. A stream whose token is refused later ends as UNAVAILABLE, so that its owner opens it
+ *     again.
  *  3. Callbacks run from grpc_channel_work, grpc_channel_wait, grpc_channel_tick and grpc_channel_close only.
  *     They may begin, feed and cancel calls, but not close the channel.
  *  4. After grpc_call_cancel no callback of that call runs.

@@ -2,9 +2,9 @@
 /*
  * lookup.h: finds the addresses of a host without blocking, so that a slow name server delays only one connection.
  *
- * It uses getaddrinfo, and not c-ares as a node does (net/resolve.h). An operator expects holdfastctl to know every name that
- * ssh or ping knows on the same machine, also those that /etc/nsswitch.conf takes from other sources than DNS.
- * getaddrinfo blocks, so a child process calls it. An IP address needs no child.
+ * It uses getaddrinfo, and not c-ares as a node does (net/resolve.h). An operator expects holdfastctl to know every
+ * name that ssh or ping knows on the same machine, also those that /etc/nsswitch.conf takes from other sources than
+ * DNS. getaddrinfo blocks, so a child process calls it. An IP address needs no child.
  */
 #ifndef HOLDFAST_CLI_LOOKUP_H
 #define HOLDFAST_CLI_LOOKUP_H

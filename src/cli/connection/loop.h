@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * loop.h: the poll loop of the long-running commands: watch, lease keep-alive, lock, elect. It holds a connection to one
- * endpoint at a time and connects to the next when that one breaks. It calls functions of its user for signals, timers and
- * the end of a child process.
+ * loop.h: the poll loop of the long-running commands: watch, lease keep-alive, lock, elect. It holds a connection to
+ * one endpoint at a time and connects to the next when that one breaks. It calls functions of its user for signals,
+ * timers and the end of a child process.
  *
  * The user makes the gRPC calls: it starts them in `up` and forgets them in `down`.
  *
  * Giving up: until an endpoint has worked (cli_loop_good), the loop tries every endpoint once and then ends with
- * CLI_UNREACHABLE. Afterwards it tries them one after another without end, with growing pauses. It prints each reason once.
+ * CLI_UNREACHABLE. Afterwards it tries them one after another without end, with growing pauses. It prints each reason
+ * once.
  *
  * Invariants
  *  1. The user's functions run from cli_loop_run only, one at a time.

@@ -24,7 +24,8 @@
 
 struct pager;
 
-/* Get the answer to p->request, as cli_call does. It may lower the limit of the request. Also after an error, the pager frees *out. */
+/* Get the answer to p->request, as cli_call does. It may lower the limit of the request. Also after an error, the pager
+ * frees *out. */
 typedef enum cli_exit pager_read_fn(struct pager *p, Etcdserverpb__RangeResponse **out);
 
 struct pager_settings {
@@ -38,7 +39,8 @@ struct pager_settings {
 
 struct pager {
     struct cli_session *session;
-    /* After pager_start the caller may set any fields but the range and the limit. If the revision is 0, it becomes that of the first page. */
+    /* After pager_start the caller may set any fields but the range and the limit. If the revision is 0, it becomes
+     * that of the first page. */
     Etcdserverpb__RangeRequest request;
     struct view end; /* of the whole range */
 

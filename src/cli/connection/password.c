@@ -24,7 +24,8 @@ char *password_take(const char *argument)
     return password;
 }
 
-/* Byte by byte, because the command may read the rest of the input. `cancel` ends it without a line. NULL: *why says why. */
+/* Byte by byte, because the command may read the rest of the input. `cancel` ends it without a line. NULL: *why says
+ * why. */
 static char *read_line(int fd, char cancel, const char **why)
 {
     char line[PASSWORD_BYTES_MAX + 1] = "";

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* password.h: gets passwords from the command line, a file or the terminal. Every result is freed with password_free. */
+/* password.h: gets passwords from the command line, a file or the terminal. Every result is freed with
+ * password_free. */
 #ifndef HOLDFAST_CLI_PASSWORD_H
 #define HOLDFAST_CLI_PASSWORD_H
 

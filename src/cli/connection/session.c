@@ -104,8 +104,8 @@ static bool certainly_not_done(const struct cli_answer *answer)
     return false;
 }
 
-/* Statuses that a gRPC library or a proxy may also return for an interrupted call, so the call may have had an effect. All
- * other statuses come from the server, before it starts the call or after it has decided. */
+/* Statuses that a gRPC library or a proxy may also return for an interrupted call, so the call may have had an effect.
+ * All other statuses come from the server, before it starts the call or after it has decided. */
 static bool may_be_done(const struct cli_answer *answer)
 {
     switch (answer->status) {

@@ -86,7 +86,8 @@ struct cli_session {
  *           CLI_OK the caller frees the message with cli_free
  *
  * CLI_FAILED: a server has refused the call, or its answer cannot be read. CLI_UNREACHABLE: no endpoint has answered.
- * CLI_UNKNOWN: see REPEAT_IF_NOT_DONE. Each has been explained on stderr with a next step, unless the policy forbids it.
+ * CLI_UNKNOWN: see REPEAT_IF_NOT_DONE. Each has been explained on stderr with a next step, unless the policy forbids
+ * it.
  */
 enum cli_exit cli_call(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request,
                        struct cli_policy policy, void *response);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * watch_client.h: one watch, which may continue over several connections. Its user gets every event exactly once and in
- * order, even if several endpoints serve them. The user owns the channel, and calls watch_client_start for each new one.
+ * order, even if several endpoints serve them. The user owns the channel, and calls watch_client_start for each new
+ * one.
  *
  * Invariants
  *  1. `next_revision` is the lowest revision whose events may not all have been delivered. After a break the new watch

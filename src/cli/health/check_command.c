@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * check_command.c: asks every member to scan its replicas and to compare them with the others, and follows the progress.
+ * check_command.c: asks every member to scan its replicas and to compare them with the others, and follows the
+ * progress.
  *
- * A member that finds damage starts again, and forgets the request. It does not answer until group 0 is repaired. So the command waits
- * while the other members report a repair, and then asks again.
+ * A member that finds damage starts again, and forgets the request. It does not answer until group 0 is repaired. So
+ * the command waits while the other members report a repair, and then asks again.
  */
 #include "cli/commands.h"
 #include "cli/connection/each_member.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* check_files.c: check -f CONFIG scans the files of a stopped node (kv_check.h). With --replace it marks one table as damaged. */
+/* check_files.c: check -f CONFIG scans the files of a stopped node (kv_check.h). With --replace it marks one table as
+ * damaged. */
 #include "cli/commands.h"
 #include "cli/connection/grpc_channel.h"
 #include "cli/health/check_files.h"

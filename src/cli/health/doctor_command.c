@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * doctor_command.c: asks every member for its facts, and prints the findings of api/doctor/doctor.h. It behaves like a monitoring plugin:
- * the first line is a summary, and the exit code is the state.
+ * doctor_command.c: asks every member for its facts, and prints the findings of api/doctor/doctor.h. It behaves like a
+ * monitoring plugin: the first line is a summary, and the exit code is the state.
  */
 #include "api/doctor/doctor.h"
 #include "cli/commands.h"
@@ -10,7 +10,8 @@
 #include "cli/connection/each_member.h"
 #include "net/grpc.h"
 
-/* The steps are the list of members, Examine, and GetLoad or Status. They share --timeout, because a monitor ends a slow check. */
+/* The steps are the list of members, Examine, and GetLoad or Status. They share --timeout, because a monitor ends a
+ * slow check. */
 #define STEPS 3
 
 /* The first three have the numbers of the severities. */
@@ -20,8 +21,8 @@ static const char *const states[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};
 static const char *const severities[] = {"NOTE", "WARNING", "CRITICAL"};
 
 /*
- * A log-in or a check of rights may wait for a leader, but Status needs neither. Call this after Examine has failed at all members.
- * Returns the name of a member that answers only Status. NULL: there is none, or a voter knows a leader.
+ * A log-in or a check of rights may wait for a leader, but Status needs neither. Call this after Examine has failed at
+ * all members. Returns the name of a member that answers only Status. NULL: there is none, or a voter knows a leader.
  */
 static const char *find_waiting(struct each_member *all)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * status_command.c: `holdfastctl status` asks all members at the same time and prints a line for each. Members that take longer
- * than STATUS_PATIENCE_MS are printed below the others after they have answered or failed.
+ * status_command.c: `holdfastctl status` asks all members at the same time and prints a line for each. Members that
+ * take longer than STATUS_PATIENCE_MS are printed below the others after they have answered or failed.
  */
 #include "cli/cluster/backup_status.h"
 #include "cli/commands.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* du_command.c: `du` adds up the answers of GetSizes. It keeps only the largest folders and keys, and one sum of the others. */
+/* du_command.c: `du` adds up the answers of GetSizes. It keeps only the largest folders and keys, and one sum of the
+ * others. */
 #include "base/go_quote.h"
 #include "cli/commands.h"
 #include "cli/connection/session.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sql_command.c: `sql` finds the files of the node on this machine, and runs a query, a script or a dialogue on them (inspect.h). */
+/* sql_command.c: `sql` finds the files of the node on this machine, and runs a query, a script or a dialogue on them
+ * (inspect.h). */
 #include "sql_output.h"
 
 #include "base/go_quote.h"

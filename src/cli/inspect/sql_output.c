@@ -125,7 +125,8 @@ static enum err print_table(struct printer *p)
 
 /* ---- CSV (RFC 4180) and JSON ------------------------------------------------------------------------ */
 
-/* Would a spreadsheet take the text for a formula? Some skip white space before it, and some accept the wide forms of the signs. */
+/* Would a spreadsheet take the text for a formula? Some skip white space before it, and some accept the wide forms of
+ * the signs. */
 static bool is_formula(struct view text)
 {
     static const uint32_t signs[] = {'=', '+', '-', '@', '\t', '\r', '\n', 0xff1d, 0xff0b, 0xff0d, 0xff20};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * get_command.c: `get` reads a range in pages, all at the revision of the first one, and prints each page. So a range may
- * have any size, and the output shows one state of the store.
+ * get_command.c: `get` reads a range in pages, all at the revision of the first one, and prints each page. So a range
+ * may have any size, and the output shows one state of the store.
  *
  * Some uses need a single request for everything: a single key, another order than that of the keys, bounds for
  * revisions, and a table, whose column widths depend on all cells.

@@ -122,8 +122,8 @@ int command_del(const struct cli_arguments *arguments)
 /* ---- compact --------------------------------------------------------------------------------------- */
 
 /*
- * After a timeout, compact again without waiting for the disk. Success and "already compacted" both mean that it is done.
- * False if no endpoint confirmed it.
+ * After a timeout, compact again without waiting for the disk. Success and "already compacted" both mean that it is
+ * done. False if no endpoint confirmed it.
  */
 static bool settle_compaction(const struct cli_arguments *arguments, int64_t revision)
 {

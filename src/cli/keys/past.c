@@ -69,7 +69,8 @@ static enum cli_exit ask_kept(struct cli_session *session, struct view key, stru
     return strstr(session->answer.message, err_text(ERR_COMPACTED)) != NULL ? CLI_OK : code;
 }
 
-/* The cluster also keeps the times of some compacted revisions. So search for the first whole second that can be read. */
+/* The cluster also keeps the times of some compacted revisions. So search for the first whole second that can be
+ * read. */
 static enum cli_exit find_oldest(struct cli_session *session, struct view key, int64_t node_ms, int64_t *oldest_ms)
 {
     int64_t high_s = node_ms / 1000 + 1;
@@ -143,7 +144,8 @@ enum cli_exit past_find(struct cli_session *session, struct view key, struct vie
         print_doubt(out->time_ms, &node);
         return CLI_FAILED;
     }
-    /* A clock that has gone back shows old times again, whose own marks may be compacted. The archive may still have them. */
+    /* A clock that has gone back shows old times again, whose own marks may be compacted. The archive may still have
+     * them. */
     if (now_ms - node.now_ms > CLOCKS_APART_MS && out->time_ms < out->oldest_ms) {
         out->revision = 0;
     }

@@ -17,8 +17,8 @@ struct past {
 enum cli_exit past_parse(const struct cli_arguments *arguments, int64_t now_ms, struct past *out);
 
 /*
- * The command line must have --at or --rev. Any result but CLI_OK has been explained on stderr. A time near a jump of the
- * cluster's clock gives CLI_FAILED.
+ * The command line must have --at or --rev. Any result but CLI_OK has been explained on stderr. A time near a jump of
+ * the cluster's clock gives CLI_FAILED.
  *
  * key, end  the keys that the command will read; the user needs no rights on others
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * txn_text.h: a transaction as text, in etcdctl's format: comparisons, a blank line, the operations if all of them hold, a
- * blank line, the operations otherwise, a blank line.
+ * txn_text.h: a transaction as text, in etcdctl's format: comparisons, a blank line, the operations if all of them
+ * hold, a blank line, the operations otherwise, a blank line.
  *
  *   mod("config/a") > "0"
  *   value("config/b") = "blue"

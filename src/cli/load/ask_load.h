@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ask_load.h: what `top` and `clients` share. Both show the answers of all members, and go on without those that give none. */
+/* ask_load.h: what `top` and `clients` share. Both show the answers of all members, and go on without those that give
+ * none. */
 #ifndef HOLDFAST_CLI_ASK_LOAD_H
 #define HOLDFAST_CLI_ASK_LOAD_H
 

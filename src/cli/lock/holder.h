@@ -61,8 +61,8 @@ void holder_down(struct holder *h);
 uint64_t holder_due_ms(const struct holder *h);
 void holder_tick(struct holder *h, uint64_t now_ms);
 /*
- * Release the hold: Unlock or Resign, then revoke the lease, over a new session, because the loop has ended. On error it
- * prints a message; the hold then ends with the lease.
+ * Release the hold: Unlock or Resign, then revoke the lease, over a new session, because the loop has ended. On error
+ * it prints a message; the hold then ends with the lease.
  */
 void holder_release(struct holder *h);
 void holder_free(struct holder *h);

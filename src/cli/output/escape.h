@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * escape.h: keeps text from clients, such as keys, values and names, from steering a terminal or adding a line. The characters
- * that go_quote_is_needed objects to are written as \xNN, byte by byte. Unlike go_quote, this adds no quotes, so it fits into a sentence.
+ * escape.h: keeps text from clients, such as keys, values and names, from steering a terminal or adding a line. The
+ * characters that go_quote_is_needed objects to are written as \xNN, byte by byte. Unlike go_quote, this adds no
+ * quotes, so it fits into a sentence.
  */
 #ifndef HOLDFAST_CLI_ESCAPE_H
 #define HOLDFAST_CLI_ESCAPE_H

@@ -153,7 +153,8 @@ static bool write_part(struct planned_file *file)
     return good;
 }
 
-/* A node may read the file meanwhile. So the old one keeps its name until the new one takes it, if the file system has hard links. */
+/* A node may read the file meanwhile. So the old one keeps its name until the new one takes it, if the file system has
+ * hard links. */
 static bool put_in_place(struct planned_file *file)
 {
     ASSERT(file->part[0] != '\0' && !file->in_place);

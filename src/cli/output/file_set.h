@@ -3,8 +3,9 @@
  * file_set.h: the files that one command writes, all or none. They stay in memory until file_set_write, and so does the
  * report about them.
  *
- * file_set_write first writes and syncs each file under a temporary name. Then it renames them, and keeps the old ones until all
- * are in place. After an error it puts the old ones back. Signals wait meanwhile, so only SIGKILL or a power cut can leave a part.
+ * file_set_write first writes and syncs each file under a temporary name. Then it renames them, and keeps the old ones
+ * until all are in place. After an error it puts the old ones back. Signals wait meanwhile, so only SIGKILL or a power
+ * cut can leave a part.
  */
 #ifndef HOLDFAST_CLI_FILE_SET_H
 #define HOLDFAST_CLI_FILE_SET_H

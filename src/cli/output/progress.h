@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* progress.h: long work on bytes. It says how far it is, and can be slowed down so that a node on the same machine does not notice it. */
+/* progress.h: long work on bytes. It says how far it is, and can be slowed down so that a node on the same machine does
+ * not notice it. */
 #ifndef HOLDFAST_CLI_PROGRESS_H
 #define HOLDFAST_CLI_PROGRESS_H
 
@@ -21,7 +22,8 @@ bool progress_is_due(uint64_t *told_ms);
 void progress_add(struct progress *p, uint64_t bytes);
 /* Only sleeps, for other work that costs as much as these bytes. */
 void progress_pace(struct progress *p, uint64_t bytes);
-/* From now on, `p` counts all bytes that SQLite reads from files. So a single long statement shows progress too. NULL ends that. */
+/* From now on, `p` counts all bytes that SQLite reads from files. So a single long statement shows progress too. NULL
+ * ends that. */
 void progress_follow_sqlite(struct progress *p);
 
 #endif

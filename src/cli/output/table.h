@@ -22,7 +22,8 @@ void table_start(struct table *t, size_t columns, const char *const *titles);
 void table_column(struct table *t, const char *title); /* add a column, before the first row is complete */
 void table_cell(struct table *t, const char *format, ...) PRINTF_LIKE(2, 3);
 void table_print(struct table *t, FILE *out); /* also frees it */
-/* Print the rows so far; more may follow. A column has the width of its widest cell, or of table_widen if that is more. */
+/* Print the rows so far; more may follow. A column has the width of its widest cell, or of table_widen if that is
+ * more. */
 void table_print_part(struct table *t, FILE *out);
 void table_widen(struct table *t, size_t column, size_t width);
 void table_print_rule(const size_t *widths, size_t columns, FILE *out); /* the line above and below the rows */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* time_text.c: see time_text.h. Each take_ function moves *at past what it has read. After a failure, *at may be anywhere. */
+/* time_text.c: see time_text.h. Each take_ function moves *at past what it has read. After a failure, *at may be
+ * anywhere. */
 #include "time_text.h"
 
 #include <ctype.h>

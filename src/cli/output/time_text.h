@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* time_text.h: splits the text of a time into its parts. It knows no clock and no time zone; wall_time.h lists the forms. */
+/* time_text.h: splits the text of a time into its parts. It knows no clock and no time zone; wall_time.h lists the
+ * forms. */
 #ifndef HOLDFAST_CLI_TIME_TEXT_H
 #define HOLDFAST_CLI_TIME_TEXT_H
 

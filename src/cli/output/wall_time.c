@@ -11,8 +11,8 @@
 #include <time.h>
 
 #define DAY_S 86400
-/* A date without a year is last year's only if this year's is so far ahead. A nearer one is more likely a mistake, such as a time
- * from the journal of a machine in another zone. */
+/* A date without a year is last year's only if this year's is so far ahead. A nearer one is more likely a mistake, such
+ * as a time from the journal of a machine in another zone. */
 #define LAST_YEAR_FROM_S (INT64_C(31) * DAY_S)
 
 int64_t wall_time_now_ms(void)

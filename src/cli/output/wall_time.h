@@ -15,11 +15,11 @@
  *   @1798466730.25                  seconds since 1970
  *   10 minutes ago   1h30m ago      from milliseconds to weeks; also "-1h" and "now"
  *
- * A zone may follow each time of day: Z, UTC, UTC+1 (east), an offset, the name of the local zone, or a name that has one meaning.
- * Every wall_time_text is accepted. Fractions are rounded down to a millisecond.
+ * A zone may follow each time of day: Z, UTC, UTC+1 (east), an offset, the name of the local zone, or a name that has
+ * one meaning. Every wall_time_text is accepted. Fractions are rounded down to a millisecond.
  *
- * Return false, with a problem that quotes the text, if it is no time, or lies after now_ms or before 1970. A local time that
- * does not exist or exists twice, because clocks were changed, is refused too. *out_ms is greater than 0.
+ * Return false, with a problem that quotes the text, if it is no time, or lies after now_ms or before 1970. A local
+ * time that does not exist or exists twice, because clocks were changed, is refused too. *out_ms is greater than 0.
  */
 MUST_USE bool wall_time_parse(const char *text, int64_t now_ms, int64_t *out_ms, struct problem *problem);
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * partition_change.c: the commands `partition split`, `merge`, `move`, `cancel`, `plan` and `apply`. The cluster carries out a
- * request by itself, so a command only waits and prints the progress. `apply` sends one request after the other.
+ * partition_change.c: the commands `partition split`, `merge`, `move`, `cancel`, `plan` and `apply`. The cluster
+ * carries out a request by itself, so a command only waits and prints the progress. `apply` sends one request after the
+ * other.
  */
 #include "partition_commands.h"
 #include "api/plan/partition_plan.h"
@@ -108,8 +109,8 @@ static void say_progress(struct change *c, const Holdfast__V1__GetPartitionsResp
     }
 }
 
-/* Reads the map. *busy: it is older than the last request, keys are being moved, or the partition `placed` ("": none, NULL: any) is
- * not on its members yet. */
+/* Reads the map. *busy: it is older than the last request, keys are being moved, or the partition `placed` ("": none,
+ * NULL: any) is not on its members yet. */
 static enum cli_exit look(struct change *c, const char *placed, bool *busy)
 {
     Holdfast__V1__GetPartitionsResponse *response = NULL;

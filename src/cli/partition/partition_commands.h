@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* partition_commands.h: the functions of partition_commands.c and partition_change.c that the `cluster` commands use. */
+/* partition_commands.h: the functions of partition_commands.c and partition_change.c that the `cluster` commands
+ * use. */
 #ifndef HOLDFAST_CLI_PARTITION_COMMANDS_H
 #define HOLDFAST_CLI_PARTITION_COMMANDS_H
 

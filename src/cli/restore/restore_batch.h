@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * restore_batch.h: writes the changes of a restore job, each only if no client has changed its key since the job read it.
+ * restore_batch.h: writes the changes of a restore job, each only if no client has changed its key since the job read
+ * it.
  *
  * A transaction holds one nested transaction for each key. It compares the key's mod revision with the one that was
  * seen, so a key that a client changed is left out and the others are still written. The same request may therefore be
@@ -9,8 +10,8 @@
  * A client cannot ask for the limits of a node. So a request that is refused is followed by a smaller one:
  *  1. Half as many keys. After each request that succeeds, the number doubles again.
  *  2. One key, in a transaction that has only the comparison and the write.
- *  3. If that is too large, a plain put or delete, right after a read of the key. Its answer has the previous state of the key. If a
- *     client has written between the two requests, that state is written again.
+ *  3. If that is too large, a plain put or delete, right after a read of the key. Its answer has the previous state of
+ *     the key. If a client has written between the two requests, that state is written again.
  *  4. A key that is still refused is named on stderr and skipped.
  */
 #ifndef HOLDFAST_CLI_RESTORE_BATCH_H
@@ -46,22 +47,25 @@ void restore_batch_add(struct restore_batch *batch, struct restore_change *chang
 /* Whether this change must wait for the next batch. */
 bool restore_batch_is_full(const struct restore_batch *batch, const struct restore_change *change);
 /*
- * Write the batch and empty it. The keys that clients have changed stay, and go to restore_list_key. Leases that have ended are
- * granted again. Any result but CLI_OK has been explained on stderr, and means that no further key can be written.
+ * Write the batch and empty it. The keys that clients have changed stay, and go to restore_list_key. Leases that have
+ * ended are granted again. Any result but CLI_OK has been explained on stderr, and means that no further key can be
+ * written.
  */
 enum cli_exit restore_batch_write(struct restore_batch *batch);
 void restore_batch_free(struct restore_batch *batch);
 
 /*
- * Read a range with a limit, and print a failure. It waits for a leader, and lowers the limit while the node has no room for the answer. If one value is
- * too large for the node to send, the page has only its key, and request->keys_only is set.
+ * Read a range with a limit, and print a failure. It waits for a leader, and lowers the limit while the node has no
+ * room for the answer. If one value is too large for the node to send, the page has only its key, and
+ * request->keys_only is set.
  */
 enum cli_exit restore_read_page(struct cli_session *session, Etcdserverpb__RangeRequest *request,
                                 Etcdserverpb__RangeResponse **out);
 /* Name the key on stderr, and count it as skipped. */
 void restore_skip_key(struct restore_job *job, struct view key, const char *reason);
 /*
- * Print "action  KEYtext" on a line of its own; a key that is not printable is quoted, with escapes. If `keys` is JSON, print an
+ * Print "action  KEYtext" on a line of its own; a key that is not printable is quoted, with escapes. If `keys` is JSON,
+ *                print an
  * object with action and key instead. If it is NULL, print nothing.
  */
 void restore_list_key(struct listing *keys, const char *action, struct view key, const char *text);

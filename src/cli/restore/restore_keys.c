@@ -12,8 +12,8 @@
  *   - A key that a client creates, changes or deletes after that revision stays as the client left it.
  *     restore_batch.h says how that works for a key that is too large for a transaction.
  *   - A key that is as in the source is not written.
- *   - A lease that has ended is granted again under its id. So a key that should end with its owner does not stay forever.
- *     A backup has the lease's time to live. The history does not, so --ttl gives it.
+ *   - A lease that has ended is granted again under its id. So a key that should end with its owner does not stay
+ *     forever. A backup has the lease's time to live. The history does not, so --ttl gives it.
  *   - A key that the cluster refuses is named and skipped, and the job fails after it has written the others.
  *   - Clients may see some batches and not yet the others. A job that is interrupted can be started again.
  */

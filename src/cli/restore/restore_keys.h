@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * restore_keys.h: makes the keys below a prefix of a running cluster what they are in a source. The source is a backup, or an
- * older revision of the cluster itself. `snapshot restore --prefix` and `undo` use it. restore_keys.c has the promises.
+ * restore_keys.h: makes the keys below a prefix of a running cluster what they are in a source. The source is a backup,
+ * or an older revision of the cluster itself. `snapshot restore --prefix` and `undo` use it. restore_keys.c has the
+ * promises.
  */
 #ifndef HOLDFAST_CLI_RESTORE_KEYS_H
 #define HOLDFAST_CLI_RESTORE_KEYS_H
@@ -23,8 +24,8 @@ struct restore_job {
     int64_t seen_revision; /* the revision of the cluster that is compared; 0: the newest, which is then stored here */
     bool deletes;          /* the keys that the source does not have */
     bool compares_leases;  /* else a key with the same value and another lease counts as the same */
-    /* The keys that a plan would write, or that a run has kept, go into the open array of this listing. If it is no JSON, they
-     * are printed as lines. NULL: they are not printed. */
+    /* The keys that a plan would write, or that a run has kept, go into the open array of this listing. If it is no
+     * JSON, they are printed as lines. NULL: they are not printed. */
     struct listing *keys;
 
     /* Results; also after a failure. */
@@ -38,15 +39,16 @@ struct restore_job {
 };
 
 /*
- * Compare, and write unless it is a plan. Long work is reported on stderr. Any result but CLI_OK has been explained there.
- * A job that has skipped keys is finished, but returns CLI_FAILED.
+ * Compare, and write unless it is a plan. Long work is reported on stderr. Any result but CLI_OK has been explained
+ * there. A job that has skipped keys is finished, but returns CLI_FAILED.
  */
 enum cli_exit restore_job_run(struct restore_job *job);
 
 /* Print the counts: as fields of the open object if the listing is JSON, and else as the line "compared". */
 void restore_job_print(const struct restore_job *job, struct listing *l);
 
-/* `snapshot restore --prefix` as one job, with its output. exact: also delete the keys that the backup does not have. */
+/* `snapshot restore --prefix` as one job, with its output. exact: also delete the keys that the backup does not
+ * have. */
 enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix, bool exact);
 
 #endif

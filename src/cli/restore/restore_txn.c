@@ -2,8 +2,8 @@
 /*
  * restore_txn.c: see restore_txn.h.
  *
- * client.txn_ops_max limits the sum of the lengths of lists that are nested in each other, by default to 128. So a request is a list
- * of bundles, and a bundle is a list of the transactions of keys.
+ * client.txn_ops_max limits the sum of the lengths of lists that are nested in each other, by default to 128. So a
+ * request is a list of bundles, and a bundle is a list of the transactions of keys.
  */
 #include "restore_txn.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * undo_command.c: undo PREFIX makes the keys below a prefix what they were at a time or revision. It chooses the source: the
- * cluster's history if that still has the revision, and else the archive. restore_keys.h does the rest.
+ * undo_command.c: undo PREFIX makes the keys below a prefix what they were at a time or revision. It chooses the
+ * source: the cluster's history if that still has the revision, and else the archive. restore_keys.h does the rest.
  */
 #include "restore_keys.h"
 #include "cli/backup/archive_config.h"
@@ -39,7 +39,8 @@ struct undo {
     struct listing listing;
 };
 
-/* The name of the cluster and the time of the revision are only printed. So a node that refuses these calls does not stop the undo. */
+/* The name of the cluster and the time of the revision are only printed. So a node that refuses these calls does not
+ * stop the undo. */
 static void find_name_and_time(struct cli_session *session, struct undo *u)
 {
     Holdfast__V1__GetTimesRequest request = HOLDFAST__V1__GET_TIMES_REQUEST__INIT;
@@ -85,7 +86,8 @@ static enum cli_exit find_present(struct cli_session *session, struct view first
 }
 
 /*
- * Ask the cluster for the past and the present revision. All reads are of the prefix, so the user needs no other rights.
+ * Ask the cluster for the past and the present revision. All reads are of the prefix, so the user needs no other
+ * rights.
  * only_archive: the past is that of --cluster-id, so this cluster's history and times say nothing about it.
  */
 static enum cli_exit find_revisions(struct undo *u, bool only_archive)

@@ -2,8 +2,8 @@
 /*
  * backup_file.h: what the FILE of a snapshot command may be. Functions that fail have printed why.
  *
- * A backup goes into FILE.part, which replaces FILE at the end. If FILE is a link, the file behind it is replaced. "-", a pipe
- * and a character device are *streams*: they get the bytes as they come.
+ * A backup goes into FILE.part, which replaces FILE at the end. If FILE is a link, the file behind it is replaced. "-",
+ * a pipe and a character device are *streams*: they get the bytes as they come.
  *
  * Invariants
  *  1. Only a regular file is ever replaced, and only by a backup that is complete and on the disk.
@@ -28,7 +28,8 @@ struct backup_file {
 /*
  * Open FILE for a new backup. Call backup_file_close in any case.
  *
- * stream_mask  becomes the signal mask if FILE is a stream. A pipe may block for ever, and then a signal must end the process.
+ * stream_mask  becomes the signal mask if FILE is a stream. A pipe may block for ever, and then a signal must end the
+ *              process.
  */
 MUST_USE bool backup_file_open(struct backup_file *file, const char *path, const sigset_t *stream_mask);
 MUST_USE bool backup_file_write(struct backup_file *file, struct view bytes);
@@ -39,7 +40,8 @@ MUST_USE bool backup_file_finish(struct backup_file *file);
 /* Remove FILE.part, if it is still there. */
 void backup_file_close(struct backup_file *file);
 
-/* False: FILE is a stream or is compressed, so SQLite cannot read a backup from it. The reader reports all other problems. */
+/* False: FILE is a stream or is compressed, so SQLite cannot read a backup from it. The reader reports all other
+ * problems. */
 MUST_USE bool backup_file_check_source(const char *path);
 
 #endif

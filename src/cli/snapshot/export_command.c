@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* export_command.c: snapshot export --etcd FILE. It converts a backup: the file of --from, or a temporary one of the running cluster. */
+/* export_command.c: snapshot export --etcd FILE. It converts a backup: the file of --from, or a temporary one of the
+ * running cluster. */
 #include "backup_file.h"
 #include "cli/backup/scratch.h"
 #include "cli/commands.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* import.h: a sink that checks the contents of another store against holdfast's limits, and writes a temporary backup (scratch.h). */
+/* import.h: a sink that checks the contents of another store against holdfast's limits, and writes a temporary backup
+ * (scratch.h). */
 #ifndef HOLDFAST_CLI_IMPORT_H
 #define HOLDFAST_CLI_IMPORT_H
 
@@ -8,7 +9,8 @@
 #include "restore.h"
 
 struct import {
-    /* Its errors: ERR_CORRUPT; ERR_TOO_LARGE: holdfast cannot hold something; ERR_DISK_FULL: the temporary file failed. */
+    /* Its errors: ERR_CORRUPT; ERR_TOO_LARGE: holdfast cannot hold something; ERR_DISK_FULL: the temporary file
+     * failed. */
     struct backup_sink sink;
 
     /* private to import.c */
@@ -19,7 +21,8 @@ struct import {
     uint64_t last_change, leases;
 };
 
-/* `problem` is borrowed until import_end, and explains all errors. Call import_end and later scratch_remove in any case. */
+/* `problem` is borrowed until import_end, and explains all errors. Call import_end and later scratch_remove in any
+ * case. */
 MUST_USE enum err import_begin(struct import *im, struct problem *problem);
 /* error: the result so far. If it is OK, the backup is completed and opened. */
 MUST_USE enum err import_end(struct import *im, enum err error, struct backup **out);

@@ -46,7 +46,8 @@ static enum err drop_event(struct change_feed *feed, const Mvccpb__Event *event,
     return OK;
 }
 
-/* Gives the events of the revisions `first` to `last` to the feed's `take`, and perhaps later ones. f->feed.through tells how far it came. */
+/* Gives the events of the revisions `first` to `last` to the feed's `take`, and perhaps later ones. f->feed.through
+ * tells how far it came. */
 static enum err watch(struct fetch *f, int64_t first, int64_t last)
 {
     uint32_t silence_ms = MAX(f->side.arguments.timeout_ms, SILENCE_MS);
@@ -65,8 +66,9 @@ static enum err watch(struct fetch *f, int64_t first, int64_t last)
 }
 
 /*
- * A watch was cancelled, because a revision is too large. Move f->compact_revision past the last such revision. The node does not
- * name it, and other partitions may have been far behind when the watch ended. So this is a binary search.
+ * A watch was cancelled, because a revision is too large. Move f->compact_revision past the last such revision. The
+ * node does not name it, and other partitions may have been far behind when the watch ended. So this is a binary
+ * search.
  */
 static enum err skip_large_revisions(struct fetch *f)
 {
@@ -170,7 +172,8 @@ static enum err read_all(struct fetch *f)
     return error == ERR_TOO_LARGE ? read_after_large_revisions(f) : error;
 }
 
-/* Sets f->revision if the backup is of a cluster with partitions. That of holdfast 0.2 lacks their map, and claims the next revision. */
+/* Sets f->revision if the backup is of a cluster with partitions. That of holdfast 0.2 lacks their map, and claims the
+ * next revision. */
 static enum err find_revision(struct fetch *f)
 {
     const struct backup_facts *facts = backup_facts(f->backup);

@@ -38,7 +38,8 @@ static void warn_of_fewer_voters(const struct config *config, const struct sourc
     }
 }
 
-/* etcd's operators restore on every member. Here each would become a cluster, so only one of the listed members accepts it. */
+/* etcd's operators restore on every member. Here each would become a cluster, so only one of the listed members accepts
+ * it. */
 static enum err check_founder(const struct config *config, const struct source *file, struct problem *problem)
 {
     const char *first = config->node;

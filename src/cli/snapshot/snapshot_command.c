@@ -2,12 +2,12 @@
 /*
  * snapshot_command.c: snapshot save FILE and snapshot status FILE.
  *
- * save streams the database of one member into FILE (backup_file.h), and checks the SHA-256 that ends the stream against all
- * bytes before it. As with etcdctl the digest stays at the end of the file, so that `status` can check it later. SQLite and
- * etcd's restore accept the file with it.
+ * save streams the database of one member into FILE (backup_file.h), and checks the SHA-256 that ends the stream
+ * against all bytes before it. As with etcdctl the digest stays at the end of the file, so that `status` can check it
+ * later. SQLite and etcd's restore accept the file with it.
  *
- * A node copies its whole store before it sends the first byte. Until then save waits for as long as the node answers the
- * pings of the channel. Afterwards --timeout limits each pause.
+ * A node copies its whole store before it sends the first byte. Until then save waits for as long as the node answers
+ * the pings of the channel. Afterwards --timeout limits each pause.
  */
 #include "snapshot_command.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * source.h: opens the FILE that a snapshot command reads. A file of etcd or kine is converted into a temporary backup, so the commands
- * know only one format. A process has at most one source open.
+ * source.h: opens the FILE that a snapshot command reads. A file of etcd or kine is converted into a temporary backup,
+ * so the commands know only one format. A process has at most one source open.
  */
 #ifndef HOLDFAST_CLI_SOURCE_H
 #define HOLDFAST_CLI_SOURCE_H
@@ -25,13 +25,13 @@ struct source {
 };
 
 /*
- * Checks all of the file, and prints warnings. Call source_close in any case. After an error `backup` is NULL, and the other fields
- * have what was found until then.
+ * Checks all of the file, and prints warnings. Call source_close in any case. After an error `backup` is NULL, and the
+ * other fields have what was found until then.
  *
  * force  take etcd's database even if its log may have later writes
  *
- * As backup_open. ERR_BUSY_FILE: the other store runs. ERR_TOO_FAR_BEHIND: it needs `force`. ERR_TOO_LARGE, ERR_INVALID: holdfast
- * cannot hold something. ERR_DISK_FULL: the temporary file cannot be made.
+ * As backup_open. ERR_BUSY_FILE: the other store runs. ERR_TOO_FAR_BEHIND: it needs `force`. ERR_TOO_LARGE,
+ * ERR_INVALID: holdfast cannot hold something. ERR_DISK_FULL: the temporary file cannot be made.
  */
 MUST_USE enum err source_open(const char *path, bool force, struct source *out, struct problem *problem);
 void source_close(struct source *s); /* harmless on a zeroed struct */

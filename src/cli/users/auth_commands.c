@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* auth_commands.c: `holdfastctl auth`, `user` and `role`: etcd's Auth service, with the commands and texts of etcdctl. */
+/* auth_commands.c: `holdfastctl auth`, `user` and `role`: etcd's Auth service, with the commands and texts of
+ * etcdctl. */
 #include "feature.h"
 #include "cli/cluster/upgrade_warning.h"
 #include "cli/commands.h"

@@ -218,8 +218,8 @@ static enum err text_of(struct backup *b, const char *sql, char *out, size_t out
     return error;
 }
 
-/* Reads the partitions that a restore creates. holdfast 0.2 restores such a file without partitions, and leaves the saved map
- * in the table. So the map counts only while the table has had no write since the backup. */
+/* Reads the partitions that a restore creates. holdfast 0.2 restores such a file without partitions, and leaves the
+ * saved map in the table. So the map counts only while the table has had no write since the backup. */
 static enum err read_partitions(struct backup *b)
 {
     sqlite3_stmt *s = NULL;
@@ -464,8 +464,8 @@ const struct backup_facts *backup_facts(const struct backup *b)
     return &b->facts;
 }
 
-/* A store with a range of keys is one group of a cluster with partitions. Alone it lacks the keys of the others, and it would
- * give out their revisions again. */
+/* A store with a range of keys is one group of a cluster with partitions. Alone it lacks the keys of the others, and it
+ * would give out their revisions again. */
 enum err backup_check_whole(const struct backup *b, struct problem *problem)
 {
     if (!backup_facts(b)->partial) {

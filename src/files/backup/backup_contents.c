@@ -6,7 +6,8 @@
 #include "kv_table.h"
 
 /* clang-format off */
-/* etcd serves watches from each revision that it can read. So a revision whose events are incomplete counts as compacted. */
+/* etcd serves watches from each revision that it can read. So a revision whose events are incomplete counts as
+ * compacted. */
 #define EVENTS_FROM "SELECT CAST(value AS INTEGER) FROM system WHERE name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"
 #define AUTH_ROWS \
     "SELECT name, value FROM system" \

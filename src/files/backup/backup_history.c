@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup_history.c: gives a backup a history that was read from the cluster (restore.h). The history is a temporary table, which
- * SQLite keeps in a file without a name.
+ * backup_history.c: gives a backup a history that was read from the cluster (restore.h). The history is a temporary
+ * table, which SQLite keeps in a file without a name.
  */
 #include "backup.h"
 
@@ -9,7 +9,8 @@
 #define MAKE_TABLE \
     "PRAGMA temp_store=FILE; PRAGMA temp.journal_mode=OFF; BEGIN;" \
     "CREATE TEMP TABLE added(revision INTEGER, deleted, key BLOB, create_revision, version, lease, value)"
-/* Counts the keys that exist after the last change, and those of them that the backup has with the same revision and version. */
+/* Counts the keys that exist after the last change, and those of them that the backup has with the same revision and
+ * version. */
 #define COUNT_KEYS \
     "SELECT count(*), count(c.key) FROM" \
     " (SELECT key, revision, version, deleted, max(rowid * (revision >= ?1)) FROM temp.added GROUP BY key) a" \

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * backup_writer.c: see backup_writer.h. It creates an empty table, and kv_fill.h writes the keys into it. This file adds
- * what an archive or another store needs beyond that: sorting, replacing and deleting keys, and a history.
+ * backup_writer.c: see backup_writer.h. It creates an empty table, and kv_fill.h writes the keys into it. This file
+ * adds what an archive or another store needs beyond that: sorting, replacing and deleting keys, and a history.
  */
 #include "backup_writer.h"
 
@@ -133,8 +133,9 @@ void backup_writer_close(struct backup_writer **w)
 /* ---- the first keys ------------------------------------------------------------------------------ */
 
 /*
- * The table `history` is ordered by revision, and `current` by key. In another order, each row would read and write several pages.
- * So SQLite sorts the pairs. It calls next_pair() for each one, and gets a blob that begins with the revision, highest byte first.
+ * The table `history` is ordered by revision, and `current` by key. In another order, each row would read and write
+ * several pages. So SQLite sorts the pairs. It calls next_pair() for each one, and gets a blob that begins with the
+ * revision, highest byte first.
  */
 #define SORTED_PAIRS                                                                                                 \
     "WITH RECURSIVE pairs(pair) AS (SELECT next_pair() UNION ALL SELECT next_pair() FROM pairs WHERE pair NOT NULL)" \

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bolt.h: reads and writes files of bbolt, the database of etcd. A file has named buckets, and each is a B+ tree of keys and values.
- * The root bucket lists the others. Numbers are little-endian.
+ * bolt.h: reads and writes files of bbolt, the database of etcd. A file has named buckets, and each is a B+ tree of
+ * keys and values. The root bucket lists the others. Numbers are little-endian.
  *
- *   node            one or more pages: id u64, kind u16, count u16, further pages u32, `count` elements, and their keys and values
+ *   node            one or more pages: id u64, kind u16, count u16, further pages u32, `count` elements, and their keys
+ *                   and values
  *   branch element  offset u32, key size u32, page u64. The offset leads from the element to its key
  *   leaf element    flags u32, offset u32, key size u32, value size u32. The value follows the key
  *   bucket's value  root page u64, sequence u64. With root page 0 a leaf follows
- *   pages 0 and 1   a node's header; magic, version, page size and flags as u32; root page, sequence, page of the free list, number of
- *                   pages, transaction and checksum as u64. The page with the later transaction counts
+ *   pages 0 and 1   a node's header; magic, version, page size and flags as u32; root page, sequence, page of the free
+ *                   list, number of pages, transaction and checksum as u64. The page with the later transaction counts
  */
 #ifndef HOLDFAST_FILES_BOLT_H
 #define HOLDFAST_FILES_BOLT_H
@@ -56,7 +57,8 @@ struct bolt_tree {
     } levels[BOLT_DEPTH_MAX];
 };
 
-/* Writes the first pages. They name the number of all pages, so make the file twice: the first time only to count them. */
+/* Writes the first pages. They name the number of all pages, so make the file twice: the first time only to count
+ * them. */
 void bolt_begin(struct bolt_writer *w, uint64_t pages);
 /* The keys of a tree must ascend. Several trees may grow at the same time. */
 void bolt_add(struct bolt_writer *w, struct bolt_tree *tree, struct view key, struct view value);

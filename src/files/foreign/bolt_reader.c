@@ -3,7 +3,8 @@
  * bolt_reader.c: see bolt.h.
  *
  * Invariants
- *  1. No page is read twice, and no byte of a node belongs to two elements. So the work is proportional to the file's size.
+ *  1. No page is read twice, and no byte of a node belongs to two elements. So the work is proportional to the file's
+ *     size.
  *  2. Memory holds one bit for each page, and the nodes from the root to one leaf. The file is not mapped.
  *  3. The keys of a bucket ascend, and fit to the keys of its branches.
  */

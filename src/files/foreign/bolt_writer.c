@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bolt_writer.c: see bolt.h. A full node is written at once, and its first key goes into the node above. The root bucket is the last page.
+ * bolt_writer.c: see bolt.h. A full node is written at once, and its first key goes into the node above. The root
+ * bucket is the last page.
  *
- * When bbolt deletes keys, it expects at least two children in each branch. So a full branch leaves two elements to the next one.
+ * When bbolt deletes keys, it expects at least two children in each branch. So a full branch leaves two elements to the
+ * next one.
  */
 #include "bolt.h"
 

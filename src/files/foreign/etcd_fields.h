@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* etcd_fields.h: the field numbers of the protobuf messages in etcd's database. etcd_file.h says where they are stored. */
+/* etcd_fields.h: the field numbers of the protobuf messages in etcd's database. etcd_file.h says where they are
+ * stored. */
 #ifndef HOLDFAST_FILES_ETCD_FIELDS_H
 #define HOLDFAST_FILES_ETCD_FIELDS_H
 

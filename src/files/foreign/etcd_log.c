@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * etcd_log.c: see etcd_log.h. A file is a series of frames, and then zeros. A frame is a little-endian u64 with the size in its lower
- * 56 bits, a record, and padding to a multiple of 8 bytes. A record is a protobuf message. Its data is another message: an
- * entry, a snapshot, or one that does not matter here. An entry replaces the entries from its index on.
+ * etcd_log.c: see etcd_log.h. A file is a series of frames, and then zeros. A frame is a little-endian u64 with the
+ * size in its lower 56 bits, a record, and padding to a multiple of 8 bytes. A record is a protobuf message. Its data
+ * is another message: an entry, a snapshot, or one that does not matter here. An entry replaces the entries from its
+ * index on.
  */
 #include "etcd_log.h"
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * etcd_log.h: finds out whether etcd's log has writes that its database lacks. etcd answers a write when the log has it, and commits
- * the database later. So the database of an etcd that was killed may lack writes that clients have seen.
+ * etcd_log.h: finds out whether etcd's log has writes that its database lacks. etcd answers a write when the log has
+ * it, and commits the database later. So the database of an etcd that was killed may lack writes that clients have
+ * seen.
  *
- * etcd 3.4 records its applied index only when keys, users or roles change. So later entries are usual, also after a clean stop.
- * The database lacks nothing if these entries would not change it.
+ * etcd 3.4 records its applied index only when keys, users or roles change. So later entries are usual, also after a
+ * clean stop. The database lacks nothing if these entries would not change it.
  */
 #ifndef HOLDFAST_FILES_ETCD_LOG_H
 #define HOLDFAST_FILES_ETCD_LOG_H

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* etcd_reader.c: see etcd_file.h. A function returns ERR_MALFORMED for a row that it cannot read, and take_pair names that row. */
+/* etcd_reader.c: see etcd_file.h. A function returns ERR_MALFORMED for a row that it cannot read, and take_pair names
+ * that row. */
 #include "etcd_file.h"
 
 #include "api/rpc/rpc_kv_fields.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* etcd_users.c: see etcd_users.h. It applies the changes that a client would send, so the same rules and limits hold. */
+/* etcd_users.c: see etcd_users.h. It applies the changes that a client would send, so the same rules and limits
+ * hold. */
 #include "etcd_users.h"
 
 #include "api/rpc/proto.h"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* etcd_writer.c: see etcd_file.h. The file has only what etcd 3.4 knows. Later versions add their own rows when they restore it. */
+/* etcd_writer.c: see etcd_file.h. The file has only what etcd 3.4 knows. Later versions add their own rows when they
+ * restore it. */
 #include "etcd_file.h"
 
 #include "api/rpc/proto.h"
@@ -161,7 +162,8 @@ static void add_auth(struct writing *w)
 
 static void add_revisions(struct writing *w, int64_t revision, int64_t compact_revision)
 {
-    /* etcdutl takes the revision from the last row. So a deletion of the empty key is added, which no client can see. */
+    /* etcdutl takes the revision from the last row. So a deletion of the empty key is added, which no client can
+     * see. */
     if (revision > w->last_revision) {
         put_revision(&w->key, revision, 0);
         add_row(w, ETCD_KEY, "t");

@@ -13,7 +13,8 @@ struct fields {
     int64_t numbers[FIELDS_MAX + 1];
     struct view bytes[FIELDS_MAX + 1]; /* borrowed from the message */
 };
-/* types: a letter for each field from 1 on, `n` for a number and `b` for bytes. Further fields are skipped. False: it is malformed. */
+/* types: a letter for each field from 1 on, `n` for a number and `b` for bytes. Further fields are skipped. False: it
+ * is malformed. */
 MUST_USE bool fields_read(struct view message, const char *types, struct fields *out);
 
 struct shown {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kine.c: see kine.h. The table `kine` has one row for each change, and the row's id is the revision. These things differ from etcd:
+ * kine.c: see kine.h. The table `kine` has one row for each change, and the row's id is the revision. These things
+ * differ from etcd:
  *
  *   - Keys have no versions.
  *   - The id of a lease is its TTL in seconds.
@@ -31,7 +32,8 @@
 #define LEASES    "SELECT DISTINCT CAST(lease AS INTEGER) AS ttl FROM kine WHERE ttl > 0"
 #define REVISIONS "SELECT max(id), (SELECT max(prev_revision) FROM kine WHERE name = 'compact_rev_key') FROM kine"
 
-/* Without locks and in exclusive mode, SQLite reads a write-ahead log and needs no -shm file. Close *db also after an error. */
+/* Without locks and in exclusive mode, SQLite reads a write-ahead log and needs no -shm file. Close *db also after an
+ * error. */
 static int connect_to(const char *path, sqlite3 **db)
 {
     char *wal = db_path_with(path, "-wal");
@@ -56,7 +58,8 @@ static int connect_to(const char *path, sqlite3 **db)
 bool kine_is_file(const char *path)
 {
     sqlite3 *db = NULL;
-    /* writable_schema lets SQLite read the schema of a file that is cut off. A view is no table here: it could compute for ever. */
+    /* writable_schema lets SQLite read the schema of a file that is cut off. A view is no table here: it could compute
+     * for ever. */
     bool found = connect_to(path, &db) == SQLITE_OK &&
                  sqlite3_exec(db, "PRAGMA writable_schema=ON", NULL, NULL, NULL) == SQLITE_OK &&
                  sqlite3_table_column_metadata(db, "main", "kine", NULL, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;

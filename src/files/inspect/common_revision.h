@@ -2,9 +2,9 @@
 /*
  * common_revision.h: the newest revision that all tables of a node have in full.
  *
- * Each group writes its kv.db at its own time, so one file may have its part of a transaction while another does not. The revision of
- * a file does not show that, because an idle group has an old one. But raft.db has the entries that each file lacks. Entries that the
- * node has not received are not noticed.
+ * Each group writes its kv.db at its own time, so one file may have its part of a transaction while another does not.
+ * The revision of a file does not show that, because an idle group has an old one. But raft.db has the entries that
+ * each file lacks. Entries that the node has not received are not noticed.
  */
 #ifndef HOLDFAST_FILES_COMMON_REVISION_H
 #define HOLDFAST_FILES_COMMON_REVISION_H

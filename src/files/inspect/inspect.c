@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * inspect.c: see inspect.h. The user's SQL runs in a database in memory, whose tables read the node's files (source_table.h).
+ * inspect.c: see inspect.h. The user's SQL runs in a database in memory, whose tables read the node's files
+ * (source_table.h).
  *
- * An open read keeps the node from restarting a write-ahead log. So an answer is first copied into a temporary database, and the files
- * are closed before a pager or a user can hold up its printing.
+ * An open read keeps the node from restarting a write-ahead log. So an answer is first copied into a temporary
+ * database, and the files are closed before a pager or a user can hold up its printing.
  */
 #include "inspect.h"
 

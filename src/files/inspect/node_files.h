@@ -54,7 +54,8 @@ struct node_files {
 };
 
 /* The connections of the groups have the SQL functions time_of(revision), id_of(hex) and key_of(json).
- * A damaged replica, or none of group 0, is a note. ERR_IO: a file cannot be read. Call node_files_close in any case. */
+ * A damaged replica, or none of group 0, is a note. ERR_IO: a file cannot be read. Call node_files_close in any
+ * case. */
 MUST_USE enum err node_files_open(struct node_files *f, const char *data_dir, struct problem *problem);
 void node_files_close(struct node_files *f);
 /* ERR_IO: a node has started and has written to a file while it was read (read_only_is_spoiled). */

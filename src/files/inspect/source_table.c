@@ -2,8 +2,9 @@
 /*
  * source_table.c: see source_table.h.
  *
- * Conditions of the query are passed on to the files where these have an index. SQLite checks each row again, so a condition may always
- * be left out. The *plan* has two letters for each: the column, counted from 'a', and the comparison.
+ * Conditions of the query are passed on to the files where these have an index. SQLite checks each row again, so a
+ * condition may always be left out. The *plan* has two letters for each: the column, counted from 'a', and the
+ * comparison.
  */
 #include "source_table.h"
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* source_table.h: shows each source (views.h) as a virtual table of SQLite. A scan runs the source's SELECT in one file after another. */
+/* source_table.h: shows each source (views.h) as a virtual table of SQLite. A scan runs the source's SELECT in one file
+ * after another. */
 #ifndef HOLDFAST_FILES_SOURCE_TABLE_H
 #define HOLDFAST_FILES_SOURCE_TABLE_H
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* views.c: see views.h. Operators use these names (docs/inspect.md), so they must stay. The SQL must work in all formats. */
+/* views.c: see views.h. Operators use these names (docs/inspect.md), so they must stay. The SQL must work in all
+ * formats. */
 #include "views.h"
 
 #include "feature.h"
@@ -14,7 +15,8 @@
 #define SAME_NUMBER(name)   NUMBER(name, name)
 #define SAME_TEXT(name)     TEXT(name, name)
 
-/* The table `chain` has the versions of a key from the change `newest` on, back to the first one at or before `oldest`. */
+/* The table `chain` has the versions of a key from the change `newest` on, back to the first one at or before
+ * `oldest`. */
 #define CHAIN(newest, oldest) \
     "WITH RECURSIVE chain(link) AS (SELECT " newest " UNION ALL SELECT previous_change FROM history, chain" \
     " WHERE change = link AND link > " oldest " AND previous_change < link)"

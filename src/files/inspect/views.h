@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* views.h: the views of `holdfastctl sql`. A *source* is one SELECT that runs in several files, and appears as one table. */
+/* views.h: the views of `holdfastctl sql`. A *source* is one SELECT that runs in several files, and appears as one
+ * table. */
 #ifndef HOLDFAST_FILES_VIEWS_H
 #define HOLDFAST_FILES_VIEWS_H
 
@@ -17,8 +18,8 @@ enum source_scope {
 struct source_column {
     const char *name, *type;
     const char *value; /* an expression. A blob appears as text if it is text */
-    /* Conditions that save work, for rows whose column is equal to, at least or at most the parameter `?`. They may let more rows
-     * pass. NULL: there is none. */
+    /* Conditions that save work, for rows whose column is equal to, at least or at most the parameter `?`. They may let
+     * more rows pass. NULL: there is none. */
     const char *equal, *least, *most;
     bool is_bound; /* a bound of a range of keys. It has the type of a key, so that both can be compared */
 };
@@ -29,8 +30,8 @@ struct source {
     enum source_scope scope;
     int feature_level; /* older files have no rows */
     const char *rows;  /* FROM and WHERE */
-    /* An expression for a number that no other row has in any file, which SQLite needs for OR. NULL: all scans have the same rows,
-     * so the place of a row in the scan serves as that number. */
+    /* An expression for a number that no other row has in any file, which SQLite needs for OR. NULL: all scans have the
+     * same rows, so the place of a row in the scan serves as that number. */
     const char *row_id;
     struct source_column columns[SOURCE_COLUMNS_MAX + 1]; /* the last has no name */
 };

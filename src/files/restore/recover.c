@@ -110,8 +110,8 @@ static enum err find_other_groups(struct recover *r, const char *data_dir, bool 
     return error;
 }
 
-/* The logs of the groups on one node end at different moments, and the node may lack some groups. Going on from them could show
- * half of a transaction. */
+/* The logs of the groups on one node end at different moments, and the node may lack some groups. Going on from them
+ * could show half of a transaction. */
 static enum err refuse_partitions(struct recover *r, const char *data_dir, struct problem *problem)
 {
     bool found = false;

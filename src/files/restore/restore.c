@@ -72,8 +72,8 @@ out:
     return error;
 }
 
-/* Removes the system rows that are true only of the old cluster. Its time marks would say that the new cluster had the backup's
- * revision until the restore. Its backup service does not archive the new cluster. */
+/* Removes the system rows that are true only of the old cluster. Its time marks would say that the new cluster had the
+ * backup's revision until the restore. Its backup service does not archive the new cluster. */
 static enum err remove_old_rows(struct kv_reader *reader, struct kv_batch *batch)
 {
     const struct view times = view_of_text(KV_TIME_ROW_PREFIX);
@@ -118,7 +118,8 @@ out:
     return error;
 }
 
-/* Records where the data comes from. Data of etcd has no cluster id, and the tables of holdfast 0.1 have no system rows. */
+/* Records where the data comes from. Data of etcd has no cluster id, and the tables of holdfast 0.1 have no system
+ * rows. */
 static void add_origin(const struct backup *b, const struct restore_settings *s, unsigned feature_level,
                        struct kv_batch *batch)
 {

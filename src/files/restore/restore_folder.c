@@ -17,8 +17,9 @@
 #include <unistd.h>
 
 /*
- * All files that a restore makes in the data directory, in the order of their removal. The marker is the last one. SQLite makes
- * a -journal while it changes a file to WAL mode. If one stayed, SQLite would roll it back into the next file of that name.
+ * All files that a restore makes in the data directory, in the order of their removal. The marker is the last one.
+ * SQLite makes a -journal while it changes a file to WAL mode. If one stayed, SQLite would roll it back into the next
+ * file of that name.
  */
 static const char *const made[] = {
     "group-0/kv.db",
@@ -65,7 +66,8 @@ static char *path_of_group(const char *dir, size_t i, uint32_t group)
     return path_in(dir, name);
 }
 
-/* Removes the files of the groups of a backup with partitions, or gives them to the owner of `folder` if that is not NULL. */
+/* Removes the files of the groups of a backup with partitions, or gives them to the owner of `folder` if that is not
+ * NULL. */
 static enum err change_groups(const char *data_dir, const struct stat *folder)
 {
     enum err error = OK;
@@ -116,7 +118,8 @@ bool restore_folder_has_cluster(const char *data_dir)
     return has_row(data_dir, "raft.db", "SELECT 1 FROM node WHERE cluster_id != 0");
 }
 
-/* Whether a node has started here but has never belonged to a cluster. It may have refused to create one beside an archive. */
+/* Whether a node has started here but has never belonged to a cluster. It may have refused to create one beside an
+ * archive. */
 static bool is_blank(const char *data_dir)
 {
     return has_row(data_dir, "raft.db", "SELECT 1 FROM node WHERE cluster_id = 0 AND NOT EXISTS(SELECT 1 FROM log)") &&
@@ -126,8 +129,8 @@ static bool is_blank(const char *data_dir)
 
 /*
  * Whether the entry is the data directory of another node, or a hidden file. The package's first node and those of
- * holdfastd@.service have their directories inside the default one. That is also the home of the service's user, where programs
- * leave hidden files. Neither a restore nor the node touches any of these.
+ * holdfastd@.service have their directories inside the default one. That is also the home of the service's user, where
+ * programs leave hidden files. Neither a restore nor the node touches any of these.
  */
 static bool is_foreign(const char *data_dir, const char *name)
 {

@@ -10,7 +10,8 @@
 
 /* ERR_INVALID: the directory has data that no interrupted restore left; problem names a file. ERR_IO. */
 MUST_USE enum err restore_folder_check_empty(const char *data_dir, struct problem *problem);
-/* Whether the node of this directory belongs to a cluster, so that it needs no restore. The node may run. False if unknown. */
+/* Whether the node of this directory belongs to a cluster, so that it needs no restore. The node may run. False if
+ * unknown. */
 bool restore_folder_has_cluster(const char *data_dir);
 /* Removes all files that a restore makes, the marker last. ERR_IO: some are left. */
 MUST_USE enum err restore_folder_abandon(const char *data_dir);

@@ -55,9 +55,9 @@ static enum err begin_table(const char *data_dir, const struct partition *p, con
     return error;
 }
 
-/* The statements that move the keys of a partition from the table of group 0 to its own. ?1 and ?2 are its bounds, ?3 is its group
- * as a u32, and ?4 the path of its table. %s is the table with the rows of history. Such a backup has one of these rows for each
- * key, and no tails. An interrupted restore begins again, so no journals are needed. */
+/* The statements that move the keys of a partition from the table of group 0 to its own. ?1 and ?2 are its bounds, ?3
+ * is its group as a u32, and ?4 the path of its table. %s is the table with the rows of history. Such a backup has one
+ * of these rows for each key, and no tails. An interrupted restore begins again, so no journals are needed. */
 static const char *const moves[] = {
     "ATTACH ?4 AS other",
     "PRAGMA main.journal_mode=OFF",
@@ -133,7 +133,8 @@ static enum err move_keys(const char *data_dir, const struct partition *p, const
     return error;
 }
 
-/* The moves have added rows to `leases` and `system`, and have changed only such new rows. These have no checksum yet. */
+/* The moves have added rows to `leases` and `system`, and have changed only such new rows. These have no checksum
+ * yet. */
 static enum err renew_checksums(const char *data_dir, uint32_t group)
 {
     sqlite3 *db = NULL;

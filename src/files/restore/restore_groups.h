@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * restore_groups.h: the backup of a cluster with partitions has all keys in one table. A restore moves them to a table for each
- * group. The restored node is the only founder of each group, so it begins their logs at its start (node/groups/groups_actor.c).
- * The groups then add members as their partitions ask for.
+ * restore_groups.h: the backup of a cluster with partitions has all keys in one table. A restore moves them to a table
+ * for each group. The restored node is the only founder of each group, so it begins their logs at its start
+ * (node/groups/groups_actor.c). The groups then add members as their partitions ask for.
  */
 #ifndef HOLDFAST_FILES_RESTORE_GROUPS_H
 #define HOLDFAST_FILES_RESTORE_GROUPS_H

@@ -345,7 +345,8 @@ static enum err read_system(struct sound_rows *rows, const struct kv_state *stat
     return error == ERR_NOT_FOUND ? OK : error;
 }
 
-/* Writes all of group 0 except for the keys into a new table, KV_GENERATION_EMPTY. So the backup has no page of a damaged file. */
+/* Writes all of group 0 except for the keys into a new table, KV_GENERATION_EMPTY. So the backup has no page of a
+ * damaged file. */
 static enum err make_base(struct salvage *s, struct problem *problem)
 {
     struct sound_rows rows;

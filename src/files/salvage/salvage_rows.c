@@ -85,9 +85,9 @@ static unsigned first_working(struct sound_rows *r, unsigned first)
 }
 
 /*
- * Goes on behind a damaged page. A search fails for all keys that belong into that page. So this looks for the least key after
- * r->last for which a search works. It shortens r->last until a greater last byte works. Then it refines that key byte by byte,
- * to come as close to the damaged page as it can.
+ * Goes on behind a damaged page. A search fails for all keys that belong into that page. So this looks for the least
+ * key after r->last for which a search works. It shortens r->last until a greater last byte works. Then it refines that
+ * key byte by byte, to come as close to the damaged page as it can.
  */
 static enum err pass_page(struct sound_rows *r)
 {

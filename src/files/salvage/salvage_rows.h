@@ -16,12 +16,15 @@ struct sound_rows {
 MUST_USE enum err sound_rows_open(struct sound_rows *r, const char *data_dir, uint32_t group, uint64_t generation,
                                   struct problem *problem);
 void sound_rows_close(struct sound_rows *r);
-/* If `meta` or the members are damaged, *out has only the newest revision of the history and the feature level. ERR_IO. */
+/* If `meta` or the members are damaged, *out has only the newest revision of the history and the feature level.
+ * ERR_IO. */
 MUST_USE enum err sound_rows_meta(struct sound_rows *r, struct kv_meta *out, struct kv_state *state);
 
-/* Begins a walk over one table. start: ignored for TABLE_LEASES. ERR_CORRUPT: the table cannot be searched at all. ERR_IO. */
+/* Begins a walk over one table. start: ignored for TABLE_LEASES. ERR_CORRUPT: the table cannot be searched at all.
+ * ERR_IO. */
 MUST_USE enum err sound_rows_seek(struct sound_rows *r, enum kv_table table, struct view start);
-/* Puts the next sound row into r->cursor. ERR_NOT_FOUND at the end, ERR_IO. A damaged page ends a walk over the leases. */
+/* Puts the next sound row into r->cursor. ERR_NOT_FOUND at the end, ERR_IO. A damaged page ends a walk over the
+ * leases. */
 MUST_USE enum err sound_rows_next(struct sound_rows *r);
 /* ERR_NOT_FOUND: the row is damaged or missing. ERR_IO. */
 MUST_USE enum err sound_rows_history(struct sound_rows *r, const struct kv_current *of, struct kv_history *out);

@@ -33,8 +33,8 @@ static void leader_name(struct buffer *out, uint32_t group)
     system_number_text(out, group);
 }
 
-/* An ended group runs for a few more seconds, and needs revisions to refuse requests that come by an old map. So the terms of
- * ended groups are removed only now and then, and never with the map that ends them. */
+/* An ended group runs for a few more seconds, and needs revisions to refuse requests that come by an old map. So the
+ * terms of ended groups are removed only now and then, and never with the map that ends them. */
 static void forget_ended_groups(struct kv *kv)
 {
     struct cluster *c = &kv->cluster;

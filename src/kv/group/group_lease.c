@@ -6,7 +6,8 @@
 #include "kv/lease/lease.h"
 #include "kv/write/write.h"
 
-/* Leases share the rows `ended/`, which limits their number. At worst, the end of one lease makes another one repeat its JOIN. */
+/* Leases share the rows `ended/`, which limits their number. At worst, the end of one lease makes another one repeat
+ * its JOIN. */
 #define ENDED_SLOTS 251
 
 bool group_lease_has_records(const struct kv *kv)
@@ -138,7 +139,8 @@ enum err group_lease_apply(struct kv *kv, const struct command *c)
         list_add(kv, c->lease_id, &list, (uint32_t)number);
         return OK;
     }
-    /* Refuse if the lease may have ended here since the JOIN. If such an end still awaits FINISH, that removes the record. */
+    /* Refuse if the lease may have ended here since the JOIN. If such an end still awaits FINISH, that removes the
+     * record. */
     if (system_number(row_of(kv, c->lease_id), &ended) && ended > number) {
         return ERR_ABORTED;
     }

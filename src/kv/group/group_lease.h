@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * group_lease.h: leases with keys in several groups. A lease lives in group 0, which lists the other groups that may have
- * keys of it. Each of them has a *record*: a lease with the same id that never expires.
+ * group_lease.h: leases with keys in several groups. A lease lives in group 0, which lists the other groups that may
+ * have keys of it. Each of them has a *record*: a lease with the same id that never expires.
  *
  *  1. A group without the record refuses a put with ERR_LEASE_UNKNOWN_HERE.
  *  2. LEASE_JOIN adds the group to the list in group 0.
- *  3. LEASE_COUNT makes the record. It names the revision of the JOIN, and is refused if the lease may have ended since.
- *  4. Group 0 refuses to end a lease with a list (ERR_LEASE_ELSEWHERE). A two-phase commit of all listed groups ends it (two_phase.h).
+ *  3. LEASE_COUNT makes the record. It names the revision of the JOIN, and is refused if the lease may have ended
+ *     since.
+ *  4. Group 0 refuses to end a lease with a list (ERR_LEASE_ELSEWHERE). A two-phase commit of all listed groups ends it
+ *     (two_phase.h).
  *
  *   row         in        value
  *   lease/ID    group 0   the groups, u32 each
@@ -18,8 +20,8 @@
  * One revision can number 1,048,575 changes. The end of a lease with more keys takes several revisions at once
  * (COMMAND_WIDE). A limit on the keys of a lease would instead need a count over all groups for each put.
  *
- * Invariant: if a group that is not prepared has a record, the lease exists and lists the group. The target of a transfer
- * is listed only from the end of the switch on. Until then no lease ends that lists the source.
+ * Invariant: if a group that is not prepared has a record, the lease exists and lists the group. The target of a
+ * transfer is listed only from the end of the switch on. Until then no lease ends that lists the source.
  */
 #ifndef HOLDFAST_KV_GROUP_LEASE_H
 #define HOLDFAST_KV_GROUP_LEASE_H
@@ -35,8 +37,8 @@ enum err group_lease_missing(const struct kv *kv);
 enum err group_lease_apply(struct kv *kv, const struct command *c);
 /* Adds a lease to the result for each listed group, with the group as its id. The id 0 lists all other groups. */
 void group_lease_name_groups(const struct kv *kv, int64_t id, struct result *result);
-/* Whether this group alone may end the lease. ERR_LEASE_ELSEWHERE: the result, if not NULL, names the groups. ERR_MOVED:
- * its keys may be switching to another group. */
+/* Whether this group alone may end the lease. ERR_LEASE_ELSEWHERE: the result, if not NULL, names the groups.
+ * ERR_MOVED: its keys may be switching to another group. */
 enum err group_lease_end_refusal(const struct kv *kv, int64_t id, struct result *result);
 /* Removes a lease without keys, and its list. */
 void group_lease_remove(struct kv *kv, struct lease **lease);
@@ -45,7 +47,8 @@ void group_lease_remove(struct kv *kv, struct lease **lease);
 
 /* How many keys of these leases the group has. */
 MUST_USE enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out);
-/* In a participant, after group_lease_count_keys: sets a lease's byte to 1 if it has a key here that its revocation may not delete. */
+/* In a participant, after group_lease_count_keys: sets a lease's byte to 1 if it has a key here that its revocation may
+ * not delete. */
 void group_lease_examine(const struct kv *kv, struct view body, struct buffer *ops);
 /* In group 0: appends a byte for each lease: 1 if it ends, 0 or TWO_PHASE_LEASE_DENIED if not. */
 void group_lease_choose(const struct kv *kv, const struct two_phase_decide *d, struct buffer *path);

@@ -67,7 +67,8 @@ static bool fits(const struct kv *kv, const struct transfer_step *s)
            partition_bounds_cover(have.from, have.to, s->from, s->to.size > 0 ? s->to : view_of("", 1));
 }
 
-/* Applies the first step of a transfer that the group sees. That can be END, which may overtake OFFER after a cancellation. */
+/* Applies the first step of a transfer that the group sees. That can be END, which may overtake OFFER after a
+ * cancellation. */
 static enum err begin(struct kv *kv, const struct transfer_step *s)
 {
     struct transfer_state *t = &kv->transfer;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * group_transfer.h: the steps of a split or merge in the state machine; see include/transfer.h. group_transfer.c applies
- * them, and group_transfer_read.c answers the queries.
+ * group_transfer.h: the steps of a split or merge in the state machine; see include/transfer.h. group_transfer.c
+ * applies them, and group_transfer_read.c answers the queries.
  *
  * Invariants
  *  1. Neither group compacts during a transfer. Otherwise the source could remove a deletion before the target has it.

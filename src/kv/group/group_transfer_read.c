@@ -15,7 +15,8 @@
 #define STEP_LOOK_BYTES_MAX ((size_t)4 << 20)
 #define SAMPLES             512
 
-/* Replicas differ in how many compacted rows they have removed. So a row is sent only if no compaction so far removes it. */
+/* Replicas differ in how many compacted rows they have removed. So a row is sent only if no compaction so far removes
+ * it. */
 static enum err survives(struct kv *kv, const struct kv_history *row, bool *out)
 {
     uint64_t compacted = change_id(kv->compact_revision, (uint32_t)CHANGE_SUB_MAX);
@@ -151,8 +152,8 @@ static enum err read_sizes(struct kv *kv, struct transfer_step *s, struct result
     return s->last ? OK : error;
 }
 
-/* Finds a key at which to split, while a member runs 0.2. It is the middle key, or better the beginning of that key's outermost
- * "directory" that leaves a quarter of the keys before it. */
+/* Finds a key at which to split, while a member runs 0.2. It is the middle key, or better the beginning of that key's
+ * outermost "directory" that leaves a quarter of the keys before it. */
 static enum err read_middle(struct kv *kv, uint64_t bytes_max, struct result *result)
 {
     struct buffer quarter = {0};

@@ -2,8 +2,9 @@
 /*
  * participant.c: applies the commands of two-phase commit (include/two_phase.h), as a participant or as the decider.
  *
- * A prepared group refuses every write, so its keys stay as they were at PREPARE. Therefore its checks still hold when FINISH
- * comes. Its keys then change at the revision of the decision, although its log may have entries with greater numbers by then.
+ * A prepared group refuses every write, so its keys stay as they were at PREPARE. Therefore its checks still hold when
+ * FINISH comes. Its keys then change at the revision of the decision, although its log may have entries with greater
+ * numbers by then.
  */
 #include "participant.h"
 
@@ -81,8 +82,8 @@ static void clip(const struct two_phase_part *part, struct view *key, struct vie
     }
 }
 
-/* Decodes the transaction, and cuts it to the keys of this group. Free it with mem_free. For leases *out stays NULL. ERR_MOVED:
- * this group does not serve the keys. */
+/* Decodes the transaction, and cuts it to the keys of this group. Free it with mem_free. For leases *out stays NULL.
+ * ERR_MOVED: this group does not serve the keys. */
 static enum err part_decode(const struct kv *kv, const struct two_phase_part *part, struct txn_body **out)
 {
     size_t compares = 0;

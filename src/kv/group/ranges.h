@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * ranges.h: the keys that this group serves, in a cluster with partitions. A request for other keys is refused with
- * ERR_MOVED, without any effect. It came from a node whose partition map is older than the state of this group, or newer.
+ * ERR_MOVED, without any effect. It came from a node whose partition map is older than the state of this group, or
+ * newer.
  *
- * The check happens when an entry is applied or a read begins, never earlier. Otherwise a write could be accepted before
- * the group gives its keys away, and be applied after it.
+ * The check happens when an entry is applied or a read begins, never earlier. Otherwise a write could be accepted
+ * before the group gives its keys away, and be applied after it.
  *
  * The ranges are in system rows (system.h). Without the row `ranges` the group serves all keys: the cluster has no
  * partitions.

@@ -5,10 +5,10 @@
  *  1. A grant gives the lease its id and TTL. The deadline is now plus the TTL. An id in use is refused.
  *  2. A keepalive renews each lease that it names for its whole TTL. For a lease that does not exist it answers TTL 0.
  *  3. Revoke and expire end the lease and delete its keys, in key order, in ONE revision. Without keys there is no
- *     revision. (If there are more keys than a revision can number, there are as many revisions as needed. In COMMAND_AT
- *     that needs COMMAND_WIDE. Without it the command is refused, and has no effect.)
- *  4. An expiry has no effect unless the lease has exactly the deadline that the expiry names, and its end has come. After a
- *     takeover (lease.h) the end may be later than the deadline.
+ *     revision. (If there are more keys than a revision can number, there are as many revisions as needed. In
+ *     COMMAND_AT that needs COMMAND_WIDE. Without it the command is refused, and has no effect.)
+ *  4. An expiry has no effect unless the lease has exactly the deadline that the expiry names, and its end has come.
+ *     After a takeover (lease.h) the end may be later than the deadline.
  *  5. "Now" is the greatest time stamp of an applied entry. It advances before the entry takes effect.
  *  6. A revoke that names the keys which it may delete is refused if the lease has another one.
  *

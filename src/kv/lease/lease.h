@@ -6,10 +6,11 @@
  * keys, and a renewal may come first. An expiry names the deadline that its proposer saw. If the lease was renewed
  * before the entry is applied, it has another deadline, and the expiry has no effect on any node (trap 53).
  *
- * The *grace* of a lease is a time after each grant or renewal in the log. Within it, a keepalive is answered while only the
- * leader's memory has it (node/consensus/raft_renewals.h). A change of the leader may lose such a renewal. So the state machine
- * remembers the *takeover*: the first stamp of the newest term. Each lease counts as renewed at the takeover, or at the end of its
- * grace if that is earlier. Its deadline stays as it is, so several takeovers together add no more than one grace.
+ * The *grace* of a lease is a time after each grant or renewal in the log. Within it, a keepalive is answered while
+ * only the leader's memory has it (node/consensus/raft_renewals.h). A change of the leader may lose such a renewal. So
+ * the state machine remembers the *takeover*: the first stamp of the newest term. Each lease counts as renewed at the
+ * takeover, or at the end of its grace if that is earlier. Its deadline stays as it is, so several takeovers together
+ * add no more than one grace.
  */
 #ifndef HOLDFAST_KV_LEASE_H
 #define HOLDFAST_KV_LEASE_H
@@ -36,8 +37,8 @@ bool lease_has_run_out(const struct kv *kv, const struct lease *lease, uint64_t 
 
 /* How many keys of leases a command inside AT can delete, in all groups together. */
 uint64_t lease_keys_max(const struct kv *kv, bool wide);
-/* Ends the lease in the revisions of a wide command, whose last one is kv->present + 1. Other groups use the first `skipped`
- * change numbers. Returns OK or a fatal store error. */
+/* Ends the lease in the revisions of a wide command, whose last one is kv->present + 1. Other groups use the first
+ * `skipped` change numbers. Returns OK or a fatal store error. */
 MUST_USE enum err lease_end_wide(struct kv *kv, struct lease *lease, uint64_t skipped);
 
 bool lease_exists(const struct kv *kv, int64_t id);

@@ -12,8 +12,8 @@
  * moves in the queue once per TTL, however often it is renewed.
  *
  * Invariants
- *  1. A lease is either in the queue or *taken*: returned as due, and not yet ended or renewed. Whether a lease is taken
- *     concerns only this node and changes nothing that clients or other nodes can see.
+ *  1. A lease is either in the queue or *taken*: returned as due, and not yet ended or renewed. Whether a lease is
+ *     taken concerns only this node and changes nothing that clients or other nodes can see.
  *  2. The queue's time for a lease is never later than its end (lease_table_end_us).
  *  3. A key is in the hash exactly if it is in the tree of the one lease that it refers to.
  *  4. `changed` contains every lease whose row in kv.db may differ from the table.
@@ -91,8 +91,8 @@ struct lease *lease_table_of_key(const struct lease_table *t, struct view key);
 /* The key_count keys of a lease, in key order. The caller frees the array with mem_free. The views are borrowed until
  * the lease's keys change. */
 struct view *lease_table_keys(const struct lease *lease);
-/* The first key of the lease that is in none of the spans; empty: there is none. Borrowed as above. It takes one search for
- * each span that has keys of the lease. */
+/* The first key of the lease that is in none of the spans; empty: there is none. Borrowed as above. It takes one search
+ * for each span that has keys of the lease. */
 struct view lease_table_key_outside(const struct lease *lease, const struct key_spans *spans);
 /* The same for any lease. */
 struct view lease_table_any_key_outside(const struct lease_table *t, const struct key_spans *spans);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * key_block.h: all rows of `current` in one range of keys, packed. A row takes about 15 bytes plus the part of its key that
- * differs from the range's last key. Rows are searched one by one, so the owner splits a block that is too large.
+ * key_block.h: all rows of `current` in one range of keys, packed. A row takes about 15 bytes plus the part of its key
+ * that differs from the range's last key. Rows are searched one by one, so the owner splits a block that is too large.
  *
  * Invariants
  *  1. Rows ascend by key, and each key is in the range.
@@ -45,14 +45,15 @@ void key_rows_add(struct key_rows *rows, const struct kv_current *row);
 
 /* Borrowed until the block changes. */
 struct view key_block_first(const struct key_block *b);
-/* Lets the range begin at `first`, and copies `rows` in front of its own. They must be all rows of the part that is new. */
+/* Lets the range begin at `first`, and copies `rows` in front of its own. They must be all rows of the part that is
+ * new. */
 void key_block_prepend(struct key_block *b, struct view first, const struct key_rows *rows);
 /* key: in the range. False: it has no row. out->key is `key`. */
 bool key_block_find(const struct key_block *b, struct view key, struct kv_current *out);
 /* The place before the first row at or after the key, which is in the range. */
 struct key_block_cursor key_block_seek(const struct key_block *b, struct view key);
-/* Unpacks up to `most` rows, fewer if their keys are long, and returns their number. 0: the block has no more. The keys replace the
- * contents of `keys`. */
+/* Unpacks up to `most` rows, fewer if their keys are long, and returns their number. 0: the block has no more. The keys
+ * replace the contents of `keys`. */
 size_t key_block_take(struct key_block_cursor *c, size_t most, struct kv_current *rows, struct buffer *keys);
 /* Adds or replaces a row in the range. */
 void key_block_set(struct key_block *b, const struct kv_current *row);

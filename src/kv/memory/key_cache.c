@@ -49,7 +49,8 @@ void key_cache_clear(struct key_cache *c)
     *c = (struct key_cache){.bytes_max = c->bytes_max, .misses = c->misses};
 }
 
-/* Call it after a change to the block, which had size_before. Returns false if the cache became too large, and is empty now. */
+/* Call it after a change to the block, which had size_before. Returns false if the cache became too large, and is empty
+ * now. */
 static bool block_changed(struct key_cache *c, struct key_block *b, size_t size_before)
 {
     if (key_block_is_too_large(b)) {
@@ -83,8 +84,8 @@ static bool has_room(const struct key_cache *c)
     return key_cache_bytes(c) < c->bytes_max - c->bytes_max / GROWTH_SHARE;
 }
 
-/* Reads the rows for a block that begins at *first, and moves *first behind them. If they reach the next block, that one takes
- * them, so that small gaps do not become small blocks. ERR_NOT_FOUND: nothing more is to be read. */
+/* Reads the rows for a block that begins at *first, and moves *first behind them. If they reach the next block, that
+ * one takes them, so that small gaps do not become small blocks. ERR_NOT_FOUND: nothing more is to be read. */
 static enum err load_block(struct key_cache *c, struct kv_reader *reader, struct buffer *first, struct key_block *next)
 {
     struct key_rows rows = {0};

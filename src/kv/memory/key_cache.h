@@ -3,8 +3,9 @@
  * key_cache.h: a packed copy of parts of the table `current`, so that puts and scans need not read kv.db
  * (docs/decisions/0007). It has no values. It holds whole ranges of keys, so it also knows which keys do not exist.
  *
- * A key outside these ranges is read from kv.db. Some of these misses load the keys that follow. A full cache keeps what it has.
- * After many such misses it begins again, because the clients now use other keys. Scans fill at most half of it.
+ * A key outside these ranges is read from kv.db. Some of these misses load the keys that follow. A full cache keeps
+ * what it has. After many such misses it begins again, because the clients now use other keys. Scans fill at most half
+ * of it.
  *
  * Invariants
  *  1. The ranges of the blocks do not overlap.
@@ -18,7 +19,8 @@
 #include "key_block.h"
 #include "key_index.h"
 
-/* To load a block costs about as much as three misses. These numbers limit what loading adds to the cost of the misses. */
+/* To load a block costs about as much as three misses. These numbers limit what loading adds to the cost of the
+ * misses. */
 #define KEY_CACHE_READS_PER_BLOCK  4   /* while the cache fills */
 #define KEY_CACHE_MISSES_PER_BLOCK 128 /* before a full cache begins again */
 #define KEY_CACHE_LOAD_BLOCKS      8   /* at once */
@@ -34,11 +36,13 @@ struct key_cache {
     uint64_t misses; /* all reads that went to kv.db */
 };
 
-/* As kv_reader_current, with its errors. out->key may be `key` itself. The reader must not be in a scan of `current`. */
+/* As kv_reader_current, with its errors. out->key may be `key` itself. The reader must not be in a scan of
+ * `current`. */
 MUST_USE enum err key_cache_read(struct key_cache *c, struct kv_reader *reader, struct view key,
                                  struct kv_current *out);
-/* For a scan: the block whose range has the key. It is loaded if there is room, and borrowed until the cache changes. *out NULL: the
- * cache lacks it. Errors and conditions are those of kv_reader_scan_start and kv_reader_scan_next, without ERR_NOT_FOUND. */
+/* For a scan: the block whose range has the key. It is loaded if there is room, and borrowed until the cache changes.
+ * *out NULL: the cache lacks it. Errors and conditions are those of kv_reader_scan_start and kv_reader_scan_next,
+ * without ERR_NOT_FOUND. */
 MUST_USE enum err key_cache_block(struct key_cache *c, struct kv_reader *reader, struct view key,
                                   const struct key_block **out);
 /* kv.db has this row now. Returns whether the cache has it, too. */

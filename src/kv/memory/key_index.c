@@ -4,8 +4,8 @@
  * the way back up. When keys arrive in order, the rightmost page stays full instead of being halved, so that ascending
  * insertion wastes nothing. Any other page is halved, so that no order of keys leaves many pages with one entry.
  *
- * The keys lie far apart in memory, so a comparison with one misses the processor's caches. So a page keeps a prefix that all its
- * keys have, and the next eight bytes of each key as a number, its head. These decide most comparisons.
+ * The keys lie far apart in memory, so a comparison with one misses the processor's caches. So a page keeps a prefix
+ * that all its keys have, and the next eight bytes of each key as a number, its head. These decide most comparisons.
  */
 #include "key_index.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * key_index.h: keys in byte order, each with an item: those of a batch, or those of the key cache's blocks. Keys are only added,
- * and the whole index is dropped at once. So a B+-tree without deletion, on an arena, is enough. An insertion or seek
- * needs about log2(n) comparisons, and neighbours are adjacent in a leaf for scans.
+ * key_index.h: keys in byte order, each with an item: those of a batch, or those of the key cache's blocks. Keys are
+ * only added, and the whole index is dropped at once. So a B+-tree without deletion, on an arena, is enough. An
+ * insertion or seek needs about log2(n) comparisons, and neighbours are adjacent in a leaf for scans.
  *
  * Invariants
  *  1. Keys are unique and ascending over the chain of leaves.
@@ -34,8 +34,8 @@ struct key_index_cursor {
     uint32_t at;
 };
 
-/* Keys that are about to be looked up. The functions *_prefetch take each step of the search for all of them in turn. Then the
- * processor waits for their memory once, not once for each key. */
+/* Keys that are about to be looked up. The functions *_prefetch take each step of the search for all of them in turn.
+ * Then the processor waits for their memory once, not once for each key. */
 struct key_set {
     struct view keys[KV_PREFETCH_MAX];
     size_t count;
@@ -50,7 +50,8 @@ void *key_index_get(const struct key_index_cursor *c, struct view *key);
 void key_index_next(struct key_index_cursor *c);
 /* Moves the cursor past up to `most` items, prefetches them and their keys, and returns their number. 0: the end. */
 size_t key_index_take(struct key_index_cursor *c, size_t most, void *items[KV_PREFETCH_MAX], size_t item_size);
-/* Prefetches the pages of these keys. items[i]: the item that key_index_seek finds, or NULL if it is not in the key's leaf. */
+/* Prefetches the pages of these keys. items[i]: the item that key_index_seek finds, or NULL if it is not in the key's
+ * leaf. */
 void key_index_prefetch(const struct key_index *x, const struct key_set *set, void *items[KV_PREFETCH_MAX]);
 /* Drops all entries; the index is empty again. */
 void key_index_free(struct key_index *x);

@@ -5,7 +5,8 @@
  *
  * Each key has one node, which a hash finds. Each batch has an ordered index of the keys that it changed (key_index.h).
  * Clean keys are in no index, because a scan finds them in kv.db. Sealing turns the open batch into the sealed one;
- * flushing drops its rows at once. Its nodes are then tidied in slices. Until then only the hash finds them, like clean ones.
+ * flushing drops its rows at once. Its nodes are then tidied in slices. Until then only the hash finds them, like clean
+ * ones.
  *
  * Invariants
  *  1. A node's fields are the key's newest state. A clean node equals its row in kv.db.
@@ -106,7 +107,8 @@ void overlay_free(struct overlay *o);
 /* Frees the cache, unless its limit is above OVERLAY_IDLE_BYTES_MAX. */
 void overlay_release_idle(struct overlay *o);
 
-/* The key's node, or NULL. Borrowed until the next call that may evict it: overlay_cache, overlay_forget, overlay_tidy. */
+/* The key's node, or NULL. Borrowed until the next call that may evict it: overlay_cache, overlay_forget,
+ * overlay_tidy. */
 struct overlay_node *overlay_find(struct overlay *o, struct view key);
 void overlay_prefetch(const struct overlay *o, const struct key_set *set);
 struct view overlay_key(const struct overlay_node *node);
@@ -115,11 +117,13 @@ struct view overlay_value(struct overlay_node *node);
 /* The node's state as a row of `current`; views are borrowed like the node. */
 struct kv_current overlay_current(const struct overlay_node *node);
 
-/* Whether to cache a value that no client has asked for by its key. Such values fill at most half of the cache, and evict nothing. */
+/* Whether to cache a value that no client has asked for by its key. Such values fill at most half of the cache, and
+ * evict nothing. */
 bool overlay_has_room(const struct overlay *o, size_t key_size, size_t value_size);
 /* Whether the cache has nearly reached its limit. */
 bool overlay_is_full(const struct overlay *o);
-/* Whether to cache a key that a client has just read from kv.db. A full cache admits only some reads (docs/decisions/0008). */
+/* Whether to cache a key that a client has just read from kv.db. A full cache admits only some reads
+ * (docs/decisions/0008). */
 bool overlay_admits(struct overlay *o);
 /* Caches a row that was just read from kv.db and has no node yet. value NULL: not known. Copies. */
 void overlay_cache(struct overlay *o, const struct kv_current *row, const struct view *value);
@@ -153,7 +157,8 @@ const struct overlay_row *overlay_row_find(const struct overlay *o, uint64_t cha
 void overlay_seal(struct overlay *o);
 /* The sealed batch is on the disk: drops its rows. overlay_tidy must follow. */
 void overlay_flushed(struct overlay *o);
-/* Takes up to `count` keys of the flushed batch. Those that did not change since go to `keys`, and become clean or are freed. */
+/* Takes up to `count` keys of the flushed batch. Those that did not change since go to `keys`, and become clean or are
+ * freed. */
 void overlay_tidy(struct overlay *o, struct key_cache *keys, size_t count);
 bool overlay_is_tidy(const struct overlay *o);
 

@@ -27,7 +27,8 @@ enum err stored_rows_begin(struct stored_rows *s, struct kv *kv, struct key_rang
     return go_to(s, from, use_cache && overlay_is_tidy(&kv->overlay));
 }
 
-/* Counts the compacted tombstones among the rows. Prefetches the nodes of live keys, because the owner will ask for their values. */
+/* Counts the compacted tombstones among the rows. Prefetches the nodes of live keys, because the owner will ask for
+ * their values. */
 static void note_cached(struct stored_rows *s)
 {
     struct key_set live;

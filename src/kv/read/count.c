@@ -8,7 +8,8 @@
 #include "kv/memory/merge.h"
 #include "kv/write/write.h"
 
-/* A count that the index serves looks only at the parts in which its range begins and ends. A longer one leaves a bookmark. */
+/* A count that the index serves looks only at the parts in which its range begins and ends. A longer one leaves a
+ * bookmark. */
 #define CHEAP_ROWS_MAX (UINT64_C(2) * KEY_COUNTS_PART_MAX)
 
 /* The keys that a scan has seen since the index last learned from it. */
@@ -153,7 +154,8 @@ static enum err look_until(struct count_run *c, struct kv *kv, struct view end, 
 
 /* ---- the whole count ---------------------------------------------------------------------------------- */
 
-/* With a bookmark it counts the whole range. Only the keys before the bookmark are unknown then, and usually there are none. */
+/* With a bookmark it counts the whole range. Only the keys before the bookmark are unknown then, and usually there are
+ * none. */
 static void start(struct count_run *c, const struct kv *kv)
 {
     const struct bookmark *bookmark = bookmarks_find(kv, c->range, c->revision);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * count.h: counts the live keys of a range at one revision, in slices. It uses the counts in key_counts.h, reads the
- * keys of the other parts, and adds their counts to the index. A bookmark (bookmarks.h) saves that work for the keys behind it.
+ * keys of the other parts, and adds their counts to the index. A bookmark (bookmarks.h) saves that work for the keys
+ * behind it.
  *
  * Invariants
  *  1. The count is that of `revision`, also if entries are applied between two slices.

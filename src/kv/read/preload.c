@@ -43,7 +43,8 @@ static int compare_changes(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
-/* Reads the row of this change. *row is the row that was read last, or zeroed. A step to the next row saves a search. */
+/* Reads the row of this change. *row is the row that was read last, or zeroed. A step to the next row saves a
+ * search. */
 static enum err read_row(struct kv_reader *reader, uint64_t change, struct kv_history *row)
 {
     if (row->change != 0 && (change == row->change + 1 || change == change_id(change_revision(row->change) + 1, 0))) {

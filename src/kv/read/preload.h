@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * preload.h: brings the values of a large range into the cache, in the order in which kv.db has them (docs/decisions/0008).
+ * preload.h: brings the values of a large range into the cache, in the order in which kv.db has them
+ * (docs/decisions/0008).
  *
- * In key order each value costs a search and the read of a page. So a round first walks the keys, gives each a node without a
- * value, and notes its change. Then it reads these rows of `history` in ascending order.
+ * In key order each value costs a search and the read of a page. So a round first walks the keys, gives each a node
+ * without a value, and notes its change. Then it reads these rows of `history` in ascending order.
  *
- * It works in slices, uses only spare room of the cache, and changes no answer. A key may change or leave between two slices. So
- * a value goes only to a node that still has the row's change, and a missing row is no error.
+ * It works in slices, uses only spare room of the cache, and changes no answer. A key may change or leave between two
+ * slices. So a value goes only to a node that still has the row's change, and a missing row is no error.
  */
 #ifndef HOLDFAST_KV_PRELOAD_H
 #define HOLDFAST_KV_PRELOAD_H

@@ -12,8 +12,8 @@
  */
 #include "range.h"
 
-/* In a background read, each row of a pair counts so many times. Values lie in the order of their revisions, so each one may
- * take a read from the disk. */
+/* In a background read, each row of a pair counts so many times. Values lie in the order of their revisions, so each
+ * one may take a read from the disk. */
 #define BACKGROUND_ROW_COST 128
 
 void range_answer_add(struct result *r, const struct key_value *kv, bool keys_only)

@@ -34,7 +34,8 @@ struct scan_row {
     struct newest newest;
 };
 
-/* Sets *go_on to false to stop the scan. An error is the disk's. Must not call scan_key, newest_of or functions of merge.h. */
+/* Sets *go_on to false to stop the scan. An error is the disk's. Must not call scan_key, newest_of or functions of
+ * merge.h. */
 typedef enum err scan_visit_fn(void *context, struct kv *kv, struct scan_row *row, bool *go_on);
 
 /* Finds one key that is live at this revision, for scan_value or scan_value_size. */
@@ -54,7 +55,8 @@ struct view scan_position(const struct scan *s);
 /* Reads row->pair.value, which is valid until the next call of the reader. Each SCAN_ROW_BYTES of it count as a row, so
  * that a slice of large values does not take long. */
 MUST_USE enum err scan_value(struct kv *kv, struct scan_row *row);
-/* Replaces *size, which is a guess, by the value's size. Reads the value only if the cache has room for one of these sizes. */
+/* Replaces *size, which is a guess, by the value's size. Reads the value only if the cache has room for one of these
+ * sizes. */
 MUST_USE enum err scan_value_size(struct kv *kv, struct scan_row *row, size_t *size);
 /* Caches what was read of a single key if the cache admits it, and values of a range while there is spare room. */
 void scan_keep(struct kv *kv, struct scan_row *row, bool value_read);

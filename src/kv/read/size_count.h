@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* size_count.h: answers QUERY_SIZES (sizes.h) in slices. It sees the newest state, in memory and in kv.db, and reads no values. */
+/* size_count.h: answers QUERY_SIZES (sizes.h) in slices. It sees the newest state, in memory and in kv.db, and reads no
+ * values. */
 #ifndef HOLDFAST_KV_SIZE_COUNT_H
 #define HOLDFAST_KV_SIZE_COUNT_H
 

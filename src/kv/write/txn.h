@@ -16,8 +16,8 @@
 MUST_USE enum err txn_apply(struct kv *kv, struct view body, struct result *result, enum err *refusal);
 
 /*
- * A group's part of a transaction over several groups (two_phase.h). An operation or compare with an empty key belongs to
- * another group.
+ * A group's part of a transaction over several groups (two_phase.h). An operation or compare with an empty key belongs
+ * to another group.
  */
 
 /* Says what two_phase_checks have: appends a byte for each compare and each operation of the tree. The tree comes from

@@ -121,7 +121,8 @@ static bool snapshot_waits(const struct apply_actor *a)
     return a->snapshot_count > 0 && a->sealed_index < a->snapshots[a->snapshot_count - 1].index;
 }
 
-/* Tell flush which revision reads and watchers still need. Called before each batch, because a batch may compact that revision. */
+/* Tell flush which revision reads and watchers still need. Called before each batch, because a batch may compact that
+ * revision. */
 static void hold_rows(struct apply_actor *a)
 {
     int64_t held = kv_held_revision(a->kv);
@@ -433,7 +434,8 @@ static void take_installed(struct apply_actor *a, struct install *m)
     forward_snapshots(a);
 }
 
-/* Sends RAFT_SEQUENCER_STATE if it has changed. The sequencer runs in the raft actor of group 0, but its state is in this store. */
+/* Sends RAFT_SEQUENCER_STATE if it has changed. The sequencer runs in the raft actor of group 0, but its state is in
+ * this store. */
 static void tell_sequencer_state(struct apply_actor *a)
 {
     uint64_t changes = kv_system_changes(a->kv);
@@ -669,8 +671,8 @@ static void propose_compaction(struct apply_actor *a, uint64_t now_us)
     propose_as_leader(a->raft, a->links->group, &compact);
 }
 
-/* Tells the multi actor of a compaction of group 0, which comes first. The multi actor then moves its idle watchers past that
- * revision, while the other groups still have the rows. */
+/* Tells the multi actor of a compaction of group 0, which comes first. The multi actor then moves its idle watchers
+ * past that revision, while the other groups still have the rows. */
 static void tell_compaction(struct apply_actor *a)
 {
     if (a->links->group == GROUP_DEFAULT && a->links->groups != NULL && kv_map_version(a->kv) != 0 &&
@@ -691,7 +693,8 @@ static uint64_t used_bytes_lately(struct apply_actor *a, uint64_t now_us)
     return a->used_bytes;
 }
 
-/* Invariant 3. Flush takes one batch at a time, so a stop may have to wait for the batch under way and for the next one. */
+/* Invariant 3. Flush takes one batch at a time, so a stop may have to wait for the batch under way and for the next
+ * one. */
 static bool may_stop(const struct apply_actor *a)
 {
     ASSERT(a->flushed_index <= a->sealed_index);

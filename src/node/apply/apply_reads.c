@@ -80,7 +80,8 @@ static bool ask_cluster(struct apply_reads *r, struct pending_read *pending)
     return true;
 }
 
-/* This replica has refused keys that the map gives to its group. It may only lag, so send the read to raft, which asks the leader.
+/* This replica has refused keys that the map gives to its group. It may only lag, so send the read to raft, which asks
+ * the leader.
  * True: the request was sent. */
 static bool ask_for_keys(struct apply_reads *r, struct pending_read *pending)
 {
@@ -188,7 +189,8 @@ static void read_begin(struct apply_reads *r, struct kv *kv, struct read_request
     reads_push(&r->active, pending);
 }
 
-/* A read at a revision also waits while this group is prepared, if the two-phase commit may get that revision or an earlier one. */
+/* A read at a revision also waits while this group is prepared, if the two-phase commit may get that revision or an
+ * earlier one. */
 static bool must_wait(const struct apply_reads *r, const struct kv *kv, const struct read_request *request)
 {
     int64_t taken = kv_prepared(kv);
@@ -255,7 +257,8 @@ static void take_now(struct apply_reads *r, struct kv *kv, struct read_request *
     read_begin(r, kv, request);
 }
 
-/* In a large store, the search for a key mostly waits for memory. Searches that take their steps together share these waits. */
+/* In a large store, the search for a key mostly waits for memory. Searches that take their steps together share these
+ * waits. */
 static void take_gathered(struct apply_reads *r, struct kv *kv, uint64_t now_us)
 {
     if (r->gathered_count > 1) {

@@ -75,7 +75,8 @@ struct apply_reads {
     uint64_t scan_fresh_until_us;
 };
 
-/* Take a read; the request moves in. If its index is applied, it begins at once or in the next reads_wake or reads_work. */
+/* Take a read; the request moves in. If its index is applied, it begins at once or in the next reads_wake or
+ * reads_work. */
 void reads_take(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us);
 /* APPLY_READ_ON: read the next part, or end the read. The request moves in. */
 void reads_take_on(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* auth_report.h: the apply actor of group 0 keeps the client actors' copies of the users and roles up to date (CLIENT_AUTH). */
+/* auth_report.h: the apply actor of group 0 keeps the client actors' copies of the users and roles up to date
+ * (CLIENT_AUTH). */
 #ifndef HOLDFAST_AUTH_REPORT_H
 #define HOLDFAST_AUTH_REPORT_H
 

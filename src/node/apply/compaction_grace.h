@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * compaction_grace.h: a replica of a partition keeps compacted history for a few seconds. Only watchers that are under way
- * use it. Reads and new watchers are refused at once.
+ * compaction_grace.h: a replica of a partition keeps compacted history for a few seconds. Only watchers that are under
+ * way use it. Reads and new watchers are refused at once.
  *
  *  1. Node A has no replica. Its watcher is served by node B, and has had no event for long.
  *  2. A client compacts. B dies before A has learned that the watcher has missed nothing.
- *  3. A begins the watcher again at node C, after its last known revision. C still has the rows, so the watcher goes on.
+ *  3. A begins the watcher again at node C, after its last known revision. C still has the rows, so the watcher goes
+ *     on.
  *
  * The watch actor reads kv.db on its own thread. So rows may go only when it has heard that they are no longer kept.
  */
@@ -30,10 +31,11 @@ struct compaction_grace {
     uint64_t told_bytes;  /* the watch actor knows `told` once it has processed so many more bytes of changes */
 };
 
-/* Call it for a new table and after each entry. True: the group serves other keys now. Their history begins at the compacted
- * revision, so `kept` moves there. */
+/* Call it for a new table and after each entry. True: the group serves other keys now. Their history begins at the
+ * compacted revision, so `kept` moves there. */
 bool compaction_grace_follow_keys(struct compaction_grace *g, const struct kv *kv);
-/* The watch actor is sent `kept` with changes. unreturned_bytes: all changes that it has not processed, these included. */
+/* The watch actor is sent `kept` with changes. unreturned_bytes: all changes that it has not processed, these
+ * included. */
 void compaction_grace_tell(struct compaction_grace *g, uint64_t unreturned_bytes);
 /* The watch actor has processed or dropped so many bytes of changes. */
 void compaction_grace_heard(struct compaction_grace *g, uint64_t bytes);

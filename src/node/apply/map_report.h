@@ -3,7 +3,8 @@
  * map_report.h: the apply actor of group 0 tells the node which partitions the cluster has. The map of partitions is in
  * the state machine, because each change of it is an entry of the log.
  *
- * It goes to the groups actor (GROUPS_MAP), which runs the groups, and to raft (RAFT_MAP), which proposes the first map.
+ * It goes to the groups actor (GROUPS_MAP), which runs the groups, and to raft (RAFT_MAP), which proposes the first
+ * map.
  */
 #ifndef HOLDFAST_MAP_REPORT_H
 #define HOLDFAST_MAP_REPORT_H

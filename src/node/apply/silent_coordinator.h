@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * silent_coordinator.h: the leader of a group notices a two-phase commit that makes no progress, and lets the multi actor
- * recover it. If the coordinator is only slow, the commit may be aborted and begins again, which does no harm.
+ * silent_coordinator.h: the leader of a group notices a two-phase commit that makes no progress, and lets the multi
+ * actor recover it. If the coordinator is only slow, the commit may be aborted and begins again, which does no harm.
  *
- * After a connection to any node has broken, a prepared group waits much less. Even a live coordinator abandons its PREPARE
- * if the node that relayed it has died.
+ * After a connection to any node has broken, a prepared group waits much less. Even a live coordinator abandons its
+ * PREPARE if the node that relayed it has died.
  */
 #ifndef HOLDFAST_NODE_SILENT_COORDINATOR_H
 #define HOLDFAST_NODE_SILENT_COORDINATOR_H

@@ -3,7 +3,8 @@
  * watch_sender.h: the part of the apply actor that sends the changes of keys to the watch actor (WATCH_CHANGES).
  *
  * Invariants
- *  1. While there are watchers, the changes of a block go to the watch actor before the answers to its writes go to clients.
+ *  1. While there are watchers, the changes of a block go to the watch actor before the answers to its writes go to
+ *     clients.
  *  2. Apply never waits for the watch actor. When too many changes are on their way there, it stops to record them and
  *     begins again later. Watchers read the changes in between from kv.db.
  */

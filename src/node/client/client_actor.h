@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_actor.h: a client actor is one thread of the client port. It serves the connections that the listener gives it.
+ * client_actor.h: a client actor is one thread of the client port. It serves the connections that the listener gives
+ * it.
  *
  * In    from listener: CLIENT_SOCKET; from clients: requests
  *       from apply, raft, watch and snapshot: the answers (CLIENT_... in message.h)

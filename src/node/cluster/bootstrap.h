@@ -11,17 +11,17 @@
  *   alone         with `bootstrap = true`, when all listed members answer that they know of no cluster. If none is
  *                 listed, after a time in which any member of a cluster of this name would have called
  *   from DNS      with `expect`, see below
- *   never         with `join`, `discovery_dns` or `discovery_srv` otherwise, and with config.joins_only. Such a node also
- *                 keeps the listed members and those from DNS from creating a cluster
+ *   never         with `join`, `discovery_dns` or `discovery_srv` otherwise, and with config.joins_only. Such a node
+ *                 also keeps the listed members and those from DNS from creating a cluster
  *
  * From DNS:
- *  1. A node announces the digest of its answer from DNS if that names the node itself and at least `expect` nodes. It does so
- *     only when the answer has stayed the same for the time in which any member of a cluster would have called.
- *  2. When as many empty nodes announce its digest as the answer names, these are the named nodes. The first of them by name
- *     creates the cluster with all of them.
+ *  1. A node announces the digest of its answer from DNS if that names the node itself and at least `expect` nodes. It
+ *     does so only when the answer has stayed the same for the time in which any member of a cluster would have called.
+ *  2. When as many empty nodes announce its digest as the answer names, these are the named nodes. The first of them by
+ *     name creates the cluster with all of them.
  *
- * So a named node that is silent, belongs to a cluster or has another answer prevents a new cluster. Two clusters need two
- * answers that have no node in common.
+ * So a named node that is silent, belongs to a cluster or has another answer prevents a new cluster. Two clusters need
+ * two answers that have no node in common.
  *
  * It would not be enough to wait for any `expect` empty nodes: among seven nodes, two groups of three could each
  * create a cluster.
@@ -68,12 +68,13 @@ struct bootstrap_answer bootstrap_answer_of(const struct config *config, const s
 struct bootstrap_decision bootstrap_decide(const struct config *config, const struct peer_hello *own,
                                            const struct heard_peer *peers, size_t peer_count, bool quiet);
 
-/* With `expect`, after bootstrap_decide has said BOOTSTRAP_WAIT. heard_count: the other nodes that announce the same answer. */
+/* With `expect`, after bootstrap_decide has said BOOTSTRAP_WAIT. heard_count: the other nodes that announce the same
+ * answer. */
 struct bootstrap_decision bootstrap_decide_by_dns(const struct peer_hello *own, const struct heard_peer *peers,
                                                   size_t peer_count, const struct bootstrap_answer *answer);
 
-/* The first configuration: the listed members or those from DNS, with the ids that they announced. With `bootstrap = true`: this
- * node alone. Call it only after BOOTSTRAP_FOUND. */
+/* The first configuration: the listed members or those from DNS, with the ids that they announced. With `bootstrap =
+ * true`: this node alone. Call it only after BOOTSTRAP_FOUND. */
 void bootstrap_configuration(const struct config *config, const struct peer_hello *own, const struct heard_peer *peers,
                              size_t peer_count, uint64_t cluster_id, struct configuration *out);
 

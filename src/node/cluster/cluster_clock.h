@@ -65,7 +65,8 @@ void cluster_clock_forget(struct cluster_clock *c, uint64_t id);
 /* NULL: it is not known. */
 const struct member_clock *cluster_clock_find(const struct cluster_clock *c, uint64_t id);
 
-/* Applies the rules; own_offset_us must be known. Returns by how much the settled clock has jumped; 0: not by more than the tolerance. */
+/* Applies the rules; own_offset_us must be known. Returns by how much the settled clock has jumped; 0: not by more than
+ * the tolerance. */
 int64_t cluster_clock_decide(struct cluster_clock *c, const struct clock_view *view);
 
 /* The time since 1970, at least 1. */

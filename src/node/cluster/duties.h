@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * duties.h: the work that a node does once, however many groups it runs: the first start, the connections to other nodes,
- * the members, the client port and the sequencer.
+ * duties.h: the work that a node does once, however many groups it runs: the first start, the connections to other
+ * nodes, the members, the client port and the sequencer.
  *
- * The duties are a layer around the replica of group 0 (consensus/raft_state.h), in the same actor. They see each message
- * first, and pass on what concerns the replica. They are no actor of their own, because the node must announce its feature
- * level before the replica sends anything that needs it.
+ * The duties are a layer around the replica of group 0 (consensus/raft_state.h), in the same actor. They see each
+ * message first, and pass on what concerns the replica. They are no actor of their own, because the node must announce
+ * its feature level before the replica sends anything that needs it.
  *
  * This header is all that the replica knows of them. duties_state.h lists the files.
  */

@@ -150,9 +150,11 @@ struct cluster_duties {
 
 /* ---- duty_identity.c ----------------------------------------------------------------------------------- */
 
-/* Give the peer actors and the listener the identity of this node and the members, which they announce to other nodes. */
+/* Give the peer actors and the listener the identity of this node and the members, which they announce to other
+ * nodes. */
 void duty_identity_announce(struct raft_actor *a);
-/* For a list that handshakes use: clear joined_as where the admission is not committed. Another node may still get that id. */
+/* For a list that handshakes use: clear joined_as where the admission is not committed. Another node may still get that
+ * id. */
 void duty_identity_hide_uncommitted(const struct raft_actor *a, struct configuration *c);
 /* Log it if this node is not among the members. */
 void duty_identity_log(const struct raft_actor *a, const struct configuration *members);
@@ -280,7 +282,8 @@ MUST_USE enum err duty_reports_allow(const struct raft_actor *a, const struct pi
 
 /* ---- duty_members.c ------------------------------------------------------------------------------------ */
 
-/* Gives the core of the leader the next members. may_return and the errors are those of raft.h, CHANGE_CONFIGURATION. */
+/* Gives the core of the leader the next members. may_return and the errors are those of raft.h,
+ * CHANGE_CONFIGURATION. */
 MUST_USE enum err duty_members_propose(struct raft_actor *a, const struct configuration *target, bool may_return,
                                        uint64_t now_us);
 /* RAFT_MEMBERS and its reply; borrowed. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * duty_alarms.c: collects which members have a replica that is not sound (damage.h). The data groups of this node tell their
- * conditions. The reports of group 0 carry the worst one to all members, also to those without a replica of that group.
+ * duty_alarms.c: collects which members have a replica that is not sound (damage.h). The data groups of this node tell
+ * their conditions. The reports of group 0 carry the worst one to all members, also to those without a replica of that
+ * group.
  */
 #include "duties_state.h"
 

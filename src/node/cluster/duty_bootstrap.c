@@ -135,7 +135,8 @@ static void announce_answer(struct raft_actor *a, uint64_t digest)
     }
 }
 
-/* The archive has turned out to be empty after the start (node/process/archive_check.h), so the others may now create a cluster with this node. */
+/* The archive has turned out to be empty after the start (node/process/archive_check.h), so the others may now create a
+ * cluster with this node. */
 static void lift_bar(struct raft_actor *a)
 {
     if (a->own.bootstrap && !a->config.bootstrap && !a->config.joins_only) {

@@ -2,9 +2,9 @@
 /*
  * duty_calls.c: carries calls and their answers between the client actors of two members (client/forward/forward.h).
  *
- * Each travels as one RAFT_RELAY to group 0, with its tag in total_bytes. The sessions of the relay use that type only inside of
- * batches. Older versions drop such a message, so it is enough that the other member has announced FEATURE_LEVEL_0_4: the cluster
- * need not use that level yet.
+ * Each travels as one RAFT_RELAY to group 0, with its tag in total_bytes. The sessions of the relay use that type only
+ * inside of batches. Older versions drop such a message, so it is enough that the other member has announced
+ * FEATURE_LEVEL_0_4: the cluster need not use that level yet.
  */
 #include "duties_state.h"
 

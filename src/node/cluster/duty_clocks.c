@@ -2,9 +2,9 @@
 /*
  * duty_clocks.c: the members compare their clocks, and this node finds the cluster's clock (cluster_clock.h).
  *
- * An *exchange* has three messages of the type RAFT_CLOCK: a question, an answer that is also a question, and the answer to that. So
- * both nodes learn the other's clock. A node begins one with a member that has connected, and with all members when a clock of its own
- * has jumped. It repeats that every EXCHANGE_EVERY_US.
+ * An *exchange* has three messages of the type RAFT_CLOCK: a question, an answer that is also a question, and the
+ * answer to that. So both nodes learn the other's clock. A node begins one with a member that has connected, and with
+ * all members when a clock of its own has jumped. It repeats that every EXCHANGE_EVERY_US.
  *
  * Only members that have announced FEATURE_LEVEL_0_4 get such messages. The cluster need not use that level yet.
  */

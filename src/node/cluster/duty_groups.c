@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * duty_groups.c: tells the data groups of this node and the batcher which nodes are connected, and who the members of the
- * cluster are. raft_placement.c chooses the members of a data group among those.
+ * duty_groups.c: tells the data groups of this node and the batcher which nodes are connected, and who the members of
+ * the cluster are. raft_placement.c chooses the members of a data group among those.
  *
  * It tells only committed members. So a data group never follows a change that is taken back.
  */

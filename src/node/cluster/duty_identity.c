@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* duty_identity.c: announces this node and the members to the other nodes. It also keeps the newest start of every other
- * member, to recognise a member whose files are older copies (docs/decisions/0057-lost-and-older-files.md). */
+/* duty_identity.c: announces this node and the members to the other nodes. It also keeps the newest start of every
+ * other member, to recognise a member whose files are older copies (docs/decisions/0057-lost-and-older-files.md). */
 #include "duties_state.h"
 
 void duty_identity_log(const struct raft_actor *a, const struct configuration *members)

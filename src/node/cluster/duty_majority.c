@@ -36,8 +36,8 @@ static bool is_itself(void *context, uint64_t id)
     return raft_actor_hello(context, id) != NULL;
 }
 
-/* Whether a majority is connected but cannot elect a leader. A node that is no member hears of no leader, even if the others have
- * one. So it counts as stuck only if too many others are no members either. */
+/* Whether a majority is connected but cannot elect a leader. A node that is no member hears of no leader, even if the
+ * others have one. So it counts as stuck only if too many others are no members either. */
 static bool is_stuck(struct raft_actor *a, const struct configuration *c)
 {
     bool member = configuration_find(c, a->own.member_id) >= 0;

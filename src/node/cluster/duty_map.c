@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * duty_map.c: the first map of partitions (partition.h). The configuration file says which partitions a new cluster has.
- * The first leader of group 0 proposes them as the first command of the log:
+ * duty_map.c: the first map of partitions (partition.h). The configuration file says which partitions a new cluster
+ * has. The first leader of group 0 proposes them as the first command of the log:
  *
  *   1. All nodes that found the cluster have the list of partitions. None of them serves clients until it has applied a
  *      map. So the store is empty until then, and no key has to move.
  *   2. The leader adds the voters of the new groups (placement.h), and proposes the map.
- *   3. The state machine takes a first map only if there is none. So a second proposal, by the same or by another leader,
- *      has no effect.
+ *   3. The state machine takes a first map only if there is none. So a second proposal, by the same or by another
+ *      leader, has no effect.
  *
- * A cluster that was created without partitions, or from a backup, gets no map this way. A node sees that when the store has
- * keys, or when a leader with another configuration proposes no map. Then it ignores its list and serves.
+ * A cluster that was created without partitions, or from a backup, gets no map this way. A node sees that when the
+ * store has keys, or when a leader with another configuration proposes no map. Then it ignores its list and serves.
  */
 #include "duties_state.h"
 
@@ -59,7 +59,8 @@ static void ignore_list(struct raft_actor *a)
               "node=%s next=\"holdfastctl partition apply -f FILE creates those that are missing\"", a->own.name);
 }
 
-/* Whether this follower has waited long enough for a map. Its leader may have no partitions in its configuration file. */
+/* Whether this follower has waited long enough for a map. Its leader may have no partitions in its configuration
+ * file. */
 static bool waits_in_vain(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     const struct peer_hello *leader = raft_peers_hello(&a->peers, status->leader);

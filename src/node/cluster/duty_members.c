@@ -8,12 +8,13 @@
  * already, it answers that it is done. When the index of a change is committed and holds another entry, the change was
  * not carried out. If a snapshot has replaced the entry, the outcome is unknown.
  *
- * The leader also updates the client addresses, zones and leader priorities in the list of members, from what each member announces.
+ * The leader also updates the client addresses, zones and leader priorities in the list of members, from what each
+ * member announces.
  *
  * member_change.c decides which members a request leads to, and duty_pilot.c decides which of them vote.
  *
- * The requests wait in the queue of raft_members.c. Requests of other nodes wait only on the leader, which answers them once
- * the change has begun.
+ * The requests wait in the queue of raft_members.c. Requests of other nodes wait only on the leader, which answers them
+ * once the change has begun.
  */
 #include "duties_state.h"
 
@@ -286,7 +287,7 @@ static void look_for_nodes(struct raft_actor *a, const struct raft_status *statu
     }
 }
 
-/* ---- what members announce ---------------------------------------------------------------------------------------- */
+/* ---- what members announce --------------------------------------------------------------------------------------- */
 
 static bool has_other_address(const struct member *m, const struct peer_hello *hello)
 {
@@ -306,8 +307,9 @@ static bool has_other_zone(const struct configuration *c, const struct member *m
            (strcmp(hello->zone, m->zone) != 0 || hello->preference != m->preference);
 }
 
-/* Each node's config file names its address for clients, its zone and its leader priority, and may name others after a restart.
- * So may its peer address change, if the file has no `members`. The leader puts what a node announces into the list of members. */
+/* Each node's config file names its address for clients, its zone and its leader priority, and may name others after a
+ * restart. So may its peer address change, if the file has no `members`. The leader puts what a node announces into the
+ * list of members. */
 static void publish_announced(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     if (status->role != RAFT_LEADER || !raft_pilot_settled(a, status)) {

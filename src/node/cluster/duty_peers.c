@@ -55,7 +55,8 @@ static void tell_listener(struct duty_peers *p)
     ACTOR_SEND(p->to->listener, names);
 }
 
-/* The discovery actor asks DNS while this node belongs to no cluster, and while a member is not connected: it may have moved. */
+/* The discovery actor asks DNS while this node belongs to no cluster, and while a member is not connected: it may have
+ * moved. */
 static void want_discovery(struct duty_peers *p)
 {
     const struct configuration *c = &p->peers->configuration;

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * duty_peers.h: decides which peer actor talks to which node (peer_slots.h), and tells the peer actors and the listener what
- * changes. It writes the handshakes into the table of the replica (raft_peers.h).
+ * duty_peers.h: decides which peer actor talks to which node (peer_slots.h), and tells the peer actors and the listener
+ * what changes. It writes the handshakes into the table of the replica (raft_peers.h).
  *
  * Invariants
- *  1. A spare peer actor is started when it gets its first target. It receives this node's identity and groups before that.
+ *  1. A spare peer actor is started when it gets its first target. It receives this node's identity and groups before
+ *     that.
  *  2. Seeds (`join`) are called while no member is known, and when no node has been heard for SEEDS_ELECTION_TIMEOUTS.
  *  3. heard[i] belongs to the node of slot i. When the slot gets another node, it is cleared.
  */

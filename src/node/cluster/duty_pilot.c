@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* duty_pilot.c: runs the autopilot (pilot.h) on the leader. About once a second it gives the autopilot the leader's view of
- * the members (raft_pilot.c), logs each new decision with its reason, and gives a change to the core. */
+/* duty_pilot.c: runs the autopilot (pilot.h) on the leader. About once a second it gives the autopilot the leader's
+ * view of the members (raft_pilot.c), logs each new decision with its reason, and gives a change to the core. */
 #include "duties_state.h"
 
 #include "text.h"

@@ -5,10 +5,10 @@
  * client port (enum client_port) depends on whether this node is a member of its cluster:
  *
  *   serves   while a configuration that the node knows includes it
- *   probes   before that. A node that joins waits until it has applied its own admission, and so the users of that time.
- *            In a cluster with partitions the node also waits until it knows their map (duty_map.c). After a
- *            start it also waits until it has heard from the cluster, because it may have been removed while it was off.
- *            The first member that it calls tells it so. If no member answers within an election timeout, the node
+ *   probes   before that. A node that joins waits until it has applied its own admission, and so the users of that
+ *            time. In a cluster with partitions the node also waits until it knows their map (duty_map.c). After a
+ *            start it also waits until it has heard from the cluster, because it may have been removed while it was
+ *            off. The first member that it calls tells it so. If no member answers within an election timeout, the node
  *            answers what it can without the others. A node whose kv.db of group 0 is damaged waits for the copy.
  *   closed   when the node knows that it was removed, from the log or because a member refuses to connect
  */

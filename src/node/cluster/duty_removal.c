@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * duty_removal.c: the leader removes silent members. It does so after the policy's remove_after_s, and at once for a node that
- * needs the place or the address of one.
+ * duty_removal.c: the leader removes silent members. It does so after the policy's remove_after_s, and at once for a
+ * node that needs the place or the address of one.
  *
  * Rules
  *  1. The member votes in no group, and no operator has named it in the `nodes` of a partition. So no majority changes.
@@ -9,8 +9,9 @@
  *     like any other, with the data that it has.
  *  3. Every node notes since when a member has not been connected. So the time does not begin again with each leader.
  *  4. Nothing is removed while the autopilot is paused.
- *  5. A member that `member add` has announced stays for TAKES_ID_US at least. Its node is silent after its admission, while it
- *     starts again with the id that it was given. If it were removed then, each new announcement would end in the same way.
+ *  5. A member that `member add` has announced stays for TAKES_ID_US at least. Its node is silent after its admission,
+ *     while it starts again with the id that it was given. If it were removed then, each new announcement would end in
+ *     the same way.
  */
 #include "duties_state.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* duty_reports.c: keeps the group reports that the batcher collects, and the free disk space of all nodes. The reports show
- * whether the data groups can do without a member that an operator wants to remove. */
+/* duty_reports.c: keeps the group reports that the batcher collects, and the free disk space of all nodes. The reports
+ * show whether the data groups can do without a member that an operator wants to remove. */
 #include "duties_state.h"
 
 #include <string.h>
@@ -60,8 +60,8 @@ void duty_reports_take_space(struct raft_actor *a)
     }
 }
 
-/* Whether the group would lose a replica while it still lists a voter that was removed before. That voter may lead the group
- * without this node hearing of it, and may have made this replica a voter. */
+/* Whether the group would lose a replica while it still lists a voter that was removed before. That voter may lead the
+ * group without this node hearing of it, and may have made this replica a voter. */
 static bool loses_two(const struct group_report *report, const struct configuration *before,
                       const struct configuration *after)
 {

@@ -5,10 +5,11 @@
  * The *rights index* is the index of the last entry that may change users or roles, or a later one. It has two uses:
  *  - The sequencer tells it with each revision. A group refuses a request whose node has checked it with older rights
  *    (raft_revisions.c).
- *  - The rights of this node are *in doubt* until it has applied that entry. Then the client actors allow nothing without a
- *    leader (client/access/access.h).
+ *  - The rights of this node are *in doubt* until it has applied that entry. Then the client actors allow nothing
+ *    without a leader (client/access/access.h).
  *
- * The rights are also in doubt while the log may have lost entries, and just after the start while a leader is likely to call.
+ * The rights are also in doubt while the log may have lost entries, and just after the start while a leader is likely
+ * to call.
  */
 #include "duties_state.h"
 

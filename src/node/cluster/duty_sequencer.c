@@ -63,8 +63,8 @@ static bool is_unlisted(const struct raft_sequencer_state *state, uint32_t group
             bsearch(&group, state->leaders, state->leader_count, sizeof(state->leaders[0]), compare_group) == NULL);
 }
 
-/* Forgets the registered groups that the store no longer lists, because they have ended. Questions of unregistered groups go too,
- * since they may be from groups that ended earlier. A new group repeats its question. */
+/* Forgets the registered groups that the store no longer lists, because they have ended. Questions of unregistered
+ * groups go too, since they may be from groups that ended earlier. A new group repeats its question. */
 static void forget_ended(struct sequencer *s, const struct raft_sequencer_state *state)
 {
     bool ended = false;

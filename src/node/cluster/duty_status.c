@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* duty_status.c: tells the rest of the node about the state of the cluster (leader, members, whether clients may use this
- * node), and logs what has changed. */
+/* duty_status.c: tells the rest of the node about the state of the cluster (leader, members, whether clients may use
+ * this node), and logs what has changed. */
 #include "duties_state.h"
 
 static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t kind)

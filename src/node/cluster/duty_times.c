@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * duty_times.c: the leader of group 0 gives revisions a time of day (src/kv/times.h). It appends a mark as soon as the cluster has
- * a revision without one, but at most one in MARK_INTERVAL_US. So an idle cluster gets no marks.
+ * duty_times.c: the leader of group 0 gives revisions a time of day (src/kv/times.h). It appends a mark as soon as the
+ * cluster has a revision without one, but at most one in MARK_INTERVAL_US. So an idle cluster gets no marks.
  *
- * Marks are appended only when the cluster uses their feature level already. Otherwise the first one would raise the level, and no
- * member could go back to the older version.
+ * Marks are appended only when the cluster uses their feature level already. Otherwise the first one would raise the
+ * level, and no member could go back to the older version.
  *
- * The time is that of the cluster's clock (cluster_clock.h). From FEATURE_LEVEL_0_4 on, a mark also says whether that clock has jumped
- * since the mark before. Every node keeps count of the jumps, because it may lead next.
+ * The time is that of the cluster's clock (cluster_clock.h). From FEATURE_LEVEL_0_4 on, a mark also says whether that
+ * clock has jumped since the mark before. Every node keeps count of the jumps, because it may lead next.
  */
 #include "duties_state.h"
 

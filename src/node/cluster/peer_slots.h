@@ -53,11 +53,11 @@ void peer_slots_init(struct peer_slots *s, const struct config *config, size_t c
 /* Give the members of the configuration their slots, and free those of former members. Sets changed[i] for each slot
  * that has changed. */
 void peer_slots_update(struct peer_slots *s, const struct configuration *configuration, bool changed[PEER_SLOTS_MAX]);
-/* Whether an address from DNS is that of the node with this name and peer address. The host of a SRV record may be the name, with
- * or without a domain. */
+/* Whether an address from DNS is that of the node with this name and peer address. The host of a SRV record may be the
+ * name, with or without a domain. */
 bool peer_slots_names_node(const char *address, const char *name, const char *peer);
-/* Fill free slots for the addresses that DNS names now, and free those that it no longer names. An address that is in the table
- * already, or is this node's own, gets no slot. */
+/* Fill free slots for the addresses that DNS names now, and free those that it no longer names. An address that is in
+ * the table already, or is this node's own, gets no slot. */
 void peer_slots_seeds(struct peer_slots *s, const struct raft_seeds *seeds, bool changed[PEER_SLOTS_MAX]);
 /* Replace the seeds of `join`. The new ones rest until peer_slots_rest wants them. */
 void peer_slots_join(struct peer_slots *s, const struct config *config, bool changed[PEER_SLOTS_MAX]);
@@ -74,8 +74,8 @@ size_t peer_slots_rest_twin(struct peer_slots *s, size_t at, const char *name);
 /* Choose whether seeds without a name are called. `afresh`: call also those that led to a node with a slot of its own,
  * once. */
 void peer_slots_rest(struct peer_slots *s, bool wanted, bool afresh, bool changed[PEER_SLOTS_MAX]);
-/* An address from DNS has led to a node that has a slot of its own. Frees the slot `at`. The node may have moved, so its own slot
- * gets the address as its second one. Returns that slot; SIZE_MAX: it is this node. */
+/* An address from DNS has led to a node that has a slot of its own. Frees the slot `at`. The node may have moved, so
+ * its own slot gets the address as its second one. Returns that slot; SIZE_MAX: it is this node. */
 size_t peer_slots_drop_found(struct peer_slots *s, size_t at, const char *name);
 
 #endif

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * comparison.h: the reports that the members of a group send each other about their tables, and what follows from them. Pure
- * functions.
+ * comparison.h: the reports that the members of a group send each other about their tables, and what follows from them.
+ * Pure functions.
  *
- * Two things are compared: the digests at log indexes (digests.h), and in a *round* the hashes of all keys at one revision. The
- * digests show a wrong change within seconds. A round finds differences from before the digests began.
+ * Two things are compared: the digests at log indexes (digests.h), and in a *round* the hashes of all keys at one
+ * revision. The digests show a wrong change within seconds. A round finds differences from before the digests began.
  *
- * The *jury* decides: the voters, or all members if there are fewer than three voters. A replica is wrong if a majority of the jury,
- * and at least two, agree with each other and not with it. So only one side of a difference can be wrong.
+ * The *jury* decides: the voters, or all members if there are fewer than three voters. A replica is wrong if a majority
+ * of the jury, and at least two, agree with each other and not with it. So only one side of a difference can be wrong.
  */
 #ifndef HOLDFAST_COMPARISON_H
 #define HOLDFAST_COMPARISON_H

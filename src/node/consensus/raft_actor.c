@@ -72,7 +72,8 @@ static void take_snapshot_message(struct raft_actor *a, struct raft_message *mes
     struct bytes chunk = message->chunk;
     message->chunk = (struct bytes){0};
     const struct raft_message head = *message;
-    /* The sender of a repair need not lead. But a node that installs its snapshot must not follow a leader of an earlier term. */
+    /* The sender of a repair need not lead. But a node that installs its snapshot must not follow a leader of an
+     * earlier term. */
     message->type = head.type == RAFT_INSTALL_SNAPSHOT && head.repairs ? RAFT_CHECK : head.type;
     struct raft_event event = {.type = RAFT_EVENT_RECEIVED, .now_us = now_us, .received = message};
     raft_actor_step(a, &event);

@@ -5,8 +5,9 @@
  *   raft_checks.c   exchanges reports with the other members, and acts on the verdict (comparison.h)
  *   raft_repair.c   a replica without a table fetches a copy from another member; that member sends it
  *
- * A report goes to each member once in an election timeout if something has changed, and otherwise every tenth time. A sound replica
- * has no timer for that: it uses the rounds that heartbeats cause. Nodes before FEATURE_LEVEL_0_3 get no reports.
+ * A report goes to each member once in an election timeout if something has changed, and otherwise every tenth time. A
+ * sound replica has no timer for that: it uses the rounds that heartbeats cause. Nodes before FEATURE_LEVEL_0_3 get no
+ * reports.
  */
 #ifndef HOLDFAST_RAFT_CHECKS_H
 #define HOLDFAST_RAFT_CHECKS_H
@@ -76,7 +77,8 @@ void raft_checks_set_condition(struct raft_actor *a, enum condition condition);
 /* NULL: the member has sent none. */
 struct check_report *raft_checks_report_of(const struct raft_checks *c, uint64_t member);
 
-/* Messages: RAFT_CHECK of a member, RAFT_APPLIED, RAFT_SCANNED, RAFT_HASHED, and RAFT_CHECK_STATE, which is passed on. */
+/* Messages: RAFT_CHECK of a member, RAFT_APPLIED, RAFT_SCANNED, RAFT_HASHED, and RAFT_CHECK_STATE, which is passed
+ * on. */
 void raft_checks_received(struct raft_actor *a, const struct raft_message *m);
 void raft_checks_applied(struct raft_checks *c, const struct raft_applied *m);
 void raft_checks_scanned(struct raft_actor *a, const struct raft_scanned *m);

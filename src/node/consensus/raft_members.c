@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_members.c: the queue of requests about members, and their answers. Every group can hand over its leadership, which
- * this file does. Only group 0 accepts the other requests (cluster/duty_members.c).
+ * raft_members.c: the queue of requests about members, and their answers. Every group can hand over its leadership,
+ * which this file does. Only group 0 accepts the other requests (cluster/duty_members.c).
  *
  * At most MEMBER_REQUESTS_MAX requests wait. Each is dropped at its deadline, when its client has had its answer.
  */

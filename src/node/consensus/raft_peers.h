@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_peers.h: the other nodes as a replica sees them: which are connected, and what each last said about itself. Group 0
- * chooses the slot of each node (cluster/duty_peers.h). The data groups hear of the connections from group 0.
+ * raft_peers.h: the other nodes as a replica sees them: which are connected, and what each last said about itself.
+ * Group 0 chooses the slot of each node (cluster/duty_peers.h). The data groups hear of the connections from group 0.
  */
 #ifndef HOLDFAST_RAFT_PEERS_H
 #define HOLDFAST_RAFT_PEERS_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* raft_pilot.c: describes the members of a group as its leader sees them (struct pilot_view). The autopilot of group 0 and the
- * placement of a data group decide from this view. A new leader first observes the members for a while, because it keeps
- * nothing from an earlier leadership. */
+/* raft_pilot.c: describes the members of a group as its leader sees them (struct pilot_view). The autopilot of group 0
+ * and the placement of a data group decide from this view. A new leader first observes the members for a while, because
+ * it keeps nothing from an earlier leadership. */
 #include "raft_state.h"
 
 #include <string.h>

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * raft_placement.c: carries out placement.h in a data group. Its leader changes the members until they are what the
- * partition asks for, and reports them to all nodes. A replica ends when a report shows that the group goes on without it.
+ * partition asks for, and reports them to all nodes. A replica ends when a report shows that the group goes on without
+ * it.
  */
 #include "raft_state.h"
 
@@ -37,7 +38,8 @@ static uint8_t flags_of(const struct raft_actor *a, const struct pilot_view *vie
 {
     const struct member *m = &view->configuration->members[at];
     const struct pilot_member *seen = &view->members[at];
-    /* A new leader has not heard its followers yet. Nodes that relay through one of them should not leave it for that. */
+    /* A new leader has not heard its followers yet. Nodes that relay through one of them should not leave it for
+     * that. */
     bool unheard = m->voter_incoming && a->now_us - a->pilot.led_since_us < raft_members_look_us(a) / 2;
     bool ready = pilot_is_sound(seen) || unheard;
     int own = configuration_find(view->configuration, view->leader_id);
@@ -74,8 +76,8 @@ void raft_placement_report(const struct raft_actor *a)
     ACTOR_SEND(a->to.batcher, m);
 }
 
-/* A leader reports that its group goes on without this node. The report and this node's map may both be old. So the replica stays
- * if its log may have newer members than the report, because the group may count on it again. */
+/* A leader reports that its group goes on without this node. The report and this node's map may both be old. So the
+ * replica stays if its log may have newer members than the report, because the group may count on it again. */
 void raft_placement_reported(struct raft_actor *a, const struct group_reported *m)
 {
     struct raft_status status;

@@ -81,7 +81,8 @@ enum err raft_proposals_append(struct raft_actor *a, struct entries *block, uint
     return event.propose.error;
 }
 
-/* Append the block to this leader's log. In a partitioned cluster it first waits for revisions; then it moves, and *block is NULL.
+/* Append the block to this leader's log. In a partitioned cluster it first waits for revisions; then it moves, and
+ * *block is NULL.
  * from: the member that forwarded it; 0: this node. */
 static enum err append(struct raft_actor *a, struct entries **block, uint64_t from, uint64_t now_us)
 {

@@ -1,19 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_renewals.h: keepalives that are answered before the log has them (docs/decisions/0060-leases-in-cluster-time.md).
+ * raft_renewals.h: keepalives that are answered before the log has them
+ * (docs/decisions/0060-leases-in-cluster-time.md).
  *
  *  1. A client actor sends its keepalives as a linearizable read, QUERY_LEASE_RENEW.
  *  2. While the read waits for its index, its node sends the ids to the leader (RAFT_LEASES).
  *  3. The leader notes them in memory, and replies with a stamp. It appends them within RENEWALS_WAIT_US.
- *  4. With index and stamp, the node's own state machine decides whether the clients may be answered (kv/lease/lease.h).
+ *  4. With index and stamp, the node's own state machine decides whether the clients may be answered
+ *     (kv/lease/lease.h).
  *
  * A QUERY_LEASE_TTL takes the same way. The leader then notes nothing, and replies when it last noted the lease.
  *
  * Invariants
  *  1. The leader appends noted renewals before any other command. So no later expiry passes them.
- *  2. The stamp of a reply is not below that of any earlier entry of the term. So no earlier expiry ends a lease whose deadline
- *     is after the stamp.
- *  3. A reply counts only if the read was confirmed in the same term. So each later leader takes over after the client's request.
+ *  2. The stamp of a reply is not below that of any earlier entry of the term. So no earlier expiry ends a lease whose
+ *     deadline is after the stamp.
+ *  3. A reply counts only if the read was confirmed in the same term. So each later leader takes over after the
+ *     client's request.
  */
 #ifndef HOLDFAST_RAFT_RENEWALS_H
 #define HOLDFAST_RAFT_RENEWALS_H
@@ -48,15 +51,16 @@ struct raft_actor;
 
 /* A linearizable read begins to wait. Asks the leader if the read is about the time of leases. */
 void raft_renewals_ask(struct raft_actor *a, const struct read_request *request);
-/* The read is confirmed and has its read_index. Adds the leader's reply to it. False: there is none, so it must begin again. */
+/* The read is confirmed and has its read_index. Adds the leader's reply to it. False: there is none, so it must begin
+ * again. */
 bool raft_renewals_complete(struct raft_actor *a, struct read_request *request, const struct raft_status *status);
 /* The read waits no longer. */
 void raft_renewals_forget(struct raft_actor *a, uint64_t request_id);
 /* RAFT_LEASES or RAFT_LEASES_REPLY. */
 void raft_renewals_received(struct raft_actor *a, const struct raft_message *m);
 
-/* The leader is about to append commands with this stamp. Appends the waiting renewals first. After an error, which is one of
- * RAFT_EVENT_PROPOSE, the commands must not be appended either. */
+/* The leader is about to append commands with this stamp. Appends the waiting renewals first. After an error, which is
+ * one of RAFT_EVENT_PROPOSE, the commands must not be appended either. */
 MUST_USE enum err raft_renewals_append(struct raft_actor *a, uint64_t stamp_us, uint64_t now_us);
 /* Call it before the core's FLUSH. Appends the renewals that are due. */
 void raft_renewals_flush(struct raft_actor *a, uint64_t now_us);

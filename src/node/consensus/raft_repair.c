@@ -3,13 +3,13 @@
  * raft_repair.c: replaces a damaged kv.db by a copy of another member's (raft_checks.h).
  *
  * The replica starts without its table, and its actors have an empty one instead. Its log is sound. So it votes, and it
- * acknowledges entries until raft.uncommitted_bytes_max of them wait. But it applies nothing, does not stand for election, and serves
- * no client.
+ * acknowledges entries until raft.uncommitted_bytes_max of them wait. But it applies nothing, does not stand for
+ * election, and serves no client.
  *
- *  1. It chooses a sound member whose table reaches the beginning of its own log. That need not be the leader, so the only voter of
- *     a group can be repaired from a standby.
- *  2. Its reports to that member ask for a copy. The member sends a snapshot (raft_snapshots.h). If that fails, the next one is asked,
- *     and after some failures only now and then.
+ *  1. It chooses a sound member whose table reaches the beginning of its own log. That need not be the leader, so the
+ *     only voter of a group can be repaired from a standby.
+ *  2. Its reports to that member ask for a copy. The member sends a snapshot (raft_snapshots.h). If that fails, the
+ *     next one is asked, and after some failures only now and then.
  *  3. It installs the snapshot, and applies its log from there. Only now is the damaged file put aside.
  */
 #include "raft_state.h"

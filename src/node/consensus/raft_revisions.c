@@ -4,7 +4,8 @@
  *
  * A write takes this way:
  *   1. The commands come to the group's leader, which holds them here.
- *   2. In the next turn of its node (write_turns.h), the leader asks the sequencer for as many revisions. One question is under way.
+ *   2. In the next turn of its node (write_turns.h), the leader asks the sequencer for as many revisions. One question
+ *      is under way.
  *   3. The answer comes. The leader writes the revisions into the commands and appends them.
  *
  * A linearizable read takes this way:
@@ -13,15 +14,17 @@
  *   3. The leader answers with the present revision and the last index of its log.
  *   4. When the index is committed, the reads go to apply, which reads as of the revision.
  *
- * Only group 0 knows the users. So each answer of the sequencer also says up to which entry of group 0 they have changed
- * (duty_rights.c). A write or read that its node has checked with older rights is refused with ERR_RIGHTS_CHANGED.
+ * Only group 0 knows the users. So each answer of the sequencer also says up to which entry of group 0 they have
+ * changed (duty_rights.c). A write or read that its node has checked with older rights is refused with
+ * ERR_RIGHTS_CHANGED.
  *
- * A prepared group refuses writes (two_phase.h). If their nodes proposed them again, the next PREPARE could come first each time.
- * So after a PREPARE the leader blocks such writes, and lets them follow the FINISH in their order. This is only for fairness. If
- * the FINISH is late or too many writes are blocked, the leader appends them all and the state machine refuses them. So a blocked
- * PREPARE does not wait long after its coordinator has failed.
+ * A prepared group refuses writes (two_phase.h). If their nodes proposed them again, the next PREPARE could come first
+ * each time. So after a PREPARE the leader blocks such writes, and lets them follow the FINISH in their order. This is
+ * only for fairness. If the FINISH is late or too many writes are blocked, the leader appends them all and the state
+ * machine refuses them. So a blocked PREPARE does not wait long after its coordinator has failed.
  *
- * The commands that a leader holds belong to its term. If it is replaced, it gives them back without having appended them.
+ * The commands that a leader holds belong to its term. If it is replaced, it gives them back without having appended
+ * them.
  */
 #include "node/cluster/duties.h"
 #include "raft_state.h"
@@ -68,8 +71,8 @@ void raft_revisions_free(struct raft_actor *a)
 void raft_revisions_wrap(const struct raft_actor *a, struct raft_propose *propose)
 {
     struct command inner;
-    /* Leave the command of a client actor that lacks the map unwrapped. The state machine refuses it, and the client actor then
-     * waits for the map and names the rights that it has checked. */
+    /* Leave the command of a client actor that lacks the map unwrapped. The state machine refuses it, and the client
+     * actor then waits for the map and names the rights that it has checked. */
     bool checks = propose->request_id != 0 && REQUEST_CLIENT_OF(propose->request_id) < a->to.checking_count;
     if (a->revisions.on && !checks && command_decode(bytes_view(&propose->command), &inner) == OK &&
         command_has_rule(inner.op, OP_RULE_REVISION)) {
@@ -98,7 +101,8 @@ static uint32_t revisions_of(const struct entries *block)
     return count;
 }
 
-/* Gives the commands back without having appended them, for example because this leader was replaced or its log is full. */
+/* Gives the commands back without having appended them, for example because this leader was replaced or its log is
+ * full. */
 static void refuse_write(struct raft_actor *a, struct held_write *write, enum err error)
 {
     if (write->from != 0) {

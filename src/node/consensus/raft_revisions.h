@@ -3,12 +3,12 @@
  * raft_revisions.h: one order of revisions in a partitioned cluster (partition/sequencer.h). Without partitions nothing
  * here is used.
  *
- *   raft_revisions.c   each group: its leader asks for revisions before it appends writes; a node asks the leader for the
- *                      index and the revision of its reads
+ *   raft_revisions.c   each group: its leader asks for revisions before it appends writes; a node asks the leader for
+ *                      the index and the revision of its reads
  *   duty_sequencer.c   group 0: its leader gives out the revisions; the other nodes pass questions on to it
  *
- * A question travels from the raft actor of the group's leader to the raft actor of group 0 on the same node, which knows
- * the leader of group 0. The answer goes straight back.
+ * A question travels from the raft actor of the group's leader to the raft actor of group 0 on the same node, which
+ * knows the leader of group 0. The answer goes straight back.
  */
 #ifndef HOLDFAST_RAFT_REVISIONS_H
 #define HOLDFAST_RAFT_REVISIONS_H

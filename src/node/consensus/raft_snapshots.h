@@ -5,8 +5,8 @@
  *
  * Sending
  *  1. The core names a member in effects.snapshots_wanted. apply has the snapshot actor make a snapshot.
- *  2. The core confirms with SNAPSHOT_READY that the snapshot is new enough. The snapshot actor reads it in chunks, which
- *     go to the member.
+ *  2. The core confirms with SNAPSHOT_READY that the snapshot is new enough. The snapshot actor reads it in chunks,
+ *     which go to the member.
  *  3. The member answers how many bytes it has written, and the snapshot actor reads on from there.
  *  4. The member answers `done`. The core gets SNAPSHOT_SENT.
  *

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_state.h: the state of the raft actor, which is one replica of a group. Only the actor's own files include it, here and
- * in src/node/cluster. All of them run in the actor's thread.
+ * raft_state.h: the state of the raft actor, which is one replica of a group. Only the actor's own files include it,
+ * here and in src/node/cluster. All of them run in the actor's thread.
  *
  * The replica's files, in a useful order to read them:
  *
@@ -154,8 +154,8 @@ void raft_actor_refuse(struct raft_actor *a, uint64_t request_id, enum err error
 void raft_actor_send(struct raft_actor *a, struct raft_message *message);
 /* The handshake of a member, which may be this node; NULL: it is not connected. */
 const struct peer_hello *raft_actor_hello(const struct raft_actor *a, uint64_t id);
-/* Become the member with given_id and restart. 0: draw an id, because this node's files are older copies, and it may have
- * forgotten votes and acknowledgements (docs/decisions/0057-lost-and-older-files.md). */
+/* Become the member with given_id and restart. 0: draw an id, because this node's files are older copies, and it may
+ * have forgotten votes and acknowledgements (docs/decisions/0057-lost-and-older-files.md). */
 void raft_actor_renew(struct raft_actor *a, const char *told_by, uint64_t given_id);
 /* This node belongs to no cluster yet. */
 bool raft_actor_is_blank(const struct raft_actor *a);

@@ -41,7 +41,8 @@ struct stage_durations {
     uint64_t disk_us, commit_us, apply_us;
 };
 
-/* The longest time of each stage among the entries that were appended since then. A stage that is not over counts until now. */
+/* The longest time of each stage among the entries that were appended since then. A stage that is not over counts until
+ * now. */
 struct stage_durations stage_times_longest(const struct stage_times *times, uint64_t since_us, uint64_t now_us);
 
 #endif

@@ -2,8 +2,8 @@
 /*
  * batcher_actor.c: see batcher_actor.h.
  *
- * An item of a batch: u8 kind, u32 group, then its body with a u32 size. A node ignores items that it cannot read, and further
- * bytes at the end of a report.
+ * An item of a batch: u8 kind, u32 group, then its body with a u32 size. A node ignores items that it cannot read, and
+ * further bytes at the end of a report.
  */
 #include "batcher_actor.h"
 
@@ -14,14 +14,16 @@
 
 /* A batch of this size is sent at once. Any item fits into the other half of a message. */
 #define BATCH_BYTES_FULL (SNAPSHOT_CHUNK_BYTES_MAX / 2)
-/* Leaders move only when the group reports have not changed for so many election timeouts. Then all nodes decide the same. */
+/* Leaders move only when the group reports have not changed for so many election timeouts. Then all nodes decide the
+ * same. */
 #define SPREAD_QUIET_TIMEOUTS 2
-/* A group has no leader when so many ticks have passed without a report. A tick comes once in an election timeout, but not more
- * often than TICK_MIN_US. Ticks are counted instead of time, so that a pause of this node does not count against the groups. */
+/* A group has no leader when so many ticks have passed without a report. A tick comes once in an election timeout, but
+ * not more often than TICK_MIN_US. Ticks are counted instead of time, so that a pause of this node does not count
+ * against the groups. */
 #define SILENT_TICKS 4
 #define TICK_MIN_US  UINT64_C(1000000)
-/* The rate of writes of a group is averaged over about so many ticks, so that a burst moves no replicas (balance.h). Other actors
- * hear of a new rate or size only if it differs by more than this part. */
+/* The rate of writes of a group is averaged over about so many ticks, so that a burst moves no replicas (balance.h).
+ * Other actors hear of a new rate or size only if it differs by more than this part. */
 #define LOAD_TICKS       300
 #define LOAD_CHANGE_PART 8
 /* A turn lasts at most so many times raft.pace_ms: the sequencer may ignore a leader, or the disk may hang. */

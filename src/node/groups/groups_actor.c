@@ -5,17 +5,17 @@
  * The groups of the map are opened one after the other:
  *
  *   1. log says whether this disk has had the group, and which file is its table (LOG_FIND_GROUP).
- *   2. This actor opens the table. If the group is new and this node is one of its founders, it writes the group's first
- *      state. The map names the founders, so all of them begin with the same voters and the same entry 1.
+ *   2. This actor opens the table. If the group is new and this node is one of its founders, it writes the group's
+ *      first state. The map names the founders, so all of them begin with the same voters and the same entry 1.
  *   3. log reads the group's log, or begins it (LOG_OPEN_GROUP).
  *   4. The actors of the group are created. log gets to know them first, because it must be able to answer them
  *      (LOG_GROUP). Then they start, and the others hear of them.
  *
- * A node that is no founder begins with an empty log and without members. It does not vote. The group's leader adds it as
- * a learner and sends it a snapshot.
+ * A node that is no founder begins with an empty log and without members. It does not vote. The group's leader adds it
+ * as a learner and sends it a snapshot.
  *
- * A node opens a group if it is one of its hosts or founders, or still has its files. The replica ends when the group has
- * removed this node, or some time after the group has left the map:
+ * A node opens a group if it is one of its hosts or founders, or still has its files. The replica ends when the group
+ * has removed this node, or some time after the group has left the map:
  *
  *   1. The others hear of it, and its actors close their files (retired.h).
  *   2. log deletes the group's log, and notes that the table is void (LOG_DROP_GROUP).
@@ -26,8 +26,8 @@
  * Raft messages.
  *
  * Invariants
- *  1. A crash between the steps does no harm: the next start does all of them again. Step 3 begins a log only if the disk
- *     has no trace of the group.
+ *  1. A crash between the steps does no harm: the next start does all of them again. Step 3 begins a log only if the
+ *     disk has no trace of the group.
  *  2. The actors of a replica are in `running` from their creation on, and then in `retired`.
  */
 #include "groups_actor.h"
@@ -40,8 +40,8 @@
 
 #define OPEN_RETRY_US (100 * UINT64_C(1000)) /* the disk is full, or another process has locked a file */
 
-/* A group that has left the map runs for so many more election timeouts. It tells the requests under way that their keys have
- * moved, also those of nodes with an older map. */
+/* A group that has left the map runs for so many more election timeouts. It tells the requests under way that their
+ * keys have moved, also those of nodes with an older map. */
 #define LINGER_TIMEOUTS 5
 
 /* Each CLIENT_GROUPS copies the map. So a node that opens many replicas sends one only when more than one in so many
@@ -220,8 +220,8 @@ static bool is_founder(const struct groups_actor *a, const struct partition *p)
     return false;
 }
 
-/* The members of a new group, the same on all founders. The map has only their ids. Names and addresses may change while
- * the founders begin, so the first leader adds them. */
+/* The members of a new group, the same on all founders. The map has only their ids. Names and addresses may change
+ * while the founders begin, so the first leader adds them. */
 static struct configuration *first_configuration(const struct groups_actor *a, const struct partition *p)
 {
     struct configuration *c = mem_zalloc(sizeof(*c));
@@ -316,8 +316,8 @@ static void take_found(struct groups_actor *a, const struct group_find *m, uint6
     }
 }
 
-/* Judges the damaged log of a group's only voter, which no leader can repair. As in a cluster of one member (main.c), the replica
- * goes on unless acknowledged writes are missing. */
+/* Judges the damaged log of a group's only voter, which no leader can repair. As in a cluster of one member (main.c),
+ * the replica goes on unless acknowledged writes are missing. */
 static void judge_damage(const struct groups_actor *a, struct log_recovered *found)
 {
     const struct configuration *c = &found->configuration;

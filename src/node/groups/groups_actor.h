@@ -12,8 +12,8 @@
  *       to the other raft actors: RAFT_PLACEMENT
  *       to relay and batcher: CLIENT_GROUPS
  *
- * Only the map makes a group begin, never a message of another node. So an old message cannot bring back a group that no
- * longer exists.
+ * Only the map makes a group begin, never a message of another node. So an old message cannot bring back a group that
+ * no longer exists.
  */
 #ifndef HOLDFAST_GROUPS_ACTOR_H
 #define HOLDFAST_GROUPS_ACTOR_H
@@ -31,9 +31,9 @@ struct groups_actor_settings {
     /* The actors of group 0. */
     const struct node_actors *actors;
     /*
-     * The caller's table of all groups of this node, which it needs to stop them. It begins with group 0. Only the groups
-     * actor uses it from its start until it has stopped. Afterwards the caller stops and destroys the actors in it, and
-     * then the groups actor, which owns their struct node_actors.
+     * The caller's table of all groups of this node, which it needs to stop them. It begins with group 0. Only the
+     * groups actor uses it from its start until it has stopped. Afterwards the caller stops and destroys the actors in
+     * it, and then the groups actor, which owns their struct node_actors.
      */
     struct group_links *running;
     struct retired *retired; /* the caller owns it too, and destroys it after the groups actor has stopped */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * retired.h: the actors of a replica that has ended while the node runs. Other actors and messages under way may still have
- * their addresses. So each keeps its inbox, about a kilobyte, and refuses the requests that arrive.
+ * retired.h: the actors of a replica that has ended while the node runs. Other actors and messages under way may still
+ * have their addresses. So each keeps its inbox, about a kilobyte, and refuses the requests that arrive.
  */
 #ifndef HOLDFAST_RETIRED_H
 #define HOLDFAST_RETIRED_H

@@ -374,8 +374,8 @@ static enum err write_persist(struct log_actor *a, const struct log_persist *per
     return log_db_set_generation(a->db, persist->group, persist->kv_generation);
 }
 
-/* Write all that waits in one transaction. *what: the step that failed; trim_more[i]: more rows of the i-th group are to
- * be trimmed. */
+/* Write all that waits in one transaction. *what: the step that failed; trim_more[i]: more rows of the i-th group are
+ * to be trimmed. */
 static enum err write_waiting(struct log_actor *a, bool trim_more[GROUPS_MAX], const char **what)
 {
     *what = "begin";

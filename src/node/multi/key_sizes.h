@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * key_sizes.h: how the bytes of a group, with history, are spread over its keys. A replica reads its rows in short steps
- * (TRANSFER_READ_SIZES), and answers with a sample of some hundred keys. Each stands for an equal share of the bytes.
+ * key_sizes.h: how the bytes of a group, with history, are spread over its keys. A replica reads its rows in short
+ * steps (TRANSFER_READ_SIZES), and answers with a sample of some hundred keys. Each stands for an equal share of the
+ * bytes.
  */
 #ifndef HOLDFAST_MULTI_KEY_SIZES_H
 #define HOLDFAST_MULTI_KEY_SIZES_H
@@ -15,8 +16,8 @@ struct key_sizes {
     struct result *samples; /* key, and in `version` the bytes that it stands for; NULL: none */
 };
 
-/* The next question to the group that has this key. It points into `body`. A group that uses at most used_bytes_min answers as
- * if it had no rows. */
+/* The next question to the group that has this key. It points into `body`. A group that uses at most used_bytes_min
+ * answers as if it had no rows. */
 struct query key_sizes_question(const struct key_sizes *s, struct view key, uint64_t used_bytes_min,
                                 struct buffer *body);
 /* Takes the answer. True: there are further rows. */

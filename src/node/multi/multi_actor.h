@@ -2,10 +2,9 @@
 /*
  * multi_actor.h: the multi actor serves the requests of clients that concern several groups of a partitioned cluster.
  *
- * In    from clients: RAFT_READ, APPLY_READ, APPLY_READ_ON, RAFT_PROPOSE, WATCH_...: the messages that a client actor would
- *       send to the actors of one group
- *       from the groups' actors: CLIENT_REPLY, CLIENT_WATCH ...: for the groups, the multi actor is one more client
- *       from groups: CLIENT_GROUPS
+ * In    from clients: RAFT_READ, APPLY_READ, APPLY_READ_ON, RAFT_PROPOSE, WATCH_...: the messages that a client actor
+ *       would send to the actors of one group from the groups' actors: CLIENT_REPLY, CLIENT_WATCH ...: for the groups,
+ *       the multi actor is one more client from groups: CLIENT_GROUPS
  * Out   to clients: CLIENT_REPLY, CLIENT_WATCH ..., as the actors of a group would send
  *       to the groups' actors: the requests for each group
  *

@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_commit.c: transactions, range deletes and ends of leases whose keys are in several groups. They use two-phase commit
- * (two_phase.h), whose steps partition/coordinator.h knows. This file makes a coordinator of a client's request, proposes its
- * commands in the groups, and joins the groups' answers.
+ * multi_commit.c: transactions, range deletes and ends of leases whose keys are in several groups. They use two-phase
+ * commit (two_phase.h), whose steps partition/coordinator.h knows. This file makes a coordinator of a client's request,
+ * proposes its commands in the groups, and joins the groups' answers.
  *
- * An aborted commit had no effect, so it begins again until its client has timed out. This file also recovers commits that
- * another node has left unfinished (CLIENT_RECOVER).
+ * An aborted commit had no effect, so it begins again until its client has timed out. This file also recovers commits
+ * that another node has left unfinished (CLIENT_RECOVER).
  *
- * The higher groups stay prepared while the commit waits for a lower one. Once DECIDE is proposed, only the decider can free
- * them. So a lower group without a majority would stop healthy groups. *Probes* prevent that:
- *  1. Before the first PREPARE, each lower group commits an entry without effect. That shows that it has a majority. It also
- *     answers a read, which shows that no older commit blocks it for good. Group 0 needs no probe: no PREPARE works without it.
- *  2. If the PREPAREs were slow, the decider commits another such entry before DECIDE. If it does not, the commit is aborted.
+ * The higher groups stay prepared while the commit waits for a lower one. Once DECIDE is proposed, only the decider can
+ * free them. So a lower group without a majority would stop healthy groups. *Probes* prevent that:
+ *  1. Before the first PREPARE, each lower group commits an entry without effect. That shows that it has a majority. It
+ *     also answers a read, which shows that no older commit blocks it for good. Group 0 needs no probe: no PREPARE
+ *     works without it.
+ *  2. If the PREPAREs were slow, the decider commits another such entry before DECIDE. If it does not, the commit is
+ *     aborted.
  */
 #include "multi_job.h"
 
@@ -261,7 +263,8 @@ static void propose_next(struct multi_actor *a, struct multi_commit *c)
     deadlines_clear(&a->deadlines, &c->probe_until);
     while (coordinator_next(c->coordinator, &command)) {
         struct commit_step *step = step_create(a, c, command.group, command.place);
-        /* Only the first FINISH gets the results. So recovery waits a moment, in case the first coordinator is alive and needs them. */
+        /* Only the first FINISH gets the results. So recovery waits a moment, in case the first coordinator is alive
+         * and needs them. */
         bool yields = c->recovered_id != 0 && command.op == COMMAND_FINISH && coordinator_is_committed(c->coordinator);
         step->kept.command = command_of(c, &command);
         if (command.again) {
@@ -311,8 +314,8 @@ static bool commit_read(struct multi_commit *c, const struct command *command)
     return txn_body_decode(view_of(c->encoded.data, c->encoded.size), &c->body) == OK;
 }
 
-/* Creates the coordinator, with a part for each partition that the transaction touches, in the order of their groups. False: the
- * map has changed, and one group has all keys. */
+/* Creates the coordinator, with a part for each partition that the transaction touches, in the order of their groups.
+ * False: the map has changed, and one group has all keys. */
 static bool coordinate(struct multi_commit *c, const struct partition_map *map)
 {
     bool touched[PARTITIONS_MAX];

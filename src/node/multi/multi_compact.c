@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_compact.c: a client's compaction in a cluster with partitions. Group 0 accepts or refuses it, and then the other
- * groups follow. If this node fails in between, the leader of group 0 completes it (multi_upkeep.c).
+ * multi_compact.c: a client's compaction in a cluster with partitions. Group 0 accepts or refuses it, and then the
+ * other groups follow. If this node fails in between, the leader of group 0 completes it (multi_upkeep.c).
  *
  * Each group gets it as an entry with a later revision. So the group has all of its changes up to the compacted one
  * (trap P38). The entry does not use that revision up (command_revision_count).

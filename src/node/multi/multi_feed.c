@@ -2,11 +2,11 @@
 /*
  * multi_feed.c: feeds, their parts in the groups, and the responses of the groups. Read multi_watch.h first.
  *
- * The events of a feed with one part stay in the batch that the group's watch actor has sent. Only stream and watch id of its
- * responses change, so that 10,000 watchers of one key cost no copies here.
+ * The events of a feed with one part stay in the batch that the group's watch actor has sent. Only stream and watch id
+ * of its responses change, so that 10,000 watchers of one key cost no copies here.
  *
- * A watcher that begins in the past gets a feed of its own, so that it delays no other one. When that feed has reached the
- * present, its watchers move to another feed of their range.
+ * A watcher that begins in the past gets a feed of its own, so that it delays no other one. When that feed has reached
+ * the present, its watchers move to another feed of their range.
  */
 #include "multi_watch.h"
 
@@ -171,8 +171,9 @@ static void unshare(struct multi_actor *a, struct multi_feed *f)
     f->same_next->same_previous = f->same_previous;
 }
 
-/* Finds a feed for a watcher that has everything up to `through`; NULL: there is none. If the watcher is not accepted yet, the
- * groups must still check whether its first revision is compacted. So it joins only a feed that asks for the same one. */
+/* Finds a feed for a watcher that has everything up to `through`; NULL: there is none. If the watcher is not accepted
+ * yet, the groups must still check whether its first revision is compacted. So it joins only a feed that asks for the
+ * same one. */
 static struct multi_feed *find_shared(const struct multi_actor *a, const struct feed_range *range, int64_t through,
                                       bool accepted, const struct multi_feed *other_than)
 {
@@ -348,7 +349,8 @@ void feed_advance(struct multi_actor *a, struct multi_feed *f)
     feed_end(a, f);
 }
 
-/* A part stays in a group that has lost its keys until that group cancels it. The cancellation tells the part's last revision. */
+/* A part stays in a group that has lost its keys until that group cancels it. The cancellation tells the part's last
+ * revision. */
 void multi_watch_groups(struct multi_actor *a)
 {
     struct multi_feed *f = NULL;
@@ -430,7 +432,8 @@ static void feed_cancel(struct multi_actor *a, struct multi_feed *f, const struc
     feed_end(a, f);
 }
 
-/* The group judges a compaction by the last revision that it has sent to the part. A watermark may have moved the part further since. */
+/* The group judges a compaction by the last revision that it has sent to the part. A watermark may have moved the part
+ * further since. */
 static bool is_past_compaction(const struct multi_part *p, const struct watch_response *r)
 {
     return r->compact_revision > 0 && p->through + 1 >= r->compact_revision;

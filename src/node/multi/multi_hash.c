@@ -2,7 +2,8 @@
 /*
  * multi_hash.c: Hash and HashKV in a partitioned cluster.
  *
- *  1. Find the least watermark of all groups (request/gather.h). If the client has named a revision, it must not be later.
+ *  1. Find the least watermark of all groups (request/gather.h). If the client has named a revision, it must not be
+ *     later.
  *  2. The snapshot actors of all groups hash their keys at the revision.
  *  3. The sum is the hash of all keys. So members can be compared as in a cluster with one group.
  *  4. Ask all groups again. If keys have gone to another group meanwhile, they may be in two hashes or in none.

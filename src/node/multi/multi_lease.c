@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_lease.c: revocations and expiries in a cluster with partitions, and the keys of a lease (kv/group/group_lease.h).
+ * multi_lease.c: revocations and expiries in a cluster with partitions, and the keys of a lease
+ * (kv/group/group_lease.h).
  *
  *  1. The command goes to group 0. That ends the lease, or names the other groups that may have keys of it.
- *  2. Leases with the same groups wait in one *batch*. One two-phase commit of these groups ends all that wait (trap P35).
- *     So a group without a leader delays only the leases that have keys there.
+ *  2. Leases with the same groups wait in one *batch*. One two-phase commit of these groups ends all that wait (trap
+ *     P35). So a group without a leader delays only the leases that have keys there.
  *  3. A lease that the commit has not ended begins again at step 1. It was renewed, or it has another group now.
  *
- * A lease with more keys than one revision can number is refused at step 1 or 2. It repeats that step with COMMAND_WIDE.
+ * A lease with more keys than one revision can number is refused at step 1 or 2. It repeats that step with
+ * COMMAND_WIDE.
  */
 #include "two_phase.h"
 #include "multi_job.h"
@@ -166,7 +168,8 @@ static void batch_decided(struct multi_actor *a, void *job, enum err error)
     multi_job_end(a, &b->job);
 }
 
-/* Whether an earlier item of the batch names the same lease. The second of two revocations must hear that the lease is gone. */
+/* Whether an earlier item of the batch names the same lease. The second of two revocations must hear that the lease is
+ * gone. */
 static bool is_repeated(const struct lease_batch *b, const struct lease_end *e)
 {
     const struct lease_end *other = b->first;

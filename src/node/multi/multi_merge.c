@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_merge.c: joins the events of a feed's parts by revision, then by part, and gives them to its watchers. An event is joined
- * when all parts have everything up to its revision. Read multi_watch.h first.
+ * multi_merge.c: joins the events of a feed's parts by revision, then by part, and gives them to its watchers. An event
+ * is joined when all parts have everything up to its revision. Read multi_watch.h first.
  */
 #include "multi_watch.h"
 

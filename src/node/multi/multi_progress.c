@@ -2,8 +2,9 @@
 /*
  * multi_progress.c: tells clients the progress of their watches. Read multi_watch.h first.
  *
- * A client resumes after the revision of a notification. So that revision must not be above an event that a watcher lacks, and
- * not below one that it has received. A notification for a whole stream needs one revision that fits all of its watchers:
+ * A client resumes after the revision of a notification. So that revision must not be above an event that a watcher
+ * lacks, and not below one that it has received. A notification for a whole stream needs one revision that fits all of
+ * its watchers:
  *
  *  1. Watcher A has received an event of revision 20. The watermark of the group of watcher B is only 18.
  *  2. The stream gets the *limit* 20, so later events wait. Otherwise A would always be ahead.

@@ -10,7 +10,8 @@
  * A range that is not sorted by key is collected here, sorted and cut to its limit. As with one group, it comes in one
  * part if it is sorted by value; with several groups other sorted ranges do, too.
  *
- * A compaction cannot disturb a range whose groups have all begun to answer, because they keep the rows that they still need.
+ * A compaction cannot disturb a range whose groups have all begun to answer, because they keep the rows that they still
+ * need.
  */
 #include "multi_read.h"
 

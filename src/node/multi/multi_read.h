@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_read.h: a client's read whose keys are in several groups. multi_range.c and multi_txn.c say how a request is cut into
- * reads of the groups, and how the answers are joined. This file has what they share:
+ * multi_read.h: a client's read whose keys are in several groups. multi_range.c and multi_txn.c say how a request is
+ * cut into reads of the groups, and how the answers are joined. This file has what they share:
  *
  *  1. It asks the groups for their watermarks (request/gather.h). The least one is the revision of the answer.
- *  2. ops->begin reads the groups at that revision. This node has applied what is needed, so the apply actors answer at once.
+ *  2. ops->begin reads the groups at that revision. This node has applied what is needed, so the apply actors answer at
+ *     once.
  *  3. If a compaction passes the revision meanwhile, the read begins again at step 1 (trap P37).
  *
  * If a group has no leader and the read is serializable, step 1 is left out, and each group answers from its own state.
@@ -47,7 +48,8 @@ struct multi_read {
 /* A zeroed struct of `size` bytes, with room for so many parts in its gather. The request moves. */
 void *multi_read_create(struct multi_actor *a, size_t size, const struct multi_read_ops *ops,
                         struct read_request *request, size_t part_count);
-/* Begins with step 1. If a part could not be added, it refuses with ERR_MOVED, and the client actor waits for a newer map. */
+/* Begins with step 1. If a part could not be added, it refuses with ERR_MOVED, and the client actor waits for a newer
+ * map. */
 void multi_read_start(struct multi_actor *a, struct multi_read *r);
 /* The read ends without an answer at the deadline of its request, because the client has had an error then. */
 void multi_read_arm(struct multi_actor *a, struct multi_read *r);

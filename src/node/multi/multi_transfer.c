@@ -2,9 +2,9 @@
 /*
  * multi_transfer.c: the leader of group 0 carries out the split or merge that the map names. transfer.h has the steps.
  *
- * The job remembers only what the two groups have answered. `work` chooses the next step from that and from the map. After
- * a failure it forgets the answers, and so begins as a new leader would. An old leader that still works does no harm:
- * the groups ignore its late steps, and group 0 refuses its maps.
+ * The job remembers only what the two groups have answered. `work` chooses the next step from that and from the map.
+ * After a failure it forgets the answers, and so begins as a new leader would. An old leader that still works does no
+ * harm: the groups ignore its late steps, and group 0 refuses its maps.
  */
 #include "multi_job.h"
 #include "transfer.h"
@@ -16,7 +16,8 @@
 #define TRANSFER_MARGIN_PART 16                /* a node must keep the bytes copied so far, divided by this, free */
 /* So many timeouts cause a warning; fewer are usual while a new group elects a leader. */
 #define TRANSFER_WARN_TIMEOUTS 4
-/* The source keeps its rows for this long after the switch, for reads and watchers that have begun there. Slower ones begin again. */
+/* The source keeps its rows for this long after the switch, for reads and watchers that have begun there. Slower ones
+ * begin again. */
 #define TRANSFER_LINGER_US UINT64_C(1000000)
 
 struct multi_transfer {
@@ -157,9 +158,9 @@ static void report(struct multi_actor *a, struct multi_transfer *t, bool advance
 
 /* ---- phases ------------------------------------------------------------------------------------------ */
 
-/* Finds a node with a replica of the target that is about to be short of space; NULL: none. Reports of free space lag behind the
- * copy, so the copied rows count against the room that the node had before. Its present room counts too, because clients also
- * write. */
+/* Finds a node with a replica of the target that is about to be short of space; NULL: none. Reports of free space lag
+ * behind the copy, so the copied rows count against the room that the node had before. Its present room counts too,
+ * because clients also write. */
 static const struct member *lacks_room(const struct multi_actor *a, struct multi_transfer *t,
                                        const struct partition_transfer *plan)
 {
@@ -223,7 +224,8 @@ static bool is_over(const struct transfer_state *state)
     return state->id != 0 && state->role == TRANSFER_OVER;
 }
 
-/* The next step of the group that does not keep the keys. A group that ends need not remove rows, because its files go. */
+/* The next step of the group that does not keep the keys. A group that ends need not remove rows, because its files
+ * go. */
 static void remove_rows(struct multi_actor *a, struct multi_transfer *t, uint32_t group,
                         const struct transfer_state *state)
 {
@@ -237,8 +239,9 @@ static void remove_rows(struct multi_actor *a, struct multi_transfer *t, uint32_
     }
 }
 
-/* Works on the phases "cleaning" and "cancelling". A group does not compact until its steps are over, so a group without a leader
- * comes last. The new group of a cancelled split is left out, because it may never have had a leader. */
+/* Works on the phases "cleaning" and "cancelling". A group does not compact until its steps are over, so a group
+ * without a leader comes last. The new group of a cancelled split is left out, because it may never have had a
+ * leader. */
 static void conclude(struct multi_actor *a, struct multi_transfer *t, const struct partition_transfer *plan)
 {
     bool switched = plan->phase == TRANSFER_CLEANING;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_txn.c: transactions that only read, and whose keys are in several groups. They need no log entry: every group is
- * read as of one revision, so all of them show the same moment.
+ * multi_txn.c: transactions that only read, and whose keys are in several groups. They need no log entry: every group
+ * is read as of one revision, so all of them show the same moment.
  *
  *   1. multi_read.h finds the revision.
  *   2. Ask each group which compares hold for its keys, if there are any. Choose the branches.
@@ -193,7 +193,7 @@ static void part_encode(const struct multi_txn *t, size_t partition, struct buff
     buffer_free(&part);
 }
 
-/* ---- steps -------------------------------------------------------------------------------------------------------- */
+/* ---- steps ------------------------------------------------------------------------------------------------------- */
 
 /* encode: appends the transaction for one partition. */
 static void read_all(struct multi_txn *t,

@@ -2,8 +2,8 @@
 /*
  * multi_upkeep.c: regular work in a cluster with partitions. Each round has these steps:
  *
- *  1. Every node reads up to which revision group 0 is compacted. Now and then it notes the present revision, so that it
- *     knows the age of revisions when it becomes the leader.
+ *  1. Every node reads up to which revision group 0 is compacted. Now and then it notes the present revision, so that
+ *     it knows the age of revisions when it becomes the leader.
  *  2. The leader of group 0 compacts what is old enough, and lets all groups follow group 0.
  *  3. It asks one group for its size, and splits the partition if it is above kv.split_bytes.
  */
@@ -15,8 +15,8 @@
 #include <inttypes.h>
 
 #define UPKEEP_ROUND_US UINT64_C(1000000)
-/* Step 3 reads all rows of a large partition. If no split follows, the partition is skipped for so many times as long as that
- * took, and at least for UPKEEP_SKIP_US. */
+/* Step 3 reads all rows of a large partition. If no split follows, the partition is skipped for so many times as long
+ * as that took, and at least for UPKEEP_SKIP_US. */
 #define UPKEEP_SKIP_FACTOR 100
 #define UPKEEP_SKIP_US     UINT64_C(60000000)
 

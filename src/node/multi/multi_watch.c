@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* multi_watch.c: streams and watchers of clients, their requests, and the responses for them. Read multi_watch.h first. */
+/* multi_watch.c: streams and watchers of clients, their requests, and the responses for them. Read multi_watch.h
+ * first. */
 #include "multi_watch.h"
 
 #include <string.h>
@@ -296,7 +297,8 @@ void multi_watch_hand_over(struct multi_actor *a, const struct watch_hand_over *
     }
 }
 
-/* Handles the waiting requests in order. A watcher without a start revision waits for a watermark that was queried after it came. */
+/* Handles the waiting requests in order. A watcher without a start revision waits for a watermark that was queried
+ * after it came. */
 static void take_deferred(struct multi_actor *a, struct multi_stream *s)
 {
     while (s->deferred_count > 0 && routes_have_map(&a->routes)) {

@@ -8,31 +8,33 @@
  *   multi_watermark.c  finds out up to which revision a group has sent all of its events
  *   multi_progress.c   progress notifications
  *
- * A watcher gets its events from a *feed*. A feed has a *part* in each group that has keys of its range. A part is a watcher of
- * the group's watch actor, alone on a stream of its own. If there is only one part, the feed has one watcher, and events go to
- * its client as they come. Otherwise they are *held* until all other groups have sent their events up to the same revision.
- * They are then joined into *chunks* of whole revisions. Watchers with the same range and filters share such a feed.
+ * A watcher gets its events from a *feed*. A feed has a *part* in each group that has keys of its range. A part is a
+ * watcher of the group's watch actor, alone on a stream of its own. If there is only one part, the feed has one
+ * watcher, and events go to its client as they come. Otherwise they are *held* until all other groups have sent their
+ * events up to the same revision. They are then joined into *chunks* of whole revisions. Watchers with the same range
+ * and filters share such a feed.
  *
- * A *watermark* of a group is a revision at or below which the group changes nothing any more. The actor queries watermarks
- * only while events are held, or while a client wants to know its progress:
+ * A *watermark* of a group is a revision at or below which the group changes nothing any more. The actor queries
+ * watermarks only while events are held, or while a client wants to know its progress:
  *
- *   1. QUERY_REVISION returns a watermark W and the group's own newest revision. W may be the revision of another group.
+ *   1. QUERY_REVISION returns a watermark W and the group's own newest revision. W may be the revision of another
+ *      group.
  *   2. A part that has all events up to the group's own revision has all events up to W. If the part's last event is
  *      older, W is only a *candidate*, and WATCH_PROGRESS asks the watch actor how far it is.
  *
  * The queries to all groups are numbered in the order in which they are sent. This number is the *serial* of a query.
  *
- * A part *leaves* its group when its keys or the replica do. It is then cut at the bounds of the map, and each piece begins
- * again after `through`. The other group has the history of the keys, so no event is lost.
+ * A part *leaves* its group when its keys or the replica do. It is then cut at the bounds of the map, and each piece
+ * begins again after `through`. The other group has the history of the keys, so no event is lost.
  *
- * Memory: the group's watch actor charges what it has sent to a part until it is acknowledged, and stops at a limit. So if
- * one group is silent, the others stop for the feeds that need it, and read the rest from history later (trap P15).
- * A feed makes a chunk only when one of its watchers can take it. A watcher that is more than
- * watch.stream_bytes_max behind loses its feed, and gets another one when its client reads again.
+ * Memory: the group's watch actor charges what it has sent to a part until it is acknowledged, and stops at a limit. So
+ * if one group is silent, the others stop for the feeds that need it, and read the rest from history later (trap P15).
+ * A feed makes a chunk only when one of its watchers can take it. A watcher that is more than watch.stream_bytes_max
+ * behind loses its feed, and gets another one when its client reads again.
  *
  * Invariants
- *  1. A client gets the responses to its requests on one stream in the order of the requests. While a watcher waits for its
- *     first revision, later requests on its stream wait, too.
+ *  1. A client gets the responses to its requests on one stream in the order of the requests. While a watcher waits for
+ *     its first revision, later requests on its stream wait, too.
  *  2. Every event of a part at or below part->through has arrived. `through` only rises.
  *  3. A feed is in a->waiting while it waits for a group or for a map.
  *  4. No progress notification is below a revision that one of its watchers has been sent. Clients resume after it.
@@ -238,8 +240,8 @@ void feed_set_waiting(struct multi_actor *a, struct multi_feed *f, bool waits);
 void part_set_awaited(struct multi_actor *a, struct multi_part *p, bool awaited);
 /* The part has all events up to this revision. Accepts its candidate if that is enough. */
 void part_check_candidate(struct multi_actor *a, struct multi_part *p, int64_t revision);
-/* Whether a->known comes from a later query than the one with this serial, and so is the present revision for a request that came
- * then. If not, this asks group 0, and the stream becomes ready with the answer. */
+/* Whether a->known comes from a later query than the one with this serial, and so is the present revision for a request
+ * that came then. If not, this asks group 0, and the stream becomes ready with the answer. */
 bool stream_knows_present(struct multi_actor *a, struct multi_stream *s, uint64_t serial);
 /* Ask the group again soon, or try again what failed. */
 void multi_retry_soon(struct multi_actor *a);

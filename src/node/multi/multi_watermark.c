@@ -2,9 +2,9 @@
 /*
  * multi_watermark.c: asks groups for their watermarks while feeds wait for them. Read multi_watch.h first.
  *
- * Each query gets the next serial number. A feed that waits remembers the newest serial, and needs the answer to a later
- * query. So one query serves all feeds, and no feed uses an answer that is too old for it. An answer visits only the parts
- * that wait for its group. A feed continues when the last of its parts has an answer.
+ * Each query gets the next serial number. A feed that waits remembers the newest serial, and needs the answer to a
+ * later query. So one query serves all feeds, and no feed uses an answer that is too old for it. An answer visits only
+ * the parts that wait for its group. A feed continues when the last of its parts has an answer.
  */
 #include "multi_watch.h"
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_write.c: a put or transaction that a group has refused because it has no record of a lease (kv/group/group_lease.h). For
- * each put with a lease, the group of the key joins the lease and makes a record. Then the write is proposed again.
+ * multi_write.c: a put or transaction that a group has refused because it has no record of a lease
+ * (kv/group/group_lease.h). For each put with a lease, the group of the key joins the lease and makes a record. Then
+ * the write is proposed again.
  *
  * A lease that does not exist may be in a branch that does not run. So the write is proposed in any case, and only its
  * refusal becomes "lease not found".

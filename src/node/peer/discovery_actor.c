@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * discovery_actor.c: looks up other nodes in DNS. discovery_actor.h has the messages. Each peer actor resolves the names in
- * SRV records itself, and raft decides which of them are dialled (peer_slots.h).
+ * discovery_actor.c: looks up other nodes in DNS. discovery_actor.h has the messages. Each peer actor resolves the
+ * names in SRV records itself, and raft decides which of them are dialled (peer_slots.h).
  *
  * Invariants
  *  1. It looks up only while raft wants it, one lookup at a time, with a pause between two of them.

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * discovery_actor.h: the discovery actor looks up the records of `discovery_dns` or `discovery_srv` while raft needs them.
+ * discovery_actor.h: the discovery actor looks up the records of `discovery_dns` or `discovery_srv` while raft needs
+ * them.
  *
  * In    from raft: DISCOVERY_WANTED, DISCOVERY_RELOAD
  * Out   to raft: RAFT_SEEDS, the peer addresses that the records name, when they have changed or are wanted again

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * name_follower.h: a part of the listener, for a port whose address has a host name. It looks the name up every few seconds,
- * and makes a new listening socket when the name has got another address of this machine.
+ * name_follower.h: a part of the listener, for a port whose address has a host name. It looks the name up every few
+ * seconds, and makes a new listening socket when the name has got another address of this machine.
  *
- * The port moves only if its address has left the machine, or has left the answers for the name. An answer that never had that address
- * moves nothing: the first socket comes from the C library, which may know the name from other sources than DNS.
+ * The port moves only if its address has left the machine, or has left the answers for the name. An answer that never
+ * had that address moves nothing: the first socket comes from the C library, which may know the name from other sources
+ * than DNS.
  */
 #ifndef HOLDFAST_NAME_FOLLOWER_H
 #define HOLDFAST_NAME_FOLLOWER_H
@@ -13,7 +14,8 @@
 
 struct name_follower;
 
-/* address: as for socket_listen; copied. NULL: it has no name. The follower is the tag of the descriptors that it lets the actor watch. */
+/* address: as for socket_listen; copied. NULL: it has no name. The follower is the tag of the descriptors that it lets
+ * the actor watch. */
 struct name_follower *name_follower_create(const char *address);
 /* *f may be NULL. Once name_follower_step has been called, only the actor's own thread may destroy the follower. */
 void name_follower_destroy(struct name_follower **f);

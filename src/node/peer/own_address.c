@@ -60,7 +60,8 @@ bool own_address_exists(const struct socket_address *address)
     return found;
 }
 
-/* The first IP address on which the node listens, or which it has chosen for other nodes, that the machine lacks. False: none. */
+/* The first IP address on which the node listens, or which it has chosen for other nodes, that the machine lacks.
+ * False: none. */
 static bool find_lost(const struct config *c, struct listen_address *out)
 {
     const char *lists[] = {c->listen_peer, c->listen_client, c->unlisted ? c->members[0].peer : ""};

@@ -12,12 +12,14 @@
 
 /* False: "host:port" has no IP address as its host. It asks no name server. */
 MUST_USE bool own_address_parse(const char *address, struct socket_address *out);
-/* Whether a socket at this address can be reached: an interface has it, or it is loopback or stands for all. True if that is unknown. */
+/* Whether a socket at this address can be reached: an interface has it, or it is loopback or stands for all. True if
+ * that is unknown. */
 bool own_address_exists(const struct socket_address *address);
 
 /*
- * For the main thread. If an IP address of the running configuration has left the machine, it reads the file again, which may wait for
- * name servers. If the node would then have its name and all its addresses, the process starts again.
+ * For the main thread. If an IP address of the running configuration has left the machine, it reads the file again,
+ * which may wait for name servers. If the node would then have its name and all its addresses, the process starts
+ * again.
  */
 void own_address_check(const struct config *running, const char *config_path);
 

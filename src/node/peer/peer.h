@@ -32,7 +32,8 @@
  *  8. The reason why there is no connection is logged when it changes, not at each dial.
  *  9. RAFT_PEER_UP is sent only while the outbound connection is UP: when it came up, and when a handshake on either
  *     connection has brought news. Each loss of the connection after it sends RAFT_PEER_DOWN.
- * 10. With TLS, GREETING begins with the TLS handshake. HELLO is sent only to a node whose certificate names the target.
+ * 10. With TLS, GREETING begins with the TLS handshake. HELLO is sent only to a node whose certificate names the
+ *     target.
  */
 #ifndef HOLDFAST_NODE_PEER_H
 #define HOLDFAST_NODE_PEER_H

@@ -28,8 +28,8 @@ static inline struct peer_certificate_rules peer_certificate_rules_of(const stru
 }
 
 /*
- * May a certificate that is valid for many hosts be that of node `other`? Not if its common name is another member: then the
- * wildcard is only there for clients.
+ * May a certificate that is valid for many hosts be that of node `other`? Not if its common name is another member:
+ * then the wildcard is only there for clients.
  */
 static inline bool peer_certificate_fits(const struct tls *tls, const struct configuration *members, const char *own,
                                          const char *other, const char *address)

@@ -5,7 +5,8 @@
 
 #include "net/resolve.h"
 
-/* The `watch` of resolve_settings. The settings' `context` becomes the tag with which the actor learns of the descriptor's events. */
+/* The `watch` of resolve_settings. The settings' `context` becomes the tag with which the actor learns of the
+ * descriptor's events. */
 void resolver_events_watch(void *tag, int fd, bool fresh, bool readable, bool writable);
 
 /* Pass the epoll events of a descriptor with that tag to the resolver. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * health_check.c: see health_check.h. If the client port requires certificates, the check shows the node's own. The port may
- * refuse that one, for example because it is made only for a server. Such a refusal also shows that the node is alive.
+ * health_check.c: see health_check.h. If the client port requires certificates, the check shows the node's own. The
+ * port may refuse that one, for example because it is made only for a server. Such a refusal also shows that the node
+ * is alive.
  */
 #include "health_check.h"
 

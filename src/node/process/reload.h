@@ -2,8 +2,9 @@
 /*
  * reload.h: gives a running node the keys of its configuration file that may change (config_reload in config.h).
  *
- * The main thread reads the file and opens a new audit log. These are the only steps that can fail, so either all keys change
- * or none. Then each actor that uses such a key gets a copy of the configuration, as struct reloaded (message.h):
+ * The main thread reads the file and opens a new audit log. These are the only steps that can fail, so either all keys
+ * change or none. Then each actor that uses such a key gets a copy of the configuration, as struct reloaded
+ * (message.h):
  *
  *   main    -> client actors, multi, supervisor, groups, and the actors of group 0
  *   groups  -> the actors of each data group. Replicas that begin later are created with the new copy
@@ -26,7 +27,8 @@ enum reload_result { RELOAD_DONE, RELOAD_NEEDS_RESTART, RELOAD_REFUSED, RELOAD_N
  * Reloads, and logs the outcome. Not for actors: it waits for the disk and for name servers.
  *
  * running          the configuration in force. It is updated, unless the result is RELOAD_REFUSED
- * connections_max  client.connections_max as the file had it at the start. `running` may have less, for lack of descriptors
+ * connections_max  client.connections_max as the file had it at the start. `running` may have less, for lack of
+ *                  descriptors
  */
 enum reload_result reload_node(const char *path, struct config *running, uint32_t connections_max,
                                const struct node_actors *actors);

@@ -124,7 +124,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         node_metrics_pass_on(&metrics);
         return;
     }
-    default: /* news for all clients, and questions about the files of this node; lint-allow: they belong to several enums */
+    /* The others are news for all clients, and questions about the files of this node. */
+    default: /* lint-allow: they belong to several enums */
         retired_refuse(a->links, m, ERR_UNIMPLEMENTED);
         return;
     }

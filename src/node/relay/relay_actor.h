@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay_actor.h: the relay lets a node serve keys of which it has no replica. For the node's clients it stands in for the
- * actors of such a group. It sends their messages to the relay of a node with a replica, the *server*, which is one more client
- * there. The relay also decides which actors the clients use for each group.
+ * relay_actor.h: the relay lets a node serve keys of which it has no replica. For the node's clients it stands in for
+ * the actors of such a group. It sends their messages to the relay of a node with a replica, the *server*, which is one
+ * more client there. The relay also decides which actors the clients use for each group.
  *
  * The relay carries the messages of actors and not whole calls, because a call may touch groups that no single node
  * has. So the node that took a call still checks its rights and limits, and joins the answers of the groups.

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay_calls.c: the requests of this node's clients that go to a server. A request with an answer is a *call*. It waits while
- * its route has no session; the credits of the client actors limit how many there are. Messages about watchers do not wait,
- * because the multi actor creates its watchers again for each new session.
+ * relay_calls.c: the requests of this node's clients that go to a server. A request with an answer is a *call*. It
+ * waits while its route has no session; the credits of the client actors limit how many there are. Messages about
+ * watchers do not wait, because the multi actor creates its watchers again for each new session.
  */
 #include "relay_state.h"
 
@@ -136,8 +136,8 @@ void relay_calls_request(struct relay_actor *a, struct msg *m)
     }
 }
 
-/* The route leads to this node's replica by now. A write returns to its client actor to be sent again, because the replica must
- * get a client's writes in the order of their numbers. */
+/* The route leads to this node's replica by now. A write returns to its client actor to be sent again, because the
+ * replica must get a client's writes in the order of their numbers. */
 static void give_to_replica(const struct relay_actor *a, const struct relay_route *route, struct msg *m)
 {
     if (m->kind == RAFT_PROPOSE) {

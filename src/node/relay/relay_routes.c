@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * relay_routes.c: which replica of each group serves the clients of this node. The node's own replica does, once it has
- * caught up and until it is about to be removed. Otherwise a voter on another node does, at first the leader. A route keeps
- * its server while that works, because the watchers must begin again after each change.
+ * caught up and until it is about to be removed. Otherwise a voter on another node does, at first the leader. A route
+ * keeps its server while that works, because the watchers must begin again after each change.
  */
 #include "relay_state.h"
 
@@ -32,8 +32,8 @@ static void use(struct relay_actor *a, struct relay_route *route, const struct g
     a->publish = true;
 }
 
-/* Sends the routes to all clients. The multi actor, which is the last one, gets them first: the others send it requests by the new
- * map. */
+/* Sends the routes to all clients. The multi actor, which is the last one, gets them first: the others send it requests
+ * by the new map. */
 static void publish(struct relay_actor *a)
 {
     const struct partition_map *map = &a->replicas->map;
@@ -235,8 +235,8 @@ static void take_catch_up(void *self, struct request *request, struct client_rep
 static const struct request_ops proof_ops = {.reply = take_proof};
 static const struct request_ops catch_up_ops = {.reply = take_catch_up};
 
-/* Moves the route to this node's replica. New calls wait, so that the writes at the server can end. But such a write may wait for
- * the FINISH of a two-phase commit, which is a new call. So calls wait only for a moment at a time. */
+/* Moves the route to this node's replica. New calls wait, so that the writes at the server can end. But such a write
+ * may wait for the FINISH of a two-phase commit, which is a new call. So calls wait only for a moment at a time. */
 static void switch_to_own(struct relay_actor *a, struct relay_route *route, const struct group_actors *own)
 {
     if (route->writes > 0 && route->session != NULL) {
@@ -257,7 +257,8 @@ static void switch_to_own(struct relay_actor *a, struct relay_route *route, cons
     }
 }
 
-/* Whether this node has caught up with group 0 (invariant 4). If not, it sends a linearizable read, unless one is under way. */
+/* Whether this node has caught up with group 0 (invariant 4). If not, it sends a linearizable read, unless one is under
+ * way. */
 static bool has_caught_up(struct relay_actor *a)
 {
     const struct group_actors *first = client_groups_find(a->replicas, GROUP_DEFAULT);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay_server.c: the server's side of sessions. Each request and each watch stream of a relay client is a *remote request*.
- * On this node it has an id of the relay, which is exchanged for the client's id in each answer.
+ * relay_server.c: the server's side of sessions. Each request and each watch stream of a relay client is a *remote
+ * request*. On this node it has an id of the relay, which is exchanged for the client's id in each answer.
  */
 #include "relay_state.h"
 
@@ -245,7 +245,8 @@ static void answer_watchers(struct relay_actor *a, const struct client_watch *m)
     mem_free(own.responses);
 }
 
-/* Notes the replica's watermark. False: the relay itself has asked for it, and the request that waited for it goes on or fails. */
+/* Notes the replica's watermark. False: the relay itself has asked for it, and the request that waited for it goes on
+ * or fails. */
 static bool note_watermark(struct relay_actor *a, struct remote_request *remote, const struct client_reply *reply)
 {
     enum err error = request_error(reply);

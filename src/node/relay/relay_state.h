@@ -9,18 +9,19 @@
  *   relay_stream.c   the bytes of a session
  *   relay_wire.c     messages of actors as bytes
  *
- * A node without a replica of a group is a *relay client*. The node whose replica it uses is its *relay server*, or server for
- * short. A *session* connects the two, for one group. It ends when a part of it is lost, or when the other side is silent.
+ * A node without a replica of a group is a *relay client*. The node whose replica it uses is its *relay server*, or
+ * server for short. A *session* connects the two, for one group. It ends when a part of it is lost, or when the other
+ * side is silent.
  *
  * Invariants
  *  1. A write is sent once. If its session ends without an answer, its outcome is unknown (trap P42). A read is sent
  *     again.
- *  2. A replica serves a read as of a revision only if it has all its changes up to there. Another replica may have named
- *     that revision, so this one first makes a linearizable read.
- *  3. No write is at a server when the clients begin to use this node's replica. The replica's next CLIENT_BARRIER would tell the
- *     client that this write was lost, and the client would repeat it.
- *  4. No session begins before this node has caught up with group 0 once. Until then its client actors may have the users
- *     from before its start, and a server would give them the keys of today.
+ *  2. A replica serves a read as of a revision only if it has all its changes up to there. Another replica may have
+ *     named that revision, so this one first makes a linearizable read.
+ *  3. No write is at a server when the clients begin to use this node's replica. The replica's next CLIENT_BARRIER
+ *     would tell the client that this write was lost, and the client would repeat it.
+ *  4. No session begins before this node has caught up with group 0 once. Until then its client actors may have the
+ *     users from before its start, and a server would give them the keys of today.
  */
 #ifndef HOLDFAST_RELAY_STATE_H
 #define HOLDFAST_RELAY_STATE_H
@@ -93,7 +94,8 @@ struct relay_actor {
 
 /* Until when the client waits for an answer to this message; UINT64_MAX: until it cancels. */
 uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m);
-/* Opens the request, and sends a linearizable read of nothing. With `watermark` the read waits while the group is prepared. */
+/* Opens the request, and sends a linearizable read of nothing. With `watermark` the read waits while the group is
+ * prepared. */
 void relay_ask_revision(struct relay_actor *a, struct request *request, const struct group_actors *group,
                         bool watermark, uint64_t deadline_us);
 /* Appends the message, which is borrowed, to the stream. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay_stream.h: one side of a session between two relays: records of any size, in order and at most once. They travel in
- * *parts*, messages of type RAFT_RELAY. Parts are lost only when a connection breaks, so they are not repeated. A gap ends the
- * session. No I/O.
+ * relay_stream.h: one side of a session between two relays: records of any size, in order and at most once. They travel
+ * in *parts*, messages of type RAFT_RELAY. Parts are lost only when a connection breaks, so they are not repeated. A
+ * gap ends the session. No I/O.
  */
 #ifndef HOLDFAST_RELAY_STREAM_H
 #define HOLDFAST_RELAY_STREAM_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay_wire.c: see relay_wire.h. One function for each struct both writes and reads it, so the two cannot differ. A message
- * is its place in the table `forms`, then its fields. Numbers have 7 bits in each byte, the lowest first.
+ * relay_wire.c: see relay_wire.h. One function for each struct both writes and reads it, so the two cannot differ. A
+ * message is its place in the table `forms`, then its fields. Numbers have 7 bits in each byte, the lowest first.
  */
 #include "relay_wire.h"
 
@@ -76,7 +76,8 @@ static void owned(struct codec *c, struct bytes *field)
     }
 }
 
-/* Errors travel by name, because their numbers differ between versions. Two keep the names that released versions know. */
+/* Errors travel by name, because their numbers differ between versions. Two keep the names that released versions
+ * know. */
 static struct view error_name(enum err value)
 {
 #define ERR_NAME(code, text) #code,

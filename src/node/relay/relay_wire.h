@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay_wire.h: the messages between a client actor and the actors of a group (message.h), as bytes for another node. A field
- * that is added to one of them, to struct query or to struct result needs a line in relay_wire.c.
+ * relay_wire.h: the messages between a client actor and the actors of a group (message.h), as bytes for another node. A
+ * field that is added to one of them, to struct query or to struct result needs a line in relay_wire.c.
  */
 #ifndef HOLDFAST_RELAY_WIRE_H
 #define HOLDFAST_RELAY_WIRE_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * answers.h: sends an answer to the actor that made a request. The request's id names that actor (REQUEST_ID). An answer is
- * dropped if the id is 0, or names no actor of this node.
+ * answers.h: sends an answer to the actor that made a request. The request's id names that actor (REQUEST_ID). An
+ * answer is dropped if the id is 0, or names no actor of this node.
  */
 #ifndef HOLDFAST_NODE_ANSWERS_H
 #define HOLDFAST_NODE_ANSWERS_H

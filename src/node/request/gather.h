@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * gather.h: reads from several groups. It keeps their replies, and tells its owner when all have come or one has failed.
+ * gather.h: reads from several groups. It keeps their replies, and tells its owner when all have come or one has
+ * failed.
  *
- * It also finds a revision at which all of the groups can be read. The *watermark* of a group is a revision up to which this
- * node has applied all changes of the group, and at or below which no further change will come. It covers every write that
- * was answered before the group was asked. So all groups can be read at the least of their watermarks.
+ * It also finds a revision at which all of the groups can be read. The *watermark* of a group is a revision up to which
+ * this node has applied all changes of the group, and at or below which no further change will come. It covers every
+ * write that was answered before the group was asked. So all groups can be read at the least of their watermarks.
  */
 #ifndef HOLDFAST_NODE_GATHER_H
 #define HOLDFAST_NODE_GATHER_H
@@ -17,8 +18,8 @@ struct gather;
 
 struct gather_ops {
     /*
-     * failed NULL: all reads that were sent have succeeded. Otherwise the reply with the first error, valid until the owner
-     * sends or cancels reads; other reads may still be under way. The function may free the gather.
+     * failed NULL: all reads that were sent have succeeded. Otherwise the reply with the first error, valid until the
+     * owner sends or cancels reads; other reads may still be under way. The function may free the gather.
      */
     void (*done)(void *self, struct gather *gather, const struct client_reply *failed);
     void (*is_long)(void *self, struct gather *gather); /* as in struct request_ops */

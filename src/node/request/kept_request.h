@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kept_request.h: a request (request.h) that keeps its command or query, so that its owner can send it again. It waits while
- * this actor does not know the actors of its group. It always gets a reply:
+ * kept_request.h: a request (request.h) that keeps its command or query, so that its owner can send it again. It waits
+ * while this actor does not know the actors of its group. It always gets a reply:
  *
  *   ERR_TIMEOUT    until_us has come
  *   ERR_NOT_FOUND  the group has ended before the request was sent (VERDICT_GROUP_ENDED)

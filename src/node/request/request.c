@@ -197,7 +197,8 @@ enum verdict request_verdict(const struct request *request, const struct client_
     case ERR_NO_LEADER:
     case ERR_NOT_LEADER:
         return VERDICT_NO_LEADER;
-    case ERR_MOVED: /* the multi actor has no replica that could leave; it refuses if its map does not fit the request */
+    /* The multi actor has no replica that could leave. It refuses if its map does not fit the request. */
+    case ERR_MOVED:
         return reached_state || request->group == ROUTE_MULTI ? VERDICT_KEYS_MOVED : VERDICT_REPLICA_LEFT;
     case ERR_LEASE_ELSEWHERE:
         return VERDICT_KEYS_MOVED;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * request.h: requests of an actor to the Raft groups. This folder is a library that runs in the thread of its owner: a client
- * actor, the multi actor or the relay.
+ * request.h: requests of an actor to the Raft groups. This folder is a library that runs in the thread of its owner: a
+ * client actor, the multi actor or the relay.
  *
  *   routes.h        to which group and actors a request goes
  *   request.h       one proposal or read: its id, its reply, lost writes, and answers in parts
@@ -9,9 +9,9 @@
  *   gather.h        one read for each of several groups, and a revision at which all of them can be read
  *   read_cursor.h   continues a range in parts after its keys have moved
  *
- * A struct request is part of its owner's struct, so sending it allocates only the message. The actor gives the messages of
- * the groups to its struct requester, which calls the request's function. A write that a change of leaders has lost, and
- * one whose outcome cannot be known any more, reach that function as replies with an error.
+ * A struct request is part of its owner's struct, so sending it allocates only the message. The actor gives the
+ * messages of the groups to its struct requester, which calls the request's function. A write that a change of leaders
+ * has lost, and one whose outcome cannot be known any more, reach that function as replies with an error.
  *
  * request_verdict says what a reply means. Each owner then chooses what to do:
  *
@@ -42,7 +42,8 @@
 struct request;
 
 struct request_ops {
-    /* The request has lost its id, and may be sent again or freed. *reply is borrowed; the function may take its result. */
+    /* The request has lost its id, and may be sent again or freed. *reply is borrowed; the function may take its
+     * result. */
     void (*reply)(void *self, struct request *request, struct client_reply *reply);
     /* The read takes long, so the group ignores its deadline. May be NULL. */
     void (*is_long)(void *self, struct request *request);
@@ -88,7 +89,8 @@ uint64_t request_open(struct requester *requester, struct request *request);
 /* Takes the id away, if there is one. A write that was sent may still happen. */
 void request_forget(struct requester *requester, struct request *request);
 
-/* Sends an open request. The encoded command moves. After deadline_us the group may drop the request without a reply. */
+/* Sends an open request. The encoded command moves. After deadline_us the group may drop the request without a
+ * reply. */
 void request_propose(struct request *request, const struct group_actors *to, struct bytes command,
                      uint64_t deadline_us);
 
@@ -101,7 +103,8 @@ struct read_order {
     bool counted;              /* in the metrics, as a client's read */
 };
 
-/* Sends an open request: to the apply actor if the query is serializable, else to the raft actor. It ends an earlier read. */
+/* Sends an open request: to the apply actor if the query is serializable, else to the raft actor. It ends an earlier
+ * read. */
 void request_read(struct request *request, const struct group_actors *to, const struct read_order *order);
 /* Sends an open request for the next part of its last read. */
 void request_read_on(struct request *request, uint64_t deadline_us);

@@ -3,9 +3,9 @@
  * routes.h: which Raft group a request belongs to, and which actors serve that group on this node. An actor that sends
  * requests has its own struct routes, and gives it each CLIENT_GROUPS.
  *
- * In a cluster without partitions every route leads to group 0. With partitions, a request whose keys are in several groups
- * goes to the multi actor, and a request about something other than keys goes to group 0. If this node has no replica of a
- * group, the relay stands in for the group's actors.
+ * In a cluster without partitions every route leads to group 0. With partitions, a request whose keys are in several
+ * groups goes to the multi actor, and a request about something other than keys goes to group 0. If this node has no
+ * replica of a group, the relay stands in for the group's actors.
  */
 #ifndef HOLDFAST_NODE_ROUTES_H
 #define HOLDFAST_NODE_ROUTES_H

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * audit_actor.c: see audit_actor.h. A regular file is opened again for each batch, so an operator can rotate it by renaming it.
- * A pipe stays open, because its reader would take a close for the end. While a pipe is full, the lines wait.
+ * audit_actor.c: see audit_actor.h. A regular file is opened again for each batch, so an operator can rotate it by
+ * renaming it. A pipe stays open, because its reader would take a close for the end. While a pipe is full, the lines
+ * wait.
  */
 #include "audit_actor.h"
 

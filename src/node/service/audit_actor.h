@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * audit_actor.h: appends lines to the audit log. Only its thread waits for that disk. When AUDIT_BYTES_MAX of lines wait, or
- * the file cannot be written, lines are dropped, and a later line says how many.
+ * audit_actor.h: appends lines to the audit log. Only its thread waits for that disk. When AUDIT_BYTES_MAX of lines
+ * wait, or the file cannot be written, lines are dropped, and a later line says how many.
  *
  * In    from client: AUDIT_LINE
  *       from main: AUDIT_FILE, which audit_open sends
@@ -29,7 +29,8 @@ MUST_USE enum err audit_open(const struct audit *audit, const char *path, const 
 /* Copies the line, which ends with a newline. Never waits. */
 void audit_write(const struct audit *audit, struct view line);
 
-/* For --check-config: warn of a place in which the log will be lost or cannot be written. ERR_CONFIG: it is a directory. */
+/* For --check-config: warn of a place in which the log will be lost or cannot be written. ERR_CONFIG: it is a
+ * directory. */
 MUST_USE enum err audit_check_path(const struct config *config, struct problem *problem);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * certificates_actor.h: the certificates actor looks at the files of client_tls and peer_tls every second. It loads
- * changed files, and warns of certificates that expire soon. It has its own thread, so a slow disk delays no connection.
- * A node without TLS has no such actor.
+ * changed files, and warns of certificates that expire soon. It has its own thread, so a slow disk delays no
+ * connection. A node without TLS has no such actor.
  *
  * In    from clients, peers and listener: CERTIFICATES_SUBSCRIBE
  * Out   to them: struct certificates_changed, at once and after each change

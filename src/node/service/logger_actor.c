@@ -164,7 +164,8 @@ static bool write_drops(struct logger *l, bool *waited)
 
 /* ---- events ------------------------------------------------------------------------------------ */
 
-/* Lines have the same kind if they differ only in their thread and their values. Some other ones share a kind by chance. */
+/* Lines have the same kind if they differ only in their thread and their values. Some other ones share a kind by
+ * chance. */
 static uint8_t kind_of(const char *line)
 {
     size_t end = strcspn(line, "="), thread = strcspn(line, ":");

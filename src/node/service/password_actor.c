@@ -2,12 +2,13 @@
 /*
  * password_actor.c: see password_actor.h.
  *
- * etcd's clients log in again for each new stream, and all at once after a restart. So the actor remembers digests of the
- * passwords that were right. Those need no bcrypt. They still wait for their turn: an answer out of turn would tell a
- * client that guesses passwords which one is right, without the cost of bcrypt. The actor also remembers wrong
+ * etcd's clients log in again for each new stream, and all at once after a restart. So the actor remembers digests of
+ * the passwords that were right. Those need no bcrypt. They still wait for their turn: an answer out of turn would tell
+ * a client that guesses passwords which one is right, without the cost of bcrypt. The actor also remembers wrong
  * passwords, because clients with an old one repeat it.
  *
- * Addresses take turns, and so do the names that one address logs in with. So wrong passwords delay other log-ins little.
+ * Addresses take turns, and so do the names that one address logs in with. So wrong passwords delay other log-ins
+ * little.
  */
 #include "password_actor.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * password_actor.h: hashes and checks passwords, and signs tokens. bcrypt is slow on purpose, so it has a thread of its own,
- * where it delays only other log-ins.
+ * password_actor.h: hashes and checks passwords, and signs tokens. bcrypt is slow on purpose, so it has a thread of its
+ * own, where it delays only other log-ins.
  *
  * In    from client: PASSWORD_HASH, PASSWORD_CHECK
  * Out   to client: CLIENT_PASSWORD, once for each job

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * damaged_table.h: what an actor does when kv.db fails. If the file is damaged, the actor marks it (kv_check.h), and the process
- * starts again. So no actor goes on with anything that it has read from the file, and the other nodes elect a leader at once.
- * consensus/raft_repair.c continues from there.
+ * damaged_table.h: what an actor does when kv.db fails. If the file is damaged, the actor marks it (kv_check.h), and
+ * the process starts again. So no actor goes on with anything that it has read from the file, and the other nodes elect
+ * a leader at once. consensus/raft_repair.c continues from there.
  */
 #ifndef HOLDFAST_NODE_DAMAGED_TABLE_H
 #define HOLDFAST_NODE_DAMAGED_TABLE_H

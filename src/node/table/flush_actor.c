@@ -5,8 +5,8 @@
  * Each batch from apply is one transaction. A committed batch is on disk (synchronous=FULL, trap 59), so
  * RAFT_KV_DURABLE follows every commit, and the log may be trimmed up to it. Checkpoints run between the transactions.
  *
- * While no batch waits, the actor does three kinds of background work in slices of a few milliseconds. The pauses between
- * slices are longer than the slices, so that other users of the disk and the processor do not notice them.
+ * While no batch waits, the actor does three kinds of background work in slices of a few milliseconds. The pauses
+ * between slices are longer than the slices, so that other users of the disk and the processor do not notice them.
  *
  *  - Compaction deletes the rows of compacted revisions. SQLite uses the pages that become free for new rows.
  *  - Rows that were written before the file had checksums get theirs.

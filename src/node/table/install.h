@@ -14,8 +14,8 @@
  *   5. apply -> snapshot   SNAPSHOT_INSTALL
  *   6. snapshot -> raft    RAFT_INSTALLED: this node can receive another snapshot.
  *
- * The snapshot actor removes the old files, because it opens them for scans, hashes and copies until step 5. Connections that
- * are still open to them do no harm.
+ * The snapshot actor removes the old files, because it opens them for scans, hashes and copies until step 5.
+ * Connections that are still open to them do no harm.
  */
 #ifndef HOLDFAST_NODE_INSTALL_H
 #define HOLDFAST_NODE_INSTALL_H

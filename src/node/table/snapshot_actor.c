@@ -16,8 +16,8 @@
  *  4. An error ends only the hash or the copy that it concerns. The node goes on. If it was damage, a scan of
  *     kv.db follows at once.
  *  5. A client that reads nothing for SNAPSHOT_STALL_US is refused, because others wait for the few slots.
- *  6. If the table is one group of several, a client's request for the whole store gets ERR_MOVED. That is checked when the
- *     hash or copy begins, because the first map of partitions may be applied while a request waits.
+ *  6. If the table is one group of several, a client's request for the whole store gets ERR_MOVED. That is checked when
+ *     the hash or copy begins, because the first map of partitions may be applied while a request waits.
  */
 #include "snapshot_actor.h"
 #include "node/request/answers.h"
@@ -312,7 +312,8 @@ static void receivers_assign(struct snapshot_actor *a, uint32_t slot)
     }
 }
 
-/* Give up the slots without receivers. Then begin a copy for the receivers that wait, unless another one is being made. */
+/* Give up the slots without receivers. Then begin a copy for the receivers that wait, unless another one is being
+ * made. */
 static void slots_update(struct snapshot_actor *a, uint64_t now_us)
 {
     struct problem problem = {""};

@@ -4,8 +4,9 @@
  * chunks go into a new file beside the table in use (kv_snapshot.h, kv_incoming). There is one transfer at a time: a
  * chunk of a newer snapshot ends an older transfer.
  *
- * Each chunk is answered by RAFT_CHUNK_TAKEN, which says how much was received or why the transfer failed. The exception is a
- * snapshot that waits for disk space. Without an answer the leader keeps its copy, and repeats the chunk now and then.
+ * Each chunk is answered by RAFT_CHUNK_TAKEN, which says how much was received or why the transfer failed. The
+ * exception is a snapshot that waits for disk space. Without an answer the leader keeps its copy, and repeats the chunk
+ * now and then.
  */
 #ifndef HOLDFAST_NODE_SNAPSHOT_INCOMING_H
 #define HOLDFAST_NODE_SNAPSHOT_INCOMING_H

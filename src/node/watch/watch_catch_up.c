@@ -8,8 +8,8 @@
  * share the next one.
  *
  * Changes up to watch_ring_seam are read from kv.db, later ones from the ring. A slice reads kv.db in one read
- * transaction, and also up to which revision kv.db is compacted. That is needed because rows may be deleted before apply has reported the
- * compaction.
+ * transaction, and also up to which revision kv.db is compacted. That is needed because rows may be deleted before
+ * apply has reported the compaction.
  */
 #include "watch_state.h"
 

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * watch_table.h: the watch streams of an actor and their watchers. The table finds them, chooses watch ids, says why a watcher
- * is refused, and counts the credit of each stream. It knows nothing about events.
+ * watch_table.h: the watch streams of an actor and their watchers. The table finds them, chooses watch ids, says why a
+ * watcher is refused, and counts the credit of each stream. It knows nothing about events.
  *
- * The watch actor and the multi actor each have a table. Their structs for a stream and for a watcher begin with a member
- * `base` from this file. The table allocates the whole structs, zeroed, and its functions return them as `void *`.
+ * The watch actor and the multi actor each have a table. Their structs for a stream and for a watcher begin with a
+ * member `base` from this file. The table allocates the whole structs, zeroed, and its functions return them as `void
+ * *`.
  *
  * Invariants
  *  1. Stream numbers are unique in the table, and watch ids are unique in their stream.
- *  2. A stream's in_flight is the cost of the responses that its client actor has not acknowledged. The table's in_flight is
- *     the sum over all streams.
+ *  2. A stream's in_flight is the cost of the responses that its client actor has not acknowledged. The table's
+ *     in_flight is the sum over all streams.
  */
 #ifndef HOLDFAST_WATCH_TABLE_H
 #define HOLDFAST_WATCH_TABLE_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_backfill.h: gives checksums to the rows of `history` and `current` that were written before the file had that column. It works
- * in slices between the batches, and clears meta.lacks_checksums with the last one.
+ * kv_backfill.h: gives checksums to the rows of `history` and `current` that were written before the file had that
+ * column. It works in slices between the batches, and clears meta.lacks_checksums with the last one.
  *
  * Its place is kept only in memory. After a restart it begins again, and passes the finished rows without writing them.
  */
@@ -20,7 +20,8 @@ struct kv_backfill {
     sqlite3_stmt *updates[2];
 };
 
-/* Runs one transaction of a few milliseconds. ERR_BUSY_FILE, ERR_DISK_FULL: nothing was done, try again. ERR_CORRUPT, ERR_IO. */
+/* Runs one transaction of a few milliseconds. ERR_BUSY_FILE, ERR_DISK_FULL: nothing was done, try again. ERR_CORRUPT,
+ * ERR_IO. */
 MUST_USE enum err kv_backfill_slice(struct kv_backfill *b);
 void kv_backfill_free(struct kv_backfill *b);
 

@@ -23,7 +23,8 @@ struct kv_batch *kv_batch_create_first(uint64_t cluster_id, unsigned feature_lev
     return b;
 }
 
-/* The last piece of history, with room for a row. A new piece holds a whole number of such rows, and about doubles the room. */
+/* The last piece of history, with room for a row. A new piece holds a whole number of such rows, and about doubles the
+ * room. */
 static struct buffer *piece_for(struct kv_batch *b, size_t row_bytes)
 {
     if (b->piece_count > 0) {

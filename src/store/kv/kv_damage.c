@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_damage.c: the files that remember a damaged table and count the repairs (kv_check.h). Operators read and write them, so they are
- * text. The file `repairs` has one line: the number of all repairs, the time at which the day began, the repairs in that day, and the
- * last reason.
+ * kv_damage.c: the files that remember a damaged table and count the repairs (kv_check.h). Operators read and write
+ * them, so they are text. The file `repairs` has one line: the number of all repairs, the time at which the day began,
+ * the repairs in that day, and the last reason.
  */
 #include "kv_damage.h"
 
@@ -93,7 +93,8 @@ static enum err repairs_read(const struct paths *paths, struct repairs *out)
     return error;
 }
 
-/* The limit of repairs counts 24 hours from the first one. Returns the seconds that are left; 0 if the clock was set back. */
+/* The limit of repairs counts 24 hours from the first one. Returns the seconds that are left; 0 if the clock was set
+ * back. */
 static uint64_t day_left_s(const struct repairs *r)
 {
     uint64_t passed_s = vfs_time_s() - r->day_began_s;

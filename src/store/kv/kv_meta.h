@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_meta.h: what a KV table says about itself: its place in the log, its revisions, the members at that place, and the keys
- * that it serves.
+ * kv_meta.h: what a KV table says about itself: its place in the log, its revisions, the members at that place, and the
+ * keys that it serves.
  */
 #ifndef HOLDFAST_STORE_KV_META_H
 #define HOLDFAST_STORE_KV_META_H
@@ -33,22 +33,23 @@ struct kv_bounds {
     bool none;             /* it serves no keys at all */
     struct bytes from, to; /* as in partition.h */
 };
-/* Reads the bounds with `c`, a cursor of TABLE_SYSTEM. *out must be zeroed, or come from an earlier call. ERR_CORRUPT, ERR_IO. */
+/* Reads the bounds with `c`, a cursor of TABLE_SYSTEM. *out must be zeroed, or come from an earlier call. ERR_CORRUPT,
+ * ERR_IO. */
 MUST_USE enum err kv_bounds_read(struct kv_cursor *c, const struct kv_state *state, struct kv_bounds *out);
 bool kv_bounds_have(const struct kv_bounds *bounds, struct view key);
 void kv_bounds_free(struct kv_bounds *bounds);
 /* Whether the file has the table `system`, which the writer may add while a reader is open. ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err kv_has_system(struct db *db, const struct kv_state *state, bool *out);
 
-/* The writer's copy of the row of `meta`. The writer always writes the whole row from this copy. If it took columns from the
- * file, it could give a damaged one a valid checksum. */
+/* The writer's copy of the row of `meta`. The writer always writes the whole row from this copy. If it took columns
+ * from the file, it could give a damaged one a valid checksum. */
 struct kv_meta_row {
     struct kv_state state;
     struct kv_inserter writes;
 };
 MUST_USE enum err kv_meta_write(struct kv_meta_row *row);
-/* Runs `work` in a write transaction. After an error, the file and row->state are as before. synced: as in db_set_sync. Errors are
- * those of db_begin, db_commit and `work`. */
+/* Runs `work` in a write transaction. After an error, the file and row->state are as before. synced: as in db_set_sync.
+ * Errors are those of db_begin, db_commit and `work`. */
 MUST_USE enum err kv_meta_transaction(struct kv_meta_row *row, bool synced, enum err (*work)(void *context),
                                       void *context);
 

@@ -2,14 +2,15 @@
 /*
  * kv_rows.h: reads and writes the rows of kv.db together with their checksums (docs/decisions/0140-damage.md).
  *
- * From KV_FORMAT_CHECKSUMS on, the last column of a row is the checksum of all columns before it. Each of these gives one word
- * of 64 bits: a number as it is, bytes as their checksum64. The row's checksum is checksum32 of the words, little-endian.
+ * From KV_FORMAT_CHECKSUMS on, the last column of a row is the checksum of all columns before it. Each of these gives
+ * one word of 64 bits: a number as it is, bytes as their checksum64. The row's checksum is checksum32 of the words,
+ * little-endian.
  *
- * Rows of `history` and `current` from before that format have NULL there, while meta.lacks_checksums is set (kv_backfill.h).
- * After that, NULL is damage.
+ * Rows of `history` and `current` from before that format have NULL there, while meta.lacks_checksums is set
+ * (kv_backfill.h). After that, NULL is damage.
  *
- * A search in a tree with a damaged key ends beside that key, and would report that its row does not exist. So a cursor that
- * finds no exact match checks the rows on both sides of the gap.
+ * A search in a tree with a damaged key ends beside that key, and would report that its row does not exist. So a cursor
+ * that finds no exact match checks the rows on both sides of the gap.
  *
  * All functions report damage with db_damaged. A file may be upgraded to that format while a cursor or inserter exists.
  */
@@ -53,7 +54,8 @@ struct kv_cursor {
 
 /* The next call of kv_cursor_next returns the first row at or after `start`, which is copied. */
 MUST_USE enum err kv_cursor_seek(struct kv_cursor *c, union kv_cell start);
-/* ERR_NOT_FOUND at the end; ERR_CORRUPT, ERR_IO. After a damaged row the next call goes on, unless the connection has failed. */
+/* ERR_NOT_FOUND at the end; ERR_CORRUPT, ERR_IO. After a damaged row the next call goes on, unless the connection has
+ * failed. */
 MUST_USE enum err kv_cursor_next(struct kv_cursor *c);
 /* Seeks and reads exactly this row. Errors as kv_cursor_next. */
 MUST_USE enum err kv_cursor_find(struct kv_cursor *c, union kv_cell key);
@@ -61,7 +63,8 @@ MUST_USE enum err kv_cursor_find(struct kv_cursor *c, union kv_cell key);
 void kv_cursor_end(struct kv_cursor *c);
 void kv_cursor_free(struct kv_cursor *c);
 
-/* An entry of the index of leases has no checksum, so this compares it with its row. c: of TABLE_CURRENT. ERR_CORRUPT, ERR_IO. */
+/* An entry of the index of leases has no checksum, so this compares it with its row. c: of TABLE_CURRENT. ERR_CORRUPT,
+ * ERR_IO. */
 MUST_USE enum err kv_rows_check_indexed(struct kv_cursor *c, struct view key, int64_t lease);
 
 /* The cursor's row. */
@@ -79,8 +82,8 @@ struct kv_inserter {
     size_t room; /* for kv_tails_cut */
 };
 
-/* Writes a row in place of one with the same first column; in `history` that is an error. rows_left and the life of the bytes are as
- * in db_insert.h. */
+/* Writes a row in place of one with the same first column; in `history` that is an error. rows_left and the life of the
+ * bytes are as in db_insert.h. */
 MUST_USE enum err kv_insert(struct kv_inserter *in, const union kv_cell *cells, size_t rows_left);
 MUST_USE enum err kv_insert_history(struct kv_inserter *in, const struct kv_history *row, size_t rows_left);
 MUST_USE enum err kv_insert_current(struct kv_inserter *in, const struct kv_current *row);

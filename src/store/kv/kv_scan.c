@@ -6,10 +6,12 @@
  *   2. SQLite checks the structure. The members and the numbers of leases and system rows are compared with `meta`.
  *   3. Each row of each table is read with its checksum.
  *
- * A damaged page can hide a row that is sound itself. So phase 3 checks that the rows exist to which each visible row refers:
+ * A damaged page can hide a row that is sound itself. So phase 3 checks that the rows exist to which each visible row
+ * refers:
  *
  *   - for a row of `current`: its row in `history`, and its entry in the index of leases
- *   - for a row of `history`: its key in `current`, and the key's revision before, unless compaction may have removed that
+ *   - for a row of `history`: its key in `current`, and the key's revision before, unless compaction may have removed
+ *     that
  *   - for an entry in the index of leases: its row in `current`
  *
  * This holds only for the keys that the table serves. A split or merge adds or removes the rows of other keys in steps.
@@ -59,7 +61,8 @@ struct kv_scan {
 
 /* ---- 1. the disk ----------------------------------------------------------------------------------- */
 
-/* The node must not open a descriptor of its own for a database (trap 57). So it replaces the function with which SQLite reads. */
+/* The node must not open a descriptor of its own for a database (trap 57). So it replaces the function with which
+ * SQLite reads. */
 static _Thread_local bool bypasses_cache;
 
 static ssize_t read_from_disk(int fd, void *out, size_t size, off64_t offset)
@@ -186,8 +189,8 @@ static enum err check_structure(struct kv_scan *s, uint64_t *bytes)
 
 /* ---- 3. the rows ----------------------------------------------------------------------------------- */
 
-/* Reports `missing` as damage unless the statement finds a row for this key and number. The checksum of that row is checked when
- * the scan reaches it. */
+/* Reports `missing` as damage unless the statement finds a row for this key and number. The checksum of that row is
+ * checked when the scan reaches it. */
 static enum err exists(struct kv_scan *s, sqlite3_stmt **statement, const char *sql, struct view key, uint64_t number,
                        const char *missing)
 {
@@ -273,8 +276,8 @@ static enum err check_rows(struct kv_scan *s, enum kv_table table, uint64_t *byt
     return error;
 }
 
-/* Checks the index of leases; errors are those of check_rows. The two searches do not filter what they find, so they return
- * damaged entries, too. */
+/* Checks the index of leases; errors are those of check_rows. The two searches do not filter what they find, so they
+ * return damaged entries, too. */
 static enum err check_index(struct kv_scan *s, uint64_t *bytes)
 {
     struct bytes from_key = bytes_copy(view_of(s->from_key.data, s->from_key.size));

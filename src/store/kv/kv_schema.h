@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_schema.h: the SQL that creates and upgrades kv-<generation>.db, and the path of that file. docs/schema.sql shows the
- * result, with the meaning of each column.
+ * kv_schema.h: the SQL that creates and upgrades kv-<generation>.db, and the path of that file. docs/schema.sql shows
+ * the result, with the meaning of each column.
  *
- * A new file has format 2 (KV_SCHEMA). KV_UPGRADE_n brings it from format n to the next one, once the cluster has agreed
- * on the feature level of that format (feature.h). Operators read these tables and views (docs/inspect.md), so any change
- * to them is a new format. The texts of a released format never change.
+ * A new file has format 2 (KV_SCHEMA). KV_UPGRADE_n brings it from format n to the next one, once the cluster has
+ * agreed on the feature level of that format (feature.h). Operators read these tables and views (docs/inspect.md), so
+ * any change to them is a new format. The texts of a released format never change.
  *
- * Since format 5, `history` is a view of history_rows and history_tails (kv_tails.h). Code reads the view, and writes to
- * the table that kv_history_table names. `meta` is written in the same transaction as the data (trap 18).
+ * Since format 5, `history` is a view of history_rows and history_tails (kv_tails.h). Code reads the view, and writes
+ * to the table that kv_history_table names. `meta` is written in the same transaction as the data (trap 18).
  */
 #ifndef HOLDFAST_STORE_KV_SCHEMA_H
 #define HOLDFAST_STORE_KV_SCHEMA_H
@@ -118,7 +118,8 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     "UPDATE meta SET checksum = checksum(one, applied_index, applied_term, revision, compact_revision, cluster_id," \
     " cluster_time_us, compact_progress, digest, lease_count, system_count, lacks_checksums, members_checksum);"
 
-/* A time mark says when the cluster had a revision (src/kv/times.h). There are many, so system_readable leaves them out. */
+/* A time mark says when the cluster had a revision (src/kv/times.h). There are many, so system_readable leaves them
+ * out. */
 #define KV_IS_MARK "name > CAST('time/' AS BLOB) AND name < CAST('time0' AS BLOB)"
 #define KV_MARK_MS_0_3 "CAST(value AS INTEGER)"
 #define KV_MARK_MS     "CAST(value AS INTEGER) % 10000000000000" /* stamp_time_ms */
@@ -180,7 +181,8 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " (SELECT count(*) FROM members) AS member_count" more_columns \
     " FROM meta;"
 
-/* The rows of src/kv/group/ranges.h. During a split or merge a file also has rows of keys that its group does not serve. */
+/* The rows of src/kv/group/ranges.h. During a split or merge a file also has rows of keys that its group does not
+ * serve. */
 #define KV_HAS_ROW(name) "EXISTS(SELECT 1 FROM system WHERE name = CAST(" name " AS BLOB))"
 #define KV_IS_RANGE      "name >= CAST('range/' AS BLOB) AND name < CAST('range0' AS BLOB)"
 #define KV_SERVES(key) \
@@ -188,9 +190,10 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " AND " key " >= substr(name, 7) AND (s.value = x'' OR " key " < s.value)))"
 #define KV_NOTE ", CASE WHEN " KV_HAS_ROW("'ranges'") " THEN 'one group only; see holdfastctl sql' END AS note"
 
-/* The views of format 5, which show only the keys that the group serves. Only group 0 knows the times of a lease, and its row
- * lease/ID says that other groups may have keys (src/kv/group/group_lease.h). The column `note` warns that the file has only a
- * part of the keys. `status` has that column too, because a group without keys has no row in kv_readable. */
+/* The views of format 5, which show only the keys that the group serves. Only group 0 knows the times of a lease, and
+ * its row lease/ID says that other groups may have keys (src/kv/group/group_lease.h). The column `note` warns that the
+ * file has only a part of the keys. `status` has that column too, because a group without keys has no row in
+ * kv_readable. */
 #define KV_VIEWS_OF_A_GROUP \
     "DROP VIEW IF EXISTS status;" \
     KV_STATUS(KV_NOTE) \
@@ -232,8 +235,8 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     "  WHERE substr(name, 1, 10) = CAST('auth/rule/' AS BLOB)) s" \
     " LEFT JOIN json_each(CAST(s.value AS TEXT)) p;"
 
-/* From format 4 to 5, with feature level 3: rows have checksums, values have tails, members have zones, revisions have times,
- * and a permission of a large role has a row of its own (auth_rows.c). */
+/* From format 4 to 5, with feature level 3: rows have checksums, values have tails, members have zones, revisions have
+ * times, and a permission of a large role has a row of its own (auth_rows.c). */
 #define KV_UPGRADE_4 \
     "ALTER TABLE members ADD COLUMN zone TEXT NOT NULL DEFAULT '';" \
     "ALTER TABLE members ADD COLUMN leader_priority INTEGER NOT NULL DEFAULT 1;" \
@@ -266,12 +269,13 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
 
 #define KV_OF_USER(field) "(SELECT j.value FROM json_each(CAST(system.value AS TEXT)) j WHERE j.key = '" field "')"
 
-/* A permission is {"access":3,"key":KEY,"range_end":END}, so its access is at 11, and KEY begins at 19. Inside of KEY, each quote has
- * a backslash before it. So the first match is the end of KEY. */
+/* A permission is {"access":3,"key":KEY,"range_end":END}, so its access is at 11, and KEY begins at 19. Inside of KEY,
+ * each quote has a backslash before it. So the first match is the end of KEY. */
 #define KV_AFTER_KEY "instr(p.value, ',\"range_end\":')"
 
-/* From format 5 to 6, with feature level 4: the views of users and roles give the same rows, also with trusted_schema=OFF.
- * Of the JSON functions, SQLite 3.40 then allows only json_each in a view. Marks hold stamps, of which the views show the time. */
+/* From format 5 to 6, with feature level 4: the views of users and roles give the same rows, also with
+ * trusted_schema=OFF. Of the JSON functions, SQLite 3.40 then allows only json_each in a view. Marks hold stamps, of
+ * which the views show the time. */
 #define KV_UPGRADE_5 \
     "DROP VIEW IF EXISTS history_times;" \
     "DROP VIEW IF EXISTS times_readable;" \

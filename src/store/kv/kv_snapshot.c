@@ -320,7 +320,8 @@ enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done)
 
 /* ---- the keys of all groups ---------------------------------------------------------------------- */
 
-/* Of the system rows, a backup keeps the users and roles. It also keeps the map, under a name that only a restore reads. */
+/* Of the system rows, a backup keeps the users and roles. It also keeps the map, under a name that only a restore
+ * reads. */
 #define REMOVE_ROWS_OF_GROUP                                                                         \
     "DELETE FROM system WHERE CAST(name AS TEXT) NOT GLOB '" AUTH_ROW_PREFIX "*'"                    \
     " AND CAST(name AS TEXT) <> '" KV_MAP_ROW "';"                                                   \

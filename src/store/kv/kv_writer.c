@@ -19,8 +19,8 @@
 #include <string.h>
 
 #define KV_WRITER_CACHE_KIB 8192
-/* Changed pages stay in the cache until the commit, also beyond its limit. Once they fill it, SQLite reads the inner pages of a table
- * again for each row. So the limit is raised during a batch. */
+/* Changed pages stay in the cache until the commit, also beyond its limit. Once they fill it, SQLite reads the inner
+ * pages of a table again for each row. So the limit is raised during a batch. */
 #define KV_WRITER_BATCH_CACHE_KIB (256 << 10)
 #define KV_BUSY_TIMEOUT_MS        50
 #ifndef HOLDFAST_SMALL_BOUNDS
@@ -124,9 +124,9 @@ static enum err prepare_all(struct kv_writer *w)
 /* ---- opening ----------------------------------------------------------------------------------- */
 
 /*
- * If the last process ended at a failed sync, the WAL may have frames that are only in the kernel's cache, and that no later sync
- * writes (trap 20). The checkpoint at the start would copy them. After a power cut the frames before them would then hide a part of
- * the new pages.
+ * If the last process ended at a failed sync, the WAL may have frames that are only in the kernel's cache, and that no
+ * later sync writes (trap 20). The checkpoint at the start would copy them. After a power cut the frames before them
+ * would then hide a part of the new pages.
  */
 static enum err wal_rewrite(const char *path)
 {
@@ -386,7 +386,8 @@ static enum err write_members(struct kv_writer *w, const struct configuration *c
     return c->feature_level >= FEATURE_LEVEL_0_3 ? write_zones(w, c) : OK;
 }
 
-/* Runs a deletion of one row, and then writes the new row unless `cells` is NULL. Keeps *count equal to the number of rows. */
+/* Runs a deletion of one row, and then writes the new row unless `cells` is NULL. Keeps *count equal to the number of
+ * rows. */
 static enum err replace_counted(struct kv_inserter *in, sqlite3_stmt *deletion, const union kv_cell *cells,
                                 uint64_t *count)
 {
@@ -510,8 +511,8 @@ static enum err write_batch(void *context)
     return kv_meta_write(&w->meta);
 }
 
-/* If a batch had clearly more keys than pages, the next one may change many of these pages again. Then they stay in the cache.
- * Only group 0 keeps them, so that this memory does not grow with the number of partitions. */
+/* If a batch had clearly more keys than pages, the next one may change many of these pages again. Then they stay in the
+ * cache. Only group 0 keeps them, so that this memory does not grow with the number of partitions. */
 static uint64_t cache_after_batch_kib(const struct kv_writer *w, uint64_t keys)
 {
     uint64_t pages = w->db.commit_pages;
@@ -520,7 +521,8 @@ static uint64_t cache_after_batch_kib(const struct kv_writer *w, uint64_t keys)
     return keep && kib > KV_WRITER_CACHE_KIB ? kib : KV_WRITER_CACHE_KIB;
 }
 
-/* Whether most pages of the batch are old ones, which the next batch may change again. One checkpoint then copies them for both. */
+/* Whether most pages of the batch are old ones, which the next batch may change again. One checkpoint then copies them
+ * for both. */
 static bool may_share_checkpoint(const struct kv_writer *w, const struct kv_batch *batch, uint64_t kept_kib)
 {
     bool alone_in_wal = w->db.wal_frames <= w->db.commit_pages;

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * log_blocks.h: a queue of bytes in the table log_blocks of raft.db. log_entries.h keeps the records of all groups in it.
+ * log_blocks.h: a queue of bytes in the table log_blocks of raft.db. log_entries.h keeps the records of all groups in
+ * it.
  *
- * The bytes are cut into numbered blocks. A block is a row that fills one page, and the key of that row is its slot. The slot of a
- * block that is not needed any more gets a new block. So a commit writes only the pages with its bytes. It changes neither the inner
- * pages of the table nor SQLite's list of free pages (docs/decisions/0015-log-in-blocks.md).
+ * The bytes are cut into numbered blocks. A block is a row that fills one page, and the key of that row is its slot.
+ * The slot of a block that is not needed any more gets a new block. So a commit writes only the pages with its bytes.
+ * It changes neither the inner pages of the table nor SQLite's list of free pages
+ * (docs/decisions/0015-log-in-blocks.md).
  *
  * The position of a byte is the number of its block times LOG_BLOCK_BYTES, plus its place in the block.
  *
  * Invariants
  *  1. The table log_start has the position of the oldest byte that counts. The slots of the blocks before it are free.
  *  2. A slot becomes free only when the transaction that moved the start is committed.
- *  3. The header of a record lies in one block, and each block says where its first header is. So a damaged block hides only
- *     the records that it has a part of.
+ *  3. The header of a record lies in one block, and each block says where its first header is. So a damaged block hides
+ *     only the records that it has a part of.
  *  4. Unless `end` is at the beginning of a block, `tail` is the block that has it.
  *  5. start <= start_to_come <= end, and start <= committed_end <= end. `slots` has the blocks from `start` to `end`.
  *  6. A slot has one block, or is free once. None is above greatest_slot (trap 66).

@@ -18,7 +18,8 @@
 #define COPY_PIECE_BYTES 65536
 #define REBUILT_NAME     "raft-rebuilt.db"
 
-/* ERR_DISK_FULL: the disk has no room for twice file_bytes. The copy takes one half, and the repair may need the other. */
+/* ERR_DISK_FULL: the disk has no room for twice file_bytes. The copy takes one half, and the repair may need the
+ * other. */
 static enum err check_room(const char *data_dir, uint64_t file_bytes)
 {
     uint64_t free_bytes = 0;
@@ -31,7 +32,8 @@ static enum err check_room(const char *data_dir, uint64_t file_bytes)
 
 /* ---- a copy before a repair ------------------------------------------------------------------------ */
 
-/* Copies the database or its WAL, as the SQLITE_FCNTL_ code `pointer` says. It reads through SQLite's own descriptor (trap 57). */
+/* Copies the database or its WAL, as the SQLITE_FCNTL_ code `pointer` says. It reads through SQLite's own descriptor
+ * (trap 57). */
 static enum err copy_file(struct db *db, int pointer, const char *to_path, const char *data_dir)
 {
     sqlite3_file *from = NULL;
@@ -161,8 +163,8 @@ static bool has_room_for_copy(struct db *db, const char *data_dir)
     return check_room(data_dir, (uint64_t)(pages * page_bytes)) == OK;
 }
 
-/* Copies all rows into a new file, if only the structure is damaged. ERR_CORRUPT: a copy would not help, or it would hide a
- * spoiled WAL from the next start. */
+/* Copies all rows into a new file, if only the structure is damaged. ERR_CORRUPT: a copy would not help, or it would
+ * hide a spoiled WAL from the next start. */
 static enum err copy_rows(const char *data_dir, const char *path, const char *to_path)
 {
     struct db db = {0};

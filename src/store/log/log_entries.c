@@ -66,7 +66,8 @@ static enum err prepare(struct log_entries *l, sqlite3_stmt **s, const char *bef
 static enum err insert_row(struct log_entries *l, const struct log_record *r)
 {
     sqlite3_stmt **s = &l->rows[has_blocks(l)].insert;
-    /* A damaged file may have an entry twice until its group is recovered. As in log_recover.c, the first one counts. */
+    /* A damaged file may have an entry twice until its group is recovered. As in log_recover.c, the first one
+     * counts. */
     enum err error =
         prepare(l, s, has_blocks(l) ? "INSERT OR IGNORE INTO" : "INSERT INTO", "VALUES(?, ?, ?, ?, ?, ?, ?, ?, ?)");
     if (error != OK) {
@@ -183,8 +184,8 @@ static void add_to_runs(struct log_entries *l, uint64_t id, uint64_t position, u
     set_needed(l, run, true);
 }
 
-/* Sets *id to the id of the newest trimmed entry of the run's group. *id also serves as a cache: if it belongs to this group
- * already, nothing is read. Set it to UINT64_MAX before the first call. */
+/* Sets *id to the id of the newest trimmed entry of the run's group. *id also serves as a cache: if it belongs to this
+ * group already, nothing is read. Set it to UINT64_MAX before the first call. */
 static enum err find_trimmed(struct log_entries *l, const struct log_run *run, uint64_t *id)
 {
     uint32_t group = log_row_group(run->greatest_id);
@@ -457,8 +458,8 @@ enum err log_entries_commit(struct log_entries *l)
     return OK;
 }
 
-/* The last run may still cover records of the undone transaction. That is harmless: a walk over it ends at the zeros behind
- * its last committed record. */
+/* The last run may still cover records of the undone transaction. That is harmless: a walk over it ends at the zeros
+ * behind its last committed record. */
 void log_entries_undo(struct log_entries *l)
 {
     uint64_t end = l->blocks.committed_end;

@@ -2,15 +2,17 @@
 /*
  * log_entries.h: where the entries of all groups are in raft.db.
  *
- * Before LOG_FORMAT_BLOCKS each entry is a row. From that format on, new entries are records in one queue for all groups
- * (log_blocks.h). Most of them are trimmed within seconds. The few entries of a quiet group would then keep all later blocks in use,
- * so they become rows.
+ * Before LOG_FORMAT_BLOCKS each entry is a row. From that format on, new entries are records in one queue for all
+ * groups (log_blocks.h). Most of them are trimmed within seconds. The few entries of a quiet group would then keep all
+ * later blocks in use, so they become rows.
  *
  * Invariants
  *  1. A record is an entry of the log if it lies at or after the start of the queue, is not erased, and comes after the
  *     trimmed_index of its group in hard_state. So trimming changes no block.
- *  2. Each entry is either a row or such a record. The rows of a group come first, and its records follow in the order of the log.
- *  3. `runs` covers all records whose blocks are whole, in the order of the queue. They begin between its start and its end.
+ *  2. Each entry is either a row or such a record. The rows of a group come first, and its records follow in the order
+ *     of the log.
+ *  3. `runs` covers all records whose blocks are whole, in the order of the queue. They begin between its start and its
+ *     end.
  *  4. needed_bytes is the size of the runs that are `needed`.
  *  5. A record leaves the queue only if it is trimmed or erased, or has become a row in the same transaction (trap 67).
  *
@@ -46,14 +48,15 @@ struct log_entries {
  * Errors as log_blocks_load. */
 MUST_USE enum err log_entries_load(struct log_entries *l);
 void log_entries_free(struct log_entries *l);
-/* Asserts the invariants of runs and blocks that need no read of the file. Debug builds and the simulator call it after each
- * transaction. */
+/* Asserts the invariants of runs and blocks that need no read of the file. Debug builds and the simulator call it after
+ * each transaction. */
 void log_entries_check(const struct log_entries *l);
 
-/* Is called with each entry, which it borrows. `position` is where the record ends, and 0 for a row. `sound` says that the
- * checksum is right. Returning false ends the reading. */
+/* Is called with each entry, which it borrows. `position` is where the record ends, and 0 for a row. `sound` says that
+ * the checksum is right. Returning false ends the reading. */
 typedef bool log_entry_visit(void *context, const struct entry *e, uint64_t position, bool sound);
-/* Visits the entries of a group from this index on, which must not be trimmed. In a damaged file they may have gaps or come twice. */
+/* Visits the entries of a group from this index on, which must not be trimmed. In a damaged file they may have gaps or
+ * come twice. */
 MUST_USE enum err log_entries_read(struct log_entries *l, uint32_t group, uint64_t from, log_entry_visit *visit,
                                    void *context);
 

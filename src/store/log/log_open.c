@@ -92,7 +92,8 @@ static enum err identity_create(struct log_db *db, uint64_t seed)
     return db_run(&db->db, insert);
 }
 
-/* Reads the row of `node` into the identity, and compares its names with the configured ones. *there: the file has that row. */
+/* Reads the row of `node` into the identity, and compares its names with the configured ones. *there: the file has that
+ * row. */
 static enum err identity_read(struct log_db *db, const struct raft_mark_seal *seal, bool *there,
                               struct problem *problem)
 {
@@ -171,8 +172,8 @@ static enum err take_greater_boot(struct log_db *db)
 }
 
 /*
- * Records this start in the mark, with one exception. A new raft.db has drawn an id, but the node may still find in kv.db
- * that it is the member of the mark. The mark keeps that member's start until then (log_identity_restore).
+ * Records this start in the mark, with one exception. A new raft.db has drawn an id, but the node may still find in
+ * kv.db that it is the member of the mark. The mark keeps that member's start until then (log_identity_restore).
  */
 static enum err note_start(struct log_db *db)
 {
@@ -197,8 +198,8 @@ static enum err write_boot(struct log_db *db)
     return error;
 }
 
-/* Takes the vote from every group, because the damage was found before any group was read. A group that is known to have lost
- * entries stays so. */
+/* Takes the vote from every group, because the damage was found before any group was read. A group that is known to
+ * have lost entries stays so. */
 static enum err write_doubt(struct log_db *db)
 {
     sqlite3_stmt *update = NULL;

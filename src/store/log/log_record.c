@@ -42,7 +42,8 @@ bool log_record_entry(const struct log_record *r, struct entry *out)
     return f[LOG_FIELD_TYPE] <= ENTRY_TYPE_LAST && f[LOG_FIELD_CRC] == checksum_of(log_row_group(f[LOG_FIELD_ID]), out);
 }
 
-/* Writes the digits by hand, from the last byte to the first. snprintf would take longer than all other work for a small entry. */
+/* Writes the digits by hand, from the last byte to the first. snprintf would take longer than all other work for a
+ * small entry. */
 struct view log_record_write_header(const struct log_record *r, uint8_t room[LOG_HEADER_BYTES_MAX])
 {
     ASSERT(r->fields[LOG_FIELD_SIZE] == r->data.size);

@@ -2,8 +2,8 @@
 /*
  * log_record.h: an entry as raft.db stores it: the columns of `log`, in a row or in a record of log_blocks.
  *
- * A record is a header and then the entry's data. The header is text, so that a view can read it: a sign, and a JSON array of
- * signed 64-bit numbers in the order of enum log_field.
+ * A record is a header and then the entry's data. The header is text, so that a view can read it: a sign, and a JSON
+ * array of signed 64-bit numbers in the order of enum log_field.
  *
  *   +[41,3,1,-4711,17,1,5,305419896,28]
  *

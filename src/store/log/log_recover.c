@@ -5,8 +5,8 @@
  *
  * Any of the following counts as damage:
  *   - a failed sync, or commits lost after a spoiled WAL frame (both found before the file was opened)
- *   - raft.mark records a later persist, the same persist with other content, or a term or vote that the file lacks, or it
- *     cannot be read
+ *   - raft.mark records a later persist, the same persist with other content, or a term or vote that the file lacks, or
+ *     it cannot be read
  *   - an entry is missing, its checksum fails, or its term is lower than that of the entry before
  *   - the log is not as long as the hard state says
  *   - the KV table holds an entry that the log does not, or one of another term
@@ -327,8 +327,8 @@ static enum err repair(struct recovery *r)
     return error;
 }
 
-/* Like log_db_note, except that a full disk is not final for a data group. Such groups begin and end while the node runs, and
- * the caller repeats the step. */
+/* Like log_db_note, except that a full disk is not final for a data group. Such groups begin and end while the node
+ * runs, and the caller repeats the step. */
 static enum err note_step(struct log_db *db, uint32_t group, enum err error)
 {
     return error == ERR_DISK_FULL && group != 0 ? error : log_db_note(db, error);

@@ -92,10 +92,12 @@ static inline uint64_t log_row_index(uint64_t id)
     "  WHEN 23 THEN 'backup'" \
     "  WHEN 41 THEN 'checked'"
 
-/* An entry with operation 10 or 41 contains another command after its header of 20 bytes; op and key_size are those of that command. */
+/* An entry with operation 10 or 41 contains another command after its header of 20 bytes; op and key_size are those of
+ * that command. */
 #define LOG_KEY_AT "CASE substr(data, 2, 1) WHEN x'0a' THEN 41 WHEN x'29' THEN 41 ELSE 21 END"
 
-/* The columns of log_readable after group_id and idx. key_at is the expression for where the key of a command begins. */
+/* The columns of log_readable after group_id and idx. key_at is the expression for where the key of a command
+ * begins. */
 #define LOG_READABLE_COLUMNS(key_at, size, names) \
     " term," \
     LOG_TYPE_NAME " AS type," \
@@ -158,8 +160,8 @@ static inline uint64_t log_row_index(uint64_t id)
 /* The header at this place of the block b, as text; empty if there is none. */
 #define LOG_HEADER_AT(at) "CAST(substr(b.data, " at " + 1, instr(substr(b.data, " at " + 1, 192), x'5d')) AS TEXT)"
 
-/* LOG_FROM_n is the column `header` from its nth number on, and LOG_FIELD(n) is that number. JSON functions would be shorter,
- * but with trusted_schema=OFF a view cannot use them. */
+/* LOG_FROM_n is the column `header` from its nth number on, and LOG_FIELD(n) is that number. JSON functions would be
+ * shorter, but with trusted_schema=OFF a view cannot use them. */
 #define LOG_SKIP(text) "substr(ltrim(" text ", '-0123456789'), 2)"
 #define LOG_FROM_0 "substr(header, 3)"
 #define LOG_FROM_1 LOG_SKIP(LOG_FROM_0)
@@ -173,8 +175,8 @@ static inline uint64_t log_row_index(uint64_t id)
 #define LOG_FIELD(n) "CAST(" LOG_FROM_##n " AS INTEGER)"
 #define LOG_NEXT_AT "at + length(header) + " LOG_FIELD(8)
 
-/* The table `headers` goes from header to header in each block that meets the condition, and begins with the newest block.
- * count -1: all headers. */
+/* The table `headers` goes from header to header in each block that meets the condition, and begins with the newest
+ * block. count -1: all headers. */
 #define LOG_HEADERS(count, condition) \
     "headers(slot, number, at, header) AS (" \
     "  SELECT slot, number, first_at, " LOG_HEADER_AT("first_at") \
@@ -200,7 +202,8 @@ static inline uint64_t log_row_index(uint64_t id)
 #define LOG_OF_ROW_OR(name, of_record) \
     " CASE WHEN slot IS NULL THEN (SELECT " name " FROM log_rows WHERE id = e.id) ELSE " of_record " END AS " name
 
-/* Here and below, a LIMIT of -1 keeps SQLite from repeating the expressions of a subquery wherever its columns are used. */
+/* Here and below, a LIMIT of -1 keeps SQLite from repeating the expressions of a subquery wherever its columns are
+ * used. */
 #define LOG_VIEW \
     "CREATE VIEW log AS WITH RECURSIVE " LOG_HEADERS(-1, "") "," \
     " entries(id, header, size, slot, at) AS (" \
@@ -219,8 +222,8 @@ static inline uint64_t log_row_index(uint64_t id)
     LOG_OF_ROW_OR("data", LOG_DATA) \
     " FROM entries e;"
 
-/* A condition: the block seems to have a header of another group than the one with the longest log. It compares digits: above
- * group 0, the ids of a group begin with the same digits for a long time. A wrong guess only costs time. */
+/* A condition: the block seems to have a header of another group than the one with the longest log. It compares digits:
+ * above group 0, the ids of a group begin with the same digits for a long time. A wrong guess only costs time. */
 #define LOG_HAS_QUIET_GROUP \
     " AND instr(replace(data, (SELECT '+[' || substr((group_id << 48) + last_log_index, 1, 7) FROM hard_state" \
     "  ORDER BY last_log_index - trimmed_index DESC LIMIT 1), ''), '+[')"
@@ -230,8 +233,8 @@ static inline uint64_t log_row_index(uint64_t id)
     " AND " LOG_FIELD(0) " & 281474976710655" \
     " > (SELECT last_log_index - 200 FROM hard_state WHERE group_id = " LOG_FIELD(0) " >> 48)"
 
-/* The entries among the newest `count` headers, as log_readable shows them. Their data is read only up to the end of the key.
- * of_block, of_entry: further conditions. */
+/* The entries among the newest `count` headers, as log_readable shows them. Their data is read only up to the end of
+ * the key. of_block, of_entry: further conditions. */
 #define LOG_PART(count, of_block, of_entry, names) \
     "(WITH RECURSIVE " LOG_HEADERS(count, of_block) "," \
     " places AS (SELECT header, min(" LOG_FIELD(8) ", 40 + " LOG_FIELD(6) ") AS size, slot, at + length(header) AS at" \
@@ -247,11 +250,13 @@ static inline uint64_t log_row_index(uint64_t id)
     " (SELECT " name " FROM in_blocks WHERE id = n.id)) AS " name
 
 /*
- * No table has an index of the entries, so ORDER BY idx DESC LIMIT 20 has to see each of them. This view makes that cheap:
+ * No table has an index of the entries, so ORDER BY idx DESC LIMIT 20 has to see each of them. This view makes that
+ * cheap:
  *
  *   1. It counts the numbers down from hard_state, without reading a block.
  *   2. SQLite computes the other columns only for a row that is among the best so far. Here these are the first 20.
- *   3. Each column is looked up in parts of the log that cost more and more. SQLite makes a part when it is first needed.
+ *   3. Each column is looked up in parts of the log that cost more and more. SQLite makes a part when it is first
+ *      needed.
  */
 #define LOG_READABLE_OF_BLOCKS(names) \
     "CREATE VIEW log_readable AS WITH RECURSIVE" \
@@ -276,8 +281,9 @@ static inline uint64_t log_row_index(uint64_t id)
     LOG_LOOK_UP("request_hex") \
     " FROM numbers n ORDER BY id;"
 
-/* From format 4 to 5, with feature level 3: blocks, every operation has a name, and a former replica is not called damaged.
- * Without legacy_alter_table, SQLite would check the views that an operator has added, and point them to log_rows. */
+/* From format 4 to 5, with feature level 3: blocks, every operation has a name, and a former replica is not called
+ * damaged. Without legacy_alter_table, SQLite would check the views that an operator has added, and point them to
+ * log_rows. */
 #define LOG_UPGRADE_4 \
     "PRAGMA legacy_alter_table=ON; ALTER TABLE log RENAME TO log_rows;" \
     LOG_TABLE_BLOCKS \

@@ -98,7 +98,8 @@ MUST_USE enum err log_mark_start(struct log_db *db);
 /* Removes the seal from the mark (raft_mark.h). Call it before a transaction that changes the identity. Errors as
  * raft_mark_write_seal. */
 MUST_USE enum err log_unseal(struct log_db *db);
-/* Writes the seal of `identity` into the mark. Call it when the file has that identity, and no check has found it wrong. */
+/* Writes the seal of `identity` into the mark. Call it when the file has that identity, and no check has found it
+ * wrong. */
 MUST_USE enum err log_seal(struct log_db *db);
 
 /* Opens a raft.db for reading. Errors as db_open. */
@@ -108,8 +109,9 @@ MUST_USE enum err log_check_file(const char *data_dir, const char *name, struct 
 /* Call it before a repair commits. Copies the file to LOG_KEPT_NAME, once in a run. A failure is only logged. */
 void log_keep_copy(struct log_db *db);
 
-/* Returns the error unchanged, after acting on it. A full disk undoes the open group commit. Other errors except ERR_BUSY_FILE
- * make the handle fail, and one of a write or sync is recorded in the mark for the next start (trap 20). */
+/* Returns the error unchanged, after acting on it. A full disk undoes the open group commit. Other errors except
+ * ERR_BUSY_FILE make the handle fail, and one of a write or sync is recorded in the mark for the next start (trap
+ * 20). */
 enum err log_db_note(struct log_db *db, enum err error);
 
 #endif

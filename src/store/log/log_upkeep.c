@@ -2,17 +2,17 @@
 /*
  * log_upkeep.c: the work on raft.db between commits: checkpoints, and giving room back. log_db.h has the functions.
  *
- * A checkpoint copies each page once, however often the WAL has it. While all members keep up, new entries overwrite the same few
- * blocks again and again. So the checkpoint waits until the WAL is WAL_TIMES as large as these blocks. Most entries then never reach
- * the database file (docs/decisions/0015-log-in-blocks.md).
+ * A checkpoint copies each page once, however often the WAL has it. While all members keep up, new entries overwrite
+ * the same few blocks again and again. So the checkpoint waits until the WAL is WAL_TIMES as large as these blocks.
+ * Most entries then never reach the database file (docs/decisions/0015-log-in-blocks.md).
  */
 #include "log_state.h"
 
 #define WAL_TIMES 8
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define WAL_BYTES_MAX (UINT64_C(256) << 20)
-/* Clients wait for a checkpoint, so it is not postponed while more blocks than these are in use. The same number of free blocks
- * stays for the next writes. */
+/* Clients wait for a checkpoint, so it is not postponed while more blocks than these are in use. The same number of
+ * free blocks stays for the next writes. */
 #define REUSED_BLOCKS_MAX ((48 << 20) / DB_PAGE_BYTES)
 /* Nor is it postponed after more new blocks than these. It needs room for them, and the reserve file has that much. */
 #define NEW_BLOCKS_MAX ((16 << 20) / DB_PAGE_BYTES)
@@ -22,7 +22,8 @@
 #define NEW_BLOCKS_MAX    8
 #endif
 
-/* Like log_db_note, except that a full disk is not final. Without room for a checkpoint, the WAL only stays as it is. */
+/* Like log_db_note, except that a full disk is not final. Without room for a checkpoint, the WAL only stays as it
+ * is. */
 static enum err note(struct log_db *db, enum err error)
 {
     return error == ERR_DISK_FULL ? error : log_db_note(db, error);
@@ -51,10 +52,12 @@ enum err log_db_restart_wal(struct log_db *db)
 }
 
 /*
- * Room goes back in three steps: records leave the queue, the rows of free slots are deleted, and the file gives up free pages.
+ * Room goes back in three steps: records leave the queue, the rows of free slots are deleted, and the file gives up
+ * free pages.
  *
- * On a disk that is short of room, a checkpoint comes before a slice that deletes rows, so that the slice writes from the
- * start of the WAL. In the third step it comes after each slice (db_give_back), because only then does the file shrink.
+ * On a disk that is short of room, a checkpoint comes before a slice that deletes rows, so that the slice writes from
+ * the start of the WAL. In the third step it comes after each slice (db_give_back), because only then does the file
+ * shrink.
  */
 enum err log_db_give_back(struct log_db *db, bool scarce, bool *more)
 {

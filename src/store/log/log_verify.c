@@ -123,8 +123,8 @@ struct raft_mark_seal log_seal_of(const struct node_identity *identity)
                                    .newest_format = LOG_DB_FORMAT};
 }
 
-/* A new file has no row yet. A file that has lost all its transactions since the node joined has neither a cluster id nor entries,
- * and log_recover.c repairs it. */
+/* A new file has no row yet. A file that has lost all its transactions since the node joined has neither a cluster id
+ * nor entries, and log_recover.c repairs it. */
 static enum err verify_ids(struct db *db, const struct raft_mark_seal *seal)
 {
     char query[256];

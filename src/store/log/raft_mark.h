@@ -52,8 +52,9 @@ enum raft_mark_note {
 };
 
 /*
- * The seal is a copy of the values that raft.db keeps without a checksum, so that their damage shows. It is removed before the
- * identity changes, and written again afterwards. Versions up to 0.3 clear its sector at each start, so they leave no stale seal.
+ * The seal is a copy of the values that raft.db keeps without a checksum, so that their damage shows. It is removed
+ * before the identity changes, and written again afterwards. Versions up to 0.3 clear its sector at each start, so they
+ * leave no stale seal.
  */
 struct raft_mark_seal {
     uint64_t member_id; /* 0: there is no seal */

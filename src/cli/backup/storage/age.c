@@ -148,7 +148,8 @@ static struct key payload_key(const uint8_t *file_key, const uint8_t *nonce)
 }
 
 /*
- * Computes the key that encrypts the file key. The sender has the private key of the share, and the recipient has its own.
+ * Computes the key that encrypts the file key. The sender has the private key of the share, and the recipient has its
+ * own.
  * False: `other` is one of the public keys that give no secret.
  */
 static bool wrapping_key(const struct key *private_key, const struct key *other, bool sends, struct key *own_public,
@@ -350,7 +351,8 @@ static bool unwrap(const struct identities *identities, const struct key *share,
     return false;
 }
 
-/* Takes the header from the front of *rest. It skips the lines for other kinds of recipients; the MAC covers them too. */
+/* Takes the header from the front of *rest. It skips the lines for other kinds of recipients; the MAC covers them
+ * too. */
 static enum err take_header(const struct identities *identities, struct view *rest, uint8_t *file_key)
 {
     const uint8_t *start = rest->data;

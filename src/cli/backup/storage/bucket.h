@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * bucket.h: the place of an archive: a directory, or a path in a bucket of S3. It holds named files that are written once.
+ * bucket.h: the place of an archive: a directory, or a path in a bucket of S3. It holds named files that are written
+ * once.
  *
- * A name is relative to the place. It has only letters, digits and "-_./", and no part of it begins with a dot. Lists leave
- * out files with other names. All calls block. Calls to S3 are repeated after
- * errors that may pass, for a limited time. On error, `problem` names the file and the place, and contains no secret.
+ * A name is relative to the place. It has only letters, digits and "-_./", and no part of it begins with a dot. Lists
+ * leave out files with other names. All calls block. Calls to S3 are repeated after errors that may pass, for a limited
+ * time. On error, `problem` names the file and the place, and contains no secret.
  */
 #ifndef HOLDFAST_CLI_BUCKET_H
 #define HOLDFAST_CLI_BUCKET_H
@@ -24,14 +25,16 @@ struct bucket;
 MUST_USE enum err bucket_open(const struct config_backup *settings, struct bucket **out, struct problem *problem);
 void bucket_close(struct bucket **b); /* NULL is fine */
 
-/* Afterwards the file is durable. A reader sees all of it or nothing. The place itself must exist. ERR_IO, ERR_DISK_FULL. */
+/* Afterwards the file is durable. A reader sees all of it or nothing. The place itself must exist. ERR_IO,
+ * ERR_DISK_FULL. */
 MUST_USE enum err bucket_put(struct bucket *b, const char *name, struct view content, struct problem *problem);
 /* Replaces the contents of `out`. ERR_NOT_FOUND, ERR_TOO_LARGE, ERR_IO. */
 MUST_USE enum err bucket_get(struct bucket *b, const char *name, struct buffer *out, struct problem *problem);
 /* A file that is not there is no error. ERR_IO. */
 MUST_USE enum err bucket_remove(struct bucket *b, const char *name, struct problem *problem);
 /*
- * Tries whether this machine could write below a folder. It leaves no file behind, and costs about as much as a small put.
+ * Tries whether this machine could write below a folder. It leaves no file behind, and costs about as much as a small
+ * put.
  *
  * folder  "" or a name that ends with "/". It need not exist
  *

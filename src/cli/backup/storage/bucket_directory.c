@@ -2,8 +2,8 @@
 /*
  * bucket_directory.c: an archive in a directory, which several machines may share over NFS.
  *
- * A file is written under a temporary name, synced and renamed. Each call opens the directory again, because a share may have been
- * mounted meanwhile. Functions that return an int return 0 or a value of errno.
+ * A file is written under a temporary name, synced and renamed. Each call opens the directory again, because a share
+ * may have been mounted meanwhile. Functions that return an int return 0 or a value of errno.
  */
 #include "bucket_kind.h"
 
@@ -96,7 +96,8 @@ static int create_file(int place, const char *name, int *fd)
     return number;
 }
 
-/* Each piece goes to the disk before the next one. A node that syncs its log on the same disk then waits for one piece at most. */
+/* Each piece goes to the disk before the next one. A node that syncs its log on the same disk then waits for one piece
+ * at most. */
 static int write_pieces(int fd, struct view content)
 {
     const unsigned and_wait = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
@@ -275,7 +276,8 @@ static enum err directory_get(struct bucket *b, const char *name, struct buffer 
     return number == EFBIG ? ERR_TOO_LARGE : error;
 }
 
-/* Appends the folders that it finds to `folders`, in NAME_SIZE bytes each. Skips what is no name, such as lost+found. */
+/* Appends the folders that it finds to `folders`, in NAME_SIZE bytes each. Skips what is no name, such as
+ * lost+found. */
 static int list_folder(DIR *entries, const char *folder, struct buffer *folders, bucket_file_fn *each, void *context)
 {
     for (;;) {

@@ -3,7 +3,8 @@
  * bucket_s3.c: an archive in a bucket of S3. It makes the requests, repeats them, and reads the XML of the answers.
  *
  * It uses only PUT, GET, DELETE and ListObjectsV2, which all servers have. Each of them can be repeated without harm.
- * A file counts as missing, and a list as complete, only if the server says so in the words of S3. A proxy's page does not.
+ * A file counts as missing, and a list as complete, only if the server says so in the words of S3. A proxy's page does
+ * not.
  */
 #include "bucket_kind.h"
 #include "s3_process.h"
@@ -256,7 +257,8 @@ static enum err s3_remove(struct bucket *b, const char *name, struct problem *wh
 
 /*
  * Sends a PUT with a wrong digest. A server checks the signature and the right to write first, and the digest last. So
- * a complaint about the digest shows that a true PUT would work. No object is stored, which a lock or versions would keep.
+ * a complaint about the digest shows that a true PUT would work. No object is stored, which a lock or versions would
+ * keep.
  */
 static enum err s3_check(struct bucket *b, const char *folder, struct problem *why)
 {

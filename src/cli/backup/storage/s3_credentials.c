@@ -113,7 +113,8 @@ static enum err take_setting(const struct secret_file *file, struct view line, s
     return OK;
 }
 
-/* Takes the section [default], and the lines before the first section. As with AWS, keys take precedence over a command. */
+/* Takes the section [default], and the lines before the first section. As with AWS, keys take precedence over a
+ * command. */
 static enum err from_file(struct secret_file *file, struct s3_credentials *out, struct problem *why)
 {
     struct view line, command = view_of("", 0);

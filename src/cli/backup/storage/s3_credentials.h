@@ -2,8 +2,8 @@
 /*
  * s3_credentials.h: finds the keys that sign a request to S3.
  *
- * They are in the section [default] of a file in the format of AWS, or else in the environment. The file is read for each
- * request. In place of keys it may have `credential_process`, a command that prints them (s3_process.h).
+ * They are in the section [default] of a file in the format of AWS, or else in the environment. The file is read for
+ * each request. In place of keys it may have `credential_process`, a command that prints them (s3_process.h).
  */
 #ifndef HOLDFAST_CLI_S3_CREDENTIALS_H
 #define HOLDFAST_CLI_S3_CREDENTIALS_H
@@ -14,7 +14,8 @@
 
 enum s3_credential { S3_KEY_ID, S3_SECRET, S3_TOKEN, S3_CREDENTIAL_COUNT };
 
-/* The values have only printable ASCII characters and no blanks, so they cannot end a header. Only the token may be "". */
+/* The values have only printable ASCII characters and no blanks, so they cannot end a header. Only the token may be
+ * "". */
 struct s3_credentials {
     char values[S3_CREDENTIAL_COUNT][S3_CREDENTIAL_SIZE];
 };

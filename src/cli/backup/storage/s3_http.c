@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * s3_http.c: see s3_http.h. It loads libcurl at the first request. libcurl needs about 30 other libraries, and linking it would
- * double the start time of every holdfastctl command.
+ * s3_http.c: see s3_http.h. It loads libcurl at the first request. libcurl needs about 30 other libraries, and linking
+ * it would double the start time of every holdfastctl command.
  */
 #include "s3_http.h"
 

@@ -28,8 +28,8 @@ struct answer {
 };
 
 /*
- * Shared with the children. There is no lock, because a child may be killed at any time. If a write is cut off, or mixed with
- * another one, the checksum is wrong. The reader then runs the command.
+ * Shared with the children. There is no lock, because a child may be killed at any time. If a write is cut off, or
+ * mixed with another one, the checksum is wrong. The reader then runs the command.
  */
 static struct kept {
     uint64_t checksum;
@@ -68,7 +68,8 @@ bool s3_process_forget(void)
 
 /* ---- running the command ----------------------------------------------------------------------------- */
 
-/* On a terminal the command may ask for a password. Elsewhere it gets a process group, so that all of it can be killed. */
+/* On a terminal the command may ask for a password. Elsewhere it gets a process group, so that all of it can be
+ * killed. */
 static _Noreturn void become(const char *command, int output_fd)
 {
     sigset_t none;

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * s3_process.h: gets the keys for S3 from a command, as `credential_process` of AWS does. The role of a cloud machine arrives
- * this way, so holdfast asks no metadata service. The command prints:
+ * s3_process.h: gets the keys for S3 from a command, as `credential_process` of AWS does. The role of a cloud machine
+ * arrives this way, so holdfast asks no metadata service. The command prints:
  *
- *   {"Version": 1, "AccessKeyId": "...", "SecretAccessKey": "...", "SessionToken": "...", "Expiration": "2026-12-28T14:05:00Z"}
+ *   {"Version": 1, "AccessKeyId": "...", "SecretAccessKey": "...", "SessionToken": "...", "Expiration":
+ *   "2026-12-28T14:05:00Z"}
  *
- * The last two are optional. A command may take seconds, so its answer is kept until shortly before it expires, or until the
- * server refuses it. The backup service does its work in children of fork(), which share the kept answer.
+ * The last two are optional. A command may take seconds, so its answer is kept until shortly before it expires, or
+ * until the server refuses it. The backup service does its work in children of fork(), which share the kept answer.
  */
 #ifndef HOLDFAST_CLI_S3_PROCESS_H
 #define HOLDFAST_CLI_S3_PROCESS_H

@@ -47,7 +47,8 @@ static void sign_chain(const char *secret, const char *const *texts, size_t coun
     OPENSSL_cleanse(key, sizeof(key));
 }
 
-/* A bucket with Object Lock needs Content-MD5, and some servers check only this digest. OpenSSL lacks MD5 in FIPS mode. */
+/* A bucket with Object Lock needs Content-MD5, and some servers check only this digest. OpenSSL lacks MD5 in FIPS
+ * mode. */
 static void md5_to_base64(struct view content, char *out)
 {
     uint8_t digest[16];

@@ -2,8 +2,8 @@
 /*
  * secret_file.h: reads a text file with keys, also with the byte-order mark and the line ends of Windows.
  *
- * The path "-" is standard input. It and other pipes can be read only once, so the process remembers what they had. A key can
- * thus come from ssh or from a password manager, and never lie on this machine's disk.
+ * The path "-" is standard input. It and other pipes can be read only once, so the process remembers what they had. A
+ * key can thus come from ssh or from a password manager, and never lie on this machine's disk.
  */
 #ifndef HOLDFAST_CLI_SECRET_FILE_H
 #define HOLDFAST_CLI_SECRET_FILE_H
@@ -22,7 +22,8 @@ struct secret_file {
 /*
  * path  borrowed until secret_file_close
  *
- * ERR_CONFIG: it cannot be read, is too large, or is UTF-16. The problem begins with the file's name, and nothing must be closed.
+ * ERR_CONFIG: it cannot be read, is too large, or is UTF-16. The problem begins with the file's name, and nothing must
+ * be closed.
  */
 MUST_USE enum err secret_file_open(const char *path, struct secret_file *out, struct problem *problem);
 /* Takes the next line that is neither empty nor a comment, without the blanks around it. False: there is none. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * access.h: which user makes a call, and whether the user may. Each client actor has a copy of the users and roles, which
- * the apply actor of group 0 keeps up to date (CLIENT_AUTH).
+ * access.h: which user makes a call, and whether the user may. Each client actor has a copy of the users and roles,
+ * which the apply actor of group 0 keeps up to date (CLIENT_AUTH).
  *
  *   access_check.c     the check itself, and what it may have to wait for
  *   access_identity.c  finds the user: by token, password or certificate
@@ -10,21 +10,22 @@
  *   access_signer.c    announces the key that checks this node's tokens
  *   access_audit.c     lines for the audit log
  *
- * Every message of an RPC and every step is checked (call/call_guard.h), so most ops need nothing from here. Ops that watch keys must
- * check those keys themselves: when the watch begins, and again in ops->rights_changed.
+ * Every message of an RPC and every step is checked (call/call_guard.h), so most ops need nothing from here. Ops that
+ * watch keys must check those keys themselves: when the watch begins, and again in ops->rights_changed.
  *
  * The copy is as new as this node's store, which may be behind. docs/decisions/0110-rights.md says why that is safe:
  *  1. Before a refusal the node catches up, and checks again.
- *  2. A write names the revision of the copy (COMMAND_CHECKED). If a right was taken away since, the state machine refuses
- *     it, and the client actor checks it again.
+ *  2. A write names the revision of the copy (COMMAND_CHECKED). If a right was taken away since, the state machine
+ *     refuses it, and the client actor checks it again.
  *  3. CLIENT_AUTH arrives before any answer or event from a later state. A read is then checked and sent again.
  *  4. The answers of other groups may overtake CLIENT_AUTH. So a step names how far its node had applied group 0
  *     (access_checked_index). The group refuses it if users or roles have changed since, and the node catches up.
  *     The node catches up in advance for the first watcher or renewal of a stream, and while a member runs
  *     holdfast 0.2.
  *  5. The state machine does not check changes of members. For them the node always catches up first.
- *  6. A call that works without a leader may be allowed by an old copy. But the node catches up once after its start if it
- *     knows a leader and its disk works. And it waits for a leader while its rights are in doubt (cluster/duty_rights.c).
+ *  6. A call that works without a leader may be allowed by an old copy. But the node catches up once after its start if
+ *     it knows a leader and its disk works. And it waits for a leader while its rights are in doubt
+ *     (cluster/duty_rights.c).
  */
 #ifndef HOLDFAST_CLIENT_ACCESS_H
 #define HOLDFAST_CLIENT_ACCESS_H
@@ -48,14 +49,15 @@ struct need {
     struct view key, range_end;
     const struct query *query;
     int64_t lease;
-    /* NEED_USER, NEED_ROOT, NEED_BACKUP, NEED_LEASE: the call cannot succeed without a leader, so a refusal waits for one. */
+    /* NEED_USER, NEED_ROOT, NEED_BACKUP, NEED_LEASE: the call cannot succeed without a leader, so a refusal waits for
+     * one. */
     bool with_leader;
 };
 
 typedef void access_resume_fn(struct client_actor *a, struct client_call *call);
 
-/* True: *error is OK, the refusal, or why the check failed. False: the check waits. Then `resume` is called later, unless the
- * call ends, and must ask for the same need again. */
+/* True: *error is OK, the refusal, or why the check failed. False: the check waits. Then `resume` is called later,
+ * unless the call ends, and must ask for the same need again. */
 MUST_USE bool access_check(struct client_actor *a, struct client_call *call, const struct need *need,
                            access_resume_fn *resume, enum err *error);
 /* As access_check, but an error fails the call. True: go on. */
@@ -79,8 +81,8 @@ void access_inherit(struct client_call *internal, struct client_call *client);
 struct need access_forwarded_need(const struct method *method);
 /* Appends the identity of a call that has passed its check. It has neither a token nor a password. */
 void access_write_caller(struct client_actor *a, struct client_call *call, struct buffer *out);
-/* The internal call, which has its method, acts for that caller. ERR_MALFORMED, or the refusal if this node has newer users and
- * roles than the entry. */
+/* The internal call, which has its method, acts for that caller. ERR_MALFORMED, or the refusal if this node has newer
+ * users and roles than the entry. */
 MUST_USE enum err access_take_caller(struct client_actor *a, struct client_call *call, struct reader *in);
 
 /* Sends a job to the password actor, which takes it over; ops->password follows. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * access_audit.c: makes the lines of the audit log, each one a JSON object, and sends them to the audit actor. A line never
- * has a value, a password, a hash or a token. docs/users.md lists the fields.
+ * access_audit.c: makes the lines of the audit log, each one a JSON object, and sends them to the audit actor. A line
+ * never has a value, a password, a hash or a token. docs/users.md lists the fields.
  */
 #include "access_parts.h"
 

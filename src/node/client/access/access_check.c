@@ -121,7 +121,8 @@ struct command access_command(const struct client_call *call)
     return command;
 }
 
-/* Encodes the keys to which the call's user has this access. The result is empty if they are too large for a request. */
+/* Encodes the keys to which the call's user has this access. The result is empty if they are too large for a
+ * request. */
 static struct buffer spans_of(const struct client_actor *a, const struct client_call *call, enum auth_access access)
 {
     struct buffer spans = {0};
@@ -132,8 +133,8 @@ static struct buffer spans_of(const struct client_actor *a, const struct client_
     return spans;
 }
 
-/* Another user may attach a key to the lease after the check. So the command names the keys that it may delete, and the state
- * machine checks again. */
+/* Another user may attach a key to the lease after the check. So the command names the keys that it may delete, and the
+ * state machine checks again. */
 static void stamp_revocation(const struct client_actor *a, struct client_call *call, int64_t id)
 {
     bool limited = a->auth->enabled && !auth_allows_all(a->auth, access_user(a, call), AUTH_WRITE);
@@ -242,8 +243,9 @@ static bool reaches_all_leases(const struct client_actor *a, const struct client
            !auth_allows_all(a->auth, access_user(a, call), AUTH_READ);
 }
 
-/* Checks the keys of a lease; the id 0 stands for all leases. Renewals come often, and must go on while a partition elects a
- * leader. So this node's own state may allow them, except the first one of a stream in a cluster with one group. */
+/* Checks the keys of a lease; the id 0 stands for all leases. Renewals come often, and must go on while a partition
+ * elects a leader. So this node's own state may allow them, except the first one of a stream in a cluster with one
+ * group. */
 static enum err ask_about_lease(struct client_actor *a, struct client_call *call, const struct need *need, int64_t id)
 {
     struct check_state *check = &call->access->check;

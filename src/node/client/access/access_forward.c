@@ -2,12 +2,12 @@
 /*
  * access_forward.c: the user of a call that one member forwards to another (forward/forward.h).
  *
- * The entry is the member that has the client's call, and the target is the member that runs it. The entry has proven the
- * user and checked the rights. The target trusts another member, as it trusts the log. But it checks the rights
+ * The entry is the member that has the client's call, and the target is the member that runs it. The entry has proven
+ * the user and checked the rights. The target trusts another member, as it trusts the log. But it checks the rights
  * again if its users and roles are newer. So a user who has lost a right cannot use it through an entry that lags.
  *
- * A simple token expires at a node where it is not used. The entry therefore names the token's session, and the target keeps that
- * session, too. A console can then go on at another member when the entry fails.
+ * A simple token expires at a node where it is not used. The entry therefore names the token's session, and the target
+ * keeps that session, too. A console can then go on at another member when the entry fails.
  */
 #include "access_parts.h"
 

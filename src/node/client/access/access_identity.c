@@ -15,8 +15,8 @@
 #define RENEWAL_SHARE  8
 #define CLOCKS_APART_S 60 /* the clock of the node that made a token may be this far ahead */
 
-/* libjwt needs about 0.6 ms for an RSA or ECDSA signature, on the thread that serves all clients. After this many wrong ones
- * in a second, the actor refuses tokens that it does not know yet with ERR_OVERLOAD. */
+/* libjwt needs about 0.6 ms for an RSA or ECDSA signature, on the thread that serves all clients. After this many wrong
+ * ones in a second, the actor refuses tokens that it does not know yet with ERR_OVERLOAD. */
 #define WRONG_SIGNATURES_MAX 64
 
 _Static_assert(SESSION_DIGEST_BYTES == SHA256_BYTES, "a session is found by a SHA-256");
@@ -163,8 +163,8 @@ bool access_login_has_ended(struct client_actor *a, const struct client_call *ca
            !login_counts(a->auth, &caller->login);
 }
 
-/* Checks a token that has no session, and gives it one. A wrong JWT gets one that has expired, so that it is checked only
- * once. A simple token that is wrong now may be right when this node has caught up. */
+/* Checks a token that has no session, and gives it one. A wrong JWT gets one that has expired, so that it is checked
+ * only once. A simple token that is wrong now may be right when this node has caught up. */
 static enum err read_token(struct client_actor *a, struct caller *caller, const uint8_t digest[SESSION_DIGEST_BYTES])
 {
     struct sessions *s = &a->sessions;
@@ -187,7 +187,8 @@ static enum err read_token(struct client_actor *a, struct caller *caller, const 
     return ERR_TOKEN_INVALID;
 }
 
-/* Fills caller->login from a session or from the token. ERR_TOKEN_INVALID: there is none, or it has expired. ERR_OVERLOAD. */
+/* Fills caller->login from a session or from the token. ERR_TOKEN_INVALID: there is none, or it has expired.
+ * ERR_OVERLOAD. */
 static enum err find_login(struct client_actor *a, struct caller *caller)
 {
     uint8_t digest[SESSION_DIGEST_BYTES];

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * access_signer.c: tells the cluster the public key with which other nodes check this node's simple tokens (auth/token.h).
- * The first log-in after a start does that. If the node knows no leader then, it proposes the key as soon as it knows one.
+ * access_signer.c: tells the cluster the public key with which other nodes check this node's simple tokens
+ * (auth/token.h). The first log-in after a start does that. If the node knows no leader then, it proposes the key as
+ * soon as it knows one.
  *
- * A cluster that holdfast 0.2 has run accepts unsigned tokens until it gets its first key. In such a cluster a node proposes its key without waiting for a log-in. The first key names the time at which all unsigned tokens have expired.
+ * A cluster that holdfast 0.2 has run accepts unsigned tokens until it gets its first key. In such a cluster a node
+ * proposes its key without waiting for a log-in. The first key names the time at which all unsigned tokens have
+ * expired.
  */
 #include "access_parts.h"
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * call.h: the state of a call. A *call* is one request, from its header to its end. Its *transport* (call_transport.h) knows
- * how the answer reaches the client. Its *ops* (call_ops.h) know what the method means. An *internal* call has no client.
+ * call.h: the state of a call. A *call* is one request, from its header to its end. Its *transport* (call_transport.h)
+ * knows how the answer reaches the client. Its *ops* (call_ops.h) know what the method means. An *internal* call has no
+ * client.
  *
  * The ops get their work done in *steps*, one at a time: a write, a read, or a question to the node.
  *
@@ -77,8 +78,8 @@ enum step_kind {
 };
 
 /*
- * A write or a read passes three gates. It may wait at each of them, and then starts again at the first, under a new id.
- * So the rights of its user are checked again after every wait.
+ * A write or a read passes three gates. It may wait at each of them, and then starts again at the first, under a new
+ * id. So the rights of its user are checked again after every wait.
  *
  *               ┌───────────────────┬─────────────────┬─────────────────┐  call_send_again
  *               │            WAITS_FOR_ACCESS   WAITS_FOR_MAP    WAITS_FOR_TURN
@@ -88,9 +89,9 @@ enum step_kind {
  *               │                   └──▶ REFUSED ── the error comes as a reply ──────┼─────────────────────┘
  *               └──────────────────────── a reply says that it had no effect ────────┘
  *
- * A step is also REFUSED if the disk is full, or if it has waited too long for its turn. If its keys have moved and no newer
- * map has come yet, it goes from SENT to WAITS_FOR_MAP. STEP_NEXT_PART and STEP_QUESTION are SENT at once. STEP_NEW_MAP
- * stays in WAITS_FOR_MAP until the next map comes. call_forget_step makes any step IDLE.
+ * A step is also REFUSED if the disk is full, or if it has waited too long for its turn. If its keys have moved and no
+ * newer map has come yet, it goes from SENT to WAITS_FOR_MAP. STEP_NEXT_PART and STEP_QUESTION are SENT at once.
+ * STEP_NEW_MAP stays in WAITS_FOR_MAP until the next map comes. call_forget_step makes any step IDLE.
  */
 enum step_state {
     STEP_IDLE,
@@ -122,7 +123,8 @@ struct call_step {
  * connection is closed (HTTP/1.1), or when it is answered (internal).
  *
  * Invariants, which call_check asserts
- *  1. A step has a kind, a state and an id together, or none of them. Only a write has a command, and only a read a query.
+ *  1. A step has a kind, a state and an id together, or none of them. Only a write has a command, and only a read a
+ *     query.
  *  2. Only a write or a read passes the gates. A step waits in load/turns.h exactly while it is STEP_WAITS_FOR_TURN.
  *  3. A call without a step has no turn.
  *  4. A call that waits for a leader is paused, and has done nothing yet.

@@ -6,11 +6,11 @@
  * byte of its message is kept, it takes as many credits of `bytes` as the message has. Without credits the client gets
  * "too many requests". A long answer takes credits too. Without them the answer to a read is replaced by an error, but
  * the answer to a write is sent anyway, because the write has happened. The last credits of each kind are a reserve
- * for users and addresses that hold few (node/pool_share.h). Calls without a proven user get only a share of the credits
- * (load/strangers.h).
+ * for users and addresses that hold few (node/pool_share.h). Calls without a proven user get only a share of the
+ * credits (load/strangers.h).
  *
- * Keepalives, probes and operators' calls are *vital*. Each connection may have an ordinary and a long-lived one without
- * credits. So a busy node ends no lease, does not look dead, and can be asked why it is busy.
+ * Keepalives, probes and operators' calls are *vital*. Each connection may have an ordinary and a long-lived one
+ * without credits. So a busy node ends no lease, does not look dead, and can be asked why it is busy.
  */
 #include "call_parts.h"
 

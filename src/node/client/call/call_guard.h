@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * call_guard.h: the points in the life of a call at which its user is checked. This folder calls these functions, and
- * access/ implements them. A check may itself need reads, which it makes with an internal call. So access/ uses this folder,
- * and this folder knows nothing else of access/.
+ * access/ implements them. A check may itself need reads, which it makes with an internal call. So access/ uses this
+ * folder, and this folder knows nothing else of access/.
  */
 #ifndef HOLDFAST_CLIENT_CALL_GUARD_H
 #define HOLDFAST_CLIENT_CALL_GUARD_H
@@ -31,8 +31,8 @@ bool access_holds_half_close(struct client_call *call);
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-/* Checks the current read or write. True: *error is OK, the refusal, or why the check failed. False: the check waits, and
- * calls call_send_again later. */
+/* Checks the current read or write. True: *error is OK, the refusal, or why the check failed. False: the check waits,
+ * and calls call_send_again later. */
 MUST_USE bool access_check_step(struct client_actor *a, struct client_call *call, enum err *error);
 /* Checks the keys that only the answer to an allowed query names: those of a lease. */
 MUST_USE enum err access_check_answer(struct client_actor *a, struct client_call *call, const struct query *query,
@@ -42,7 +42,8 @@ MUST_USE enum err access_check_answer(struct client_actor *a, struct client_call
 void access_stamp(const struct client_actor *a, struct client_call *call);
 /* For a step that was allowed just now: its checked_index, as in struct query. */
 uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call);
-/* The disk has begun to hang. Checks that wait for the node to catch up are made again, because some need not wait now. */
+/* The disk has begun to hang. Checks that wait for the node to catch up are made again, because some need not wait
+ * now. */
 void access_disk_hangs(struct client_actor *a);
 /* Writes the audit line of the current step, which is a write. ERR_TIMEOUT: its outcome is unknown. */
 void access_audit_write(struct client_actor *a, struct client_call *call, enum err error);

@@ -3,9 +3,10 @@
  * call_leader.c: calls whose client requires a leader, while this node knows none.
  *
  * etcd's client takes "no leader" as final, and gives its watchers up. But the clients of a dead
- * leader arrive at the other nodes just while these elect the next one. So such a call waits, before any of its messages is
- * read. An ordinary call is refused when the node has known no leader for one election timeout. A long-lived call ends
- * after three, also if it began earlier. It gets more time because an election that needs a restarted voter takes two.
+ * leader arrive at the other nodes just while these elect the next one. So such a call waits, before any of its
+ * messages is read. An ordinary call is refused when the node has known no leader for one election timeout. A
+ * long-lived call ends after three, also if it began earlier. It gets more time because an election that needs a
+ * restarted voter takes two.
  */
 #include "call_parts.h"
 

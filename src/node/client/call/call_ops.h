@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * call_ops.h: how a method is written. Its ops get protobuf messages, and the replies to their steps: a proposal
- * (call_propose), a read (call_query) or a question to the node (such as call_status). A call has at most one step at a time.
- * So a method is a small state machine, and call->state belongs to it.
+ * (call_propose), a read (call_query) or a question to the node (such as call_status). A call has at most one step at a
+ * time. So a method is a small state machine, and call->state belongs to it.
  *
  * Rules for ops
  *  1. A call is answered at most once, with call_finish or call_fail. Either may free the call: return at once. The
@@ -87,11 +87,12 @@ struct response_header call_header(const struct client_actor *a, int64_t revisio
 void call_begin(struct client_actor *a, struct client_call *call);
 /* Send one protobuf message, which is copied. Begins the answer if necessary. */
 void call_send(struct client_actor *a, struct client_call *call, struct view message);
-/* Send one message without a copy: write exactly `size` bytes to the memory returned, then call call_commit. No other call_*
- * function of this call may come between. A long answer is charged to the bytes in flight if there are credits left,
- * unless the call is long-lived. */
+/* Send one message without a copy: write exactly `size` bytes to the memory returned, then call call_commit. No other
+ * call_* function of this call may come between. A long answer is charged to the bytes in flight if there are credits
+ * left, unless the call is long-lived. */
 uint8_t *call_reserve(struct client_actor *a, struct client_call *call, size_t size);
-/* As call_reserve, for the answer to a read, which may be refused. NULL: there were no credits, and the call has failed. */
+/* As call_reserve, for the answer to a read, which may be refused. NULL: there were no credits, and the call has
+ * failed. */
 uint8_t *call_reserve_or_fail(struct client_actor *a, struct client_call *call, size_t size);
 void call_commit(struct client_actor *a, struct client_call *call);
 /* Start one message of `size` bytes that is sent in pieces: from now on each call_reserve and call_commit sends some of
@@ -106,8 +107,8 @@ void call_fail_with(struct client_actor *a, struct client_call *call, enum err e
  * unknown. */
 bool call_leader_hint(const struct client_actor *a, struct rpc_error error, struct view *out);
 
-/* Answer with one message and finish: with `*message`, which is freed, or with only a header. If the call changes nothing,
- * a long answer for which there are no credits is replaced by an error. */
+/* Answer with one message and finish: with `*message`, which is freed, or with only a header. If the call changes
+ * nothing, a long answer for which there are no credits is replaced by an error. */
 void call_answer_encoded(struct client_actor *a, struct client_call *call, uint8_t **message, size_t size);
 void call_answer_bare(struct client_actor *a, struct client_call *call, int64_t revision);
 /* For ops->reply: answer with only a header, which has the result's revision. */
@@ -131,8 +132,8 @@ void call_query(struct client_actor *a, struct client_call *call, const struct q
  * ops->reply also follows if calls_do_without_leader, now or while the step waits. call->catch_up then says so. */
 void call_catch_up(struct client_actor *a, struct client_call *call, bool leader_optional);
 /*
- * As call_query, for a range whose answer may be large. While the result that ops->reply gets is `partial`, there is more.
- * After it was written, call_want_next_part waits until most of it has been sent, and ops->drained, which must be
+ * As call_query, for a range whose answer may be large. While the result that ops->reply gets is `partial`, there is
+ * more. After it was written, call_want_next_part waits until most of it has been sent, and ops->drained, which must be
  * call_next_part, asks for the next part. Memory for two parts is charged with the first.
  */
 void call_query_in_parts(struct client_actor *a, struct client_call *call, const struct query *query,

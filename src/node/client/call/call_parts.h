@@ -53,7 +53,8 @@ extern const struct request_ops call_step_ops;
 uint64_t call_step_begin(struct client_actor *a, struct client_call *call, enum step_kind kind);
 /* The time after which the call no longer waits for the reply to its step. */
 uint64_t call_step_until_us(const struct client_call *call);
-/* Refuses the step. The error comes as a message, like that of a group, so the ops are never called while they begin a step. */
+/* Refuses the step. The error comes as a message, like that of a group, so the ops are never called while they begin a
+ * step. */
 void call_step_refuse(const struct client_actor *a, struct client_call *call, enum err error);
 /* The step has its reply, so the ops may begin the next one. */
 void call_step_done(struct client_actor *a, struct client_call *call);
@@ -66,7 +67,8 @@ void call_drop_read(struct client_call *call);
 
 /* Whether the call's read or write may go to this group now. False: it waits, and calls_send_waiting sends it. */
 MUST_USE bool call_take_turn(struct client_actor *a, struct client_call *call, const struct group_actors *to);
-/* The call gives its step up. A group may still work on it, so the party keeps the turn until the reply or the deadline. */
+/* The call gives its step up. A group may still work on it, so the party keeps the turn until the reply or the
+ * deadline. */
 void call_leave_turn(struct client_actor *a, struct client_call *call);
 /* a->state has changed. Steps whose group has lost its leader move to LANE_NO_LEADER. */
 void calls_follow_outages(struct client_actor *a);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * call_questions.c: the steps that ask the node itself: for its members, its status or its metrics. They pass no gate of call.h,
- * because the method's rule has checked their user, and they are never sent again.
+ * call_questions.c: the steps that ask the node itself: for its members, its status or its metrics. They pass no gate
+ * of call.h, because the method's rule has checked their user, and they are never sent again.
  */
 #include "call_parts.h"
 

@@ -3,9 +3,9 @@
  * call_step.c: moves the step of a call through the states that call.h draws. A step is sent as a struct request.
  * node/request/request.h lists the replies after which it is sent again.
  *
- * The map of this node may be older than the state of a group. Then the group refuses the step without effect, and the call
- * waits for a newer map. So a call never goes back and forth between two groups. A call also waits while this node does
- * not know the actors of its group. It waits no longer than its deadline.
+ * The map of this node may be older than the state of a group. Then the group refuses the step without effect, and the
+ * call waits for a newer map. So a call never goes back and forth between two groups. A call also waits while this node
+ * does not know the actors of its group. It waits no longer than its deadline.
  */
 #include "call_parts.h"
 
@@ -448,7 +448,8 @@ static bool write_had_no_effect(struct client_call *call, enum verdict verdict, 
     return true;
 }
 
-/* The replica that was asked no longer has the rows. An answer in parts then continues with a read of the remaining keys. */
+/* The replica that was asked no longer has the rows. An answer in parts then continues with a read of the remaining
+ * keys. */
 static bool read_goes_elsewhere(const struct client_actor *a, struct client_call *call, enum err error)
 {
     if (!read_cursor_is_elsewhere(error) || !a->routes.partitioned) {

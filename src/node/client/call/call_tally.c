@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* call_tally.c: tells load/tally.h how many rows and bytes a step or a response of a watch had, and under which keys. */
+/* call_tally.c: tells load/tally.h how many rows and bytes a step or a response of a watch had, and under which
+ * keys. */
 #include "call_parts.h"
 
 /* Counts the keys that a write has put. The puts of nested transactions are left out. */

@@ -61,8 +61,8 @@ struct call_request {
 
 /*
  * Admit a request. NULL: it is refused, *error says why, and nothing was sent. Reasons are that the node stops, that
- * it has long known no leader but the client requires one, or that there are no credits. On success the transport sets its own
- * fields of the call.
+ * it has long known no leader but the client requires one, or that there are no credits. On success the transport sets
+ * its own fields of the call.
  */
 struct client_call *call_admit(struct client_actor *a, struct client_connection *c, const struct call_request *request,
                                struct rpc_error *error);

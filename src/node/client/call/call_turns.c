@@ -130,8 +130,8 @@ void calls_follow_outages(struct client_actor *a)
 /* ---- steps that wait ------------------------------------------------------------------------- */
 
 /*
- * Refuses a step that has little time left. In a long queue each step would otherwise be sent just before its deadline, and
- * lose its turn a moment later. The group would then get all steps of the queue, as if there were no turns.
+ * Refuses a step that has little time left. In a long queue each step would otherwise be sent just before its deadline,
+ * and lose its turn a moment later. The group would then get all steps of the queue, as if there were no turns.
  */
 static void send_or_refuse(struct client_actor *a, struct client_call *call)
 {

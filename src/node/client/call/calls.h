@@ -34,14 +34,15 @@ void calls_release_idle(struct client_actor *a);
 
 /* ---- for access/ ----------------------------------------------------------------------------- */
 
-/* Call `what` once for every call that is long-lived or waits for a leader now. It may end any of them or create new ones. */
+/* Call `what` once for every call that is long-lived or waits for a leader now. It may end any of them or create new
+ * ones. */
 void calls_each_long_lived(struct client_actor *a, void (*what)(struct client_actor *a, struct client_call *call));
 /* Ends the waits of call_catch_up whose leader is optional. only: of the calls with these ops; NULL: of all. */
 void calls_go_without_leader(struct client_actor *a, const struct call_ops *only);
 /* Sends the current step again under a new id. Only for one that certainly had no effect. */
 void call_send_again(struct client_actor *a, struct client_call *call);
-/* The call was admitted as a stranger, and has passed its first check. user: NULL if authentication is off by now. A call
- * that already has a turn or watchers stays with the party of its address. */
+/* The call was admitted as a stranger, and has passed its first check. user: NULL if authentication is off by now. A
+ * call that already has a turn or watchers stays with the party of its address. */
 void call_set_user(struct client_actor *a, struct client_call *call, const char *user);
 
 /* Counts work for the party and the address of a client's call. It is inline because callers pass a constant 0 for most

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * slow_log.h: the log line of a call whose reads or writes took long. It says which client asked, and where the time went.
- * For a write, an internal call first asks the group's raft actor for the times of its stages (consensus/stage_times.h).
+ * slow_log.h: the log line of a call whose reads or writes took long. It says which client asked, and where the time
+ * went. For a write, an internal call first asks the group's raft actor for the times of its stages
+ * (consensus/stage_times.h).
  */
 #ifndef HOLDFAST_CLIENT_SLOW_LOG_H
 #define HOLDFAST_CLIENT_SLOW_LOG_H

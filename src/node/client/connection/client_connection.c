@@ -305,8 +305,8 @@ void connection_close(struct client_connection *c)
     LIST_INSERT_HEAD(&shared->dead, c, link);
 }
 
-/* Closing a socket with unread input would reset the connection, and the client might lose the end of the output. So end
- * only the output, and discard input for a while. */
+/* Closing a socket with unread input would reset the connection, and the client might lose the end of the output. So
+ * end only the output, and discard input for a while. */
 static void linger(struct client_connection *c, uint64_t until_us)
 {
     (void)shutdown(c->fd, SHUT_WR);

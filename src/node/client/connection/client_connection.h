@@ -159,8 +159,8 @@ void connection_touch(struct client_connection *c);
  * Charge the connection for bytes in flight of a request or an answer. False: there are not enough credits, or the
  * connection would hold more than it leaves for all others together. So the first client that does not read gets at
  * most half of the credits, the next one a quarter, and there is always something left. Up to CONNECTION_SHARE_BYTES
- * the second condition does not apply. The connection's party must also leave the reserve (node/pool_share.h), unless the
- * call is vital.
+ * the second condition does not apply. The connection's party must also leave the reserve (node/pool_share.h), unless
+ * the call is vital.
  */
 bool connection_charge(struct client_connection *c, uint64_t bytes, bool vital);
 /* The latest call is of this proven user; NULL: it has none. */

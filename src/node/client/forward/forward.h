@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * forward.h: lets a client call a method at any member through the one node that it reaches. The *entry* has the client's call. It
- * checks the user's rights, and sends the request over its connection to the *target*. The target runs the method's own ops in an
- * internal call, and sends their answer back. The entry may be the target itself.
+ * forward.h: lets a client call a method at any member through the one node that it reaches. The *entry* has the
+ * client's call. It checks the user's rights, and sends the request over its connection to the *target*. The target
+ * runs the method's own ops in an internal call, and sends their answer back. The entry may be the target itself.
  *
  *   forward_entry.c    AskMember, TellMember and WatchMembers
  *   forward_target.c   runs a call for another member

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* forward_target.c: runs a call that another member has forwarded. Its transport collects the answer. Read forward.h first. */
+/* forward_target.c: runs a call that another member has forwarded. Its transport collects the answer. Read forward.h
+ * first. */
 #include "forward.h"
 
 #include "api/rpc/rpc_forward.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_console.c: the files of the web console under /ui/. They need no log-in. A request is a call without a step, so
- * that answers which a client does not read count against the limits.
+ * client_console.c: the files of the web console under /ui/. They need no log-in. A request is a call without a step,
+ * so that answers which a client does not read count against the limits.
  */
 #include "client_web.h"
 

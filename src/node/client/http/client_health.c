@@ -18,7 +18,8 @@
 /* The key that health checks read. Its value does not matter. */
 #define HEALTH_KEY "health"
 
-/* A node that joins can read a moment before its port serves (enum client_port). It is not healthy or ready until then. */
+/* A node that joins can read a moment before its port serves (enum client_port). It is not healthy or ready until
+ * then. */
 #define NOT_SERVING "this node does not accept clients yet"
 
 #define HEALTH_REASON_MAX PARTITION_OUTAGES_TEXT_MAX
@@ -26,7 +27,8 @@ _Static_assert(HEALTH_REASON_MAX + 64 <= WEB_HEALTH_BODY_MAX, "the reason fits i
 
 #define METRICS_COUNT_US UINT64_C(1000000) /* for counting the keys; Prometheus waits ten seconds by default */
 
-/* With partitions the key may be in a group that is down, while this node serves all others. So group 0 is asked instead. */
+/* With partitions the key may be in a group that is down, while this node serves all others. So group 0 is asked
+ * instead. */
 static void ask(struct client_actor *a, struct client_call *call, bool serializable)
 {
     const struct query key = {.key = view_of_text(HEALTH_KEY), .count_only = true, .serializable = serializable};

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * party.h: a *party* is a user or a client's address. This folder counts what each party does, and keeps one party from taking
- * what the others need. Each client actor does that for its own connections (docs/decisions/0172-fair-shares.md).
+ * party.h: a *party* is a user or a client's address. This folder counts what each party does, and keeps one party from
+ * taking what the others need. Each client actor does that for its own connections
+ * (docs/decisions/0172-fair-shares.md).
  *
  * There is one rule: a party may use what is free, and when something runs short, the party that holds most gives way.
  * The resources differ in how a party can give way:
@@ -10,7 +11,7 @@
  *   connections, calls, watchers and bytes     is refused                    node/pool_share.h
  *   the same, for calls without a proven user  loses its oldest call         strangers.h
  *   the time of the raft and apply actors      waits for its turn            turns.h
- *   the time of the password actor             waits for its turn            service/password_actor.c, in that actor's thread
+ *   the time of the password actor             waits for its turn            service/password_actor.c
  *
  * tally.h counts the work by user, address, prefix and key, for `holdfastctl top`.
  *

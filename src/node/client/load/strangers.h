@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * strangers.h: limits the calls without a proven user while authentication is on. Log-ins are such calls, and so are calls
- * whose password or token cannot be checked at once.
+ * strangers.h: limits the calls without a proven user while authentication is on. Log-ins are such calls, and so are
+ * calls whose password or token cannot be checked at once.
  *
- * Together they get a small share of the credits for requests, streams and bytes. When the share of requests or streams is
- * used up, the address with most of these calls loses its oldest one. So calls that send nothing cannot keep a log-in out.
+ * Together they get a small share of the credits for requests, streams and bytes. When the share of requests or streams
+ * is used up, the address with most of these calls loses its oldest one. So calls that send nothing cannot keep a
+ * log-in out.
  */
 #ifndef HOLDFAST_CLIENT_STRANGERS_H
 #define HOLDFAST_CLIENT_STRANGERS_H
@@ -43,8 +44,8 @@ struct strangers {
 void strangers_add(struct strangers *all, struct stranger *s, bool long_lived, uint64_t origin);
 /* The call has a proven user now, or is freed. It must have been added. */
 void strangers_remove(struct strangers *all, struct stranger *s, bool long_lived);
-/* The oldest call of the address that has most of this kind. There must be one. *is_own: that address is `origin`, which also
- * wins a tie. */
+/* The oldest call of the address that has most of this kind. There must be one. *is_own: that address is `origin`,
+ * which also wins a tie. */
 struct stranger *strangers_oldest_of_most(struct strangers *all, bool long_lived, uint64_t origin, bool *is_own);
 /* Whether the call may hold this many bytes, if all strangers together may hold `share`. */
 bool strangers_allow(const struct strangers *all, const struct stranger *s, uint64_t bytes, uint64_t share);

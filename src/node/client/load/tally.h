@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * tally.h: counts the work of one client actor's calls, in windows of a few seconds. So a request is counted once, at the node
- * that its client asked.
+ * tally.h: counts the work of one client actor's calls, in windows of a few seconds. So a request is counted once, at
+ * the node that its client asked.
  *
- * Work is first added to its parties (party.h), which needs no search. It goes into the tables when the window or the party
- * ends. Prefixes and keys need a search for each request. So only the first light requests of a window are all
+ * Work is first added to its parties (party.h), which needs no search. It goes into the tables when the window or the
+ * party ends. Prefixes and keys need a search for each request. So only the first light requests of a window are all
  * counted there, and the later ones are sampled.
  */
 #ifndef HOLDFAST_CLIENT_TALLY_H

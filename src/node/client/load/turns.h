@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * turns.h: the reads and writes of a party (party.h) wait here while it has more than its share under way. The raft and apply
- * actors serve requests in the order of their arrival. So their queues must stay short, or one party would delay all others.
+ * turns.h: the reads and writes of a party (party.h) wait here while it has more than its share under way. The raft and
+ * apply actors serve requests in the order of their arrival. So their queues must stay short, or one party would delay
+ * all others.
  *
- * Each kind of step has a *lane* with a budget, so that a party's puts do not wait behind its lists. A step costs its own size,
- * and the mean weight (api/load_table.h) of the party's last answers in that lane. While the budget is used up, only a party
- * that holds less than an equal part of it may send a step.
+ * Each kind of step has a *lane* with a budget, so that a party's puts do not wait behind its lists. A step costs its
+ * own size, and the mean weight (api/load_table.h) of the party's last answers in that lane. While the budget is used
+ * up, only a party that holds less than an equal part of it may send a step.
  *
  * Invariants
  *  1. The steps of a party in one lane are sent in the order of their arrival.
@@ -70,16 +71,19 @@ struct turns {
 void turns_init(struct turns *turns, const struct config *config, struct parties *parties, struct deadlines *deadlines);
 void turns_init_party(struct party_lane lanes[LANES]);
 
-/* Asks for a turn for a step of this many bytes. turn->usual must be set. False: it waits until turns_next returns it. */
+/* Asks for a turn for a step of this many bytes. turn->usual must be set. False: it waits until turns_next returns
+ * it. */
 MUST_USE bool turn_take(struct turns *turns, struct party *party, struct turn *turn, enum lane_kind lane,
                         uint64_t bytes);
 /* As turn_take, but the step gets its turn even if the lane has no room. */
 void turn_hold(struct turns *turns, struct party *party, struct turn *turn, enum lane_kind lane, uint64_t bytes);
-/* The oldest waiting step of the next party that has room; NULL: there is none. The caller must end its wait with turn_end. */
+/* The oldest waiting step of the next party that has room; NULL: there is none. The caller must end its wait with
+ * turn_end. */
 struct turn *turns_next(struct turns *turns, enum lane_kind lane);
 /* The step has an answer of this weight. */
 void turn_answered(struct party *party, const struct turn *turn, uint64_t weight);
-/* The step no longer holds its turn, or no longer waits for one. Harmless if it does neither; party may then be NULL. */
+/* The step no longer holds its turn, or no longer waits for one. Harmless if it does neither; party may then be
+ * NULL. */
 void turn_end(struct turns *turns, struct party *party, struct turn *turn);
 
 /* As turn_end, but the party keeps the cost until turns_take_late_reply gets this id, or at most until until_us. */

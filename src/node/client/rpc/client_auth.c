@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_auth.c: the methods of etcd's Auth service. A change is one entry in the log; the password actor hashes a password
- * before that. A question or a log-in lets this node catch up, and is then answered from the actor's copy of the users and
- * roles. While there is no leader, Authenticate and AuthStatus use the copy without catching up. So an operator can still log in
- * and save a snapshot.
+ * client_auth.c: the methods of etcd's Auth service. A change is one entry in the log; the password actor hashes a
+ * password before that. A question or a log-in lets this node catch up, and is then answered from the actor's copy of
+ * the users and roles. While there is no leader, Authenticate and AuthStatus use the copy without catching up. So an
+ * operator can still log in and save a snapshot.
  */
 #include "node/client/access/access.h"
 #include "client_methods.h"

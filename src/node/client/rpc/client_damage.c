@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* client_damage.c: tells clients about damaged replicas (damage.h): in words, as etcd's Alarm, and as Check of holdfast.v1.Cluster. */
+/* client_damage.c: tells clients about damaged replicas (damage.h): in words, as etcd's Alarm, and as Check of
+ * holdfast.v1.Cluster. */
 #include "client_methods.h"
 
 #include "api/rpc/rpc_admin.h"

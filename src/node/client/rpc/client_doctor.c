@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* client_doctor.c: Examine and Diagnose of holdfast.v1.Cluster. Examine asks for the status, and then for the metrics. */
+/* client_doctor.c: Examine and Diagnose of holdfast.v1.Cluster. Examine asks for the status, and then for the
+ * metrics. */
 #include "client_methods.h"
 
 #include "api/rpc/rpc_doctor.h"

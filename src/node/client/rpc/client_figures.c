@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_figures.c: WatchStatus of holdfast.v1.Cluster. A round has four parts: ask for the status, ask for the metrics,
- * send both, wait. The wait begins when the message has left, so a client that does not read holds one message.
+ * client_figures.c: WatchStatus of holdfast.v1.Cluster. A round has four parts: ask for the status, ask for the
+ * metrics, send both, wait. The wait begins when the message has left, so a client that does not read holds one
+ * message.
  */
 #include "client_methods.h"
 

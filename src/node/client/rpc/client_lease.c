@@ -6,12 +6,13 @@
  * All keepalives that arrive in one round of the actor, or while a batch is in progress, go into the next batch, for
  * all streams of the actor together.
  *
- * In: LeaseKeepAliveRequests of any number of streams. Out: one batch at a time, sent by an internal call. With the reply,
- * each request is answered on its stream.
+ * In: LeaseKeepAliveRequests of any number of streams. Out: one batch at a time, sent by an internal call. With the
+ * reply, each request is answered on its stream.
  *
- * A batch is first sent as QUERY_LEASE_RENEW, which writes nothing before its reply (node/consensus/raft_renewals.h). If that does
- * not succeed, or the feature level is too low, it is proposed as COMMAND_LEASE_KEEPALIVE. The next batch then starts at least
- * KEEPALIVE_PACE_US later. Without the pace, thousands of keepalives a second would become as many commits.
+ * A batch is first sent as QUERY_LEASE_RENEW, which writes nothing before its reply (node/consensus/raft_renewals.h).
+ * If that does not succeed, or the feature level is too low, it is proposed as COMMAND_LEASE_KEEPALIVE. The next batch
+ * then starts at least KEEPALIVE_PACE_US later. Without the pace, thousands of keepalives a second would become as many
+ * commits.
  *
  * A batch that was certainly lost is proposed again, like every write. A batch that gets no reply, for example because
  * the connection to the leader broke, is proposed again after a while too: all other keepalives wait for it, and

@@ -48,8 +48,8 @@ void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGE
 bool client_refuse_outages(struct client_actor *a, struct client_call *call, const char *why);
 /* Fills the numbers of partitions. */
 void client_count_partitions(const struct client_actor *a, struct metrics_keys *keys);
-/* A step: read a key of each of these partitions of the map. It needs all that a write needs: a leader with a majority, a
- * revision from group 0, and no transaction that holds the group. */
+/* A step: read a key of each of these partitions of the map. It needs all that a write needs: a leader with a majority,
+ * a revision from group 0, and no transaction that holds the group. */
 void client_probe_partitions(struct client_actor *a, struct client_call *call, size_t first, size_t last);
 
 #endif

@@ -3,8 +3,8 @@
  * client_partitions.c: GetPartitions of holdfast.v1.Cluster. The node asks a replica of one group after another
  * for its state, and answers with the map of partitions. ChangePartitions proposes the next version of the map.
  *
- * A split or merge blocks all others until both of its groups have done their part, and its rows need disk space. So these checks
- * come before the proposal:
+ * A split or merge blocks all others until both of its groups have done their part, and its rows need disk space. So
+ * these checks come before the proposal:
  *
  *  1. A read shows that the groups work. Not for a move, which blocks nothing.
  *  2. The status of the source has its size and its members.

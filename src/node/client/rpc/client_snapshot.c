@@ -7,11 +7,12 @@
  * snapshot are acknowledged when the socket has taken them. So a client that does not read uses at most
  * CLIENT_SNAPSHOT_WINDOW_BYTES (snapshot_actor.c).
  *
- * The first chunk comes when the whole copy is made. Until then the client gets messages without bytes, so that neither it nor a
- * proxy takes the stream for dead.
+ * The first chunk comes when the whole copy is made. Until then the client gets messages without bytes, so that neither
+ * it nor a proxy takes the stream for dead.
  *
- * In a partitioned cluster the requests go to the multi actor, which asks all groups. If this actor does not know of the partitions
- * yet, group 0 refuses with ERR_MOVED. The request then waits for the map, but no longer than the request timeout.
+ * In a partitioned cluster the requests go to the multi actor, which asks all groups. If this actor does not know of
+ * the partitions yet, group 0 refuses with ERR_MOVED. The request then waits for the map, but no longer than the
+ * request timeout.
  */
 #include "client_methods.h"
 

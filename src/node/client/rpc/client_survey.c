@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_survey.c: GetLoad, GetClients, CloseClient and GetEvents (api/rpc/rpc_survey.h). One message visits each client actor,
- * or for events the logger, and then returns to the actor of the call.
+ * client_survey.c: GetLoad, GetClients, CloseClient and GetEvents (api/rpc/rpc_survey.h). One message visits each
+ * client actor, or for events the logger, and then returns to the actor of the call.
  */
 #include "client_methods.h"
 

@@ -14,7 +14,8 @@
 
 #include "watch.h"
 
-/* Requests of a stream that the watch actor has not answered. Further ones wait, and the node stops reading the stream. */
+/* Requests of a stream that the watch actor has not answered. Further ones wait, and the node stops reading the
+ * stream. */
 #define WATCH_REQUESTS_MAX 4096
 
 /* The watches of one call. Ready when zero-initialised. */
