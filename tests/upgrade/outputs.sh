@@ -180,7 +180,9 @@ formats undo config/ --rev 7 --plan
 formats snapshot restore 1.db --prefix config/ --plan
 formats snapshot restore 1.db --prefix config/ --exact
 formats undo config/ --rev 4
-wait_for holdfastctl backup verify -f n1.conf
+# The cluster records a verification only after the service's first report.
+is_verified() { holdfastctl backup verify -f n1.conf && prints "was verified" holdfastctl status; }
+wait_for is_verified
 outline formats backup list -f n1.conf
 outline formats backup verify -f n1.conf
 kill $service && wait $service
