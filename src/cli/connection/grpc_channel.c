@@ -448,13 +448,12 @@ static struct grpc_channel *create(const char *address, struct credentials *cred
     return channel;
 }
 
-enum err grpc_channel_start(const char *address, struct credentials *credentials, uint32_t timeout_ms,
-                            struct grpc_channel **out)
+/* Begins to connect. look_up: lookup_start or lookup_blocking. */
+static enum err dial(struct grpc_channel *channel, const char *address,
+                     void (*look_up)(struct lookup *l, const char *host, uint16_t port))
 {
     char host[MEMBER_ADDRESS_MAX + 1];
     uint16_t port = 0;
-    struct grpc_channel *channel = create(address, credentials, timeout_ms);
-    *out = channel;
     const char *path = address_socket_path(address);
     if (path != NULL) {
         channel->state = CHANNEL_CONNECTING;
@@ -464,8 +463,15 @@ enum err grpc_channel_start(const char *address, struct credentials *credentials
         (void)snprintf(channel->problem, sizeof(channel->problem), "\"%s\" is not host:port", address);
         return break_off(channel, "");
     }
-    lookup_start(&channel->lookup, host, port);
+    look_up(&channel->lookup, host, port);
     return lookup_work(channel);
+}
+
+enum err grpc_channel_start(const char *address, struct credentials *credentials, uint32_t timeout_ms,
+                            struct grpc_channel **out)
+{
+    *out = create(address, credentials, timeout_ms);
+    return dial(*out, address, lookup_start);
 }
 
 uint64_t grpc_channel_clock_ms(void)
@@ -486,7 +492,8 @@ enum err grpc_channel_wait(struct grpc_channel *channel, uint64_t due_ms)
 enum err grpc_channel_open(const char *address, struct credentials *credentials, uint32_t timeout_ms,
                            struct grpc_channel **out)
 {
-    enum err error = grpc_channel_start(address, credentials, timeout_ms, out);
+    *out = create(address, credentials, timeout_ms);
+    enum err error = dial(*out, address, lookup_blocking);
     while (error == OK && !grpc_channel_is_connected(*out)) {
         uint64_t due_ms = UINT64_MAX;
         error = grpc_channel_tick(*out, grpc_channel_clock_ms(), &due_ms);

@@ -57,6 +57,13 @@ NO_RETURN static void be_child(int fd, const char *host, uint16_t port, struct l
     _exit(write(RESULT_FD, result, sizeof(*result)) < 0 ? EXIT_CODE_FAILURE : EXIT_CODE_OK);
 }
 
+void lookup_blocking(struct lookup *l, const char *host, uint16_t port)
+{
+    ASSERT(l->child == 0);
+    memset(l, 0, sizeof(*l));
+    find_addresses(host, port, 0, &l->result);
+}
+
 void lookup_start(struct lookup *l, const char *host, uint16_t port)
 {
     ASSERT(l->child == 0);
@@ -67,21 +74,21 @@ void lookup_start(struct lookup *l, const char *host, uint16_t port)
     }
     int ends[2];
     if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) {
-        fail(&l->result, strerror(errno));
+        lookup_blocking(l, host, port);
         return;
     }
     pid_t child = fork();
     if (child == 0) {
         be_child(ends[1], host, port, &l->result);
     }
-    if (child < 0) {
-        fail(&l->result, strerror(errno));
-        (void)close(ends[0]);
-    } else {
-        l->child = child;
-        l->fd = ends[0];
-    }
     (void)close(ends[1]);
+    if (child < 0) {
+        (void)close(ends[0]);
+        lookup_blocking(l, host, port);
+        return;
+    }
+    l->child = child;
+    l->fd = ends[0];
 }
 
 static void reap(struct lookup *l)

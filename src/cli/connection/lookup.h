@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lookup.h: finds the addresses of a host without blocking, so that a slow name server delays only one connection.
+ * lookup.h: finds the addresses of a host.
  *
  * It uses getaddrinfo, and not c-ares as a node does (net/resolve.h). An operator expects holdfastctl to know every
  * name that ssh or ping knows on the same machine, also those that /etc/nsswitch.conf takes from other sources than
- * DNS. getaddrinfo blocks, so a child process calls it. An IP address needs no child.
+ * DNS. getaddrinfo blocks. So a command with other work lets a child process call it, and a slow name server then
+ * delays only one connection.
  */
 #ifndef HOLDFAST_CLI_LOOKUP_H
 #define HOLDFAST_CLI_LOOKUP_H
@@ -29,6 +30,9 @@ struct lookup {
     struct lookup_result result;
 };
 
+/* Fills l->result before it returns. */
+void lookup_blocking(struct lookup *l, const char *host, uint16_t port);
+/* Starts a child. An IP address needs none. If the process may not start one, this is lookup_blocking. */
 void lookup_start(struct lookup *l, const char *host, uint16_t port);
 /* Whether the look-up has ended, so that l->result is filled. It does not wait for the name server. */
 bool lookup_has_ended(struct lookup *l);

@@ -7,7 +7,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #define PORT 2379
 
@@ -50,5 +52,22 @@ static void cancel_ends_the_child(void)
     assert_nothing_is_left(fd);
 }
 
+/* One more descriptor is enough for the hosts file, but not for the pipe to a child. */
+static void name_is_found_if_no_child_can_start(void)
+{
+    struct rlimit before;
+    CU_ASSERT_EQUAL_FATAL(getrlimit(RLIMIT_NOFILE, &before), 0);
+    int lowest_free = dup(STDERR_FILENO);
+    CU_ASSERT_EQUAL_FATAL(close(lowest_free), 0);
+    const struct rlimit one_more = {.rlim_cur = (rlim_t)lowest_free + 1, .rlim_max = before.rlim_max};
+    CU_ASSERT_EQUAL_FATAL(setrlimit(RLIMIT_NOFILE, &one_more), 0);
+    struct lookup l = {0};
+    lookup_start(&l, "localhost", PORT);
+    CU_ASSERT_EQUAL_FATAL(setrlimit(RLIMIT_NOFILE, &before), 0);
+    CU_ASSERT_EQUAL(l.child, 0);
+    CU_ASSERT_TRUE(lookup_has_ended(&l));
+    CU_ASSERT_TRUE(l.result.count > 0);
+}
+
 SUITE("look-up of a host", TEST(address_needs_no_child), TEST(name_of_the_hosts_file_is_found),
-      TEST(cancel_ends_the_child))
+      TEST(cancel_ends_the_child), TEST(name_is_found_if_no_child_can_start))
