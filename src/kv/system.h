@@ -31,7 +31,7 @@ struct system_rows {
 void system_put(struct kv *kv, struct view name, struct view value);
 /* Harmless if there is no such row. */
 void system_remove(struct kv *kv, struct view name);
-/* The same for a number. */
+/* As system_put, for a value that is a number. */
 void system_put_number(struct kv *kv, struct view name, uint64_t number);
 /* Appends the number as it is in a value or a name. */
 void system_number_text(struct buffer *out, uint64_t number);

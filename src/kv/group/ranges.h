@@ -29,7 +29,7 @@ struct ranges {
 /* Whether this group serves all keys that the request names, as etcd encodes them. An empty key belongs to every group,
  * because a group with the request can refuse it. */
 bool ranges_have(const struct kv *kv, struct view key, struct view range_end);
-/* The same for all keys in all branches of a transaction. */
+/* Whether this group serves all keys in all branches of a transaction. */
 bool ranges_have_txn(const struct kv *kv, const struct txn_body *body);
 /* ERR_MOVED: the group does not serve the keys; or the command changes keys and has no revision from the sequencer,
  * because it was proposed before there was a map. The keys of a transaction are not looked at. */

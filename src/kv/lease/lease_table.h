@@ -94,7 +94,7 @@ struct view *lease_table_keys(const struct lease *lease);
 /* The first key of the lease that is in none of the spans; empty: there is none. Borrowed as above. It takes one search
  * for each span that has keys of the lease. */
 struct view lease_table_key_outside(const struct lease *lease, const struct key_spans *spans);
-/* The same for any lease. */
+/* As lease_table_key_outside, for a key of any lease. */
 struct view lease_table_any_key_outside(const struct lease_table *t, const struct key_spans *spans);
 
 /*

@@ -20,7 +20,7 @@ struct merge {
 
 /* from: the first key wanted, at or after range.start; borrowed for the call. The range must not be a single key. */
 MUST_USE enum err merge_begin(struct merge *m, struct kv *kv, struct key_range range, struct view from);
-/* The same for keys that clients may read again: it uses the key cache, and fills it. */
+/* As merge_begin, for keys that clients may read again: it uses the key cache, and fills it. */
 MUST_USE enum err merge_begin_cached(struct merge *m, struct kv *kv, struct key_range range, struct view from);
 /* Returns the next key; ERR_NOT_FOUND at the end of the range. out->current.key is valid until the next call, even if
  * kv_reader_history is called in between. */

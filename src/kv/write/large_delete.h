@@ -79,7 +79,7 @@ uint64_t large_delete_keys(const struct kv *kv);
  */
 struct large_delete *large_delete_begin(struct kv *kv, struct key_range range, uint64_t first_change,
                                         struct result *answer, bool prev_kv);
-/* The same for the keys of a lease that has ended, in key order. They are copied. */
+/* As large_delete_begin, for the keys of a lease that has ended, in key order. They are copied. */
 struct large_delete *large_delete_begin_lease(struct kv *kv, int64_t lease, const struct view *keys, size_t count,
                                               uint64_t first_change);
 /* Leaves the completion to kv_work. Watchers of the range will read its changes from kv.db. */

@@ -44,7 +44,7 @@ static inline bool routes_await_map(const struct routes *r)
  * NULL: the group has ended, or this actor has not heard of it yet.
  */
 const struct group_actors *routes_find(const struct routes *r, uint32_t group);
-/* The same for an encoded command and for a query. NULL also while routes_await_map. */
+/* As routes_find, for the group of an encoded command or of a query. NULL also while routes_await_map. */
 const struct group_actors *routes_for_command(const struct routes *r, struct view command);
 const struct group_actors *routes_for_query(const struct routes *r, const struct query *query);
 

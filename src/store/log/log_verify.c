@@ -164,8 +164,5 @@ enum err log_verify(struct db *db, const struct raft_mark_seal *seal)
     if (wrong_rows > 0) {
         return db_damaged(db, "the tables node, groups and hard_state have numbers that holdfast does not write");
     }
-    if (error != OK) {
-        return error;
-    }
     return seal->member_id != 0 ? verify_ids(db, seal) : OK;
 }
