@@ -4,7 +4,7 @@
  *
  * The core uses no I/O, clock, thread or SQLite. Time arrives in the event, and the seed for random numbers is part of
  * the state. Names are those of the paper. "Raft §" is the extended Raft paper, "Thesis §" is Ongaro's dissertation,
- * and "trap" is a row of docs/traps.md.
+ * and "trap" is a row of tests/traps.md.
  *
  * Duties of the caller (the raft actor, or a test)
  *  1. Carry out the effects of a step in the order of the fields of struct raft_effects: give the log what to persist,

@@ -18,7 +18,7 @@
 #define CHECKS_NODES_MAX    8
 #define CHECKS_PERSISTS_MAX 65536 /* on their way to one disk; more means that the run is out of control */
 
-/* The numbers are those that a failure prints. "Raft": the extended paper; traps: docs/traps.md. */
+/* The numbers are those that a failure prints. "Raft": the extended paper; traps: tests/traps.md. */
 enum checks_rule {
     /* At most one leader in a term. Raft Figure 3 */
     RULE_ELECTION_SAFETY = 1,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * scenarios_whole.c: see scenarios.h. The traps of partitions (docs/traps.md). Each scenario has the requests and the faults
+ * scenarios_whole.c: see scenarios.h. The traps of partitions (tests/traps.md). Each scenario has the requests and the faults
  * that lead into its trap, and all rules of whole.h judge it.
  */
 #include "scenarios.h"
