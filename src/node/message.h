@@ -1151,7 +1151,7 @@ struct certificates_subscribe {
 /* ---- to logger ---------------------------------------------------------------------------------- */
 
 enum logger_kind { LOGGER_LINE = 700, LOGGER_SINK, LOGGER_SURVEY };
-/* Only logger_actor.c sends and receives LOGGER_SINK. */
+/* LOGGER_SINK gives the logger the counters of waiting and dropped lines. Only logger_actor.c sends and receives it. */
 
 /* any -> logger: one finished log line. */
 struct logger_line {

@@ -22,7 +22,8 @@ struct node_actors {
 
     struct actor *first_raft; /* the raft actor of group 0; NULL: this is group 0 */
     struct actor *timer, *log;
-    struct actor *groups; /* NULL: this node runs only group 0 */
+    /* Starts and ends the replicas of data groups. It is NULL only in tests and simulations that have none. */
+    struct actor *groups;
     /* Serves requests that concern several groups. For the groups it is one more client, so it is
      * also the last one in `clients`. Its thread does not start until the cluster has partitions. NULL in some
      * tests. */

@@ -98,7 +98,8 @@ struct ending {
     int64_t revision; /* the file ends here at the latest */
     bool present;     /* the cluster had that revision when its clock showed a->cluster_ms */
 
-    struct point reached; /* the last mark in the file, or its beginning */
+    /* Where the file ends so far: first where it begins, then at its last mark, or at the present time. */
+    struct point reached;
     enum clock_jump jump; /* since then */
     bool closed;          /* the file ends at `reached`, in the past */
     bool done;            /* no further mark belongs to the file */

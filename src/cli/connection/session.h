@@ -27,8 +27,8 @@ enum cli_repeat {
     /* After a failure of the connection, and after the status UNAVAILABLE. For calls that are safe to repeat. */
     REPEAT_IF_UNAVAILABLE,
     /*
-     * Only if the call certainly had no effect: there was no connection, or the server said so. If it may have had an
-     * effect, the result is CLI_UNKNOWN.
+     * Only if the call certainly had no effect: there was no connection, or the server said "no leader", "leader
+     * changed" or "too many requests". If it may have had an effect, the result is CLI_UNKNOWN.
      */
     REPEAT_IF_NOT_DONE,
 };

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * listing.h: prints fields as JSON or as a table. All JSON of holdfastctl is printed here.
- * A command names each field once, with its name in JSON and its column in
- * the table:
+ * A command names each field once, with its name in JSON and its column in the table:
  *
  *     struct listing l = {.json = json};
  *     listing_array(&l, NULL);
@@ -14,6 +13,7 @@
  *
  * Without a name (NULL) a field is only in the table, and without a column it is only in JSON. Every row must have the
  * same columns in the same order. Objects and arrays may be nested; a table ignores them. JSON is printed at once.
+ * A field with a column must be in a row. For a single object, call listing_row without an array.
  */
 #ifndef HOLDFAST_CLI_LISTING_H
 #define HOLDFAST_CLI_LISTING_H

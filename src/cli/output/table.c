@@ -70,6 +70,7 @@ void table_cell(struct table *t, const char *format, ...)
     escape_append(is_cut ? escape_cut(whole, whole.size - 1) : whole, ESCAPE_ONE_LINE, &shown);
     buffer_append(&shown, "...", is_cut ? strlen("...") : 0);
     ARRAY_RESERVE(t->cells, t->capacity, t->cell_count + 1);
+    ASSERT(t->columns > 0);
     table_widen(t, t->cell_count % t->columns, text_width(view_of(shown.data, shown.size)));
     buffer_u8(&shown, '\0');
     t->cells[t->cell_count++] = (char *)shown.data;

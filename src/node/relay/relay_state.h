@@ -102,7 +102,8 @@ void relay_ask_revision(struct relay_actor *a, struct request *request, const st
 void relay_write(const struct relay_actor *a, struct relay_stream *stream, struct msg *m);
 /* The next message of the stream; NULL: there is none. One that cannot be read ends the session. */
 struct msg *relay_read(const struct relay_actor *a, struct relay_stream *stream);
-/* Sends the parts that are due. */
+/* Sends the stream's waiting bytes in parts (relay_stream.h), as far as its window allows. If stream->speak is set, it
+ * sends a part even without bytes. */
 void relay_send(const struct relay_actor *a, struct relay_stream *stream);
 
 /* ---- relay_routes.c ------------------------------------------------------------------------------------ */
