@@ -99,7 +99,8 @@ static enum err take_change(struct backup_sink *sink, const struct backup_change
     w->next_sub = c->pair.mod_revision == w->last_revision ? w->next_sub : 0; /* etcd counts from 0 */
     w->last_revision = c->pair.mod_revision;
     put_revision(&w->key, c->pair.mod_revision, w->next_sub++);
-    const struct key_value pair = c->deleted ? (struct key_value){.key = c->pair.key} : c->pair;
+    const struct key_value only_key = {.key = c->pair.key};
+    const struct key_value pair = c->deleted ? only_key : c->pair;
     (void)rpc_key_value_fields_put(buffer_extend(&w->value, rpc_key_value_size(&pair)), &pair);
     add_row(w, ETCD_KEY, c->deleted ? "t" : "");
     return w->stream->error;
