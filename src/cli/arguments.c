@@ -72,7 +72,8 @@ static bool take_endpoint(const char *text, size_t size, char *out, enum endpoin
 bool cli_take_endpoints(const char *value, void *values, char *problem)
 {
     struct cli_arguments *a = values;
-    a->endpoints_given = a->endpoint_count > 0; /* the first value is the default */
+    /* the parser passes the default first, so a second call has a given value */
+    a->endpoints_given = a->endpoint_count > 0;
     a->endpoint_count = 0;
     while (*value != '\0') {
         value += strspn(value, ENDPOINT_BLANKS);
@@ -133,7 +134,11 @@ const void *cli_arguments_of_set(const struct cli_arguments *a, const struct usa
     return a->set_values[i];
 }
 
-/* `value` is that of an option, and `password` its end or NULL. The environment stays as it is, for child processes. */
+/*
+ * Moves a password from the command line into *out. `value` is the whole value of an option, and `password` is the part
+ * of it that is the password, or NULL. A value from the environment variable `variable` stays as it is, because child
+ * processes may need it.
+ */
 static void take_password(const char *value, const char *password, const char *variable, char **out)
 {
     if (password != NULL && (variable == NULL || value != getenv(variable))) {

@@ -24,8 +24,8 @@ struct credentials;
  * default. */
 struct cli_arguments {
     /* The command. */
-    const struct usage_command *usage; /* its row */
-    size_t word_count;                 /* its name and its arguments */
+    const struct usage_command *usage; /* the command's row in the table of commands.c */
+    size_t word_count;                 /* counts the words of its name and its arguments */
     const char *words[USAGE_WORDS_MAX];
     char *const *command; /* the words after "--" of watch and lock, ended by NULL; NULL if there are none */
     void *set_values[USAGE_SETS_MAX]; /* the options of single commands: see options.h */
@@ -41,7 +41,7 @@ struct cli_arguments {
 
     /* What credentials_load reads. */
     const char *ca_file, *cert_file, *key_file;
-    const char *server_name; /* that the certificates of nodes must have; NULL: the host that was dialled */
+    const char *server_name; /* the name that the certificates of nodes must have; NULL: the dialled host */
     const char *node_config, *user_config;
     const char *user;  /* the name ends at a colon ... */
     bool user_is_name; /* ... unless this is set */

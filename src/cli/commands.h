@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * commands.h: the function of each command of holdfastctl, for the table in commands.c. Each returns an enum cli_exit.
- * Only `lock` returns the exit code of the user's command instead.
+ * commands.h: the function of each command of holdfastctl, for the table in commands.c. Each returns an enum cli_exit,
+ * with three exceptions. `lock` returns the exit code of the user's command, and `compare` and `doctor` have codes of
+ * their own.
  */
 #ifndef HOLDFAST_CLI_COMMANDS_H
 #define HOLDFAST_CLI_COMMANDS_H

@@ -30,7 +30,7 @@ const struct key_claim *key_claims_decide(const struct key_claim *claims, size_t
             *end = winner->to;
         }
     }
-    /* The answer ends where another claim begins, unless that only moves keys which the winner serves. */
+    /* *end stops where another claim begins. A MOVING claim does not count if the winner serves the key. */
     bool is_served = winner != NULL && winner->kind == KEY_CLAIM_SERVED;
     for (size_t i = 0; i < count; i++) {
         const struct key_claim *c = &claims[i];

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * key_claims.h: decides in which of a node's tables a key is read, for `holdfastctl sql` and for a salvage.
+ * key_claims.h: decides from which of a node's tables a key is read, for `holdfastctl sql` and for a salvage. A *table*
+ * is the kv.db of one Raft group.
  *
  * During a split or merge two tables have rows of the same keys, and each table is written at its own time. So both may
  * say that they serve a key, or neither. Each table therefore makes *claims* on ranges of keys, and these rules decide:
@@ -23,7 +24,7 @@ enum key_claim_kind {
 struct key_claim {
     enum key_claim_kind kind;
     struct view from, to; /* borrowed; the keys from `from` to before `to`. An empty `to` means all that follow */
-    uint64_t map_version; /* for KEY_CLAIM_SERVED: of the map with which the table's keys have changed last */
+    uint64_t map_version; /* for KEY_CLAIM_SERVED: the partition map that last changed the table's range */
     size_t table;         /* the caller's number for the table */
 };
 

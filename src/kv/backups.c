@@ -71,8 +71,11 @@ static void take_unarchived(struct kv *kv, int64_t archived_revision, uint64_t l
     s->unarchived_since_us = cluster_time_of(s, stamp_time_ms(stamp), least_us);
 }
 
-/* Notes the time of a verification. A service repeats the last one that it knows, so a later one in the status is kept.
- * From FEATURE_LEVEL_0_4 on, a reported time in the future is ignored, and a stored one may be replaced. */
+/*
+ * Notes the time of a verification that a service reports. A service repeats the last time that it knows, so a later
+ * time in the status is kept. From FEATURE_LEVEL_0_4 on, a reported time in the future is ignored, and a stored time in
+ * the future is replaced.
+ */
 static void take_verified(struct backup_status *s, int64_t verified_ms)
 {
     int64_t kept_ms = s->last.report.verified_ms;
@@ -218,7 +221,10 @@ enum err backups_load(struct kv *kv)
 
 /* ---- the state beside the keys -------------------------------------------------------------------- */
 
-/* The rows that kv_snapshot_fill leaves in a snapshot. */
+/*
+ * Adds the system rows that belong in a backup: users, roles and the partition map. kv_snapshot_fill keeps the same
+ * ones.
+ */
 static void add_rows(const struct kv *kv, struct result *result)
 {
     struct key_value row = {0};

@@ -11,7 +11,7 @@
  *   history.c  a key's chain of revisions, jump pointers
  *   system.c   rows beside the keys; users.c has users and roles in them
  *   times.c    the times of revisions
- *   backups.c  the report of the backup service, and its question for users and leases
+ *   backups.c  the report of the backup service, and its query for users and leases
  *   seal.c     batches for the flush actor
  *   digest.c   a running checksum of all changes, which members compare
  *   hash.c     checksum of the logical state
@@ -64,7 +64,7 @@ struct kv {
     /* For the entry that is being applied: the newest revision before it. Its changes get the next one. It is greater
      * than `revision` if other groups have made the revisions in between. */
     int64_t present;
-    bool at;          /* the entry has one revision from the sequencer (COMMAND_AT) */
+    bool at;          /* the entry being applied has its revision from the sequencer (COMMAND_AT) */
     bool from_client; /* the entry that is being applied has a request id */
     int64_t compact_revision;
     uint64_t cluster_time_us; /* greatest time stamp of an applied entry */
@@ -75,7 +75,7 @@ struct kv {
 
     struct kv_batch *open; /* NULL after sealing, until an entry is applied */
     uint64_t open_entries;
-    uint64_t open_renewals;      /* of them: keepalives and clocks */
+    uint64_t open_renewals;      /* of those entries: keepalives, and entries that only advance the clock */
     uint64_t open_since_us;      /* when its first entry was applied */
     uint64_t misses_before_open; /* keys.misses when the batch before it was sealed */
     uint64_t next_number;
@@ -94,7 +94,7 @@ struct kv {
     struct two_phase *two_phase;    /* NULL after an error of load */
     struct transfer_state transfer; /* its views point into its system row */
     uint64_t drops;                 /* steps since kv_create that removed rows of keys which another group serves */
-    uint64_t hurried_number;        /* this batch is sealed at once; 0: it is in kv.db */
+    uint64_t hurried_number;        /* this batch is sealed without the usual wait; 0: none, or it is in kv.db */
     uint64_t awaited_number;        /* no entry is applied until this batch is in kv.db; 0: none */
 
     struct lease_table leases;
@@ -115,7 +115,7 @@ struct kv {
     bool events_wanted;        /* a client of this node watches */
     struct event_block events; /* since kv_events_take; empty unless wanted */
 
-    struct kv_read *held_reads; /* reads in parts that have returned one */
+    struct kv_read *held_reads; /* the reads that answer in several parts, and have returned at least one */
 
     struct buffer scan_key;             /* for stored_rows.c: the keys of the rows that were read ahead */
     struct history_step *history_steps; /* a cache of history.c; NULL: empty */
@@ -142,8 +142,10 @@ struct key_range key_range_of(struct view key, struct view range_end);
 struct newest {
     struct large_delete *ended_by;
     struct overlay_node *node; /* NULL: not in memory */
-    /* Its change is 0 if the key never existed. Its key lives as long as the argument, the node and the reader's
-     * row. */
+    /*
+     * `change` is 0 if the key never existed. `key` is valid only while the key that was passed to newest_of, the node
+     * and the reader's row all are.
+     */
     struct kv_current current;
 };
 MUST_USE enum err newest_of(struct kv *kv, struct view key, struct newest *out);

@@ -15,7 +15,7 @@ struct kv;
 
 struct system_row {
     struct bytes value;
-    bool removed; /* its name stays in the index */
+    bool removed; /* the row is gone, but stays in the index until that is rebuilt */
     size_t name_size;
     uint8_t name[];
 };
@@ -33,7 +33,7 @@ void system_put(struct kv *kv, struct view name, struct view value);
 void system_remove(struct kv *kv, struct view name);
 /* As system_put, for a value that is a number. */
 void system_put_number(struct kv *kv, struct view name, uint64_t number);
-/* Appends the number as it is in a value or a name. */
+/* Appends the number in decimal, as values and names of rows have it. */
 void system_number_text(struct buffer *out, uint64_t number);
 /* False: not a number. */
 bool system_number(struct view value, uint64_t *out);

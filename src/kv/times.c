@@ -70,8 +70,10 @@ static bool shows_recent_jump(const struct kv *kv, int64_t needed_revision)
     return compacted <= before_era || mark_at(t, compacted - 1)->stamp - mark_at(t, before_era)->stamp < JUMP_KEPT_MS;
 }
 
-/* A backup service may have read changes that are compacted now, and asks for their marks only when it makes their
- * file. */
+/*
+ * The oldest revision whose mark must stay. A backup service asks for the marks of changes only when it writes them to
+ * the archive. So it may need marks below the compact revision.
+ */
 static int64_t first_needed_revision(const struct kv *kv)
 {
     const struct backup_status *backup = kv_backup_status(kv);
@@ -180,8 +182,10 @@ static struct stamp_place find(const struct times *t, int64_t time_ms, int64_t n
     }
     struct stamp_place place = stamp_find(stamps, t->count, time_ms, now_ms);
     mem_free(stamps);
-    /* Pushed marks show that the mark before them is too late. Their revisions may well have been made before this
-     * time. */
+    /*
+     * If pushed marks follow, the mark before them has a stamp from a clock that was ahead. Their revisions may then
+     * have been made before time_ms, so the answer is doubtful.
+     */
     if (place.answer == STAMP_FOUND && (was_pushed(t, place.before + 1) || was_pushed(t, place.before + 2))) {
         place.answer = STAMP_DOUBTFUL;
         place.after = place.before + 1;

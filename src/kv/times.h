@@ -4,9 +4,9 @@
  * day. The leader of group 0 appends one about once a second while revisions are made. So a revision has the time of
  * the first mark that is not below it. The time of the revisions up to the oldest mark is unknown.
  *
- * A mark holds its time as a stamp (stamp.h). From FEATURE_LEVEL_0_4 on, a jump of the clock begins an era. Below that
- * level all marks are in era 0, so after a clock was ahead they follow each other by a millisecond until the true time
- * has caught up.
+ * A mark holds its time as a stamp (stamp.h). From FEATURE_LEVEL_0_4 on, a jump of the clock begins a new *era*, the
+ * part of a stamp above its time. Below that level all marks are in era 0, so after a clock was ahead they follow each
+ * other by a millisecond until the true time has caught up.
  *
  * Each mark is a system row. struct times has a copy of them in a form that is quick to search.
  *
@@ -35,15 +35,19 @@ struct times {
     size_t first, count, capacity; /* a queue: items first .. first + count - 1 */
 };
 
-/* Applies TIME. A mark has no effect if its revision is not after that of the newest one. Returns the refusal:
- * ERR_INVALID. */
+/*
+ * Applies COMMAND_TIME, which adds a mark. It has no effect unless its revision is after that of the newest mark.
+ * Returns OK, or ERR_INVALID if the command is refused.
+ */
 enum err times_apply(struct kv *kv, const struct command *c);
-/* Removes marks that no revision from compact_revision on needs, unless they show a recent jump. The work is limited;
- * later marks remove the rest. */
+/*
+ * Removes the marks that no revision from compact_revision on needs. They stay if the backup service needs them, or if
+ * the clock has jumped recently. One call removes a limited number, and later calls remove the rest.
+ */
 void times_trim(struct kv *kv);
 /* The stamp of the first mark whose revision is greater than this one; 0: there is none. */
 int64_t times_after(const struct kv *kv, int64_t revision);
-/* Marks after this revision may have been removed. */
+/* Whether marks after this revision may have been removed. */
 bool times_may_lack(const struct kv *kv, int64_t revision);
 /* Answers QUERY_TIMES. */
 void times_read(const struct kv *kv, const struct query *q, struct result *result);

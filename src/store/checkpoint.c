@@ -215,8 +215,10 @@ enum err db_shorten_wal(struct db *db)
     return db_checkpoint_all(db);
 }
 
-/* The database file shrinks only when a checkpoint has copied everything. Normally the last slice is followed by one.
- * While the disk is short of space each slice is, which also keeps the WAL from growing. */
+/*
+ * The database file shrinks only when a checkpoint has copied the whole WAL. Normally one checkpoint follows the last
+ * slice of pages. While the disk is short of space, one follows each slice, which also keeps the WAL from growing.
+ */
 enum err db_give_back(struct db *db, bool scarce, bool *more)
 {
     uint64_t free_pages = 0;

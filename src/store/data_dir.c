@@ -114,7 +114,10 @@ static void close_group_to_others(DIR *parent, const char *name)
     (void)closedir(dir);
 }
 
-/* The directory itself and unknown files stay as they are, because the operator may use it for more. */
+/*
+ * Take the rights of other users from holdfast's files. The directory itself and unknown files stay as they are,
+ * because the operator may keep other things there.
+ */
 static void close_all_to_others(const char *data_dir)
 {
     DIR *dir = opendir(data_dir);

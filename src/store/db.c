@@ -37,7 +37,7 @@ static enum err error_of(int rc)
     }
 }
 
-/* A failed read says nothing about what was written. */
+/* Whether the error may have left the file in an unknown state. A failed read does not count. */
 static bool is_write_error(int rc)
 {
     switch (rc) {
@@ -459,7 +459,7 @@ enum err db_open(struct db *db, const struct db_settings *settings, bool *create
             problem_set(problem, "%s cannot be opened: %s (%s)", settings->path, err_text(error),
                         db->damage_failed ? db->damage : sqlite3_errmsg(db->handle));
         }
-        db->failed = db->failed || error == ERR_CORRUPT; /* no checkpoint changes a damaged file */
+        db->failed = db->failed || error == ERR_CORRUPT; /* so that db_close runs no checkpoint on a damaged file */
         db_close(db);
     }
     return error;

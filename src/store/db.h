@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * db.h: one SQLite connection as both stores use it. It opens or creates a file with the project's pragmas, prepares
- * statements, maps SQLite's errors, notices writes by other programs, and runs checkpoints between transactions.
+ * db.h: one SQLite connection as raft.db and kv.db use it. It opens or creates a file with the project's pragmas,
+ * prepares statements, maps SQLite's errors, notices writes by other programs, and runs checkpoints between
+ * transactions.
  *
  * Pragmas and their reasons:
  *   journal_mode=WAL          readers and the writer do not wait for each other
@@ -80,7 +81,7 @@ struct db_settings {
  */
 struct db {
     sqlite3 *handle;
-    struct db_settings settings; /* path and name point to memory that this struct owns */
+    struct db_settings settings; /* `path` points to a copy that this struct owns; the other pointers are borrowed */
     char *path;
     bool failed;
     bool write_failed;    /* it failed in a write or sync: what the page cache shows may not be on the disk */
@@ -105,7 +106,7 @@ struct db {
     uint64_t wal_frames;
     uint64_t wal_frames_before; /* at the last checkpoint */
     bool wal_copied;
-    uint64_t postponed_bytes; /* set by the owner: db_maintain leaves a shorter WAL alone */
+    uint64_t postponed_bytes; /* set by the owner: db_maintain runs no checkpoint until the WAL is longer */
     uint64_t wal_extra_bytes; /* the WAL file keeps so many bytes beyond settings.keep_bytes */
     uint64_t wal_inode, file_inode;
     bool pin_reported;
@@ -122,8 +123,10 @@ struct db {
  * ERR_NEWER_FORMAT, ERR_CORRUPT (also for a file that is not holdfast's), ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL.
  */
 MUST_USE enum err db_open(struct db *db, const struct db_settings *settings, bool *created, struct problem *problem);
-/* Closing leaves an empty -wal, and the -shm. Without them, sqlite3 fails for a user who may not write into the
- * folder. */
+/*
+ * Makes db_close leave an empty -wal, and the -shm. Without them, sqlite3 fails for a user who may not write into the
+ * folder.
+ */
 void db_keep_wal(struct db *db);
 /* Closes; harmless on a zeroed struct. */
 void db_close(struct db *db);
@@ -142,8 +145,10 @@ char *db_path_with(const char *path, const char *suffix);
 /* Removes a database that no process has open, with its -wal, -shm and -journal. A missing file is no error. ERR_IO. */
 MUST_USE enum err db_files_remove(const char *path);
 
-/* Maps an SQLite result code to an error. Except for SQLITE_BUSY it marks the handle failed, and logs the error. Damage
- * is only noted, as by db_damaged. */
+/*
+ * Maps an SQLite result code to an error. ERR_BUSY_FILE and ERR_DISK_FULL leave the handle usable, and any other error
+ * marks it as failed. Errors are logged, except that ERR_BUSY_FILE is not, and damage is only noted as by db_damaged.
+ */
 MUST_USE enum err db_error(struct db *db, int rc, const char *what);
 /* The error for each further call on a failed handle: ERR_CORRUPT if damage made it fail, otherwise ERR_IO. So damage
  * is reported even if a call without a result, such as db_figures, has found it. */

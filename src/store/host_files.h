@@ -28,8 +28,10 @@ MUST_USE enum err host_inode(const char *path, uint64_t *inode);
  */
 MUST_USE enum err host_free_bytes(const char *folder, uint64_t *out);
 
-/* Whether the folder's file system (btrfs) may lack room for a page of a mapped file that is written again. The kernel
- * then ends the process with SIGBUS. False in the simulator, and if it cannot be found out. */
+/*
+ * Whether the folder is on a file system (btrfs) that needs new room to overwrite a page of a mapped file. On a full
+ * disk the kernel then ends the process with SIGBUS. False in the simulator, and if it cannot be found out.
+ */
 bool host_maps_without_room(const char *folder);
 
 /* Size of a file that only reserves room; 0 if there is none, and in the simulator. ERR_IO. */

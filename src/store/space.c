@@ -9,7 +9,7 @@
  *
  * The reserve is given up in two steps. Three quarters go while the node runs, once less than half of the reserve's
  * size is free. The rest goes only at a start, so that a node that ended on a full disk can start and serve reads. The
- * reserve is made again when there is room for it, for the watermark and for a quarter more.
+ * reserve is made again when there is room for it, and also for 1.25 times low_space_bytes.
  *
  * Invariants
  *  1. While the reserve is not complete, `low` is true, however much is free: the room that the reserve gave back is
@@ -25,7 +25,7 @@
 #include <string.h>
 
 #define RESERVE_KEEP_PART 4 /* this fraction of the reserve is kept for a start */
-#define LOW_END_PART      4 /* `low` ends when the watermark and this fraction of it are free */
+#define LOW_END_PART      4 /* `low` ends when low_space_bytes plus this fraction of it are free */
 
 struct space {
     char *data_dir, *reserve_path;

@@ -3,7 +3,7 @@
  * vfs_file.h: reads and writes plain files through the default SQLite VFS. These are raft.mark, and the write-ahead log
  * when it is scanned or written again before SQLite opens it.
  *
- * The functions of libc would pass by the simulator's disk, which is an SQLite VFS in memory. Files that are used
+ * The functions of libc would bypass the simulator's disk, which is an SQLite VFS in memory. Files that are used
  * through this interface lose, tear and fail writes there as they would on a real disk.
  *
  * Never use it for a live database or its -shm (trap 57): closing any descriptor of those drops SQLite's POSIX locks. A

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wal_scan.c: see wal_scan.h. One pass, one frame in memory. */
+/* wal_scan.c: see wal_scan.h. It reads the file once, and keeps one frame in memory. */
 #include "wal_scan.h"
 
 #include "vfs_file.h"
 
 #include <string.h>
 
-#define WAL_MAGIC          0x377f0682u /* the lowest bit: checksums use big-endian words */
+#define WAL_MAGIC          0x377f0682u /* with the lowest bit set, checksums use big-endian words */
 #define WAL_HEADER_BYTES   32
 #define WAL_FRAME_HEADER   24
 #define WAL_PAGE_BYTES_MIN 512

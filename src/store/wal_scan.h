@@ -12,7 +12,7 @@
  * A single valid commit after spoiled frames may belong to the torn tail; raft.mark decides that case.
  *
  * A spoiled header proves nothing either. It is rewritten when the WAL restarts, and the database then holds everything
- * that was in the WAL. The mark decides this case too.
+ * that was in the WAL. raft.mark decides this case too.
  *
  * A frame's checksum continues that of the frame before. So after a spoiled frame the scan continues from the checksum
  * stored in the preceding frame's header. Only frames with the salts of the current WAL generation count; older frames

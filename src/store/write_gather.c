@@ -108,7 +108,10 @@ static int checkpoint_lock(sqlite3_file *file, int first, int count, int flags)
     return rc;
 }
 
-/* SQLite ignores the result of SQLITE_FCNTL_CKPT_DONE. */
+/*
+ * Writes the held bytes at the end of a checkpoint. SQLite ignores the result of SQLITE_FCNTL_CKPT_DONE, so an error is
+ * kept for its next call.
+ */
 static int checkpoint_control(sqlite3_file *file, int operation, void *argument)
 {
     struct write_gather *g = gather_of(file);

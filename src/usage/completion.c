@@ -12,7 +12,7 @@
 
 #include <string.h>
 
-/* The words before the typed one, read as far as they go. */
+/* The result of parsing the words before the one that is being typed. */
 struct said {
     const struct usage_option *option; /* the option whose value is being typed, or NULL */
     bool user_command;                 /* after "--" */

@@ -43,7 +43,10 @@ static void add_options(struct parse *p, const struct usage_option *rows, size_t
     }
 }
 
-/* values: the program's struct. Those of the sets are made here. */
+/*
+ * Collects the options of the program and of its sets (usage.h). `values` is the program's struct. The structs of the
+ * sets are allocated here.
+ */
 static void collect_options(struct parse *p, void *values)
 {
     ASSERT(p->program->set_count <= USAGE_SETS_MAX);

@@ -81,7 +81,11 @@ struct usage_command {
     int (*run)(const struct cli_arguments *arguments);
     const char *text; /* as an option's */
     bool daily;       /* the short --help shows it with its text */
-    bool offline;     /* contacts no server, so invalid environment variables are ignored */
+    /*
+     * The command does not use the common options for a connection, or loads them itself. So the parser reads no
+     * environment variables for it, and main.c loads no credentials.
+     */
+    bool offline;
     /* Names of its own options. "rev=TEXT" replaces the option's text for this command. */
     const char *options[24];
     const char *details; /* paragraphs with empty lines between them, or NULL */
@@ -133,7 +137,7 @@ struct usage_line {
 /*
  * Read defaults, the environment and the command line.
  *
- * argv    its words are reordered: options first
+ * argv    borrowed; options may stand anywhere before "--"
  * values  the struct that the options' offsets count in, zeroed; it points into argv afterwards
  * out     if the program has sets, the caller frees its set_values with mem_free, after any result
  *

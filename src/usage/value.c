@@ -112,7 +112,7 @@ static void choices_text(const char *choices, char *out, size_t out_size)
     }
 }
 
-/* The range of the option's field type. */
+/* The greatest value that the option accepts: its `most`, or else the maximum of its field's type. */
 static int64_t most_of(const struct usage_option *option)
 {
     if (option->most != 0) {

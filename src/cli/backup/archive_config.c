@@ -22,8 +22,10 @@ static const struct usage_option option_rows[] = {
 };
 const struct usage_set archive_options = OPTION_SET(archive_options, option_rows);
 
-/* path: the value of the option, or NULL. A secret is read now: a mistake shows early, and children of fork() get what
- * a pipe had. */
+/*
+ * Replaces a path of the configuration (`key`) by the option's `path`, unless that is NULL. A secret file is read at
+ * once, so that a mistake shows early. Child processes then also inherit a secret that came through a pipe.
+ */
 static enum err replace_key(const char *option, const char *path, bool is_secret, char key[PATH_TEXT_MAX + 1],
                             struct problem *problem)
 {

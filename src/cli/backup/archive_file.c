@@ -117,7 +117,7 @@ bool archive_origin_parse(const char *name, struct archive_folder *folder, struc
     return strcmp(archive_origin_name(folder, out).text, name) == 0;
 }
 
-/* It reads leniently. The name is right if it can be made again from what was read. */
+/* Parsing is lenient. The name is accepted only if archive_file_name makes the same name from the parsed fields. */
 bool archive_file_parse(const char *name, struct archive_file *out)
 {
     struct archive_file f = {0};
@@ -293,7 +293,7 @@ static enum err decrypt(const struct config_backup *settings, const struct archi
 static bool decompress(struct buffer *bytes)
 {
     struct buffer plain = {0};
-    uint64_t size = ZSTD_getFrameContentSize(bytes->data, bytes->size); /* its errors are very large numbers */
+    uint64_t size = ZSTD_getFrameContentSize(bytes->data, bytes->size); /* it reports an error as a huge size */
     bool good = size > 0 && size <= CONTENTS_BYTES_MAX &&
                 ZSTD_decompress(buffer_extend(&plain, size), size, bytes->data, bytes->size) == size;
     replace(bytes, &plain);

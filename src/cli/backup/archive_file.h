@@ -2,17 +2,17 @@
 /*
  * archive_file.h: the names and the contents of the files of an archive. Read this file first, then catalog.h.
  *
- * A *point* is a revision with a stamp (stamp.h). A full copy has the keys, leases, users and map at one point, in
- * parts. A file of changes leads from one point to the next. Its revision stays the same if only leases, users or the
- * map have changed.
+ * A *point* is a revision with a stamp (stamp.h). A stamp is a time that only grows, even if the clock jumps. A full
+ * copy has the keys, leases, users and partition map at one point. It is split into files, its *parts*. A file of
+ * changes leads from one point to the next. Its revision stays the same if only leases, users or the map have changed.
  *
  *   CLUSTER-ID/full/REVISION-STAMP-BEGUN/PART-SHA256[.last].zst[.age]
  *   CLUSTER-ID/changes/REVISION-STAMP-REVISION-STAMP-SHA256.zst[.age]
  *   CLUSTER-ID/origin/ID-REVISION-STAMP          an empty file, for a cluster that has replaced another one
  *
- * BEGUN is in milliseconds since 1970. SHA256 is of the stored bytes, so a file can be checked without the private key,
- * and two services never write different bytes under one name. The contents are a header, which repeats the name's
- * facts, and records (format 1).
+ * BEGUN is when the full copy was begun, in milliseconds since 1970. SHA256 is of the stored bytes, so a file can be
+ * checked without the private key, and two services never write different bytes under one name. The contents are a
+ * header, which repeats the name's facts, and records (format 1).
  */
 #ifndef HOLDFAST_CLI_ARCHIVE_FILE_H
 #define HOLDFAST_CLI_ARCHIVE_FILE_H
@@ -50,7 +50,7 @@ struct archive_file {
     struct point from, until; /* equal in a full copy */
     int64_t begun_ms;         /* of a full copy; 0: a file of changes */
     uint32_t part;            /* of a full copy, from 0 on */
-    bool last;                /* part */
+    bool last;                /* this is the last part of its full copy */
     bool encrypted;
     uint8_t sha256[SHA256_BYTES];
 };
@@ -59,7 +59,7 @@ struct archive_file {
 struct archive_origin {
     uint64_t cluster_id; /* 0: none is known */
     int64_t revision;    /* its later revisions may have other contents in the new cluster */
-    int64_t end_stamp;   /* where its archive ended then. A later file shows that it has gone on */
+    int64_t end_stamp;   /* where its archive ended when it was replaced; a later file shows that it still ran */
 };
 
 struct archive_name {
@@ -79,7 +79,10 @@ bool archive_origin_parse(const char *name, struct archive_folder *folder, struc
 
 /* ---- records ------------------------------------------------------------------------------------- */
 
-/* The numbers are stored. A file of changes has its marks first. */
+/*
+ * The values of this enum are stored in files. A *mark* says that the cluster had a revision by the time of a stamp. In
+ * a file of changes, the marks stand before all other records.
+ */
 enum record_kind {
     RECORD_MARK = 1,     /* numbers: revision, stamp (TimeMark of holdfast.proto) */
     RECORD_PUT = 2,      /* numbers: mod revision, create revision, version, lease; name: the key; value */

@@ -45,7 +45,7 @@ static void list_point(struct listing *l, const char *name, const char *column, 
     listing_close(l);
 }
 
-/* --at accepts both printed times. So the first one is rounded up. */
+/* The text shows whole seconds, and --at must accept both ends of a span as printed. So the start is rounded up. */
 static void list_spans(struct lister *l, const struct relative *r)
 {
     struct span *spans = NULL;
@@ -62,8 +62,10 @@ static void list_spans(struct lister *l, const struct relative *r)
     mem_free(spans);
 }
 
-/* after: the end of a span, or 0 for the time before the first span. Retention leaves gaps only before old full
- * copies. */
+/*
+ * Reports the hole that follows the point `after`: the end of a span, or all 0 for the time before the first span. A
+ * gap before an old full copy is not reported, because retention (retention.h) leaves such gaps on purpose.
+ */
 static void list_hole(struct lister *l, const struct catalog *c, struct point after)
 {
     struct problem why = {""};

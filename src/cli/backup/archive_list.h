@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* archive_list.h: the output of `backup list`: the spans that can be restored, and the holes between them. */
+/*
+ * archive_list.h: the output of `backup list`. It shows the spans of time that can be restored (catalog.h), and the
+ * holes between them.
+ */
 #ifndef HOLDFAST_CLI_ARCHIVE_LIST_H
 #define HOLDFAST_CLI_ARCHIVE_LIST_H
 

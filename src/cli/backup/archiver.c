@@ -5,7 +5,10 @@
 #include "feature.h"
 
 #define CATCH_UP_MS 3000 /* to wait for the watch; shorter than the time after which another service takes over */
-/* The oldest mark of a cluster comes at most so long after the beginning of its first chain. */
+/*
+ * A cluster makes its first mark at most this long after its first chain begins. A later oldest mark means that the
+ * cluster has dropped marks.
+ */
 #define FIRST_MARK_MS 10000
 
 static void archiver_check(const struct archiver *a)
@@ -58,7 +61,10 @@ void archiver_resume(struct archiver *a, struct point end, int64_t through, uint
     archiver_check(a);
 }
 
-/* Holdfast 0.3 knows no eras. So until the upgrade is finished, a clock that goes back gives steps of a millisecond. */
+/*
+ * Returns the stamp that follows `previous`. After a jump of the clock, a stamp gets a new era (stamp.h). Holdfast 0.3
+ * knows no eras. So until the upgrade is finished, stamps advance by one millisecond while the clock is behind them.
+ */
 static int64_t next_stamp(const struct archiver *a, int64_t previous, int64_t time_ms, enum clock_jump jump)
 {
     return a->has_eras ? stamp_next(previous, MAX(time_ms, INT64_C(1)), jump) : MAX(time_ms, previous + 1);
@@ -96,11 +102,11 @@ static void break_chain(struct archiver *a, const char *reason)
  */
 struct ending {
     int64_t revision; /* the file ends here at the latest */
-    bool present;     /* the cluster had that revision when its clock showed a->cluster_ms */
+    bool present;     /* `revision` was the cluster's newest one when its clock showed a->cluster_ms */
 
     /* Where the file ends so far: first where it begins, then at its last mark, or at the present time. */
     struct point reached;
-    enum clock_jump jump; /* since then */
+    enum clock_jump jump; /* a jump of the clock after `reached` */
     bool closed;          /* the file ends at `reached`, in the past */
     bool done;            /* no further mark belongs to the file */
 };
@@ -111,7 +117,7 @@ static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__
     if ((mark->jump == JUMP_FORWARD || mark->jump == JUMP_BACK) && mark->jump != followed->own_jump) {
         e->jump = (enum clock_jump)mark->jump;
     }
-    if (mark->revision <= a->end.revision) { /* it came after the last file was made */
+    if (mark->revision <= a->end.revision) { /* this mark was made after the file with its revision was written */
         followed->marked_revision = mark->revision;
         return;
     }
@@ -140,8 +146,10 @@ static void take_mark(struct archiver *a, struct ending *e, const Holdfast__V1__
     e->done = e->closed || is_last;
 }
 
-/* No mark has closed the file. So it ends with the present time, unless the clock may have jumped since its last
- * mark. */
+/*
+ * Ends a file that no mark has closed. It ends at the present time. If the clock may have jumped since the file's last
+ * mark, it ends at that mark instead.
+ */
 static void take_present(struct archiver *a, struct ending *e)
 {
     struct followed *followed = &a->next.followed;
@@ -200,7 +208,10 @@ static enum err find_end(struct archiver *a, struct ending *e, struct problem *p
 
 /* ---- files --------------------------------------------------------------------------------------- */
 
-/* revision, now: what the cluster has. `now` has a digest of 0 if it equals a->state; else it may be moved. */
+/*
+ * Makes a->next ready. `revision` and `now` are the cluster's present revision and side state. `now` has a digest of 0
+ * if it equals a->state. Otherwise its contents may be moved into a->next.
+ */
 static enum err make_file(struct archiver *a, int64_t revision, struct side_state *now, struct problem *problem)
 {
     struct next_file *next = &a->next;
@@ -249,8 +260,11 @@ static enum err extend_chain(struct archiver *a, int64_t revision, struct side_s
     return lost ? OK : lag;
 }
 
-/* The cluster has read its clock at some time during each call. So only a step beyond the durations of two calls is a
- * jump. */
+/*
+ * Detects a jump of the cluster's clock by comparing two answers with the local steady clock. The cluster has read its
+ * clock at an unknown moment of each call. So a difference counts only if the durations of both calls cannot explain
+ * it.
+ */
 static void take_clock(struct archiver *a, int64_t cluster_ms, uint64_t asked_ms)
 {
     uint64_t answered_ms = grpc_channel_clock_ms();

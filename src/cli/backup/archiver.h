@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * archiver.h: makes the files of changes, while this service is the active one. It never touches the storage: its owner
- * uploads each file, and tells it the outcome.
+ * archiver.h: makes the files of changes, while this backup service is the active one (service.c). archive_file.h
+ * defines these files, points and marks. It never touches the storage: its owner uploads each file, and tells it the
+ * outcome.
  *
  * A *chain* is a sequence of such files, each of which begins at the end of the one before. The archiver continues the
  * chain that the last active service has reported, so a start needs no list of the archive. It begins a new chain if
@@ -11,7 +12,7 @@
  * Invariants
  *  1. The cluster had made the revision of a point or a mark by the time of its stamp. So a restore never has a later
  *     write.
- *  2. With a chain, the feed has all changes after `end` up to its `through`.
+ *  2. With a chain, `feed` has all changes after `end`, up to the revision `feed.through`.
  *  3. A file that is ready begins at `end`, and ends with a greater stamp.
  */
 #ifndef HOLDFAST_CLI_ARCHIVER_H
@@ -24,14 +25,15 @@
 #define ARCHIVER_FILE_EVERY_MS 5000 /* at most one file in this time, unless files are full */
 
 /*
- * How far the chain has followed the cluster's clock. A mark tells of a jump, but only with the next write. A file may
- * end with the present time before that. So the archiver also compares the cluster's clock with its own steady one.
+ * Which marks and which jumps of the cluster's clock the chain has recorded. The cluster flags a jump in a mark, but
+ * makes that mark only with the next write. The archiver may have to end a file before then. So the archiver also
+ * compares the cluster's clock with its own steady one.
  */
 struct followed {
     int64_t marked_revision;  /* the marks up to here are in the chain */
-    int64_t jumped_ms;        /* the sum of the jumps that it has seen since the chain's end */
+    int64_t jumped_ms;        /* the sum of the clock jumps that the archiver has measured and not yet recorded */
     int64_t jump_after_ms;    /* a mark with a later time was made after these jumps */
-    enum clock_jump own_jump; /* the chain has this jump, and no mark has told of it yet */
+    enum clock_jump own_jump; /* the archiver has recorded this jump itself, and no mark has reported it yet */
     bool resumed;             /* no file was made since archiver_resume, so a jump before that may be unseen */
 };
 
@@ -42,7 +44,7 @@ struct next_file {
     struct buffer records;
 
     /* private to archiver.c: what the archiver has once the file is stored */
-    struct side_state state; /* digest 0: the file leaves it as it is */
+    struct side_state state; /* the side state at the file's end; digest 0: the file does not change it */
     struct followed followed;
     bool behind;
 };
@@ -51,7 +53,10 @@ struct archiver {
     /* The owner sets these, feed.arguments and feed.cluster_id. */
     struct cli_session *session; /* borrowed */
     struct archive_folder folder;
-    /* The archive has a file that ends here. If that is after `end`, the chain goes beyond it at once. */
+    /*
+     * The chain must reach a stamp after this one (survey.h says why). If it is after `end`, the archiver makes a file
+     * even if nothing has changed.
+     */
     int64_t floor_stamp;
     bool anchored;
 
@@ -59,11 +64,11 @@ struct archiver {
     bool behind;             /* the last file was full, or has ended in the past. So more changes wait */
     uint64_t chain_number;   /* counts the chains that it has begun or resumed */
     struct point end;        /* of the chain */
-    struct side_state state; /* at `end`; its records are empty if only its digest is known */
+    struct side_state state; /* the side state (side_state.h) at `end`; no records if only its digest is known */
     struct next_file next;
 
     /* From the last answer of the cluster. */
-    int64_t cluster_ms; /* its clock; 0: it has not answered yet */
+    int64_t cluster_ms; /* the cluster's clock; 0: the cluster has not answered yet */
     struct archive_origin origin;
     bool has_eras;
 

@@ -67,8 +67,10 @@ static int with_setup(const struct cli_arguments *arguments, enum archive_machin
     return code;
 }
 
-/* Options take precedence over the group `backup`. The files that this group names exist only on the machines of
- * nodes. */
+/*
+ * Loads the credentials for the cluster. Those on the command line take precedence over the configuration's group
+ * `backup`. That group is used only on a node's machine, because its files exist only there.
+ */
 static enum cli_exit connect_as_configured(struct setup *s)
 {
     struct cli_arguments *a = &s->arguments;
@@ -102,7 +104,10 @@ static bool is_meant(const struct setup *s, const struct relative *r)
     return r->catalog.count > 0 && (s->cluster_id == 0 || r->folder.cluster_id == s->cluster_id);
 }
 
-/* Reads the clusters with the configuration's name: a restore makes a new cluster. With --cluster-id it reads all. */
+/*
+ * Lists the archive's clusters that have the configuration's name. There may be several, because each restore makes a
+ * new cluster. With --cluster-id it lists the clusters of all names.
+ */
 static enum cli_exit read_family(struct setup *s)
 {
     const struct archive_folder named = archive_folder_of(s->config.cluster, 0);
@@ -233,8 +238,10 @@ static int64_t last_revision(const struct relative *r)
     return greatest;
 }
 
-/* The greatest revision of all clusters with the name of the head. Clients may have seen it, also after the restored
- * point. */
+/*
+ * The greatest archived revision of the restored cluster, and of all clusters with the same name as r->head. Clients
+ * may have seen that revision even if it lies after the restored point, so the new cluster must begin above it.
+ */
 static int64_t greatest_revision(const struct restoring *r)
 {
     const struct family *f = &r->setup->family;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * catalog.h: what the names of one cluster's files say: which points can be restored, and from which files. It reads no
- * file.
+ * file. archive_file.h defines points, full copies and files of changes.
  *
  * A point can be restored if a complete full copy has it, or if a file of changes leads to it from such a point. Two
  * services may have written changes from the same point, while one took over from the other. Both files are right, and
@@ -15,11 +15,14 @@
 struct listed {
     struct archive_file file;
     uint64_t bytes;
-    bool bad; /* a reader has refused it. Call catalog_link after setting this */
+    bool bad; /* the file is damaged, missing or foreign. Call catalog_link after setting this */
 
     /* Set by catalog_link. Of the parts of a full copy, only the last one can be restorable. */
     bool restorable;
-    /* For restorable changes: an entry that ends where they begin, and a full copy if there is one. Otherwise NULL. */
+    /*
+     * For a restorable file of changes: a restorable entry that ends where the file begins, by preference a full copy.
+     * NULL for all other entries.
+     */
     const struct listed *before;
 };
 

@@ -8,7 +8,7 @@
 
 #define ASK_AGAIN_MS 250 /* a node ignores a request for progress while the watch is behind */
 #ifndef HOLDFAST_SMALL_BOUNDS
-#define REVISION_BYTES_MAX ((size_t)128 << 20) /* of its records */
+#define REVISION_BYTES_MAX ((size_t)128 << 20) /* the most bytes that the records of one revision may have */
 #else
 #define REVISION_BYTES_MAX ((size_t)8 << 10)
 #endif

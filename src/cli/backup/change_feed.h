@@ -3,8 +3,8 @@
  * change_feed.h: a watch over all keys, which collects their changes as records. It works only while change_feed_run is
  * called, and begins the watch again after a break.
  *
- * Invariant: the first `whole_bytes` of `records` are all changes up to the revision `through` that the user has not
- * taken yet.
+ * Invariant: the first `whole_bytes` of `records` are all changes up to the revision `through` that the caller has not
+ * yet dropped with change_feed_take.
  */
 #ifndef HOLDFAST_CLI_CHANGE_FEED_H
 #define HOLDFAST_CLI_CHANGE_FEED_H
@@ -15,10 +15,12 @@
 
 struct change_feed {
     const struct cli_arguments *arguments;
-    size_t endpoint; /* of the arguments */
+    size_t endpoint; /* index into arguments->endpoints */
     uint64_t cluster_id;
-    /* If set, it gets each event in place of `records`, also of a revision that a break leaves incomplete. Its error
-     * ends the run. */
+    /*
+     * If this function is set, it gets each event, and `records` stays empty. It may get a part of a revision before
+     * the watch breaks. An error that it returns ends change_feed_run.
+     */
     enum err (*take)(struct change_feed *f, const Mvccpb__Event *event, struct problem *problem);
     struct buffer records;
     size_t whole_bytes;
@@ -46,12 +48,12 @@ MUST_USE enum err change_feed_run(struct change_feed *f, int64_t revision, uint6
 bool change_feed_is_full(const struct change_feed *f);
 /* The records up to a revision that is not after `through`. Borrowed until the next call that changes the feed. */
 struct view change_feed_records(const struct change_feed *f, int64_t revision);
-/* Drops the records up to such a revision. */
+/* Drops the records up to a revision that is not after `through`. */
 void change_feed_take(struct change_feed *f, int64_t revision);
-/* Ends the watch and drops all records. The next one begins after this revision. */
+/* Ends the watch and drops all records. The next watch begins after the revision `through`. */
 void change_feed_reset(struct change_feed *f, int64_t through);
 
-/* For a range over all keys, as `key` and as `range_end`. */
+/* Returns one zero byte. As both `key` and `range_end` of a request, it selects all keys. */
 ProtobufCBinaryData all_keys_bound(void);
 void record_append_pair(struct buffer *out, const Mvccpb__KeyValue *kv);
 

@@ -159,7 +159,8 @@ static void end_copy(struct chores *c, bool same_chain)
     if (!same_chain) {
         return;
     }
-    if (!c->archiver->anchored) { /* the archive has got a cluster, or a new beginning */
+    if (!c->archiver->anchored) {
+        /* The archive has changed much: this is the first full copy of a chain. So survey it again at once. */
         c->due_ms[CHORE_SURVEY] = 0;
     }
     c->archiver->anchored = true;
@@ -176,7 +177,7 @@ static void take_success(struct chores *c)
         end_survey(c, same_chain);
     } else if (c->kind == CHORE_COPY) {
         end_copy(c, same_chain);
-    } else if (c->kind == CHORE_VERIFY) { /* also one that could only check SHA-256 */
+    } else if (c->kind == CHORE_VERIFY) { /* a verification without the private key counts, too */
         chores_note_verification(c, true);
     }
     c->pause_ms[c->kind] = 0;
@@ -260,7 +261,10 @@ static void make_order(struct chores *c)
     }
 }
 
-/* The last service has made the copy. Its age is only known by the cluster's clock, which may have gone back. */
+/*
+ * Sets when the first full copy of this service is due. The previous active service has made the newest copy. So its
+ * age is known only by the cluster's clock, which may have gone back.
+ */
 static void plan_copy(struct chores *c)
 {
     int64_t age_ms = c->archiver->cluster_ms - c->copy_ms;

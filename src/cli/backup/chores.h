@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * chores.h: the work of the active service beside the files of changes. One chore runs at a time, as a job:
+ * chores.h: the work that the active backup service does besides writing files of changes. One chore runs at a time, in
+ * a child process (job.h). archiver.h defines a chain, and when it is anchored.
  *
  *   survey        at the start, and then again and again. It finds what is missing in the archive, and other clusters
  *                 (survey.h)
@@ -20,7 +21,7 @@
 #include "survey.h"
 #include "troubles.h"
 
-/* They run one after another in this order, so that a short period of one does not keep the others from running. */
+/* Chores that are due take turns in this order, so that one with a short period does not starve the others. */
 enum chore { CHORE_SURVEY, CHORE_COPY, CHORE_PRUNE, CHORE_VERIFY, CHORE_KINDS };
 
 struct chores {
@@ -40,28 +41,39 @@ struct chores {
     struct survey_order survey_order;
     struct survey survey;
     struct copy_order copy_order;
-    struct point resumed, copy; /* see struct survey_order; the point of the newest full copy, if it is known */
-    bool copy_is_planned;       /* due_ms has the age of copy_ms */
+    /* `resumed`: as in struct survey_order. `copy`: the point of the newest full copy; all 0 if it is not known. */
+    struct point resumed, copy;
+    bool copy_is_planned; /* due_ms[CHORE_COPY] has been computed from copy_ms */
     bool has_surveyed, wants_copy, wants_prune;
-    bool copies_hurry; /* compaction has overtaken a copy. Kubernetes compacts every five minutes, and does not wait */
+    /*
+     * Compaction has removed the revision that a full copy was reading, so the next copy runs at full speed. Kubernetes
+     * compacts every five minutes, and does not wait for a backup.
+     */
+    bool copies_hurry;
     uint64_t due_ms[CHORE_KINDS];
-    uint64_t ended_ms[CHORE_KINDS]; /* of the last job */
-    uint64_t pause_ms[CHORE_KINDS]; /* after that job; 0: it has not failed */
+    uint64_t ended_ms[CHORE_KINDS]; /* when the last job of each kind ended */
+    /* the wait before a failed chore is tried again; 0: its last job has not failed */
+    uint64_t pause_ms[CHORE_KINDS];
 };
 
-/* The service has become the active one, and its archiver has resumed the chain if there is one. Arguments: as in
- * struct Backup. */
+/*
+ * Call this when the service has become the active one, after its archiver has resumed the chain, if any. copy_ms and
+ * verified_ago_ms are full_copy_ms and verified_ago_ms of the cluster's answer (holdfast.proto).
+ */
 void chores_begin(struct chores *c, int64_t copy_ms, uint64_t verified_ago_ms);
 /* A verification has succeeded or failed, perhaps on another machine. */
 void chores_note_verification(struct chores *c, bool sound);
 /* Takes the result of a job that has ended. Returns whether there was one. */
 bool chores_collect(struct chores *c);
-/* Starts the next chore that is due, if none runs. The cluster must know the chain's end if that is anchored. */
+/*
+ * Starts the next chore that is due, if none runs. If the chain is anchored, the caller must first have reported its
+ * end to the cluster.
+ */
 void chores_start(struct chores *c);
 bool chores_are_busy(const struct chores *c);
-/* A chore has run for a minute, or waits for another try. */
+/* Whether a chore has run for a minute or more, or a failed survey or full copy waits for another try. */
 bool chores_are_pending(const struct chores *c);
-/* The revision that must stay readable. The archiver must have a chain. */
+/* The oldest revision that the service still needs, so that compaction must keep it. The archiver must have a chain. */
 int64_t chores_needed_revision(const struct chores *c);
 /* Cancels the job. */
 void chores_end(struct chores *c);

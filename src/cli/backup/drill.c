@@ -100,8 +100,10 @@ static enum err finish(const struct drill *d, const char *name, FILE *file, stru
     return OK;
 }
 
-/* Any user of this machine reaches the port for other nodes. So it demands a certificate from a CA whose key is thrown
- * away. */
+/*
+ * Every user of this machine can connect to the node's peer port. So that port demands a certificate from a new CA,
+ * whose key is thrown away.
+ */
 static enum err write_certificate(const struct drill *d, struct problem *problem)
 {
     struct certs_pair ca = certs_issue(CERTS_CA, "drill CA", NULL, PEER_DAYS, NULL);

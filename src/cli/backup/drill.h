@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * drill.h: the place of a restore that is only tried. Its node has another cluster's name and no archive, so it can
- * neither join the real cluster nor write to its backups. Clients reach it only through a socket in a private folder.
+ * drill.h: the folder and the configuration for a *drill*, a trial restore (`backup restore --drill`). Its node has
+ * another cluster's name and no archive, so it can neither join the real cluster nor write to its backups. Clients
+ * reach it only through a socket in a private folder.
  */
 #ifndef HOLDFAST_CLI_DRILL_H
 #define HOLDFAST_CLI_DRILL_H

@@ -12,10 +12,15 @@
 #include <string.h>
 
 #define HASH_ROWS 256
-/* Temporary files are cheaper to read than the archive. So their pace is so many times backup.bytes_per_second. */
+/*
+ * Temporary files are cheaper to read than the archive. So their speed limit is this multiple of
+ * backup.bytes_per_second.
+ */
 #define REREAD_SPEEDUP 2
-/* A change costs as much as so many bytes of a full copy, beside its own. Otherwise small changes would have almost no
- * pace. */
+/*
+ * For the speed limit, each change counts as this many bytes in addition to its size. Otherwise the limit would hardly
+ * slow down many small changes.
+ */
 #define CHANGE_COST_BYTES 2048
 
 struct extraction {
@@ -23,16 +28,16 @@ struct extraction {
     struct problem *problem;
     struct backup_writer *writer;
     struct progress progress;
-    size_t *route;       /* the places in the catalog of the files to read, from the last to the first ... */
-    size_t left;         /* ... and how many of them are not begun */
-    struct point target; /* its revision, and when the cluster had that */
+    size_t *route;       /* the *route*: the catalog indexes of the files to read, the last file first */
+    size_t left;         /* how many files of the route are not yet fetched */
+    struct point target; /* the revision to extract, and when the cluster had it */
     bool inside;         /* the target is before the end of the last file */
 
     /* The file that is being read. */
     struct listed *entry;
     struct buffer bytes;
     struct reader records;
-    bool whole; /* the target is not before its end */
+    bool whole; /* all of this file applies, because the target is not before its end */
 };
 
 /* ---- records ------------------------------------------------------------------------------------- */
@@ -331,7 +336,7 @@ static enum err read_route(struct extraction *x, struct extracted *out)
     return order->only_fetch ? fetch_all(x) : make_file(x, out);
 }
 
-/* ERR_CORRUPT: a file was refused and marked. */
+/* Extracts along the route that leads to the entry `end`. ERR_CORRUPT: one of its files is now marked as bad. */
 static enum err follow(const struct extract_order *order, const struct listed *end, struct extracted *out,
                        struct problem *problem)
 {

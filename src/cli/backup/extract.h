@@ -7,8 +7,8 @@
  * A file that is damaged, missing or foreign is named on stderr. If other files lead to the same target, they are used
  * instead.
  *
- * The service records leases, users and the map at the end of each file of changes. A target inside a file gets the
- * users and the map of the point before, and the leases of both points.
+ * The service records leases, users and the partition map at the end of each file of changes. A target inside a file
+ * gets the users and the map of the point before, and the leases of both points.
  */
 #ifndef HOLDFAST_CLI_EXTRACT_H
 #define HOLDFAST_CLI_EXTRACT_H
@@ -17,7 +17,7 @@
 
 #include "restore.h"
 
-/* This function learns which point an extraction takes, before the long work begins. */
+/* Is called with the point that will be extracted, before the long work begins. */
 typedef void extract_announce_fn(void *context, struct point point);
 
 struct extract_order {
@@ -27,7 +27,7 @@ struct extract_order {
     struct target target;
     struct view prefix;    /* only the keys that begin with it */
     int64_t same_revision; /* the file gets this later revision, up to which no key has changed; 0: the target's */
-    bool paced;            /* by backup.bytes_per_second */
+    bool paced;            /* limit the speed to backup.bytes_per_second */
     bool only_fetch;       /* check the SHA-256 of each file, and make nothing */
     bool without_log_in;   /* authentication is off in the file. Its users and roles stay */
     extract_announce_fn *announce; /* may be NULL */
@@ -40,7 +40,7 @@ struct extracted {
     uint32_t hash;         /* what HashKV would answer for its keys */
     uint64_t cluster_id;
     struct point point; /* the revision, and when the cluster had it */
-    size_t files;       /* that were used */
+    size_t files;       /* how many files of the archive were used */
 };
 
 /*

@@ -36,7 +36,10 @@ static struct relative *add_member(struct family *f, const struct archive_folder
     return &f->clusters[f->count++];
 }
 
-/* Two services may have recorded an origin. The earlier end is the safe one. */
+/*
+ * Two services may each have recorded the origin. The record with the earlier end wins: at worst the origin then counts
+ * as still running, and a restore asks the operator.
+ */
 static void add_origin(struct relative *r, const struct archive_origin *origin)
 {
     if (!r->origin_is_recorded || origin->end_stamp < r->origin.end_stamp) {
@@ -295,7 +298,10 @@ static enum err choose_in(struct relative *r, struct restore_request request, st
     return OK;
 }
 
-/* Whether the choice has writes that an origin took after it was restored. Its successor never had them. */
+/*
+ * Whether the chosen time lies after the chosen cluster was replaced by `successor`, while it still took writes. The
+ * successor never had those writes.
+ */
 static bool is_after_restore(const struct choice *c, const struct relative *successor)
 {
     int64_t stamp = c->target.stamp != 0 ? c->target.stamp : catalog_end(&c->cluster->catalog).stamp;

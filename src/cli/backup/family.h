@@ -15,10 +15,13 @@
 
 #include "catalog.h"
 
-/* A cluster that is restored from an archive skips so many revisions, at least and at most. */
+/*
+ * A cluster that is restored from an archive skips revisions, so that it never reuses one that clients have seen. These
+ * are the limits of that skip.
+ */
 #define FAMILY_SKIP_MIN INT64_C(1000000000)
 #define FAMILY_SKIP_MAX INT64_C(100000000000)
-/* More revisions than the old cluster can have used since its archive has ended. */
+/* How many revisions to skip: more than the old cluster can have used in the silent_ms since its archive ended. */
 int64_t family_skip(int64_t silent_ms);
 
 struct relative {
@@ -42,7 +45,7 @@ void family_free(struct family *f);
 
 /* NULL: the archive has no such cluster. */
 struct relative *family_member(const struct family *f, uint64_t cluster_id);
-/* It has replaced a cluster of holdfast, whose folder may be gone. */
+/* Whether `r` has replaced a holdfast cluster, not one of another product. The folder of that cluster may be gone. */
 bool family_has_origin(const struct relative *r);
 bool family_descends(const struct family *f, const struct relative *r, const struct relative *ancestor);
 bool family_is_head(const struct family *f, const struct relative *r);
@@ -60,12 +63,12 @@ struct restore_request {
 struct choice {
     struct relative *cluster;
     struct target target; /* for its catalog */
-    bool ends_earlier;    /* than the time of the request */
+    bool ends_earlier;    /* the archive ends before the requested time, so the target is its newest point */
 };
 
 /*
  * Finds the cluster that had the data at that revision or time: `head`, or one that it has replaced. catalog_find may
- * still refuse the target. ERR_NOT_FOUND: the time is doubtful, or no cluster of the line has a file.
+ * still refuse the target. ERR_NOT_FOUND: the time is doubtful, or neither `head` nor one of its ancestors has a file.
  */
 MUST_USE enum err family_choose(const struct family *f, struct relative *head, struct restore_request request,
                                 struct choice *out, struct problem *problem);

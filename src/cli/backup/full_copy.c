@@ -22,7 +22,7 @@ struct copy {
     struct grpc_call *call;
     unsigned tries;
     bool complete;
-    enum err error; /* that another try would not solve */
+    enum err error; /* only an error that another try would not solve */
     struct problem *problem;
 };
 

@@ -11,7 +11,7 @@
 struct copy_order {
     struct archive_folder folder;
     struct point point;
-    struct buffer state; /* the records of the side state at that point */
+    struct buffer state; /* the records of the leases, users and map at that point (side_state.h) */
     int64_t begun_ms;
     bool hurries; /* read at full speed, and give no way to the node's clients */
 };

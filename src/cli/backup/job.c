@@ -111,7 +111,9 @@ bool job_ended(struct job *j, uint32_t wait_ms, enum err *error, struct problem 
 void job_cancel(struct job *j)
 {
     if (j->pid != 0) {
-        /* SIGTERM lets it remove its temporary files. Only SIGKILL ends a wait for a share that hangs. */
+        /*
+         * SIGTERM lets the child remove its temporary files. Only SIGKILL ends a wait for a hung network file system.
+         */
         (void)kill(j->pid, SIGTERM);
         (void)poll(&(struct pollfd){.fd = j->fd, .events = POLLIN}, 1, TERM_WAIT_MS);
         (void)kill(j->pid, SIGKILL);

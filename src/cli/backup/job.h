@@ -16,15 +16,15 @@ typedef enum err job_fn(void *context, struct bucket *bucket, struct problem *pr
 
 #define JOB_RESULT_MAX 1024
 
-/* Zero-initialised does not run. */
+/* A zero-initialised job is not running. */
 struct job {
     /* The owner sets these. */
-    bool gives_way; /* to other processes */
+    bool gives_way; /* the child runs at the lowest CPU priority */
     void *result;   /* memory that the function fills. It is copied to the parent when the job ends */
     size_t result_size;
 
     pid_t pid; /* 0: it does not run */
-    int fd;    /* brings the result */
+    int fd;    /* the pipe on which the child sends its result */
 };
 
 /* ERR_IO. */

@@ -76,7 +76,7 @@ static int64_t keep_periods(struct keeping *k, int64_t period_ms, uint32_t count
     return first->file.until.stamp;
 }
 
-/* Keeps the copies that the settings ask for. Returns the horizon. */
+/* Keeps the copies that the settings ask for. Returns the stamp since which changes are kept (retention_horizon). */
 static int64_t keep_copies(struct keeping *k, const struct config_backup *settings)
 {
     const struct listed *newest = catalog_newest(k->catalog);
@@ -137,7 +137,8 @@ bool *retention_keeps(const struct catalog *c, const struct config_backup *setti
             continue;
         } else if (!e->restorable) {
             k.keeps[i] = k.keeps[i] || !listed_is_copy(e);
-        } else if (!listed_is_copy(e) || !end_is_kept(&k, e)) { /* such a copy follows a hole */
+        } else if (!listed_is_copy(e) || !end_is_kept(&k, e)) {
+            /* A full copy comes here only if no kept changes lead to it. It follows a hole, so it must stay. */
             keep_with_route(&k, e);
         }
     }
@@ -169,7 +170,10 @@ static size_t end_of_stretch(const struct catalog *c, size_t first)
     return c->count;
 }
 
-/* It goes backwards and stops at a failure, so that no changes are left without their full copy. */
+/*
+ * Removes the files of one stretch that are not kept. It goes backwards and stops at a failure, so that no changes are
+ * left without their full copy.
+ */
 static enum err remove_stretch(struct removal *r, size_t first, size_t end, struct problem *problem)
 {
     for (size_t i = end; i > first; i--) {

@@ -19,7 +19,7 @@
 
 #define PREFIX       "holdfast-restore-"
 #define SHRINK_BYTES (2 << 20)
-#define YOUNG_S      60 /* a folder is locked only after it is made */
+#define YOUNG_S      60 /* sweep() spares younger folders, because their process may not have locked them yet */
 
 static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
 
@@ -29,7 +29,9 @@ static struct {
     struct sigaction before[ARRAY_COUNT(signals)];
 } own = {.fd = -1};
 
-/* It may run in a signal handler. */
+/*
+ * Removes the files in a scratch folder. It also runs in a signal handler, so it uses only calls that are safe there.
+ */
 static void empty(int folder)
 {
     static const char *const files[] = {BACKUP_WRITER_FILE,         BACKUP_WRITER_FILE "-wal",

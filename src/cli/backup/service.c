@@ -2,12 +2,12 @@
 /*
  * service.c: the loop of the backup service. Each node runs one, which talks only to that node.
  *
- * The cluster says which service is active (ReportBackup). The others ask every second whether that place is vacant,
- * and try the archive once a minute. Safety does not rest on this election: files of two active services do not harm
- * each other (catalog.h).
+ * The cluster says which service is active (ReportBackup). The others ask every second whether the *place* of the
+ * active service is vacant. Once a minute they check that they can use the archive. Safety does not rest on this
+ * election: files of two active services do not harm each other (catalog.h).
  *
- * The active service makes files of changes in this loop (archiver.h), and has chores beside it (chores.h). Only jobs
- * touch the storage, so the service goes on reporting while that is slow.
+ * The active service makes files of changes in this loop (archiver.h), and has chores beside it (chores.h). Only child
+ * processes (job.h) touch the storage, so the service goes on reporting while that is slow.
  *
  * A service that archives nothing, or cannot reach the archive, resigns, because the fault may be that of its machine.
  * After errors it does so soon. While an upload or the watch is only slow, it waits longer each time: the next service
@@ -23,15 +23,18 @@
 #define PASS_MS         1000            /* one pass of the loop */
 #define REPORT_EVERY_MS 2500            /* the place is vacant after 10 seconds without a report */
 #define STAND_BACK_MS   3000            /* the others have this time to take the place of a service that has resigned */
-#define CHECK_EVERY_MS  UINT64_C(60000) /* it is also the least time that a check may take */
+#define CHECK_EVERY_MS  UINT64_C(60000) /* between two checks of the archive; a check also gets at least this long */
 #define STOP_WAIT_MS    20000           /* for each of the last uploads */
 #define STOP_FILES_MAX  3
 #define PATIENCE_MS_MIN UINT64_C(15000)
 #define PATIENCE_MS_MAX UINT64_C(900000)
-#define PATIENCE_TIMES  3   /* it waits so many times as long as the slowest recent wait took */
-#define PATIENCE_FADES  256 /* with each file it loses one part in so many */
+#define PATIENCE_TIMES  3   /* the patience (see patience_ms) is this multiple of the slowest recent wait */
+#define PATIENCE_FADES  256 /* each call of learn_patience first lowers the patience by 1/256 */
 
-/* Invariants: a file is ready exactly while its upload runs. Only an active service has a chain or a chore. */
+/*
+ * The *patience* is how long an active service waits for slow work before it resigns. Invariants: the archiver's next
+ * file is ready exactly while its upload runs. Only an active service has a chain or a chore.
+ */
 struct service {
     const struct config *config;
     const volatile sig_atomic_t *stopping;
@@ -44,20 +47,20 @@ struct service {
 
     /* The check whether this machine can use the archive. */
     struct job check;
-    uint64_t check_ms; /* when the last one began, or an upload has shown the same; 0: never */
+    uint64_t check_ms; /* when the last check began, or an upload succeeded; 0: a check is due */
 
     /* While it is active. */
     Holdfast__V1__BackupReport report; /* without its texts */
-    uint64_t reported_ms;              /* 0: the cluster lacks some news */
+    uint64_t reported_ms;              /* when the cluster last took a report; 0: a report is due at once */
     uint64_t worked_ms;                /* when it last stored a file, or had nothing to store */
     bool fails;                        /* its last attempt has failed, and was not only slow */
     struct job upload;
     struct chores chores;
 
-    /* While it is not. */
+    /* While it is not active. */
     uint64_t claim_ms; /* it claims the place from this time on */
-    uint64_t told_ms;  /* when it last told its node whether it could take over; 0: it has news */
-    bool has_copy;     /* by the report of the active service */
+    uint64_t told_ms;  /* when it last told its node whether it could take over; 0: that is due at once */
+    bool has_copy;     /* the active service has reported that the archive has a full copy */
 };
 
 static void service_check(const struct service *s)
@@ -74,7 +77,10 @@ static void learn_patience(struct service *s, uint64_t waited_ms)
     s->patience_ms = MIN(MAX(MAX(faded_ms, PATIENCE_TIMES * waited_ms), PATIENCE_MS_MIN), PATIENCE_MS_MAX);
 }
 
-/* The service stays at its own node, where its watch is. A refusal of its user gets a hint at the configuration. */
+/*
+ * Calls the service's own node, where its watch runs, and tries no other. If the node refuses the user, `problem` names
+ * the settings that give the service a user.
+ */
 static enum err call(struct service *s, enum method_kind method, const ProtobufCMessage *request, void *response,
                      struct problem *problem)
 {
@@ -232,7 +238,7 @@ static enum err watch_place(struct service *s, struct problem *problem)
     if (backup != NULL && !backup->vacant) {
         collect_check(s);
         start_check_if_due(s);
-        if (troubles_have(&s->troubles, TROUBLE_ACCESS)) { /* a sound service gets the place first */
+        if (troubles_have(&s->troubles, TROUBLE_ACCESS)) { /* a service that can use the archive claims first */
             s->claim_ms = grpc_channel_clock_ms() + STAND_BACK_MS;
         }
     } else if (grpc_channel_clock_ms() >= s->claim_ms) {
@@ -396,7 +402,10 @@ static void active_pass(struct service *s, uint64_t due_ms)
     if (s->upload.pid == 0 && chores_collect(&s->chores)) { /* a result may change the chain, so not during an upload */
         s->reported_ms = 0;
     }
-    /* While clients write nothing, no upload shows whether a chore hangs or fails because of this machine. */
+    /*
+     * While clients write nothing, no upload tests the archive. So a check finds out whether this machine is the reason
+     * why a chore hangs or fails.
+     */
     collect_check(s);
     if (s->upload.pid == 0 && chores_are_pending(&s->chores)) {
         start_check_if_due(s);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* side_state.h: what an archive has beside the keys: leases, users, roles and the map. It turns their changes into
- * records. */
+/*
+ * side_state.h: the *side state* is what an archive has besides the keys: leases, users, roles and the partition map.
+ * This module turns changes of that state into records (archive_file.h).
+ */
 #ifndef HOLDFAST_CLI_SIDE_STATE_H
 #define HOLDFAST_CLI_SIDE_STATE_H
 
@@ -8,13 +10,13 @@
 
 #include "holdfast.pb-c.h"
 
-/* Zero-initialised is unknown. */
+/* A zero-initialised struct means that the state is not known. */
 struct side_state {
     uint64_t digest;       /* of GetBackupStateResponse */
     struct buffer records; /* RECORD_LEASE by id, then RECORD_ROW by name */
 };
 
-/* response: must have its rows and leases. They get sorted. */
+/* Fills `s` with sorted records of the response's leases and rows. The response must include them. */
 void side_state_set(struct side_state *s, Holdfast__V1__GetBackupStateResponse *response);
 /* Appends the records that lead from one state to another. `from` may be unknown. */
 void side_state_difference(const struct side_state *from, const struct side_state *to, struct buffer *out);

@@ -32,8 +32,8 @@ static void look_at_chain(const struct catalog *c, const struct survey_order *or
 }
 
 /*
- * If a restore has replaced this cluster, the archive must show that it still runs. So the floor makes the service
- * write one more file, even if no client writes.
+ * If a restore has replaced this cluster, the archive must show that it still runs. So a raised floor_stamp makes the
+ * service write one more file, even if no client writes.
  */
 static void look_at_successors(const struct family *f, uint64_t cluster_id, struct survey *out)
 {
@@ -71,7 +71,7 @@ static void look_for_rivals(const struct family *f, const struct relative *own, 
     }
 }
 
-/* Write the file that names the origin, if it is missing. *written: the family was read without that file. */
+/* Write the file that names the cluster's origin, if it is missing. *written: this call wrote it, so `f` lacks it. */
 static enum err record_origin(struct bucket *bucket, const struct family *f, const struct survey_order *order,
                               bool *written, struct problem *problem)
 {

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* survey.h: a service's look at the archive. It needs a list, which may take minutes, so it runs as a job. */
+/*
+ * survey.h: checks that the archive can restore the end of the service's chain (archiver.h), and looks for other
+ * clusters with the same name. Listing the archive may take minutes, so this runs in a child process (job.h).
+ */
 #ifndef HOLDFAST_CLI_SURVEY_H
 #define HOLDFAST_CLI_SURVEY_H
 
@@ -16,8 +19,10 @@ struct survey_order {
 
 struct survey {
     struct point copy; /* the full copy with which a restore of `end` begins. All 0: `end` cannot be restored */
-    /* Holdfast 0.3 may report a later revision than its last file has, if no key has changed. This is the end of such a
-     * file at the stamp of `resumed`. All 0: there is none. */
+    /*
+     * If no key has changed, a service of holdfast 0.3 may report a later revision than its last file has. Then no file
+     * ends at `resumed`, and this is the real end of the file with that stamp. All 0: that is not the case.
+     */
     struct point true_end;
     /* The chain must go beyond this stamp: a restore would otherwise take another file, or another cluster. */
     int64_t floor_stamp;

@@ -16,7 +16,7 @@ enum trouble {
     TROUBLE_SURVEY,
     TROUBLE_PRUNE,
     TROUBLE_RIVAL,
-    TROUBLE_CLUSTER, /* from here on, they are not those of an active service */
+    TROUBLE_CLUSTER, /* only the kinds before this one go into the report of the active service */
     TROUBLE_ACCESS,
     TROUBLE_KINDS,
 };

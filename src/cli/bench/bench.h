@@ -27,7 +27,7 @@
 
 #define BENCH_OPERATIONS_MAX 100
 #define BENCH_IDLE_MS_MAX    30000    /* the run ends after this time without any answer */
-#define BENCH_SAMPLES_MAX    80000000 /* later latencies are only counted */
+#define BENCH_SAMPLES_MAX    80000000 /* the most latencies that are kept; later calls are only counted */
 #define BENCH_PREFIX         "bench/"
 #define BENCH_WATCHED_PREFIX "watched/"
 #define BENCH_WATCHED_END    "watched0" /* range end of the watched prefix */
@@ -105,7 +105,7 @@ struct bench {
 uint64_t bench_now_us(void);
 
 void bench_sample(struct bench_samples *samples, uint64_t took_us);
-/* Sorts them. */
+/* Sorts the samples, and returns their quantiles. */
 struct bench_quantiles bench_quantiles_of(struct bench_samples *samples);
 /* Wait for channels with work, at most this long (UINT64_MAX: without limit), and do the work. */
 void bench_poll(struct bench *bench, uint64_t wait_us);
@@ -113,7 +113,7 @@ void bench_poll(struct bench *bench, uint64_t wait_us);
 bool bench_run(struct bench *bench);
 /* A call has ended. failure: the reason, or NULL after success. again: the call can be used for another request. */
 void bench_call_ended(struct bench_call *call, const char *failure, bool again);
-/* Whether a call that ends now is in the measured time. */
+/* Whether a call counts for the result. An open loop goes by when the call was due, a closed loop by when it ended. */
 bool bench_counts(const struct bench *bench, uint64_t due_us, uint64_t now_us);
 /* Start a unary call with this message. */
 void bench_unary(struct bench_call *call, enum method_kind method, const ProtobufCMessage *message);

@@ -15,7 +15,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#define BENCH_TIMER_SLACK_NS 1000 /* the largest delay of a call in an open loop */
+#define BENCH_TIMER_SLACK_NS 1000 /* the kernel may fire a timer this late, which delays calls of an open loop */
 #define BENCH_HOLD_ROUND_US  UINT64_C(100000)
 
 static const struct usage_option option_rows[] = {

@@ -18,7 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CA_DAYS 3650 /* longer than the certificates that it signs first */
+#define CA_DAYS 3650 /* a new CA is valid this much longer than the certificates it signs */
 
 static const struct usage_option option_rows[] = {
     OPTION_TEXT(certs_options, directory, "dir", USAGE_FILE, "DIR", "certs",
@@ -109,7 +109,10 @@ static bool open_ca(struct authority *ca, const char *cluster, bool with_key)
     return write_ca(ca, "created");
 }
 
-/* A certificate is of no use after the end of its CA. */
+/*
+ * Makes sure that the CA is valid for `days` from now, because a certificate is of no use after its CA expires. A
+ * self-signed CA is extended. False: another CA has signed it, and it expires too early.
+ */
 static bool outlast(struct authority *ca, uint32_t days)
 {
     if (expires_s(ca->pair.certificate) >= x509_seconds(NULL) + days * DAY_S) {
@@ -197,7 +200,10 @@ static bool add_address(GENERAL_NAMES *hosts, const char *address)
     return address_split(address, host, sizeof(host), &port) == OK && add_hosts(hosts, host);
 }
 
-/* At the peer port a DNS name counts as a member's name. So a certificate must not have that of another member. */
+/*
+ * Whether `hosts` is free of the names of other members. The peer port accepts a DNS name in a certificate as a
+ * member's name, so such a certificate would let this member act as the other one.
+ */
 static bool names_no_other(const struct config *config, const struct config_member *member, const GENERAL_NAMES *hosts)
 {
     for (const struct config_member *other = config->members; other < config->members + config->member_count; other++) {

@@ -14,7 +14,7 @@ struct certs_options {
     const char *directory, *install_dir;
     const char *hosts; /* NULL: not given */
     uint32_t days;
-    int mode; /* the place in "require|accept" */
+    int mode; /* index into "require|accept" */
 };
 
 /* Is it a list of names and IP addresses, with commas between them? NULL is an empty list. */

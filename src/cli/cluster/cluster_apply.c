@@ -47,7 +47,7 @@ static enum cli_exit make_plan(struct cli_session *session, const struct config 
     return code;
 }
 
-/* Makes the plan for the whole file, and prints it. *partitions: it has steps for them. */
+/* Makes the plan for the whole file, and prints it. *partitions: the partitions must change, too. */
 static enum cli_exit print_plan(struct cli_session *session, const struct config *declared, struct cluster_plan *plan,
                                 bool *partitions)
 {
@@ -103,15 +103,17 @@ static enum cli_exit take_step(struct cli_session *session, const struct config 
         return wait_joined(session, step);
     }
     if (step->kind == STEP_REMOVAL) {
-        return cluster_set_remove_after(session,
-                                        declared->remove_after_s); /* it notices a node that is too old for the step */
+        return cluster_set_remove_after(session, declared->remove_after_s); /* it fails if the node is too old */
     }
     struct cluster_step_call call;
     cluster_plan_call(declared, step, &call);
     return cli_call(session, call.method, &call.request.base, CLI_WRITE, NULL);
 }
 
-/* Before a member with automatic replicas is removed, the autopilot runs until others have them. */
+/*
+ * An *automatic* partition is one whose nodes the autopilot chooses. Before a member with such a replica is removed,
+ * the autopilot runs until other members have taken over.
+ */
 static enum cli_exit move_replicas_away(struct cli_session *session, const struct cluster_step *step)
 {
     if ((step->kind != STEP_REPLACE && step->kind != STEP_REMOVE) || !cluster_has_automatic(session, step->name)) {

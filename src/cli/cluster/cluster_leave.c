@@ -51,7 +51,10 @@ bool cluster_has_automatic(const struct cli_session *session, const char *name)
     return has;
 }
 
-/* Whether a member is there that could take a vote in the partition; NULL: in group 0. */
+/*
+ * Whether a live member that is not draining could take over a vote in the partition `p`, or in group 0 if that is
+ * NULL.
+ */
 static bool has_heir(const Holdfast__V1__GetClusterResponse *c, const Holdfast__V1__Partition *p)
 {
     bool found = false;
@@ -129,7 +132,8 @@ enum cli_exit cluster_hand_over(struct cli_session *session, const char *name, c
     text_copy(copy, sizeof(copy), name);
     request.name = copy;
     cli_warn_of_upgrade(session->arguments, FEATURE_LEVEL_0_2);
-    enum cli_exit code = cli_call(session, METHOD_DRAIN, &request.base, CLI_READ, NULL); /* it may be repeated */
+    /* CLI_READ, because a drain is safe to repeat */
+    enum cli_exit code = cli_call(session, METHOD_DRAIN, &request.base, CLI_READ, NULL);
     if (code != CLI_OK) {
         return code;
     }
@@ -230,7 +234,7 @@ static enum cli_exit leave(const struct cli_arguments *arguments, const Holdfast
 
 int command_cluster_leave(const struct cli_arguments *arguments)
 {
-    /* An endpoint may stand for any member, so it does not say which one is meant. */
+    /* An endpoint may be a load balancer, so it does not say which member is meant. */
     const char *name = arguments->word_count > 2 ? arguments->words[2] : credentials_node_name(arguments->credentials);
     if (name == NULL) {
         return cli_misuse(arguments,

@@ -25,7 +25,10 @@ void cluster_pause_a_little(void)
 
 /* ---- calls -------------------------------------------------------------------------------------- */
 
-/* A leader of holdfast 0.1 does not report versions, but the first node may. */
+/*
+ * A leader of holdfast 0.1 does not report versions. Then they are moved into its answer `to` from `from`, the answer
+ * of the node that was asked first.
+ */
 static void take_versions(Holdfast__V1__GetClusterResponse *to, Holdfast__V1__GetClusterResponse *from)
 {
     if (to->upgrade != NULL || from->upgrade == NULL) {

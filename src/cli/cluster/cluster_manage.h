@@ -11,7 +11,10 @@
 /* The leader's answer, or the endpoint's if the leader does not answer. Free it with cli_free. */
 enum cli_exit cluster_fetch(struct cli_session *session, Holdfast__V1__GetClusterResponse **out);
 enum cli_exit cluster_set_paused(struct cli_session *session, bool paused);
-/* It also fails if the node is too old for this setting. */
+/*
+ * Sets after how many seconds a silent member without a vote is removed; 0: never. It fails if the node is too old for
+ * this setting.
+ */
 enum cli_exit cluster_set_remove_after(struct cli_session *session, uint32_t after_s);
 /*
  * Print the state of the cluster. CLI_FAILED if it has no leader.

@@ -66,7 +66,7 @@ static void print_found(const struct recover_found *f, const char *data_dir, boo
     print_members(f);
 }
 
-/* ---- as JSON; ids as in the text, since 64 bits do not survive every reader of numbers --------------- */
+/* ---- as JSON; ids are hexadecimal text, because some JSON readers round 64-bit numbers -------------- */
 
 /* Open the JSON object with the facts that --plan and --force both print. */
 static void list_facts(struct listing *l, const struct recover_found *f, const char *data_dir, bool alone)

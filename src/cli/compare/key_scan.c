@@ -5,7 +5,10 @@
 #define FIRST_PAGE_KEYS 4
 #define PAGE_BYTES      ((int64_t)4 << 20)
 #define PAGE_KEYS_MAX   128
-/* Older versions of kine take any range for a folder, so kine gets no windows. Larger pages make up for that. */
+/*
+ * kine is not read in windows (pager.h), because older versions take any range for a folder. Larger pages make up for
+ * that.
+ */
 #define KINE_PAGE_KEYS_MAX 4096
 
 static bool is_in_order(const Etcdserverpb__RangeRequest *request, const Etcdserverpb__RangeResponse *page)

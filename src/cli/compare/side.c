@@ -86,7 +86,10 @@ void side_end(struct side *side)
     mem_free(side->user);
 }
 
-/* A restore on several nodes makes several clusters. An endpoint that does not answer is no mistake. */
+/*
+ * Whether the side's other endpoints belong to the same cluster. They may not, because a restore on several nodes makes
+ * several clusters. An endpoint that does not answer only gets a warning.
+ */
 static bool endpoints_agree(const struct side *side, const ProtobufCMessage *range)
 {
     const struct cli_arguments *a = &side->arguments;
@@ -149,8 +152,10 @@ static uint64_t addresses_checksum(struct side *side)
     return sum;
 }
 
-/* The id alone does not tell: etcd computes it from its flags, so all stores with the default peer address have the
- * same one. */
+/*
+ * Equal cluster ids do not prove that it is one cluster, so the members' addresses are compared, too. etcd computes the
+ * id from its flags, and all stores with the default peer address have the same id.
+ */
 bool side_is_one_cluster(struct side sides[SIDES])
 {
     if (sides[0].cluster_id != sides[1].cluster_id) {

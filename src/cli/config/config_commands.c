@@ -173,7 +173,10 @@ static const char *plan(struct setup *s, const struct cli_arguments *a, struct p
 
 /* ---- bundles --------------------------------------------------------------------------------------------- */
 
-/* `put MODE FILE` writes its input to a file. If that exists, it stays under a name that ends in ~. */
+/*
+ * Begins a bundle with its shell functions. `put MODE FILE` writes its input to a file, and keeps an existing file
+ * under a name that ends in ~.
+ */
 static FILE *begin_bundle(struct setup *s, const char *usage)
 {
     FILE *out = open_memstream(&s->bundle, &s->bundle_size);
@@ -195,7 +198,7 @@ static void end_bundle(struct setup *s, const char *name, FILE *out)
     free(s->bundle);
 }
 
-/* As at its start, the node checks its certificate against the CA and its own name. */
+/* Checks a member's certificate against the CA and the member's name, as that node will at its start. */
 static enum err check_as_member(const struct setup *s, size_t member, const struct tls_context *context,
                                 const struct tls_files *files, struct problem *problem)
 {
@@ -206,8 +209,10 @@ static enum err check_as_member(const struct setup *s, size_t member, const stru
     return error;
 }
 
-/* Could the node or the user work with the files? A bundle with an empty file or the wrong key must not replace a good
- * one. */
+/*
+ * Whether the node or the user could work with these files. A bundle with an empty file or the wrong key must not
+ * replace a good one.
+ */
 static bool are_usable(const struct setup *s, enum certs_kind kind, const char *name, const struct tls_files *files)
 {
     struct problem problem = {""};

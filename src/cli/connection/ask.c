@@ -149,7 +149,10 @@ static void end_with_answer(struct cli_question *q, const struct cli_answer *ans
     end_question(q);
 }
 
-/* Whether the member would give the same error at its own address. AskMember needs a user, but Status may need none. */
+/*
+ * Whether an error that came through the entry ends the question, because the member would give the same one at its own
+ * address. That is not so for Status: AskMember needs a user, but Status may need none.
+ */
 static bool is_final_error(const struct cli_question *q, int status)
 {
     return q->method != METHOD_STATUS && status != GRPC_UNAVAILABLE && status != GRPC_UNIMPLEMENTED &&
@@ -189,7 +192,8 @@ static void work_through_entry(const struct cli_asking *asking, struct cli_quest
     route_work(asking, &q->through_entry, now_ms, due_ms);
     if (entry_has_answer(q, &body)) {
         end_with_answer(q, &q->through_entry.answer, body);
-    } else if (changes_member(q) && entry_leaves_doubt(q)) { /* a second request could be carried out, too */
+    } else if (changes_member(q) && entry_leaves_doubt(q)) {
+        /* do not try the direct route: the change could be carried out twice */
         (void)snprintf(q->problem, sizeof(q->problem), "%.300s: no answer; the request may have been carried out",
                        q->address);
         end_question(q);

@@ -5,8 +5,8 @@
  *
  * A question for a member goes through its *entry*, the endpoint that the operator has named (AskMember in
  * holdfast.proto). So it works behind a load balancer and through a tunnel. The member's own address is tried, too, if
- * the entry cannot forward the question, or has not answered within a second: either of them may be old, or they may be
- * cut off from each other.
+ * the entry cannot forward the question, or has not answered within a second: the entry or the member may run an old
+ * version, or they may be cut off from each other.
  */
 #ifndef HOLDFAST_CLI_ASK_H
 #define HOLDFAST_CLI_ASK_H
@@ -44,7 +44,7 @@ struct cli_asking {
     struct cli_question *questions; /* borrowed */
     size_t count;
     uint64_t end_ms;  /* deadline for all questions */
-    uint64_t dial_ms; /* from then on a question no longer waits only for its entry */
+    uint64_t dial_ms; /* from then on a question is also sent directly to its member */
     struct credentials *credentials;
     uint32_t timeout_ms;
     /* The caller sets it after cli_ask_start for long work: the deadline does not hold for a server that answers

@@ -41,7 +41,7 @@ char *credentials_password(const struct credentials *c);
 void credentials_request(struct credentials *c, struct buffer *out);
 /* Take its answer. False: the log-in has failed. */
 bool credentials_take_answer(struct credentials *c, const struct grpc_answer *answer);
-/* Does this error of a server ask for a new log-in? Then the token is forgotten. */
+/* Whether this error of a server asks for a new log-in. If so, the token is forgotten. */
 bool credentials_expire(struct credentials *c, const char *error);
 
 #endif

@@ -35,8 +35,10 @@ struct asked_member {
 struct each_member {
     size_t count;
     struct asked_member *members; /* sorted by name; without those that were added and have not started yet */
-    /* The caller sets it for long work: a member may take any time while it answers pings, and lines of progress name
-     * this. */
+    /*
+     * The caller sets this to a description of long work, or leaves it NULL. A member may then take any time as long as
+     * it answers pings, and the progress lines print this text.
+     */
     const char *waits_for;
     const char *entry; /* the endpoint through which the members are asked (cli/connection/ask.h) */
     struct credentials *credentials;

@@ -32,12 +32,13 @@
 #define CHANNEL_MESSAGE_MAX  (INT32_MAX)
 /* Servers such as etcd close connections that send pings more often than every 5 s. */
 #define CHANNEL_PING_IDLE_MS 6000
-#define CALL_LOGINS_MAX      3 /* new tokens for one call */
+#define CALL_LOGINS_MAX      3 /* how often one call is repeated with a new token */
 
 struct grpc_call {
     struct grpc_channel *channel;
     TAILQ_ENTRY(grpc_call) link;
-    int32_t stream_id;        /* <= 0: never submitted; the next work or close ends the call */
+    /* <= 0: not submitted; unless it waits for a token, the next work or close ends the call */
+    int32_t stream_id;
     grpc_message_fn *message; /* NULL: unary */
     grpc_done_fn *done;       /* NULL: cancelled */
     void *context;
@@ -122,8 +123,10 @@ static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t
     return (ssize_t)count;
 }
 
-/* Decode a percent-encoded status message. Invalid escapes stay unchanged. It may quote a key or a name, and is only
- * printed. */
+/*
+ * Decodes a percent-encoded status message; invalid escapes stay unchanged. The result is escaped for printing, because
+ * it may quote a key or a name.
+ */
 static void decode_text(struct view in, char out[GRPC_ANSWER_TEXT_MAX + 1])
 {
     size_t used = 0;
@@ -633,7 +636,10 @@ static void logged_in(void *context, const struct grpc_answer *answer)
     }
 }
 
-/* A log-in may need a leader, and operators need these calls most when there is none. */
+/*
+ * Whether the call is first tried without a log-in. A log-in may need a leader, and operators need these calls most
+ * when there is none.
+ */
 static bool may_need_no_user(const struct grpc_call *call)
 {
     return call->method->kind == METHOD_STATUS || call->method->kind == METHOD_MEMBER_LIST;

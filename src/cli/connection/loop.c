@@ -190,7 +190,7 @@ static uint64_t user_due_ms(const struct cli_loop *loop)
     return loop->user->due_ms != NULL ? loop->user->due_ms(loop->context) : UINT64_MAX;
 }
 
-/* Do the work that is due. Return the time until the next, or -1 if there is none. */
+/* Does the work that is due. Returns the milliseconds until more work is due, or -1 if no time is set. */
 static int on_time(struct cli_loop *loop)
 {
     loop->now_ms = grpc_channel_clock_ms();

@@ -26,7 +26,7 @@
 #include <sys/types.h>
 
 #define LOOP_PROBLEM_MAX 511
-#define LOOP_REASONS_MAX 64 /* printed while no endpoint works */
+#define LOOP_REASONS_MAX 64 /* how many different reasons are printed while no endpoint works */
 
 struct cli_loop_user {
     void (*up)(void *context);

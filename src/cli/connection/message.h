@@ -14,7 +14,7 @@ struct view cli_view(const ProtobufCBinaryData *b);
 int64_t cli_revision_of(const Etcdserverpb__ResponseHeader *header);
 /* Append the message's bytes. `data` is not NULL afterwards, even if the message is empty. */
 void cli_pack(const ProtobufCMessage *message, struct buffer *out);
-/* Unpack an answer as the response type in the method's row. NULL: it cannot be read. */
+/* Unpack an answer as the response type of the method (see method_of_kind). NULL: it cannot be read. */
 void *cli_unpack(enum method_kind method, struct view body);
 /* Unpack a request that this program has encoded itself, for cli_call. */
 ProtobufCMessage *cli_unpack_request(enum method_kind method, struct view packed);

@@ -33,7 +33,7 @@ struct pager_settings {
     int64_t page_bytes;    /* the size that a page should have */
     int64_t page_keys_max; /* this bounds the memory, because the largest values may follow the smallest. 0: no limit */
     int64_t keys_max;      /* in all; 0: no limit */
-    bool in_windows;       /* it needs page_keys_max */
+    bool in_windows;       /* ask for one window after the other (see above); needs page_keys_max */
     pager_read_fn *read;   /* NULL: a call with the policy CLI_READ */
 };
 

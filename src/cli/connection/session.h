@@ -66,7 +66,10 @@ struct cli_session {
     const struct cli_arguments *arguments;
     size_t at;                 /* the index of the present endpoint */
     uint32_t max_staleness_ms; /* for sessions with only reads; 0: linearizable */
-    /* Not NULL: a call may take TIMEOUT_MS_MAX instead of --timeout, and lines of progress name this. */
+    /*
+     * If this is not NULL, a call may take TIMEOUT_MS_MAX instead of --timeout. Lines of progress then say "waiting
+     * for" and this text.
+     */
     const char *waits_for;
 
     struct grpc_channel *channel; /* to the present endpoint, or NULL */
@@ -82,7 +85,7 @@ struct cli_session {
  * Call a method, and unpack its answer. Each try may take arguments->timeout_ms.
  *
  * request   borrowed; NULL for an empty one
- * response  the address of a pointer to the response type in the method's row, or NULL to ignore the answer. After
+ * response  the address of a pointer to the response type of the method, or NULL to ignore the answer. After
  *           CLI_OK the caller frees the message with cli_free
  *
  * CLI_FAILED: a server has refused the call, or its answer cannot be read. CLI_UNREACHABLE: no endpoint has answered.

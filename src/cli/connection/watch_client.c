@@ -13,7 +13,7 @@ static void end(struct watch_client *w, struct watch_end why)
 /* Deliver the events that were not delivered before. */
 static void take_events(struct watch_client *w, const Etcdserverpb__WatchResponse *response)
 {
-    size_t repeated = 0; /* at the beginning */
+    size_t repeated = 0; /* how many events at the beginning were delivered before */
     int64_t last_revision = 0;
     for (size_t i = 0; i < response->n_events; i++) {
         const Mvccpb__KeyValue *kv = response->events[i]->kv;

@@ -65,7 +65,7 @@ struct watch_client {
     /* private to watch_client.c */
     struct grpc_channel *channel;
     struct grpc_call *call;
-    bool has_new_token; /* the last response has refused the token */
+    bool has_new_token; /* the watch was started again, because its token had expired */
 };
 
 /* Ask for the events from next_revision on. The watch must not be running. */

@@ -69,7 +69,8 @@ static enum outcome judge_replica(const struct check *c, struct checked_member *
         return remark(m, condition == CONDITION_REPAIRING ? UNDER_WAY : DAMAGED, r->group, condition_text(condition),
                       condition == CONDITION_DISPUTED ? "" : r->reason);
     }
-    if (r->busy || r->members_other >= MAX(r->members_equal, 1U)) { /* a repair or a dispute follows from the latter */
+    if (r->busy || r->members_other >= MAX(r->members_equal, 1U)) {
+        /* If no fewer members differ than agree, a repair or a dispute will follow. */
         return UNDER_WAY;
     }
     if (r->scan_failed) {
@@ -137,7 +138,8 @@ static void take_answer(struct check *c, struct checked_member *m, Holdfast__V1_
     m->answered_ms = now_ms;
     m->starts += m->wants_start;
     m->wants_start = is_first;
-    if (is_first) { /* no scan has begun yet: a node that finds damage may start again before its answer leaves */
+    if (is_first) {
+        /* The first request starts no scan, because a node that finds damage may restart before it has answered. */
         m->first_repairs = repairs_of(answer);
         m->outcome = UNDER_WAY;
     } else {

@@ -10,11 +10,13 @@
 #include "cli/connection/each_member.h"
 #include "net/grpc.h"
 
-/* The steps are the list of members, Examine, and GetLoad or Status. They share --timeout, because a monitor ends a
- * slow check. */
+/*
+ * The command has three steps: it fetches the list of members, calls Examine, and calls GetLoad or Status. They share
+ * --timeout, because a monitor ends a slow check.
+ */
 #define STEPS 3
 
-/* The first three have the numbers of the severities. */
+/* The state is the exit code. The first three have the values of the severities NOTE, WARNING and CRITICAL. */
 enum state { STATE_OK, STATE_WARNING, STATE_CRITICAL, STATE_UNKNOWN };
 
 static const char *const states[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};

@@ -290,7 +290,7 @@ static void name_missing(const struct status *s)
     fprintf(stderr, "\n");
 }
 
-/* Below the table, so that its rows keep their places. */
+/* The name is printed below the table, so that the rows of the table keep their line numbers. */
 static void print_cluster_name(const struct status *s)
 {
     for (size_t i = 0; i < s->members->n_members; i++) {

@@ -48,7 +48,7 @@ struct shell {
     struct inspect *inspect;
     enum sql_format format;
     bool raw;
-    uint64_t notes_checksum; /* of those that were printed last */
+    uint64_t notes_checksum; /* of the notes (inspect_notes) that were printed last */
     bool ended;
 };
 
@@ -69,7 +69,7 @@ static void catch_signal(int number)
     (void)sigaction(number, &(struct sigaction){.sa_handler = on_signal}, NULL);
 }
 
-/* An error of SQLite may quote a key or a value. */
+/* Prints a message to stderr, quoted if necessary, because an error of SQLite may contain a key or a value. */
 static void say(struct view text)
 {
     struct buffer shown = {0};
@@ -225,7 +225,7 @@ static bool run_dialogue(struct shell *shell, const char *data_dir)
 
 /* ---- --save ----------------------------------------------------------------------------------------- */
 
-/* It replaces no file, because the name may be that of a node's file. */
+/* Writes the views into a new SQLite file. It never replaces a file, because the path may be that of a node's file. */
 static bool save(struct shell *shell, const char *path)
 {
     struct problem problem = {""};
@@ -276,7 +276,7 @@ static bool is_database(const char *path)
     return found;
 }
 
-/* Free it with mem_free. NULL: the reason has been printed. */
+/* Returns the path of the data directory; free it with mem_free. NULL: the reason has been printed. */
 static char *find_data_dir(const struct cli_arguments *arguments)
 {
     const char *named = arguments->file != NULL ? arguments->file : arguments->node_config;
@@ -311,7 +311,7 @@ static char *find_data_dir(const struct cli_arguments *arguments)
     return found;
 }
 
-/* Each group has three files, and a shell usually allows 1024. */
+/* Raises the limit of open files. Each group has three files, and a shell usually allows only 1024. */
 static void allow_many_files(void)
 {
     struct rlimit limit;

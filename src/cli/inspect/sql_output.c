@@ -52,7 +52,7 @@ static bool has_byte(struct view text, int byte)
     return text.size > 0 && memchr(text.data, byte, text.size) != NULL;
 }
 
-/* Borrowed until the next call. */
+/* The cell as it is printed: as it is, quoted, or in hexadecimal. The result is valid until the next call. */
 static struct view text_of(struct printer *p, struct inspect_cell cell)
 {
     static const uint8_t digits[] = "0123456789ABCDEF";
@@ -145,7 +145,10 @@ static bool is_formula(struct view text)
     return false;
 }
 
-/* Spreadsheets also take semicolons and tabs for separators, unless the field has quotes. */
+/*
+ * Whether a formula follows a semicolon or a tab. Spreadsheets take these for separators too, unless the field has
+ * quotes.
+ */
 static bool has_inner_formula(struct view text)
 {
     for (size_t i = 0; i + 1 < text.size; i++) {

@@ -9,8 +9,10 @@
 #define SQL_FORMATS "table|json|csv"
 enum sql_format { SQL_TABLE, SQL_JSON, SQL_CSV };
 
-/* After inspect_run. raw: CSV has text as it is, also if a spreadsheet would run it. ERR_IO: the output is not
- * complete. */
+/*
+ * Prints the answer of the last inspect_run. raw: CSV has text as it is, even if a spreadsheet would run it as a
+ * formula. ERR_IO: the output is not complete.
+ */
 MUST_USE enum err sql_output_print(struct inspect *s, enum sql_format format, bool raw);
 
 #endif

@@ -10,7 +10,10 @@
 
 #define CLOCKS_APART_MS 2000 /* more is worth a warning */
 
-/* "10 minutes ago" counts from the clock of this machine, and the times of revisions come from the clocks of nodes. */
+/*
+ * Warns if the clocks differ: "10 minutes ago" counts from the clock of this machine, but the times of revisions come
+ * from the clocks of the nodes.
+ */
 static void warn_of_clocks(int64_t asked_ms, int64_t node_ms)
 {
     int64_t apart_ms = MAX(asked_ms - node_ms, node_ms - wall_time_now_ms());
@@ -20,7 +23,7 @@ static void warn_of_clocks(int64_t asked_ms, int64_t node_ms)
     }
 }
 
-/* The rest of the node's answer. */
+/* The parts of the answer to GetTimes that `struct past` does not hold. */
 struct node_times {
     int64_t now_ms;
     bool doubtful; /* the clock has jumped near that time */
@@ -69,8 +72,10 @@ static enum cli_exit ask_kept(struct cli_session *session, struct view key, stru
     return strstr(session->answer.message, err_text(ERR_COMPACTED)) != NULL ? CLI_OK : code;
 }
 
-/* The cluster also keeps the times of some compacted revisions. So search for the first whole second that can be
- * read. */
+/*
+ * Raises *oldest_ms to the first whole second whose keys can be read. A search is needed, because the cluster also
+ * keeps the times of some compacted revisions.
+ */
 static enum cli_exit find_oldest(struct cli_session *session, struct view key, int64_t node_ms, int64_t *oldest_ms)
 {
     int64_t high_s = node_ms / 1000 + 1;
@@ -144,8 +149,10 @@ enum cli_exit past_find(struct cli_session *session, struct view key, struct vie
         print_doubt(out->time_ms, &node);
         return CLI_FAILED;
     }
-    /* A clock that has gone back shows old times again, whose own marks may be compacted. The archive may still have
-     * them. */
+    /*
+     * A clock that has gone back shows old times again. The revisions that first had such a time may be compacted, so
+     * the time counts as not kept. The archive may still have them.
+     */
     if (now_ms - node.now_ms > CLOCKS_APART_MS && out->time_ms < out->oldest_ms) {
         out->revision = 0;
     }

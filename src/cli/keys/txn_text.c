@@ -67,7 +67,7 @@ static const struct target targets[] = {
     TARGET("value", VALUE, VALUE),        TARGET("val", VALUE, VALUE),      TARGET("lease", LEASE, LEASE),
 };
 
-/* TARGET( */
+/* Takes the name of a target and the "(" after it from the front of *in. NULL: there is none. */
 static const struct target *take_target(struct view *in)
 {
     const uint8_t *open = in->size == 0 ? NULL : memchr(in->data, '(', in->size);

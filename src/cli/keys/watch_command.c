@@ -151,7 +151,7 @@ struct environment {
 static void add_text(struct environment *e, const char *name, struct view value)
 {
     if (value.size > ENVIRONMENT_VALUE_MAX || (value.size > 0 && memchr(value.data, '\0', value.size) != NULL)) {
-        return; /* too large for the environment; COMMAND gets the value on standard input */
+        return; /* it does not fit into the environment; COMMAND gets the value on standard input */
     }
     ASSERT(e->count < ENVIRONMENT_COUNT_MAX);
     struct buffer line = {0};
@@ -229,7 +229,7 @@ static void run_next(struct watch *watch)
     struct queued_event *queued = watch->first;
     cli_loop_pause(&watch->loop, queued != NULL);
     if (queued == NULL || watch->loop.stopped) {
-        return; /* the watch has stopped, but the last read still delivers events */
+        return; /* no event waits, or the watch has stopped while the last read still delivers events */
     }
     watch->first = queued->next;
     if (watch->first == NULL) {

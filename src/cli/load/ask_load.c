@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#define TIMEOUT_SHARE 2 /* a member that hangs delays the answer by this fraction of --timeout */
+#define TIMEOUT_SHARE 2 /* a member that hangs delays the answer by --timeout divided by this */
 
 enum cli_exit ask_load_failure(const struct asked_member *m)
 {

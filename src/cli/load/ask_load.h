@@ -13,7 +13,7 @@ enum cli_exit ask_load_failure(const struct asked_member *m);
 enum cli_exit ask_load(struct each_member *all, enum method_kind method, const ProtobufCMessage *request);
 /* Names the members without a response on stderr, and in JSON as "missing". Then ends the listing. */
 void ask_load_end(struct listing *l, const struct each_member *all);
-/* A name that a client chose, and then `after` in the table. */
+/* Adds a field with a name that a client chose. The table quotes it if necessary, and appends `after`. */
 void ask_load_name(struct listing *l, const char *name, const char *column, struct view text, const char *after);
 
 #endif

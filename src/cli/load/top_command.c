@@ -15,7 +15,7 @@
 #define ROWS_DEFAULT 5
 #define REFRESH_S    2
 #define RATE_S       1000 /* the sums are for so many seconds, so that a low rate keeps its fraction */
-#define TEXT_COLUMNS 2    /* the last ones */
+#define TEXT_COLUMNS 2    /* the last two columns have text, and are aligned to the left */
 #define SCREEN_BEGIN "\033[H\033[2J\033[?7l" /* clears it, and cuts long lines */
 #define SCREEN_END   "\033[?7h"
 
@@ -99,7 +99,10 @@ static bool says_nothing_new(const struct load_table *t, size_t at)
            view_shared(load_row_name(&row[0]), load_row_name(&row[1])) == row->name_size;
 }
 
-/* This fits into a terminal of 80 by 24. It leaves a table without columns, which prints nothing more. */
+/*
+ * Prints the table without its frame, so that it fits into a terminal of 80 by 24. Afterwards the table has no columns,
+ * so listing_end does not print it again.
+ */
 static void print_without_rules(struct table *t)
 {
     for (size_t i = 0; i < t->columns + t->cell_count; i++) {

@@ -179,7 +179,7 @@ static void on_tick(void *context, uint64_t now_ms)
     holder_tick(&hold->holder, now_ms);
 }
 
-/* The exit code. */
+/* Gets and holds the lock, or the leadership if `campaign` is true. Returns the exit code. */
 static int hold(const struct cli_arguments *arguments, bool campaign, struct view value)
 {
     static const struct cli_loop_user loop_user = {

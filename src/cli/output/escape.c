@@ -20,7 +20,10 @@ static struct view take_character(struct view *text, uint32_t *code)
     return character;
 }
 
-/* A carriage return alone would let the rest overwrite the line. */
+/*
+ * Whether the character needs no escape. A carriage return stays only before a newline, because alone it would let the
+ * rest overwrite the line.
+ */
 static bool may_stay(struct view character, struct view rest, enum escape_lines lines)
 {
     uint8_t first = character.data[0];

@@ -118,7 +118,7 @@ static bool make_folders(struct planned_file *file)
     return good;
 }
 
-/* The path is of no use afterwards. */
+/* Removes the folders that make_folders has made. It cuts file->path short, which is of no use afterwards. */
 static void remove_folders(struct planned_file *file)
 {
     char *slash = NULL;
@@ -153,8 +153,10 @@ static bool write_part(struct planned_file *file)
     return good;
 }
 
-/* A node may read the file meanwhile. So the old one keeps its name until the new one takes it, if the file system has
- * hard links. */
+/*
+ * Gives the new file its name. A node may read the file meanwhile, so the old one keeps that name until the new one
+ * takes it, if the file system has hard links.
+ */
 static bool put_in_place(struct planned_file *file)
 {
     ASSERT(file->part[0] != '\0' && !file->in_place);

@@ -4,8 +4,8 @@
  * report about them.
  *
  * file_set_write first writes and syncs each file under a temporary name. Then it renames them, and keeps the old ones
- * until all are in place. After an error it puts the old ones back. Signals wait meanwhile, so only SIGKILL or a power
- * cut can leave a part.
+ * until all are in place. After an error it puts the old ones back. Signals are blocked meanwhile, so only
+ * SIGKILL or a power cut can leave some files new and others old.
  */
 #ifndef HOLDFAST_CLI_FILE_SET_H
 #define HOLDFAST_CLI_FILE_SET_H

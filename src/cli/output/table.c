@@ -12,7 +12,7 @@
 
 #define CELL_TEXT_MAX 512
 
-/* The output is UTF-8 in every locale of the user. */
+/* The columns that a character takes. It ignores the user's locale, because the output is always UTF-8. */
 static size_t character_width(uint32_t code)
 {
     static locale_t utf8;

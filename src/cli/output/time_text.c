@@ -359,7 +359,7 @@ static bool read_parts(const char *at, struct time_text *t)
 
 /* ---- the whole text ----------------------------------------------------------------------------------- */
 
-/* For a text that cannot be read. */
+/* Advice for a text that cannot be read: what the operator should write instead. */
 static const char *advice_for(const char *text)
 {
     size_t digits = strspn(text, DIGITS);

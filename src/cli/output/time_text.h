@@ -12,8 +12,8 @@ struct time_text {
     enum {
         TIME_AGO,       /* `ms` before now */
         TIME_EPOCH,     /* `ms` after 1970 began */
-        TIME_LAST,      /* a time of day alone */
-        TIME_TODAY,     /* ... with a word for the day */
+        TIME_LAST,      /* a time of day alone: the last such time */
+        TIME_TODAY,     /* a time of day with "today" */
         TIME_YESTERDAY, /* a time of day after "yesterday" */
         TIME_DATE,      /* month and day, perhaps with more. The day may not exist in that month */
     } kind;

@@ -60,7 +60,7 @@ struct wall_text wall_time_text(int64_t ms)
 static const struct named_zone {
     const char *name;
     int offset_hours;
-    unsigned months; /* in which clocks show it on every day */
+    unsigned months; /* the months in which the zone's clocks have this offset on every day */
 } named_zones[] = {
     {"WET", 0, NORTH_WINTER},   {"WEST", 1, NORTH_SUMMER}, {"CET", 1, NORTH_WINTER},  {"CEST", 2, NORTH_SUMMER},
     {"EET", 2, NORTH_WINTER},   {"EEST", 3, NORTH_SUMMER}, {"EST", -5, NORTH_WINTER}, {"EDT", -4, NORTH_SUMMER},
@@ -92,7 +92,10 @@ static struct tm utc_time(int64_t s)
     return utc;
 }
 
-/* With TZ=UTC+1, programs call the local time UTC, although it is an hour behind. */
+/*
+ * Handles a zone that is named UTC, GMT or Z. The name may mislead: with TZ=UTC+1, programs call the local time UTC,
+ * although it is an hour behind.
+ */
 static bool settle_utc(const char *text, struct time_text *t, int64_t near_s, struct problem *problem)
 {
     int64_t local_offset_s = is_local_name(t->zone, near_s) ? local_time(near_s).tm_gmtoff : 0;

@@ -58,7 +58,7 @@ struct change {
     uint64_t version;         /* of the newest map that this command knows of */
     uint64_t began_us;
     const volatile sig_atomic_t *stop; /* true: wait no longer; may be NULL */
-    bool says;                         /* the steps and their progress */
+    bool says;                         /* print the steps and their progress */
     char said[PROBLEM_TEXT_MAX];
 };
 
@@ -109,8 +109,10 @@ static void say_progress(struct change *c, const Holdfast__V1__GetPartitionsResp
     }
 }
 
-/* Reads the map. *busy: it is older than the last request, keys are being moved, or the partition `placed` ("": none,
- * NULL: any) is not on its members yet. */
+/*
+ * Reads the map of partitions into c->map. *busy becomes true if that map is older than the last request, if keys are
+ * being moved, or if the partition named `placed` ("": none, NULL: any) is not on its members yet.
+ */
 static enum cli_exit look(struct change *c, const char *placed, bool *busy)
 {
     Holdfast__V1__GetPartitionsResponse *response = NULL;
@@ -415,7 +417,7 @@ static bool next_step(const struct change *c, const struct config *declared, str
     return found;
 }
 
-/* Finds out whether the cluster would take every step. */
+/* Finds out whether the cluster would accept every step of the plan, and appends the steps to `lines`. */
 static enum cli_exit check_plan(const struct change *c, const struct config *declared, struct buffer *lines)
 {
     struct partition_map copy, wanted;

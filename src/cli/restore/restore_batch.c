@@ -17,7 +17,8 @@
 
 /*
  * Every call of a restore is safe to repeat, and waits for a leader. This file prints refusals itself, because it
- * answers many of them with a smaller request. For the same reason, only the smallest requests wait for room.
+ * answers many of them with a smaller request. For the same reason, only a request that cannot be made smaller waits
+ * while the node is short of memory.
  */
 static const struct cli_policy divisible = {
     .repeat = REPEAT_IF_UNAVAILABLE, .waits_for_leader = true, .expected_refusal = ""};
@@ -93,7 +94,10 @@ void restore_batch_init(struct restore_batch *batch, struct restore_job *job, st
                                     .request_keys = RESTORE_BATCH_KEYS};
 }
 
-/* A request has the key three times. The value that was seen counts too, because watchers with prev_kv get it. */
+/*
+ * Estimates the bytes of one change. A request has its key three times: in the comparison, the write and the read after
+ * a failed comparison. The old value counts too, because watchers with prev_kv get it.
+ */
 static size_t bytes_of(const struct restore_change *change)
 {
     return 3 * change->key.size + change->value.size + change->seen_bytes;
@@ -174,7 +178,7 @@ static void note_kept(struct restore_job *job, const struct restore_change *c, b
                      deleted ? ": a client deleted it meanwhile" : ": a client changed it meanwhile");
 }
 
-/* The key was not as it had been seen. */
+/* Count a key that has changed since the restore read it: as written if it has the wanted state, else as kept. */
 static void note_changed(struct restore_job *job, const struct restore_change *c, const Mvccpb__KeyValue *kv)
 {
     if (is_as_wanted(c, kv)) {
@@ -347,7 +351,8 @@ static enum cli_exit ensure_lease(struct restore_batch *batch, int64_t lease)
     enum err error = job->backup != NULL ? backup_lease_ttl(job->backup, lease, &request.ttl) : OK;
     if (error != OK) {
         fprintf(stderr, "holdfastctl: %s cannot be read: %s\n", job->path, err_text(error));
-        batch->session->answer = (struct cli_answer){0}; /* no refusal is the reason */
+        /* Clear the answer, so that the caller does not take an earlier refusal for the cause. */
+        batch->session->answer = (struct cli_answer){0};
         return CLI_FAILED;
     }
     enum cli_exit code = cli_call(batch->session, METHOD_LEASE_GRANT, &request.base, smallest, NULL);

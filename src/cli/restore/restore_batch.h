@@ -37,7 +37,7 @@ struct restore_batch {
     struct cli_session *session;
     struct restore_change *changes; /* room for RESTORE_BATCH_KEYS */
     size_t count, bytes;
-    size_t leases;       /* the number of different ones */
+    size_t leases;       /* how many different leases the changes have */
     size_t request_keys; /* the next request has at most so many; at least 1 */
 };
 
@@ -64,9 +64,8 @@ enum cli_exit restore_read_page(struct cli_session *session, Etcdserverpb__Range
 /* Name the key on stderr, and count it as skipped. */
 void restore_skip_key(struct restore_job *job, struct view key, const char *reason);
 /*
- * Print "action  KEYtext" on a line of its own; a key that is not printable is quoted, with escapes. If `keys` is JSON,
- *                print an
- * object with action and key instead. If it is NULL, print nothing.
+ * Print "action KEYtext" on a line of its own. A key that is not printable is quoted, with escapes. If `keys` is JSON,
+ * print an object with the action and the key instead. If `keys` is NULL, print nothing.
  */
 void restore_list_key(struct listing *keys, const char *action, struct view key, const char *text);
 

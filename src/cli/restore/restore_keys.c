@@ -162,7 +162,10 @@ static enum cli_exit note(struct restoring *r, enum restore_kind kind, const str
     return save(r, view_of(&d, sizeof(d))) && save(r, wanted->key) && save(r, value) ? CLI_OK : file_problem();
 }
 
-/* The node has sent the history's last key without its value. It is the same only if it was not written since. */
+/*
+ * Compare a key whose old value was too large for the node to send. The key counts as the same only if it was not
+ * written after history_revision. Otherwise it is skipped.
+ */
 static void compare_without_value(struct restoring *r, struct view key, const Mvccpb__KeyValue *here)
 {
     if (here != NULL && here->mod_revision <= r->job->history_revision) {
@@ -208,7 +211,7 @@ static int order_of(const struct backup_key *there, const Mvccpb__KeyValue *here
     return view_compare(there->key, cli_view(&here->key));
 }
 
-/* Start to read both, and get the first key of each. */
+/* Start to read the source (`there`) and the cluster (`here`), and get the first key of each. */
 static enum cli_exit start_look(struct restoring *r, struct backup_key *there, bool *found,
                                 const Mvccpb__KeyValue **here)
 {

@@ -16,13 +16,13 @@ enum restore_kind { RESTORE_CREATE, RESTORE_REPLACE, RESTORE_DELETE, RESTORE_KIN
 
 /* All pointers are borrowed. */
 struct restore_job {
-    const struct cli_arguments *arguments; /* output, plan and ttl_s count */
+    const struct cli_arguments *arguments; /* the job uses `output`, `plan` and `ttl_s` */
     struct view prefix;
     struct backup *backup;    /* NULL: the source is the cluster's history ... */
     int64_t history_revision; /* ... at this revision */
     const char *path;         /* of the backup, for errors */
     int64_t seen_revision; /* the revision of the cluster that is compared; 0: the newest, which is then stored here */
-    bool deletes;          /* the keys that the source does not have */
+    bool deletes;          /* also delete the keys that the source does not have */
     bool compares_leases;  /* else a key with the same value and another lease counts as the same */
     /* The keys that a plan would write, or that a run has kept, go into the open array of this listing. If it is no
      * JSON, they are printed as lines. NULL: they are not printed. */
@@ -32,7 +32,7 @@ struct restore_job {
     uint64_t counts[RESTORE_KINDS];
     uint64_t same, only_here;
     uint64_t leased;  /* keys to write that have a lease */
-    uint64_t granted; /* leases that had ended */
+    uint64_t granted; /* leases that had ended and were granted again */
     uint64_t written, kept;
     uint64_t skipped; /* keys that the cluster has refused */
     bool finished;    /* each difference is listed, written, kept or skipped */

@@ -8,8 +8,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define FILES_UMASK 0027 /* as in the systemd unit: all keys and values are in them */
-/* 100,000 revisions a second for 11 days, or a million changes of leader with partitions */
+#define FILES_UMASK 0027 /* as in the systemd unit, because the restored files hold all keys and values */
+/*
+ * The --bump-revision that the output recommends. It covers 100,000 revisions a second for 11 days. In a cluster with
+ * partitions, where a change of leader skips revisions, it covers a million such changes.
+ */
 #define BUMP_ADVICE "100000000000"
 
 struct membership_policy restore_policy_of(const struct config *config)
@@ -101,7 +104,10 @@ static void print_partitions(const struct partition_map *map, const struct confi
     }
 }
 
-/* Print how the other nodes join again. moves: their directories may have the files of etcd, which must stay. */
+/*
+ * Print how the other nodes join again. moves: the data come from etcd or kine. The other nodes' directories may then
+ * have files of that store, so the operator is not told to empty them.
+ */
 static void print_next(const struct config *config, bool moves)
 {
     const struct config_member *own = &config->members[config->node_index];

@@ -12,12 +12,12 @@
 /* All pointers are borrowed. */
 struct restore_source {
     struct backup *backup;
-    const struct source *file; /* that it is from; NULL: an archive */
+    const struct source *file; /* the file that `backup` was opened from; NULL: it comes from an archive */
     const char *name;          /* for messages */
     bool is_drill;             /* the caller prints how to start the node */
-    int64_t bump;              /* see restore.h */
+    int64_t bump;              /* how many revisions the new cluster skips; see restore.h */
 
-    /* If it was made from an archive. */
+    /* The remaining fields are set only for a backup that was made from an archive. */
     uint32_t hash;   /* of its keys */
     int64_t time_ms; /* when the cluster had them */
     const struct backup_origin *origin;

@@ -19,7 +19,7 @@ struct bundle {
 };
 
 struct batch_request {
-    Etcdserverpb__TxnRequest txn; /* first, because the caller frees it */
+    Etcdserverpb__TxnRequest txn; /* must be first: the caller frees the whole struct through its address */
     Etcdserverpb__RequestOp ops[BUNDLES_MAX], *success[BUNDLES_MAX];
     struct bundle bundles[BUNDLES_MAX];
     struct key_request keys[];

@@ -88,7 +88,8 @@ static enum cli_exit find_present(struct cli_session *session, struct view first
 /*
  * Ask the cluster for the past and the present revision. All reads are of the prefix, so the user needs no other
  * rights.
- * only_archive: the past is that of --cluster-id, so this cluster's history and times say nothing about it.
+ * only_archive: --cluster-id names the cluster whose past is wanted, so the running cluster's history and times are not
+ * used.
  */
 static enum cli_exit find_revisions(struct undo *u, bool only_archive)
 {
@@ -106,7 +107,10 @@ static enum cli_exit find_revisions(struct undo *u, bool only_archive)
     return code;
 }
 
-/* This is printed before the first write, so that the operator knows the way back also after an interruption. */
+/*
+ * Print the source, and the revision with which a second undo reverts this one. This comes before the first write, so
+ * that the operator has that revision even after an interruption.
+ */
 static void print_start(struct undo *u)
 {
     struct listing *l = &u->listing;
@@ -140,7 +144,10 @@ struct source_options {
     char text[64];
 };
 
-/* The options that name the source again. A revision alone would mean one of the running cluster. */
+/*
+ * The options with which a later undo takes the same source. --rev alone would mean a revision of the running cluster,
+ * so another cluster's id is added.
+ */
 static struct source_options source_options_of(const struct undo *u)
 {
     struct source_options out;
@@ -212,7 +219,7 @@ static enum cli_exit run(struct undo *u)
     return code;
 }
 
-/* cluster_id: whose archive it reads. */
+/* Extract the keys below the prefix from the archive of the cluster with this id. */
 static enum err extract_keys(const struct undo *u, uint64_t cluster_id, struct extracted *out, struct problem *problem)
 {
     if (u->arguments->file == NULL && access(CLI_CONFIG_DEFAULT, F_OK) != 0) {

@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FILE_MODE      0600 /* it contains all keys and values */
+#define FILE_MODE      0600 /* a backup contains all keys and values */
 #define PART_TRIES_MAX 3    /* other processes may create and remove FILE.part at the same time */
 
 static bool refuse(const char *path, const char *why)
@@ -64,7 +64,7 @@ static bool open_part(struct backup_file *file)
             memcpy(file->part_path, part, sizeof(part));
             return true;
         }
-        /* An old file is not used again, because another user may have it open. */
+        /* A killed process has left this file. It is removed and not reused, because another user may have it open. */
         bool stuck = ours && unlink(part) != 0 && !fail(part, "cannot be removed");
         (void)close(fd);
         if (stuck) {

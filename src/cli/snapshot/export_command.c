@@ -30,7 +30,8 @@ const struct usage_set export_options = OPTION_SET(export_options, option_rows);
 struct target {
     struct backup_file file;
     struct progress progress;
-    sigset_t stops; /* blocked while FILE.part exists, so that it is removed */
+    /* the signals that stop the command; blocked and polled, so that FILE.part can be removed first */
+    sigset_t stops;
 };
 
 static bool write_piece(void *context, struct view bytes)

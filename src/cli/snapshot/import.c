@@ -127,7 +127,10 @@ enum err import_begin(struct import *im, struct problem *problem)
     return written(im, backup_writer_open(im->folder, 0, &im->writer, problem));
 }
 
-/* etcd keeps a key whose lease is gone for ever. In holdfast that lease must exist, so it gets the longest TTL. */
+/*
+ * If a key's lease is gone, etcd keeps the key for ever. In holdfast the lease must exist, so it is created with the
+ * longest TTL.
+ */
 static enum err add_missing_leases(struct import *im)
 {
     uint64_t count = 0;

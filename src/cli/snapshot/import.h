@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* import.h: a sink that checks the contents of another store against holdfast's limits, and writes a temporary backup
- * (scratch.h). */
+/*
+ * import.h: receives the contents of an etcd or kine file as a struct backup_sink (restore.h). It checks them against
+ * holdfast's limits, and writes them into a temporary backup (scratch.h).
+ */
 #ifndef HOLDFAST_CLI_IMPORT_H
 #define HOLDFAST_CLI_IMPORT_H
 
@@ -9,8 +11,10 @@
 #include "restore.h"
 
 struct import {
-    /* Its errors: ERR_CORRUPT; ERR_TOO_LARGE: holdfast cannot hold something; ERR_DISK_FULL: the temporary file
-     * failed. */
+    /*
+     * The functions of this sink return ERR_CORRUPT, ERR_TOO_LARGE if holdfast cannot hold something, and ERR_DISK_FULL
+     * for any failure of the temporary file.
+     */
     struct backup_sink sink;
 
     /* private to import.c */

@@ -8,7 +8,8 @@
 #include "holdfast.pb-c.h"
 #include "net/grpc.h"
 
-#define SILENCE_MS UINT32_C(30000) /* at least; a node collects all events of a revision before it sends the first */
+/* The least time to wait for a silent watch. A node collects all events of a revision before it sends the first. */
+#define SILENCE_MS UINT32_C(30000)
 
 struct fetch {
     struct backup *backup;
@@ -172,8 +173,10 @@ static enum err read_all(struct fetch *f)
     return error == ERR_TOO_LARGE ? read_after_large_revisions(f) : error;
 }
 
-/* Sets f->revision if the backup is of a cluster with partitions. That of holdfast 0.2 lacks their map, and claims the
- * next revision. */
+/*
+ * Sets f->revision only if the backup is of a cluster with partitions. A backup by holdfast 0.2 lacks the partition
+ * map, so the cluster is asked. Such a backup also states a revision that is one too high.
+ */
 static enum err find_revision(struct fetch *f)
 {
     const struct backup_facts *facts = backup_facts(f->backup);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * live_history.h: gives a new backup of a cluster with partitions the history that it lacks. Other backups stay as they
- * are.
+ * live_history.h: the backup of a cluster with partitions has only the newest value of each key. For an export to etcd,
+ * this module reads the history from the running cluster and adds it. Other backups stay as they are.
  *
  *  1. A watch from revision 1 is cancelled with the compacted revision C.
  *  2. A watch from C gives all changes up to the backup's revision.

@@ -26,7 +26,10 @@ static const struct usage_option option_rows[] = {
 };
 const struct usage_set snapshot_restore_options = OPTION_SET(snapshot_restore_options, option_rows);
 
-/* The flags of a cluster that has grown do not list its later members. */
+/*
+ * Warn if fewer members will vote than etcd had. That happens if the configuration comes from etcd's flags, because
+ * these do not list the members that were added later.
+ */
 static void warn_of_fewer_voters(const struct config *config, const struct source *file)
 {
     uint32_t voters = restore_policy_of(config).voters;
@@ -38,8 +41,10 @@ static void warn_of_fewer_voters(const struct config *config, const struct sourc
     }
 }
 
-/* etcd's operators restore on every member. Here each would become a cluster, so only one of the listed members accepts
- * it. */
+/*
+ * With etcd, operators restore a snapshot on every member. In holdfast each restore would make a cluster of its own. So
+ * only the member with the alphabetically first name accepts etcd's data, unless `bootstrap` is set.
+ */
 static enum err check_founder(const struct config *config, const struct source *file, struct problem *problem)
 {
     const char *first = config->node;

@@ -22,7 +22,7 @@ static const char *keys_text(const struct salvage_range *range, char out[PARTITI
     return partition_range_text(bytes_view(&range->from), bytes_view(&range->to), out);
 }
 
-/* Names the missing keys. */
+/* Whether this node has every range of keys. It prints the missing ranges on stderr. */
 static bool is_complete(const struct salvage *s)
 {
     char keys[PARTITION_RANGE_TEXT_MAX];
@@ -37,7 +37,7 @@ static bool is_complete(const struct salvage *s)
     return complete;
 }
 
-/* Names what is damaged. */
+/* Whether the salvage has met no damage. It prints on stderr what is lost. */
 static bool is_sound(const struct salvage *s)
 {
     char keys[PARTITION_RANGE_TEXT_MAX];
@@ -177,7 +177,7 @@ int command_snapshot_salvage(const struct cli_arguments *arguments)
     }
     struct config *config = mem_zalloc(sizeof(*config));
     struct salvage s = {0};
-    log_set_level(LOG_WARNING); /* the notices are about the new file */
+    log_set_level(LOG_WARNING); /* notices would be about the new file, and would only confuse */
     struct problem problem = {""};
     bool good = config_load(arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT, config, &problem) == OK &&
                 data_dir_take(config->data_dir, false, &problem) == OK &&

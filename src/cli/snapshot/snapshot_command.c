@@ -70,7 +70,7 @@ static void tail_add(struct tail_digest *t, struct view bytes)
     }
 }
 
-/* Finish the digest. */
+/* Finish the digest, and return whether the last SHA256_BYTES bytes equal it. */
 static bool tail_is_right(struct tail_digest *t)
 {
     uint8_t digest[SHA256_BYTES];

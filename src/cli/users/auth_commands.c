@@ -16,7 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SENTENCE_MAX 1024 /* with two names */
+#define SENTENCE_MAX 1024 /* room for a sentence with two names */
 
 struct user_get_options {
     bool detail;
@@ -162,7 +162,7 @@ static const char *type_text(const Authpb__Permission *p)
     return allows(p, AUTHPB__PERMISSION__TYPE__WRITE) ? "write" : "";
 }
 
-/* role: NULL for only its name. */
+/* Prints a role with its permissions, or only its name if `role` is NULL. */
 static void print_role(struct listing *l, const char *name, const Etcdserverpb__AuthRoleGetResponse *role)
 {
     if (!l->json) {
@@ -268,7 +268,7 @@ int command_role_revoke_permission(const struct cli_arguments *a)
 
 /* ---- users ----------------------------------------------------------------------------------------------- */
 
-/* NULL: an error has been printed. */
+/* Gets the password from the command line, a file or the terminal. NULL: an error has been printed. */
 static char *new_password(const struct cli_arguments *a, const char *user)
 {
     if (a->new_password != NULL && a->new_password[0] == '\0') {

@@ -85,7 +85,10 @@ static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES],
     return OK;
 }
 
-/* A plain copy of a table that was in use is incomplete without its write-ahead log. */
+/*
+ * Refuses a file with a write-ahead log beside it. It is a database that was in use, and its newest commits may be only
+ * in that log.
+ */
 static enum err check_no_wal(const struct backup *b, struct problem *problem)
 {
     char *wal = db_path_with(b->path, "-wal");
@@ -218,8 +221,11 @@ static enum err text_of(struct backup *b, const char *sql, char *out, size_t out
     return error;
 }
 
-/* Reads the partitions that a restore creates. holdfast 0.2 restores such a file without partitions, and leaves the
- * saved map in the table. So the map counts only while the table has had no write since the backup. */
+/*
+ * Reads the partitions that a restore creates. holdfast 0.2 restores such a file without partitions, and leaves the
+ * saved map in the table. So a saved map counts only if the file's revision is still that of the backup, which the row
+ * KV_EVENTS_FROM_ROW tells.
+ */
 static enum err read_partitions(struct backup *b)
 {
     sqlite3_stmt *s = NULL;

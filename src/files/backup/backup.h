@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup.h: the raw bytes and rows of a backup. The rest is in restore.h. */
+/*
+ * backup.h: the private struct of an open backup, and access to its raw bytes and rows. restore.h is its public
+ * interface.
+ */
 #ifndef HOLDFAST_FILES_BACKUP_H
 #define HOLDFAST_FILES_BACKUP_H
 
@@ -14,7 +17,7 @@ struct backup {
     struct vfs_file *file;
     struct db db; /* opened by db_open_immutable, so it has no statements of db_open */
     sqlite3_stmt *scan, *lease, *first, *add;
-    bool has_added;               /* the table of backup_history.c replaces the history of the file */
+    bool has_added;               /* the history comes from the temporary table of backup_history.c */
     struct view prefix;           /* the scan returns only keys that begin so */
     uint8_t sha256[SHA256_BYTES]; /* of the database, as computed when the backup was checked */
     struct backup_facts facts;
@@ -27,7 +30,7 @@ typedef enum err backup_piece_fn(void *context, uint64_t offset, struct view byt
 MUST_USE enum err backup_read_all(const struct backup *b, backup_piece_fn *piece, void *context,
                                   uint8_t sha256[SHA256_BYTES]);
 
-/* ERR_INVALID: it is one group of a cluster with partitions. */
+/* ERR_INVALID: the file has only one group of a cluster with partitions. */
 MUST_USE enum err backup_check_whole(const struct backup *b, struct problem *problem);
 
 typedef enum err backup_row_fn(sqlite3_stmt *row, struct backup_sink *sink);

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup_contents.c: reads all that a backup has, for the file of another store (restore.h). */
+/* backup_contents.c: passes the users, leases and changes of a backup to a sink (restore.h), for an export to etcd. */
 #include "backup.h"
 
 #include "auth.h"
 #include "kv_table.h"
 
 /* clang-format off */
-/* etcd serves watches from each revision that it can read. So a revision whose events are incomplete counts as
- * compacted. */
+/*
+ * Reads the first revision from which the backup has all events. Older revisions are exported as compacted, because
+ * etcd would serve a watch from every revision that it can read.
+ */
 #define EVENTS_FROM "SELECT CAST(value AS INTEGER) FROM system WHERE name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"
 #define AUTH_ROWS \
     "SELECT name, value FROM system" \
@@ -19,7 +21,10 @@
     " WHERE change NOT IN" \
     " (SELECT previous_change FROM history WHERE change < (?1 + 1) << 20 AND previous_change <> 0)" \
     " AND NOT (deleted AND change < ?1 << 20) ORDER BY change"
-/* The changes of backup_history.c. The rowid orders those of one revision: these numbers need only ascend. */
+/*
+ * The changes that backup_history.c has added. The rowid serves as the sub number, which need only ascend within a
+ * revision.
+ */
 #define ADDED_CHANGES \
     "SELECT revision, deleted, key, value, create_revision, version, lease, rowid" \
     " FROM temp.added ORDER BY revision, rowid"

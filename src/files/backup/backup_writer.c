@@ -30,7 +30,7 @@ enum statement {
     STATEMENTS
 };
 
-/* The file is new, and its values get no tails. */
+/* No statement here touches the tails of values (kv_tails.h), because this writer stores each value whole. */
 static const char *const texts[STATEMENTS] = {
     [DROP_VALUE] = "DELETE FROM history_rows WHERE change = (SELECT change FROM current WHERE key = ?2)",
     [DROP_KEY] = "DELETE FROM current WHERE key = ?2",

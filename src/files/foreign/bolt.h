@@ -57,8 +57,10 @@ struct bolt_tree {
     } levels[BOLT_DEPTH_MAX];
 };
 
-/* Writes the first pages. They name the number of all pages, so make the file twice: the first time only to count
- * them. */
+/*
+ * Writes the first pages, which state the total number of pages. So the caller writes the file twice, and the first
+ * pass only counts the pages.
+ */
 void bolt_begin(struct bolt_writer *w, uint64_t pages);
 /* The keys of a tree must ascend. Several trees may grow at the same time. */
 void bolt_add(struct bolt_writer *w, struct bolt_tree *tree, struct view key, struct view value);

@@ -30,7 +30,7 @@ struct frame {
     uint64_t page; /* of an inline leaf: the page that contains it */
     bool leaf;
     size_t count, next;
-    size_t used;        /* the keys of further elements lie after so many bytes */
+    size_t used;        /* the bytes of the node that earlier elements take; the next key must lie after them */
     struct view bucket; /* its name, in an earlier frame; empty: the root bucket */
 };
 
@@ -89,7 +89,10 @@ static enum err read_page(struct walk *w, uint64_t page, uint8_t *out, size_t si
     return (size_t)count == size ? OK : damaged(w, page, "is cut off");
 }
 
-/* bbolt ignores a damaged one of the two pages. That could lose the last transaction, so here both must be sound. */
+/*
+ * Reads one of the two meta pages. bbolt would ignore a damaged one and use the other. That could lose the last
+ * transaction, so here both must be sound.
+ */
 static enum err read_meta(struct walk *w, uint64_t page)
 {
     uint8_t bytes[BOLT_HEADER_BYTES + BOLT_META_BYTES + sizeof(uint64_t)];

@@ -57,9 +57,9 @@ static void take_request(struct etcd_log *log, uint64_t index, struct view reque
 
 static void take_entry(struct etcd_log *log, uint64_t index, struct view request)
 {
-    if (index <= log->applied_index + 1) { /* it replaces all entries that were judged */
+    if (index <= log->applied_index + 1) { /* this entry replaces all unapplied entries read so far */
         log->missing_index = log->revoke_index = log->grant_count = 0;
-    } else if (index <= log->revoke_index) { /* that lease may exist after all */
+    } else if (index <= log->revoke_index) { /* it replaces a revocation, so that lease may exist after all */
         log->missing_index = log->applied_index + 1;
     } else if (index <= log->missing_index) {
         log->missing_index = 0;

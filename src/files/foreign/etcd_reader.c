@@ -98,7 +98,7 @@ static enum err take_meta(struct reading *r, struct view key, struct view value)
     return !is(key, "consistent_index") || read_number(value, &r->applied_index) ? OK : ERR_MALFORMED;
 }
 
-/* Nothing here is skipped, because damage must not turn authentication off. */
+/* Reads a row of the bucket `auth`. An unknown row is an error, because damage must not turn authentication off. */
 static enum err take_auth(struct etcd_users *u, struct view key, struct view value)
 {
     if (is(key, "authEnabled") && value.size == 1 && value.data[0] <= 1) {

@@ -17,7 +17,10 @@ static void write_row(void *context, struct view name, struct view value)
     }
 }
 
-/* Each change gets etcd's last revision. So a JSON Web Token that etcd has outdated does not become valid again. */
+/*
+ * Applies a change so that it gets etcd's last revision of the users. So a JSON Web Token that etcd has outdated does
+ * not become valid again. writes: the changed row goes to the sink.
+ */
 static enum err apply(struct etcd_users *u, struct auth_change *c, bool writes)
 {
     const struct auth_writer writer = {write_row, u};
@@ -147,6 +150,7 @@ enum err etcd_users_finish(struct etcd_users *u)
     if (!u->enabled && u->revision <= AUTH_FIRST_REVISION) {
         return OK;
     }
-    u->auth->enabled = !u->enabled; /* so the change writes the revision, also if all users were deleted */
+    /* Start from the opposite state, so that the change takes effect and writes the revision even without users. */
+    u->auth->enabled = !u->enabled;
     return apply(u, &c, true);
 }

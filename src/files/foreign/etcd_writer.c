@@ -163,8 +163,10 @@ static void add_auth(struct writing *w)
 
 static void add_revisions(struct writing *w, int64_t revision, int64_t compact_revision)
 {
-    /* etcdutl takes the revision from the last row. So a deletion of the empty key is added, which no client can
-     * see. */
+    /*
+     * etcdutl takes the revision from the last row. If that row is older, add a deletion of the empty key at
+     * `revision`. No client can see it.
+     */
     if (revision > w->last_revision) {
         put_revision(&w->key, revision, 0);
         add_row(w, ETCD_KEY, "t");

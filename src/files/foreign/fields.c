@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fields.c: see fields.h. protobuf-c would allocate memory for each field of a hostile message. */
+/*
+ * fields.c: see fields.h. It does not use protobuf-c, which would allocate memory for each field of a hostile message.
+ */
 #include "fields.h"
 
 #include "api/rpc/proto.h"

@@ -58,8 +58,10 @@ static int connect_to(const char *path, sqlite3 **db)
 bool kine_is_file(const char *path)
 {
     sqlite3 *db = NULL;
-    /* writable_schema lets SQLite read the schema of a file that is cut off. A view is no table here: it could compute
-     * for ever. */
+    /*
+     * writable_schema lets SQLite read the schema of a file that is cut off. A view named `kine` does not count,
+     * because a hostile view could compute for ever.
+     */
     bool found = connect_to(path, &db) == SQLITE_OK &&
                  sqlite3_exec(db, "PRAGMA writable_schema=ON", NULL, NULL, NULL) == SQLITE_OK &&
                  sqlite3_table_column_metadata(db, "main", "kine", NULL, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;

@@ -9,7 +9,7 @@
 struct search {
     const struct group_file *group;
     uint64_t index;   /* of the next entry */
-    int64_t revision; /* before the first change that the group's file lacks */
+    int64_t revision; /* the revision before the first change that the file lacks; INT64_MAX: none is found */
 };
 
 static bool look_at(void *context, const struct entry *e, uint64_t position, bool sound)

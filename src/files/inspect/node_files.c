@@ -289,7 +289,8 @@ enum err node_files_open(struct node_files *f, const char *data_dir, struct prob
     enum err error = OK;
     f->notes.size = 0;
     buffer_u8(&f->notes, 0);
-    int count = scandir(data_dir, &folders, is_group_folder, versionsort); /* raft.db shows why it fails */
+    /* a failure is reported below, when raft.db cannot be opened */
+    int count = scandir(data_dir, &folders, is_group_folder, versionsort);
     f->groups = mem_zalloc((size_t)MAX(count, 0) * sizeof(*f->groups));
     for (int i = 0; i < count; i++) {
         uint32_t group = (uint32_t)strtoul(folders[i]->d_name + strlen(FOLDER_PREFIX), NULL, 10);

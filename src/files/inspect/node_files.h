@@ -19,7 +19,7 @@ struct claim {
     enum key_claim_kind kind;
     uint64_t map_version;
     struct bytes from, to;
-    int64_t given_revision; /* later changes of these keys are in another group; 0: no */
+    int64_t given_revision; /* later changes of these keys are in another group; 0: the keys were not given away */
 };
 
 struct group_file {
@@ -28,7 +28,7 @@ struct group_file {
     char partition[PARTITION_NAME_MAX + 1]; /* "": it has none */
     uint64_t applied_index;
     int64_t revision, compact_revision;
-    int64_t prepared; /* as two_phase_prepared */
+    int64_t prepared; /* the revision of an unfinished PREPARE of a two-phase commit; 0: none */
     struct claim served, moving;
 };
 

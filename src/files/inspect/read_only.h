@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * read_only.h: one moment of a database that belongs to another process, and perhaps to another user.
+ * read_only.h: reads a database as of one moment. The database belongs to another process, and perhaps to another user.
  *
  * A plain read-only connection creates a missing -wal and -shm. That fails without the right to write, or leaves files
  * that the node may not open. So the way of opening depends on the files that exist:

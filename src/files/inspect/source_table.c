@@ -3,8 +3,8 @@
  * source_table.c: see source_table.h.
  *
  * Conditions of the query are passed on to the files where these have an index. SQLite checks each row again, so a
- * condition may always be left out. The *plan* has two letters for each: the column, counted from 'a', and the
- * comparison.
+ * condition may always be left out. The *plan* has two letters for each condition: the column, counted from 'a', and
+ * the comparison.
  */
 #include "source_table.h"
 
@@ -31,7 +31,11 @@ struct cursor {
     char *select;                            /* without the bounds of the keys */
     sqlite3_value *operands[CONDITIONS_MAX]; /* NULL: not used */
     struct buffer from, to;                  /* the keys that the query wants, as in partition.h */
-    sqlite3_stmt **statements; /* one for each part: a span or a file. They are kept, because a join scans many times */
+    /*
+     * One statement for each *part* of the scan, which is a span of keys (node_files.h) or a whole file. They are kept,
+     * because a join scans many times.
+     */
+    sqlite3_stmt **statements;
     size_t part, part_count;
     int64_t row_number; /* in this scan */
 };

@@ -9,8 +9,10 @@
 struct source_context {
     struct node_files files; /* open while a statement runs */
     int64_t last_change;     /* later changes of keys are not shown */
-    /* A key is always text, so that all keys compare and match alike. Other programs refuse text that is not UTF-8, so
-     * for them such a key is a blob. */
+    /*
+     * A key is normally shown as text, so that all keys compare and match alike. This flag is set for a copy that other
+     * programs read. They refuse text that is not UTF-8, so such a key is then a blob.
+     */
     bool for_other_programs;
 };
 

@@ -180,6 +180,7 @@ const char views_joined[] =
     " max(commit_index, coalesce(applied_index, 0)) AS commit_index,"
     " applied_index, revision, compact_revision, file_bytes"
     " FROM _raft LEFT JOIN t USING(group_id)"
-    " WHERE group_id = 0 OR last_log_index > 0 OR applied_index IS NOT NULL;"; /* a former replica keeps its term */
+    /* a group that has left this node still has a row with its term, which is not shown */
+    " WHERE group_id = 0 OR last_log_index > 0 OR applied_index IS NOT NULL;";
 
 /* clang-format on */

@@ -9,7 +9,7 @@
 #define SOURCE_COLUMNS_MAX 16
 
 enum source_scope {
-    SCOPE_SPANS,   /* each span of keys. The first column is the key */
+    SCOPE_SPANS,   /* each span: a range of keys in one kv.db. The first column is the key */
     SCOPE_GROUPS,  /* each kv.db */
     SCOPE_GROUP_0, /* the kv.db of group 0 */
     SCOPE_LOG,     /* raft.db */
@@ -28,7 +28,7 @@ struct source_column {
 struct source {
     const char *name;
     enum source_scope scope;
-    int feature_level; /* older files have no rows */
+    int feature_level; /* files of a lower feature level give no rows */
     const char *rows;  /* FROM and WHERE */
     /* An expression for a number that no other row has in any file, which SQLite needs for OR. NULL: all scans have the
      * same rows, so the place of a row in the scan serves as that number. */
@@ -37,8 +37,10 @@ struct source {
 };
 
 extern const struct source views_sources[]; /* the last has no name */
-/* Creates the views that join sources. Sources whose names begin with '_' are only for them. It needs the SQL function
- * node_has(first_key, end_key). */
+/*
+ * The SQL that creates the views that join sources. Sources whose names begin with '_' exist only for these views. It
+ * needs the SQL function node_has(first_key, end_key).
+ */
 extern const char views_joined[];
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * recover.c: see recover.h. The code of a normal start opens and repairs the files. Only one entry, one row and one id
- * are new; they are written in one group commit.
+ * recover.c: see recover.h. The code of a normal start opens and repairs the files. A recovery then writes, in one
+ * transaction, a configuration entry with this node as the only member, the new term and vote, and the new cluster id.
  */
 #include "recover.h"
 
@@ -67,7 +67,7 @@ static void note_log(struct recover *r, const struct log_recovered *log)
     if (found->committed_index < found->kv.applied_index) {
         found->committed_index = found->kv.applied_index;
     }
-    /* the commit index was recorded before the disk lost the end of the log */
+    /* The recorded commit index may lie beyond the log if the disk has lost the log's end. */
     if (found->committed_index > found->last_index) {
         found->committed_index = found->last_index;
     }
@@ -77,7 +77,10 @@ static void note_log(struct recover *r, const struct log_recovered *log)
     r->persist_sequence = log->persist_sequence;
 }
 
-/* A node that lost raft.db has another id than the list of members says (docs/decisions/0057). */
+/*
+ * Returns this node's index in the list of members, or a negative number. A node that lost raft.db has a new id, so it
+ * is also searched by name, unless its id was removed (docs/decisions/0057).
+ */
 static int find_own(const struct recover_found *found)
 {
     int own = configuration_find(&found->configuration, found->identity.member_id);
@@ -110,8 +113,10 @@ static enum err find_other_groups(struct recover *r, const char *data_dir, bool 
     return error;
 }
 
-/* The logs of the groups on one node end at different moments, and the node may lack some groups. Going on from them
- * could show half of a transaction. */
+/*
+ * Refuses to recover a cluster with several groups. The logs of the groups on one node end at different moments, and
+ * the node may lack some groups. So a recovery from them could show half of a transaction.
+ */
 static enum err refuse_partitions(struct recover *r, const char *data_dir, struct problem *problem)
 {
     bool found = false;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * restore.c: see restore.h. The table is a copy of the backup with the new cluster's membership in it. raft.db looks as
- * it does after a node has installed a snapshot: an empty log that starts after the table. The same code as in the
- * daemon makes both files.
+ * restore.c: see restore.h. The *table* (kv.db) is a copy of the backup with the new cluster's membership in it.
+ * raft.db looks as it does after a node has installed a snapshot: an empty log that starts after the table. The same
+ * code as in the daemon makes both files.
  *
  * Keys, values, revisions, versions, and history down to the last compaction carry over. A lease starts again with its
  * whole time to live, because its owner could not renew it while the cluster was down. Terms and log indexes continue

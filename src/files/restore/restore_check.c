@@ -41,8 +41,10 @@ enum err restore_check_marker(const char *data_dir, struct problem *problem)
     return error;
 }
 
-/* Files that a node makes itself. They may be open or locked, and closing a second descriptor would release the locks
- * (trap 57). */
+/*
+ * Files that a node makes itself. The search for stray backups must not open them: they may be open already, and
+ * closing a second descriptor would release their locks (trap 57).
+ */
 static const char *const own_names[] = {DATA_DIR_LOCK, "raft.*", "reserve"};
 static const char *const own_group_names[] = {"kv-[0-9]*", "snapshot-[0-9]*"};
 

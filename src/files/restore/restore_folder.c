@@ -96,7 +96,10 @@ static bool is_made(const char *name)
     return false;
 }
 
-/* False also if the database cannot be read. Without a write-ahead log, no file is made beside it. */
+/*
+ * Whether the query returns a row in the database `name`; false also if that cannot be read. A database without a
+ * write-ahead log is opened as immutable, so that SQLite makes no files beside it.
+ */
 static bool has_row(const char *data_dir, const char *name, const char *sql)
 {
     char *path = path_in(data_dir, name), *wal = db_path_with(name, "-wal");
@@ -118,8 +121,10 @@ bool restore_folder_has_cluster(const char *data_dir)
     return has_row(data_dir, "raft.db", "SELECT 1 FROM node WHERE cluster_id != 0");
 }
 
-/* Whether a node has started here but has never belonged to a cluster. It may have refused to create one beside an
- * archive. */
+/*
+ * Whether a node has started here but has never belonged to a cluster. For example, a node refuses to create a cluster
+ * if its archive already has backups, and leaves such files.
+ */
 static bool is_blank(const char *data_dir)
 {
     return has_row(data_dir, "raft.db", "SELECT 1 FROM node WHERE cluster_id = 0 AND NOT EXISTS(SELECT 1 FROM log)") &&

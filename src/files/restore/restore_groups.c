@@ -11,7 +11,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The first map of the new cluster. Its groups are numbered as those of a configuration file. */
+/*
+ * Makes the first partition map of the new cluster from the backup's map. The groups other than 0 are numbered again
+ * from 1 on, in the order of their keys.
+ */
 static void first_map(const struct partition_map *saved, const struct member *founder, struct partition_map *out)
 {
     *out = (struct partition_map){.version = 1, .next_group = 1};

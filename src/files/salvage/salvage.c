@@ -19,7 +19,7 @@
 struct table {
     struct salvage_range range; /* missing: the group has no table here, or one that never had a state */
     bool serves;                /* the table serves the keys of `range` */
-    uint64_t map_version;       /* of the map with which these keys have changed last */
+    uint64_t map_version;       /* the version of the partition map that last changed this table's range */
     uint64_t cluster_id;        /* 0: not known */
     bool has_state;
 };
@@ -345,8 +345,10 @@ static enum err read_system(struct sound_rows *rows, const struct kv_state *stat
     return error == ERR_NOT_FOUND ? OK : error;
 }
 
-/* Writes all of group 0 except for the keys into a new table, KV_GENERATION_EMPTY. So the backup has no page of a
- * damaged file. */
+/*
+ * Writes the members, leases and system rows of group 0 into a new table with the generation KV_GENERATION_EMPTY. The
+ * backup starts as a copy of that table, so it contains no page of a damaged file.
+ */
 static enum err make_base(struct salvage *s, struct problem *problem)
 {
     struct sound_rows rows;
@@ -371,7 +373,7 @@ static enum err make_base(struct salvage *s, struct problem *problem)
     if (error != OK) {
         goto out;
     }
-    if (!whole) { /* a part of the rights could allow too much */
+    if (!whole) { /* drop all system rows: with only some of them, users could get too many rights */
         s->lacks_users = true;
         batch->system.size = batch->system_count = 0;
     }

@@ -5,7 +5,7 @@
 #include "store/kv/kv_schema.h"
 
 #define SALVAGE_CACHE_KIB 8192
-#define SEARCH_BYTES      64 /* of a key, by which the first key after a damaged page is searched */
+#define SEARCH_BYTES      64 /* pass_page searches with at most this many bytes of a key */
 
 enum err sound_rows_open(struct sound_rows *r, const char *data_dir, uint32_t group, uint64_t generation,
                          struct problem *problem)
@@ -66,7 +66,7 @@ static enum err step(struct sound_rows *r)
     return error;
 }
 
-/* Searches for r->last with this byte at its end. */
+/* Replaces the last byte of r->last by `byte`, and reads the first sound row from that key on. */
 static enum err step_from(struct sound_rows *r, unsigned byte)
 {
     r->last.data[r->last.size - 1] = (uint8_t)byte;
@@ -75,7 +75,7 @@ static enum err step_from(struct sound_rows *r, unsigned byte)
     return error == OK ? step(r) : error;
 }
 
-/* The first byte from `first` on for which the search works. UINT8_MAX + 1: none. */
+/* The least byte from `first` on for which step_from meets no damaged page. UINT8_MAX + 1: there is none. */
 static unsigned first_working(struct sound_rows *r, unsigned first)
 {
     while (first <= UINT8_MAX && step_from(r, first) == ERR_CORRUPT) {

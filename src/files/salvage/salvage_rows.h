@@ -9,7 +9,7 @@ struct sound_rows {
     struct db db;
     struct kv_cursor cursor, history;
     struct buffer last; /* the key of the last sound row, or the start */
-    bool skipped;       /* damage was passed. The caller resets it */
+    bool skipped;       /* a damaged row or page was skipped; the caller resets this */
 };
 
 /* Call sound_rows_close also after an error, which `problem` explains. Errors are those of db_open. */

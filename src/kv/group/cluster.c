@@ -33,8 +33,11 @@ static void leader_name(struct buffer *out, uint32_t group)
     system_number_text(out, group);
 }
 
-/* An ended group runs for a few more seconds, and needs revisions to refuse requests that come by an old map. So the
- * terms of ended groups are removed only now and then, and never with the map that ends them. */
+/*
+ * Removes the leaders' terms of groups that a merge has ended. Such a group runs for a few more seconds, and needs
+ * revisions to refuse requests that were routed by an old map. So the terms are removed only when many have piled up,
+ * and never with the map that ends the group.
+ */
 static void forget_ended_groups(struct kv *kv)
 {
     struct cluster *c = &kv->cluster;
@@ -134,7 +137,7 @@ static void leader_apply(struct kv *kv, int64_t group, uint64_t term, enum err *
         return;
     }
     if (is_forgotten(&kv->cluster, (uint32_t)group)) {
-        return; /* the group has ended, so this may be a deposed leader that would serve old keys */
+        return; /* an ended group gets no term again: the sender may be a deposed leader with old keys */
     }
     struct kv_leader *leader = leader_of(&kv->cluster, (uint32_t)group);
     if (term > leader->term) {

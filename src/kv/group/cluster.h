@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster.h: what group 0 remembers for all groups of a cluster with partitions: the partition map, the bound of the
- * revisions that were given out, and the terms of the groups' leaders. All of it is in system rows (system.h). This
- * struct has the same in a form that is quick to read.
+ * cluster.h: what group 0 remembers for all groups of a cluster with partitions: the partition map, the *bound* (the
+ * sequencer may give out revisions up to it), and the terms of the groups' leaders. All of it is in system rows
+ * (system.h). This struct has the same in a form that is quick to read.
  *
  * The bound and each term only rise. So it does no harm if an old entry about them comes late.
  */

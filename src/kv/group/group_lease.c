@@ -139,8 +139,10 @@ enum err group_lease_apply(struct kv *kv, const struct command *c)
         list_add(kv, c->lease_id, &list, (uint32_t)number);
         return OK;
     }
-    /* Refuse if the lease may have ended here since the JOIN. If such an end still awaits FINISH, that removes the
-     * record. */
+    /*
+     * Refuse if the lease may have ended here since the JOIN. An end that still waits for its FINISH needs no check,
+     * because that FINISH removes the record.
+     */
     if (system_number(row_of(kv, c->lease_id), &ended) && ended > number) {
         return ERR_ABORTED;
     }

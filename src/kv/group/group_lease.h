@@ -12,7 +12,7 @@
  *
  *   row         in        value
  *   lease/ID    group 0   the groups, u32 each
- *   ended/SLOT  others    the newest revision at which a lease ended here whose id has this slot
+ *   ended/SLOT  others    the newest revision at which a lease of this slot (a hash of its id) ended here
  *
  * So grants and keepalives need only group 0. A copy of each lease in every group would make each grant and each end
  * wait for all groups. Steps 2 and 3 are no two-phase commit, because that would block the group's other writes.
@@ -20,8 +20,9 @@
  * One revision can number 1,048,575 changes. The end of a lease with more keys takes several revisions at once
  * (COMMAND_WIDE). A limit on the keys of a lease would instead need a count over all groups for each put.
  *
- * Invariant: if a group that is not prepared has a record, the lease exists and lists the group. The target of a
- * transfer is listed only from the end of the switch on. Until then no lease ends that lists the source.
+ * Invariant: if a group has a record and is not prepared for a two-phase commit, the lease exists and lists the group.
+ * The target of a transfer is listed only from the end of the switch on. Until then no lease ends that lists the
+ * source.
  */
 #ifndef HOLDFAST_KV_GROUP_LEASE_H
 #define HOLDFAST_KV_GROUP_LEASE_H
@@ -29,13 +30,19 @@
 #include "two_phase.h"
 #include "kv/state.h"
 
-/* Whether this is a data group, which has only records of leases. */
+/* Whether this is a group other than 0 in a cluster with partitions. Such a group has only records of leases. */
 bool group_lease_has_records(const struct kv *kv);
 /* The refusal of a put whose lease this group does not have. */
 enum err group_lease_missing(const struct kv *kv);
-/* Applies JOIN or COUNT, and returns the refusal. ERR_LEASE_NOT_FOUND; ERR_ABORTED: join again. */
+/*
+ * Applies LEASE_JOIN or LEASE_COUNT, and returns OK or the refusal: ERR_LEASE_NOT_FOUND, ERR_MOVED, ERR_MALFORMED, or
+ * ERR_ABORTED if the JOIN must be repeated.
+ */
 enum err group_lease_apply(struct kv *kv, const struct command *c);
-/* Adds a lease to the result for each listed group, with the group as its id. The id 0 lists all other groups. */
+/*
+ * Adds a struct lease_info with `group` set to the result, for each group in the lease's list. With the id 0, it adds
+ * one for every group other than 0.
+ */
 void group_lease_name_groups(const struct kv *kv, int64_t id, struct result *result);
 /* Whether this group alone may end the lease. ERR_LEASE_ELSEWHERE: the result, if not NULL, names the groups.
  * ERR_MOVED: its keys may be switching to another group. */
@@ -47,8 +54,10 @@ void group_lease_remove(struct kv *kv, struct lease **lease);
 
 /* How many keys of these leases the group has. */
 MUST_USE enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out);
-/* In a participant, after group_lease_count_keys: sets a lease's byte to 1 if it has a key here that its revocation may
- * not delete. */
+/*
+ * In a participant, after group_lease_count_keys. `ops` has one byte for each lease of the body. The byte becomes 1 if
+ * the lease has a key here that its revocation may not delete.
+ */
 void group_lease_examine(const struct kv *kv, struct view body, struct buffer *ops);
 /* In group 0: appends a byte for each lease: 1 if it ends, 0 or TWO_PHASE_LEASE_DENIED if not. */
 void group_lease_choose(const struct kv *kv, const struct two_phase_decide *d, struct buffer *path);

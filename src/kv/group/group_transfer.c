@@ -81,7 +81,11 @@ static enum err begin(struct kv *kv, const struct transfer_step *s)
         t->role = TRANSFER_EXPECTS;
     } else if (s->kind == TRANSFER_OFFER) {
         t->role = TRANSFER_OFFERS;
-        compact(kv, s->compact_revision); /* the target does not look again at what it has compacted */
+        /*
+         * The source compacts as far as the target has, because the target would never remove older rows that it
+         * imports.
+         */
+        compact(kv, s->compact_revision);
         kv->hurried_number = kv->next_number;
     }
     t->compact_revision = kv->compact_revision;
@@ -224,7 +228,7 @@ static void drop(struct kv *kv, const struct transfer_step *s)
 static enum err end(struct kv *kv)
 {
     if (kv->ranges.none && two_phase_open_count(kv->two_phase) > 0) {
-        return ERR_OVERLOAD; /* trap P32 */
+        return ERR_OVERLOAD; /* the group is about to end, but still holds decisions that others need (trap P32) */
     }
     finish(kv);
     return OK;

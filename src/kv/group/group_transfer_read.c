@@ -4,7 +4,7 @@
 
 #include "kv/history.h"
 
-/* Limits of one step. Entries wait while its rows are read. */
+/* The limits of one step of a transfer. They are small, because no entry is applied while the step's rows are read. */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define STEP_ROWS_MAX  4096
 #define STEP_BYTES_MAX ((size_t)512 << 10) /* a larger row travels alone */
@@ -35,7 +35,10 @@ static enum err survives(struct kv *kv, const struct kv_history *row, bool *out)
     return error;
 }
 
-/* Moves s->through over the next rows, at most to the change `most`. rows: gets those of the transfer; may be NULL. */
+/*
+ * Advances s->through over the next rows of history, at most to the change `most`. If `rows` is not NULL, it gets those
+ * that the target needs.
+ */
 static enum err look(struct kv *kv, struct transfer_step *s, uint64_t most, struct buffer *rows)
 {
     const struct transfer_state *t = &kv->transfer;
@@ -105,7 +108,8 @@ static enum err read_rows(struct kv *kv, struct transfer_step *s, struct result 
 static enum err read_window(struct kv *kv, struct transfer_step *s, struct result *result)
 {
     const struct transfer_state *t = &kv->transfer;
-    if (kv->hurried_number != 0) { /* one window for each transaction of kv.db */
+    if (kv->hurried_number != 0) {
+        /* wait until kv.db has the last DROP, so that a transaction drops one window of rows */
         result->error = ERR_OVERLOAD;
         return OK;
     }
@@ -152,8 +156,10 @@ static enum err read_sizes(struct kv *kv, struct transfer_step *s, struct result
     return s->last ? OK : error;
 }
 
-/* Finds a key at which to split, while a member runs 0.2. It is the middle key, or better the beginning of that key's
- * outermost "directory" that leaves a quarter of the keys before it. */
+/*
+ * Finds a key at which to split, as long as a member runs holdfast 0.2. It takes the shortest prefix of the middle key
+ * that ends with "/" and has a quarter of the keys before it. If there is none, it takes the middle key.
+ */
 static enum err read_middle(struct kv *kv, uint64_t bytes_max, struct result *result)
 {
     struct buffer quarter = {0};
@@ -195,7 +201,7 @@ enum err group_transfer_read(struct kv *kv, struct view encoded, struct result *
         return OK;
     }
     if (s.kind == TRANSFER_READ_SCANNED) {
-        return OK; /* the apply actor has held it back */
+        return OK; /* the answer is empty: apply_reads.c has already waited for the scan and checked its result */
     }
     if (s.kind == TRANSFER_READ_SIZES) {
         return read_sizes(kv, &s, result);

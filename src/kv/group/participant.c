@@ -57,7 +57,10 @@ enum err participant_load(struct kv *kv)
 
 static const uint8_t to_the_end[] = {0};
 
-/* Cuts a range to the keys of the part. An empty key says that there are none. */
+/*
+ * Cuts a range to the keys of the part, which is this group's share of the transaction. If none are left, *key becomes
+ * empty.
+ */
 static void clip(const struct two_phase_part *part, struct view *key, struct view *range_end)
 {
     struct key_range range = key_range_of(*key, *range_end);
@@ -117,7 +120,7 @@ static enum err part_decode(const struct kv *kv, const struct two_phase_part *pa
 
 /* ---- commands ---------------------------------------------------------------------------------------- */
 
-/* The number of the entry that is being applied. */
+/* The revision that the sequencer has given to the entry that is being applied. */
 static int64_t number_of(const struct kv *kv)
 {
     return kv->present + 1;
@@ -302,7 +305,7 @@ static void resolve(struct kv *kv, uint64_t commit_id, struct result *result)
 enum err participant_apply(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
 {
     if (!kv->at) {
-        *refusal = ERR_MALFORMED; /* these commands need a number */
+        *refusal = ERR_MALFORMED; /* these commands need a revision from the sequencer */
         return OK;
     }
     switch (c->op) {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * ranges.h: the keys that this group serves, in a cluster with partitions. A request for other keys is refused with
- * ERR_MOVED, without any effect. It came from a node whose partition map is older than the state of this group, or
- * newer.
+ * ERR_MOVED, without any effect. Such a request comes from a node whose partition map is older or newer than the state
+ * of this group.
  *
  * The check happens when an entry is applied or a read begins, never earlier. Otherwise a write could be accepted
  * before the group gives its keys away, and be applied after it.
@@ -26,8 +26,10 @@ struct ranges {
     struct bytes from, to; /* to empty: to the end of the keys */
 };
 
-/* Whether this group serves all keys that the request names, as etcd encodes them. An empty key belongs to every group,
- * because a group with the request can refuse it. */
+/*
+ * Whether this group serves all keys that the request names, as etcd encodes them. An empty key counts as served,
+ * because it is invalid and any group can refuse it.
+ */
 bool ranges_have(const struct kv *kv, struct view key, struct view range_end);
 /* Whether this group serves all keys in all branches of a transaction. */
 bool ranges_have_txn(const struct kv *kv, const struct txn_body *body);

@@ -13,8 +13,10 @@
 
 #define OWN_FILES "@(kv|kv-+([0-9])|snapshot-+([0-9])).db?(-wal|-shm|-journal|.next)"
 
-/* The VFS does not see the link or empty files, so this uses libc. Files that holdfast did not make stay, and so does
- * their folder. */
+/*
+ * The VFS does not see the link kv.db or empty files, so this uses libc. Files that holdfast did not make stay, and so
+ * does their folder.
+ */
 static void remove_folder(const char *data_dir, uint32_t group)
 {
     char *folder = NULL;

@@ -18,8 +18,10 @@ struct slice {
     uint64_t last_change;
 };
 
-/* Reads the rows first, because a checksum must not cover damage that can be seen. Afterwards c->last_key is the last
- * key. */
+/*
+ * Reads and checks the rows of one slice before they get checksums, because a new checksum would hide damage that can
+ * still be seen. Afterwards c->last_key is the slice's last key.
+ */
 static enum err look(struct kv_backfill *b, struct kv_cursor *c, struct slice *out)
 {
     const union kv_cell key = {.bytes = view_of(b->from_key.data, b->from_key.size)};

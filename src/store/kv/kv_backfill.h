@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * kv_backfill.h: gives checksums to the rows of `history` and `current` that were written before the file had that
- * column. It works in slices between the batches, and clears meta.lacks_checksums with the last one.
+ * column. It works in short transactions (*slices*) between the batches, and clears meta.lacks_checksums with the last
+ * one.
  *
- * Its place is kept only in memory. After a restart it begins again, and passes the finished rows without writing them.
+ * Its position is kept only in memory. After a restart it begins again, and passes the finished rows without writing
+ * them.
  */
 #ifndef HOLDFAST_STORE_KV_BACKFILL_H
 #define HOLDFAST_STORE_KV_BACKFILL_H

@@ -23,8 +23,10 @@ struct kv_batch *kv_batch_create_first(uint64_t cluster_id, unsigned feature_lev
     return b;
 }
 
-/* The last piece of history, with room for a row. A new piece holds a whole number of such rows, and about doubles the
- * room. */
+/*
+ * The rows of history are kept in several buffers, the *pieces*. Returns the last piece, after adding one if the row
+ * does not fit. A new piece holds a whole number of rows of this size, and about doubles the total room.
+ */
 static struct buffer *piece_for(struct kv_batch *b, size_t row_bytes)
 {
     if (b->piece_count > 0) {

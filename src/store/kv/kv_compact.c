@@ -150,7 +150,10 @@ void kv_compact_hold(struct kv_compact *c, int64_t revision)
 
 /* ---- collecting the rows of a window ------------------------------------------------------------------ */
 
-/* It reads whole rows for their checksums: a damaged previous_change would delete the value of another key. */
+/*
+ * Collects the next rows to delete. It reads whole rows to verify their checksums, because a damaged previous_change
+ * would delete the value of another key.
+ */
 static enum err look(struct kv_compact *c)
 {
     uint64_t oldest_kept = change_id(c->target, 0), after_last = change_id(c->target + 1, 0);
@@ -221,7 +224,9 @@ static enum err delete_deletion(struct kv_compact *c, uint64_t change)
     return delete_change(c, change);
 }
 
-/* The window is empty, so it is done. Its progress becomes durable with the next write. */
+/*
+ * Call it when all rows of the window are deleted. It records the progress, which the next synced commit makes durable.
+ */
 static enum err finish_window(struct kv_compact *c)
 {
     uint64_t most = before_revision(c->target);

@@ -68,8 +68,10 @@ MUST_USE enum err kv_compact_open(struct kv_compact *c, struct kv_meta_row *meta
 void kv_compact_free(struct kv_compact *c);
 /* Call after a batch with this compact_revision was committed. */
 void kv_compact_want(struct kv_compact *c, int64_t compact_revision);
-/* From now on, keep the rows that a read at this revision needs; INT64_MAX: no such read. Not below a revision that
- * kv_compact_want was given before. */
+/*
+ * From now on, keep the rows that a read at this revision needs; INT64_MAX: no such read. The revision must not be
+ * below c->wanted.
+ */
 void kv_compact_hold(struct kv_compact *c, int64_t revision);
 /* Runs one slice, bounded by rows and by a few milliseconds. ERR_BUSY_FILE: nothing was done, try again. */
 MUST_USE enum err kv_compact_slice(struct kv_compact *c);

@@ -93,8 +93,10 @@ static enum err repairs_read(const struct paths *paths, struct repairs *out)
     return error;
 }
 
-/* The limit of repairs counts 24 hours from the first one. Returns the seconds that are left; 0 if the clock was set
- * back. */
+/*
+ * Repairs are limited per day, and a day is the 24 hours from its first repair. Returns the seconds left of that day; 0
+ * if it is over, or if the clock was set back before its start.
+ */
 static uint64_t day_left_s(const struct repairs *r)
 {
     uint64_t passed_s = vfs_time_s() - r->day_began_s;

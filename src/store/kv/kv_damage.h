@@ -9,8 +9,10 @@
 #define KV_MARK_SUFFIX "-damaged"
 #define KV_IS_DAMAGED  "/kv.db is damaged: " /* in a problem, before the reason */
 
-/* Marks the connection's file. *reason is replaced if the connection has found the damage itself. ERR_IO,
- * ERR_DISK_FULL. */
+/*
+ * Marks the connection's file as damaged, by writing the reason into a file with KV_MARK_SUFFIX beside it. *reason is
+ * replaced if the connection has found the damage itself. ERR_IO, ERR_DISK_FULL.
+ */
 MUST_USE enum err kv_damage_mark_db(const struct db *db, const char **reason);
 /* Checks that the WAL has not lost frames that a checkpoint has copied. SQLite ends a WAL before its first damaged
  * frame. The table would then mix old and new pages, although all its rows are sound. Call this for a file that no

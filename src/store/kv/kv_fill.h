@@ -16,7 +16,10 @@
 #include "command.h"
 #include "store/db.h"
 
-/* A lease that keys have but that the backup lacks has ended. With this TTL it ends again soon after a restore. */
+/*
+ * The TTL for a lease that keys have but that the backup lacks. Such a lease has ended, so it should end again soon
+ * after a restore.
+ */
 #define KV_FILL_ENDED_TTL_S 1
 
 struct kv_fill {

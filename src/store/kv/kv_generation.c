@@ -132,7 +132,7 @@ static enum err search_folder(const char *data_dir, uint32_t group, uint64_t *ou
     return error;
 }
 
-/* raft.db was lost, or its number of the generation is damaged: use the newest complete table. */
+/* Finds the newest complete table. This is needed if raft.db was lost, or has a damaged generation number. */
 static enum err search_newest(const char *data_dir, uint32_t group, uint64_t *out)
 {
     enum err error = OK;

@@ -77,7 +77,10 @@ static enum err part_write(const char *part_path, const struct kv_incoming_sourc
     return error;
 }
 
-/* The digest must include the bytes that the file holds already. */
+/*
+ * Continues an interrupted transfer. The bytes that the file already has are read again, because the digest must
+ * include them.
+ */
 static enum err resume(struct kv_incoming *in)
 {
     uint64_t size = 0;

@@ -318,7 +318,7 @@ enum err kv_has_system(struct db *db, const struct kv_state *state, bool *out)
     return error;
 }
 
-/* In the order of the names, the row of the range comes before KV_RANGES_ROW. */
+/* The scan stops at KV_RANGES_ROW, because the row with the range sorts before it. */
 enum err kv_bounds_read(struct kv_cursor *c, const struct kv_state *state, struct kv_bounds *out)
 {
     const struct view prefix = view_of_text(KV_RANGE_ROW_PREFIX), last = view_of_text(KV_RANGES_ROW);

@@ -294,7 +294,10 @@ enum err kv_reader_compact_revision(struct kv_reader *r, int64_t *out)
 
 /* ---- leases, at the start ------------------------------------------------------------------------ */
 
-/* Ends a walk over a whole table, which has stopped with `error`. */
+/*
+ * Ends a walk over all leases or system rows, which has stopped with `error`. It reports damage if `found` is not the
+ * number of rows that `meta` records.
+ */
 static enum err end_table(struct kv_cursor *c, enum err error, const struct kv_state *state, uint64_t found)
 {
     bool leases = c->table == TABLE_LEASES;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* kv_rows.c: see kv_rows.h. The statements say SELECT *, so SQLite adds the checksum to them when the file gets that
- * column. */
+/*
+ * kv_rows.c: see kv_rows.h. The queries use SELECT *, so they also return the checksum once an upgrade has added that
+ * column.
+ */
 #include "kv_rows.h"
 
 #include "kv_schema.h"

@@ -9,8 +9,8 @@
  * Rows of `history` and `current` from before that format have NULL there, while meta.lacks_checksums is set
  * (kv_backfill.h). After that, NULL is damage.
  *
- * A search in a tree with a damaged key ends beside that key, and would report that its row does not exist. So a cursor
- * that finds no exact match checks the rows on both sides of the gap.
+ * If a key in SQLite's tree is damaged, a search for it ends beside it and would report that the row does not exist. So
+ * a cursor that finds no exact match checks the rows on both sides of the gap.
  *
  * All functions report damage with db_damaged. A file may be upgraded to that format while a cursor or inserter exists.
  */

@@ -61,8 +61,10 @@ struct kv_scan {
 
 /* ---- 1. the disk ----------------------------------------------------------------------------------- */
 
-/* The node must not open a descriptor of its own for a database (trap 57). So it replaces the function with which
- * SQLite reads. */
+/*
+ * The scan must bypass the kernel's cache. The node must not open a second descriptor for a database (trap 57), so it
+ * replaces the function with which SQLite reads.
+ */
 static _Thread_local bool bypasses_cache;
 
 static ssize_t read_from_disk(int fd, void *out, size_t size, off64_t offset)

@@ -181,8 +181,10 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " (SELECT count(*) FROM members) AS member_count" more_columns \
     " FROM meta;"
 
-/* The rows of src/kv/group/ranges.h. During a split or merge a file also has rows of keys that its group does not
- * serve. */
+/*
+ * These expressions read the system rows that say which keys the group serves (src/kv/group/ranges.h). During a split
+ * or merge a file also has rows of other keys.
+ */
 #define KV_HAS_ROW(name) "EXISTS(SELECT 1 FROM system WHERE name = CAST(" name " AS BLOB))"
 #define KV_IS_RANGE      "name >= CAST('range/' AS BLOB) AND name < CAST('range0' AS BLOB)"
 #define KV_SERVES(key) \
@@ -273,9 +275,11 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
  * each quote has a backslash before it. So the first match is the end of KEY. */
 #define KV_AFTER_KEY "instr(p.value, ',\"range_end\":')"
 
-/* From format 5 to 6, with feature level 4: the views of users and roles give the same rows, also with
- * trusted_schema=OFF. Of the JSON functions, SQLite 3.40 then allows only json_each in a view. Marks hold stamps, of
- * which the views show the time. */
+/*
+ * From format 5 to 6, with feature level 4: the views of users and roles give the same rows, also with
+ * trusted_schema=OFF. Of the JSON functions, SQLite 3.40 then allows only json_each in a view. Time marks now hold
+ * stamps (stamp.h), and the views show only the time in them.
+ */
 #define KV_UPGRADE_5 \
     "DROP VIEW IF EXISTS history_times;" \
     "DROP VIEW IF EXISTS times_readable;" \

@@ -218,7 +218,7 @@ static void sources_close(struct kv_snapshot *s)
     db_close(&s->source);
 }
 
-/* The copied header still says WAL, like the original's. */
+/* Takes the copy out of WAL mode, which its header has inherited from the original. */
 static enum err leave_wal(const char *path)
 {
     sqlite3 *copy = NULL;

@@ -19,8 +19,10 @@
 #include <string.h>
 
 #define KV_WRITER_CACHE_KIB 8192
-/* Changed pages stay in the cache until the commit, also beyond its limit. Once they fill it, SQLite reads the inner
- * pages of a table again for each row. So the limit is raised during a batch. */
+/*
+ * Changed pages stay in the cache until the commit, also beyond its limit. Once they fill it, SQLite reads the inner
+ * pages of a table again for each row. So the limit is raised to this value during a batch.
+ */
 #define KV_WRITER_BATCH_CACHE_KIB (256 << 10)
 #define KV_BUSY_TIMEOUT_MS        50
 #ifndef HOLDFAST_SMALL_BOUNDS
@@ -45,7 +47,7 @@ struct kv_writer {
     struct kv_meta_row meta;
     struct kv_cursor meta_reads; /* reads `meta` again after an upgrade, which adds columns */
     struct kv_inserter history, current, leases, system;
-    const struct kv_batch *batch; /* that is being written */
+    const struct kv_batch *batch; /* the batch that is being written */
     sqlite3_stmt *members_clear, *member_insert;
     sqlite3_stmt *member_drain; /* prepared when it is needed: the column exists since format 3 */
     sqlite3_stmt *removed_clear, *removed_insert;
@@ -521,8 +523,10 @@ static uint64_t cache_after_batch_kib(const struct kv_writer *w, uint64_t keys)
     return keep && kib > KV_WRITER_CACHE_KIB ? kib : KV_WRITER_CACHE_KIB;
 }
 
-/* Whether most pages of the batch are old ones, which the next batch may change again. One checkpoint then copies them
- * for both. */
+/*
+ * Whether the checkpoint after this batch should wait for the next one. That pays if most pages of the batch are old
+ * ones, which the next batch may change again. One checkpoint then copies them for both.
+ */
 static bool may_share_checkpoint(const struct kv_writer *w, const struct kv_batch *batch, uint64_t kept_kib)
 {
     bool alone_in_wal = w->db.wal_frames <= w->db.commit_pages;

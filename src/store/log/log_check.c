@@ -35,7 +35,7 @@ static enum err check_group(struct log_db *log, uint32_t group, uint64_t trimmed
                       c.fails ? "fails its checksum" : "is missing, or its block fails its checksum");
 }
 
-/* It reads in one transaction, because the node may be running. */
+/* Checks the entries of all groups. It reads in one transaction, because the node may be running. */
 static enum err check_entries(struct log_db *log)
 {
     sqlite3_stmt *s = NULL;

@@ -201,7 +201,10 @@ static enum err sync_file(const char *path)
     return error;
 }
 
-/* Removes the note of the last run that it has met damage, because the new file is free of that damage. */
+/*
+ * Removes the note RAFT_MARK_DAMAGE_SEEN of the last run from raft.mark, because the rebuilt file is free of that
+ * damage.
+ */
 static enum err clear_damage_note(const char *data_dir)
 {
     struct raft_mark *mark = NULL;
@@ -307,5 +310,6 @@ bool log_db_new_start_has_not_helped(struct log_db *db)
 enum err log_db_note_damage(struct log_db *db)
 {
     ASSERT(db->db.damage_failed);
-    return raft_mark_write_note(db->mark, RAFT_MARK_DAMAGE_SEEN); /* its sync also covers the newest slots */
+    /* The note's sync also makes the groups' newest slots in raft.mark durable. */
+    return raft_mark_write_note(db->mark, RAFT_MARK_DAMAGE_SEEN);
 }

@@ -6,7 +6,7 @@
  * Order of a commit:
  *   1. Rows and hard state are written in one transaction.
  *   2. COMMIT returns when the WAL is synced.
- *   3. The mark is written.
+ *   3. The *mark*, the file raft.mark, is written (raft_mark.h).
  *   4. log_db_commit returns. Only then may the node acknowledge anything (trap 22).
  */
 #include "log_state.h"
@@ -28,7 +28,7 @@ struct log_group *log_group_find(struct log_db *db, uint32_t group)
     return NULL;
 }
 
-/* A new file has no groups, and then there are no arrays either. */
+/* Not memcpy, because both arrays are NULL while a new file has no groups. */
 static void groups_copy(struct log_group *to, const struct log_group *from, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -162,9 +162,9 @@ static enum err truncate(struct log_db *db, struct log_group *g, uint64_t from)
 }
 
 /*
- * An older holdfast cannot read the log from the entry on that raises the feature level, and it must say so at its
- * start. So the file gets a newer format with that entry. The format stays if the entry is truncated again. All members
- * have announced the level by then, so the cluster soon agrees on it again.
+ * An older holdfast cannot read the entries that follow one that raises the feature level. It must refuse such a file
+ * at its start. So the file gets a newer format with that entry. The format stays if the entry is truncated again. All
+ * members have announced the level by then, so the cluster soon agrees on it again.
  */
 static enum err raise_format(struct log_db *db, const struct entry *e)
 {
@@ -340,7 +340,8 @@ enum err log_db_trim(struct log_db *db, uint32_t group, uint64_t through_index, 
     }
     uint64_t rows = 0;
     enum err error = trim(db, g, MIN(g->trimmed_index + rows_max, through), &rows);
-    if (error == OK && rows < rows_max && g->trimmed_index < through) { /* only records are left, which cost nothing */
+    if (error == OK && rows < rows_max && g->trimmed_index < through) {
+        /* only records in blocks are left, and trimming them writes nothing */
         error = trim(db, g, through, &rows);
     }
     *more = g->trimmed_index < through;

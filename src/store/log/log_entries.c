@@ -217,7 +217,8 @@ static enum err load_block(struct log_entries *l, struct walk *w, uint64_t posit
         }
         if (log_blocks_has(&l->blocks, w->header_at, w->end)) {
             add_to_runs(l, w->record.fields[LOG_FIELD_ID], w->header_at, w->end);
-        } else if (l->blocks.db->in_transaction) { /* new blocks must not count as the lost rest of this record */
+        } else if (l->blocks.db->in_transaction) {
+            /* Erase a record whose rest is lost. Otherwise new blocks would later be read as that rest. */
             w->block.data[w->header_at % LOG_BLOCK_BYTES] = LOG_RECORD_ERASED;
             error = log_blocks_rewrite(&l->blocks, &w->block);
         }

@@ -29,7 +29,8 @@ struct log_run {
     uint64_t position;
     uint64_t greatest_id;
     uint32_t size;
-    bool needed; /* a guess whether it has entries of the log; it decides only when the run leaves the queue */
+    /* whether it seems to have untrimmed entries; this guess only decides when the run leaves the queue */
+    bool needed;
 };
 
 /* Set `blocks.db`, and zero the rest. */
@@ -69,7 +70,10 @@ MUST_USE enum err log_entries_cut(struct log_entries *l, uint32_t group, uint64_
 
 /* A transaction that appends must end with log_entries_commit or log_entries_undo. */
 MUST_USE enum err log_entries_append(struct log_entries *l, uint32_t group, const struct entry *e);
-/* Lets a slice of the oldest records leave the queue, and commits. Call it when hard_state is written. */
+/*
+ * Removes a limited number of the oldest records from the queue, and commits. Those that are still entries become rows.
+ * Call it after hard_state is written.
+ */
 MUST_USE enum err log_entries_commit(struct log_entries *l);
 /* Call it after a rollback. */
 void log_entries_undo(struct log_entries *l);

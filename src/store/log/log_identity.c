@@ -6,7 +6,8 @@
  * In: the KV table's list of members, and raft.mark. Out: the row in the table `node` of raft.db.
  *
  * Votes and acknowledgements belong to a member id. A node whose disk may have forgotten a vote never uses the id that
- * gave it (docs/decisions/0057). raft.mark holds the newest vote, so a node that still has raft.mark keeps its id.
+ * gave it (docs/decisions/0057). raft.mark, the *mark*, holds the newest vote, so a node that still has raft.mark keeps
+ * its id.
  */
 #include "log_state.h"
 
@@ -72,7 +73,8 @@ enum err log_mark_start(struct log_db *db)
 
 /*
  * The boot number of this start. Boot numbers must not fall, or the other nodes take this node for a copy. A mark of an
- * earlier version has no boot number. Nearly every start has a persist, so the number of persists then takes its place.
+ * earlier version has no boot number. The number of persists (writes of Raft's state) then takes its place, because
+ * nearly every start has at least one.
  */
 static uint64_t next_boot(const struct raft_mark_start *start, uint64_t member_id, const struct raft_mark_slot *slot)
 {
@@ -101,7 +103,7 @@ enum err log_identity_restore(struct log_db *db, uint32_t group, const struct kv
     if (error != OK) {
         return error;
     }
-    /* A single member has made no promise to another one. */
+    /* The only member of a cluster may keep its id, because no other member relies on its votes or acknowledgements. */
     bool alone = own >= 0 && c->count == 1;
     if (alone || (mark_is_newest && state == RAFT_MARK_FOUND)) {
         id->member_id = own_id;

@@ -2,7 +2,7 @@
 /*
  * log_open.c: opens and closes raft.db. Steps at opening, in this order:
  *
- *   1. Read the mark: does it hold a note about a failed sync?
+ *   1. Read the *mark* (raft_mark.h): does it hold a note about a failed sync?
  *   2. Scan the WAL, before SQLite opens the file and drops all frames after the first spoiled one.
  *   3. Let SQLite open the file. It recovers the WAL up to the first spoiled frame. Verify the file (log_verify.h).
  *   4. In one transaction, write the boot number, today's views, and the may-not-vote flag of all groups if step 1 or 2
@@ -172,8 +172,9 @@ static enum err take_greater_boot(struct log_db *db)
 }
 
 /*
- * Records this start in the mark, with one exception. A new raft.db has drawn an id, but the node may still find in
- * kv.db that it is the member of the mark. The mark keeps that member's start until then (log_identity_restore).
+ * Records this start in the mark, with one exception. A new raft.db has a random member id, but kv.db may yet show that
+ * the node is the member that the mark names. Until that is decided, the mark keeps that member's start
+ * (log_identity_restore).
  */
 static enum err note_start(struct log_db *db)
 {
@@ -198,8 +199,10 @@ static enum err write_boot(struct log_db *db)
     return error;
 }
 
-/* Takes the vote from every group, because the damage was found before any group was read. A group that is known to
- * have lost entries stays so. */
+/*
+ * Sets may_not_vote for every group, because damage that is found at opening may concern any of them. A group that is
+ * known to have lost entries keeps that value.
+ */
 static enum err write_doubt(struct log_db *db)
 {
     sqlite3_stmt *update = NULL;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * log_recover.c: reads one group at start. It compares the log with what the node had acknowledged (trap 22), and
- * repairs it.
+ * repairs it. The *mark* is the file raft.mark (raft_mark.h). A *persist* is one numbered write of a group's Raft
+ * state.
  *
  * Any of the following counts as damage:
  *   - a failed sync, or commits lost after a spoiled WAL frame (both found before the file was opened)
@@ -197,7 +198,10 @@ static enum err settle_entries(struct recovery *r)
 
 /* ---- the mark ---------------------------------------------------------------------------------- */
 
-/* After a power cut the mark may be older than the file. But a term never falls, and a vote stays for its term. */
+/*
+ * Whether raft.db lacks a term or vote that the mark has. That is damage even if the mark is older than the file,
+ * because a term never falls, and a vote stays for its term.
+ */
 static bool lacks_promise(const struct log_group *g, const struct raft_mark_slot *m)
 {
     if (m->current_term != g->current_term) {
@@ -327,8 +331,10 @@ static enum err repair(struct recovery *r)
     return error;
 }
 
-/* Like log_db_note, except that a full disk is not final for a data group. Such groups begin and end while the node
- * runs, and the caller repeats the step. */
+/*
+ * Like log_db_note, except that a full disk is not final for a group other than 0. Such groups begin and end while the
+ * node runs, and the caller repeats the step.
+ */
 static enum err note_step(struct log_db *db, uint32_t group, enum err error)
 {
     return error == ERR_DISK_FULL && group != 0 ? error : log_db_note(db, error);
@@ -499,8 +505,10 @@ static enum err compare_table(struct recovery *r, bool *apart)
     return ERR_TOO_FAR_BEHIND;
 }
 
-/* The group has begun since raft.db was opened, so damage that was found then does not concern it. At opening, damage
- * takes the vote from every group that exists. */
+/*
+ * Whether the group was created after raft.db was opened, so that damage found at opening does not concern it. Had it
+ * existed then, it would have may_not_vote set.
+ */
 static bool was_begun(const struct recovery *r)
 {
     const struct log_group *g = &r->group;
@@ -538,7 +546,9 @@ static enum err read_all(struct recovery *r)
     if (restored) {
         damage(r, "raft.db is gone or empty");
     }
-    /* holdfast 0.1 wrote such a log after it had lost raft.db, and then failed at each start. */
+    /*
+     * holdfast 0.1 wrote a log with a term above current_term after it had lost raft.db, and then failed at each start.
+     */
     if (begun_behind_table) {
         damage(r, "the log is of term %" PRIu64 ", the node of term %" PRIu64, g->last_log_term, g->current_term);
     }
@@ -587,7 +597,7 @@ static enum err read_and_repair(struct recovery *r, struct log_recovered *found)
     if (error != OK) {
         return error;
     }
-    if (group != 0) { /* the slots of group 0 share a block of the disk with the head of the mark */
+    if (group != 0) { /* group 0 needs no reserving: its slots share a disk block with the mark's first sector */
         error = raft_mark_reserve(db->mark, group);
         if (error != OK) {
             return error;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * log_state.h: shared by the files that implement log_db.h: the open raft.db, its mark, and the state of each
- * group as of the newest transaction.
+ * log_state.h: shared by the files that implement log_db.h: the open raft.db, its *mark* (raft_mark.h), and the state
+ * of each group as of the newest transaction.
  *
  * Invariants
  *  1. A group's fields are the contents of its hard_state row, plus the changes that the open transaction will write

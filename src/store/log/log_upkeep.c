@@ -14,7 +14,10 @@
 /* Clients wait for a checkpoint, so it is not postponed while more blocks than these are in use. The same number of
  * free blocks stays for the next writes. */
 #define REUSED_BLOCKS_MAX ((48 << 20) / DB_PAGE_BYTES)
-/* Nor is it postponed after more new blocks than these. It needs room for them, and the reserve file has that much. */
+/*
+ * The checkpoint is not postponed either after more new blocks than these. It needs disk space for them, and the
+ * reserve file (space.c) has only that much.
+ */
 #define NEW_BLOCKS_MAX ((16 << 20) / DB_PAGE_BYTES)
 #else /* the simulator: small files */
 #define WAL_BYTES_MAX     (UINT64_C(512) << 10)

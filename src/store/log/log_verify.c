@@ -8,7 +8,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* One rule per line. A replica that has ended has a row in hard_state, without entries, and none in `groups`. */
+/*
+ * Counts the rows that holdfast would never write, with one rule per line. A group that has left this node rightly has
+ * a row in hard_state, no entries, and no row in `groups`.
+ */
 /* clang-format off */
 #define COUNT_WRONG_ROWS \
     "SELECT (SELECT count(*) FROM node WHERE member_id = 0 OR boot_number < 0)" \
@@ -123,8 +126,11 @@ struct raft_mark_seal log_seal_of(const struct node_identity *identity)
                                    .newest_format = LOG_DB_FORMAT};
 }
 
-/* A new file has no row yet. A file that has lost all its transactions since the node joined has neither a cluster id
- * nor entries, and log_recover.c repairs it. */
+/*
+ * Compares the ids in the table `node` with the seal. Two cases are no damage here. A new file has no row yet. A file
+ * that has lost all its transactions since the node joined has neither a cluster id nor entries, and log_recover.c
+ * repairs it.
+ */
 static enum err verify_ids(struct db *db, const struct raft_mark_seal *seal)
 {
     char query[256];

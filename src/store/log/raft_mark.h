@@ -34,7 +34,7 @@ struct raft_mark_slot {
     uint64_t persist_sequence;
     uint64_t current_term, voted_for;
     uint64_t last_log_index, last_log_term;
-    bool may_not_vote; /* false also in a slot of holdfast 0.3 */
+    bool may_not_vote; /* always false in a slot that holdfast 0.3 wrote */
 };
 
 enum raft_mark_state {

@@ -104,7 +104,9 @@ static void append_base64_line(struct buffer *out, const struct key *value)
     buffer_u8(out, '\n');
 }
 
-/* Accepts only `start` and the one text that stands for the value. */
+/*
+ * Parses a line that consists of `start` and a value in base64. Only the canonical encoding of the value is accepted.
+ */
 static bool parse_base64_line(struct view line, const char *start, struct key *out)
 {
     uint8_t text[KEY_TEXT_BYTES + 2] = {[KEY_TEXT_BYTES] = '='}, again[sizeof(text)], value[KEY_BYTES + 1];
@@ -129,7 +131,7 @@ static struct key hmac(struct view key, struct view message)
     return out;
 }
 
-/* HKDF (RFC 5869) for one block. `label` ends with the number of that block. */
+/* HKDF (RFC 5869) with one block of output. `label` must end with that block's number, the byte 1. */
 static struct key derive(struct view secret, struct view salt, const char *label)
 {
     const struct key extracted = hmac(salt, secret);
@@ -148,8 +150,8 @@ static struct key payload_key(const uint8_t *file_key, const uint8_t *nonce)
 }
 
 /*
- * Computes the key that encrypts the file key. The sender has the private key of the share, and the recipient has its
- * own.
+ * Computes the key that encrypts the file key. The sender passes the private key of SHARE (see the top of the file) and
+ * the recipient's public key. The recipient passes its own private key and SHARE.
  * False: `other` is one of the public keys that give no secret.
  */
 static bool wrapping_key(const struct key *private_key, const struct key *other, bool sends, struct key *own_public,
@@ -172,8 +174,8 @@ static bool wrapping_key(const struct key *private_key, const struct key *other,
 }
 
 /*
- * ChaCha20-Poly1305 for a chunk. The encrypted form has TAG_BYTES more. The file key is chunk 0, and not the last one.
- * False: the tag does not match.
+ * Encrypts or decrypts a chunk with ChaCha20-Poly1305. The encrypted form is TAG_BYTES longer. The file key is wrapped
+ * in the same way, with `number` 0 and `last` false. False: the tag does not match.
  */
 static bool crypt_chunk(bool encrypts, const struct key *key, uint64_t number, bool last, struct view in, uint8_t *out)
 {
@@ -262,7 +264,7 @@ static bool begins_with(struct view line, const char *start)
     return line.size >= strlen(start) && strncasecmp((const char *)line.data, start, strlen(start)) == 0;
 }
 
-/* Says why a line has no usable key, and does not repeat it. */
+/* Records in out->skipped why a line has no usable key. The text does not quote the line, which may be a secret. */
 static void note_skipped(struct view line, unsigned number, struct identities *out)
 {
     static const struct {

@@ -25,7 +25,10 @@
 #define NAME_SIZE        (BUCKET_NAME_MAX + 1)
 #define TEMPORARY_SIZE   (NAME_SIZE + sizeof(UNFINISHED) + 16)
 
-/* A refusal on a share mostly has its cause in user ids, which the operator does not see in the names of the owners. */
+/*
+ * Puts the text of an errno value into `why`. For EACCES it adds the numeric user ids: over NFS the usual cause is that
+ * a user has different ids on different machines, which the names of the owners do not show.
+ */
 static enum err failure(const struct bucket *b, int number, struct problem *why)
 {
     struct stat place;
@@ -276,8 +279,10 @@ static enum err directory_get(struct bucket *b, const char *name, struct buffer 
     return number == EFBIG ? ERR_TOO_LARGE : error;
 }
 
-/* Appends the folders that it finds to `folders`, in NAME_SIZE bytes each. Skips what is no name, such as
- * lost+found. */
+/*
+ * Calls `each` for the files of one folder, and appends its subfolders to `folders`, in NAME_SIZE bytes each. Removes
+ * old unfinished files. Skips names that no file of an archive can have, such as lost+found.
+ */
 static int list_folder(DIR *entries, const char *folder, struct buffer *folders, bucket_file_fn *each, void *context)
 {
     for (;;) {

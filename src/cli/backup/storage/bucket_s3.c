@@ -46,7 +46,7 @@ static void begin_element(void *context, const char *name, const char **attribut
     ((struct document *)context)->text[0] = '\0';
 }
 
-/* Texts may go to the log, so other than printable characters become "?". */
+/* Collects the text of an element. It may go to the log, so unprintable characters become "?". */
 static void add_text(void *context, const char *text, int size)
 {
     struct document *d = context;
@@ -112,12 +112,14 @@ static bool is_one_of(const char *code, const char *const *codes, size_t count)
  *
  * ERR_CLOSED             another try may work
  * ERR_PERMISSION_DENIED  the keys came from a command, and the server does not know them. The command may have new ones
- * ERR_CORRUPT            as `wrong_digest` expects
+ * ERR_CORRUPT            the server has refused the digest that s3_check made wrong on purpose
  */
 static enum err judge_refusal(const struct s3_request *request, long status, const struct buffer *body,
                               struct problem *why)
 {
-    /* Another program may renew an expired token. */
+    /*
+     * After these codes another try may work. ExpiredToken is one of them, because another program may renew the token.
+     */
     static const char *const passing[] = {"RequestTimeout", "ExpiredToken", "OperationAborted",
                                           "IncompleteBody", "BadDigest",    "XAmzContentSHA256Mismatch"};
     static const char *const of_keys[] = {"ExpiredToken",   "InvalidAccessKeyId",    "InvalidToken",

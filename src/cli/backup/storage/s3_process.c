@@ -50,7 +50,10 @@ static bool recall(struct answer *out)
     return kept->checksum == checksum64(view_of(out, sizeof(*out)));
 }
 
-/* The next renewal is some minutes before the end. If less time is left, it is after half of that. */
+/*
+ * Stores the answer for later requests. It is renewed RENEW_BEFORE_S before it expires, or after half of its remaining
+ * time if that is later.
+ */
 static void keep(struct answer *answer, int64_t now_s)
 {
     int64_t left_s = MAX(answer->expires_s - now_s, 0);

@@ -13,7 +13,10 @@
 
 #define PIPES_MAX 2 /* the private key, and the credentials for S3 */
 
-/* They stay until the process ends. A child of fork() has those that its parent has read. */
+/*
+ * The contents of the pipes that have been read, because a pipe cannot be read twice. They stay until the process ends,
+ * and a child of fork() inherits them.
+ */
 static struct {
     char *path;
     struct bytes content;
