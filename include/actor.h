@@ -73,8 +73,8 @@ struct actor_ops {
     void (*destroy)(void *self);
     /* Threads that this actor sends to are woken when it has handled its batch, and again after its flush. On a shared
      * thread they are woken when all of its actors have run. Then they get many messages at once. While the thread
-     * waits for a disk, so do its earlier messages, but not those of other senders. Under a high load it also lets its
-     * wakers finish (src/actor/throughput.h). */
+     * waits for a disk, so do its earlier messages, but not those of other senders. Under a high load the thread also
+     * stops preempting the threads that wake it (src/actor/throughput.h). */
     bool wakes_late;
 };
 

@@ -30,7 +30,7 @@ enum auth_access { AUTH_READ = 1, AUTH_WRITE = 2, AUTH_READ_WRITE = 3 };
 
 struct auth_permission {
     enum auth_access access;
-    bool own_row;                /* it is not in the row of its role (auth_rows.c) */
+    bool own_row;                /* it is stored in a row of its own, not in its role's (auth_rows.c) */
     struct bytes key, range_end; /* as in etcd's requests */
 };
 
@@ -102,7 +102,7 @@ MUST_USE bool auth_name_copy(struct view name, char out[AUTH_NAME_MAX + 1]);
 
 /* ---- changes (auth_change.c) ----------------------------------------------------------------------- */
 
-/* The numbers are in the log. */
+/* These numbers are stored in the log, so they must not change. */
 enum auth_change_kind {
     AUTH_ENABLE = 1,
     AUTH_DISABLE = 2,
@@ -128,7 +128,7 @@ struct auth_change {
     struct view key, range_end;
     bool form_0_3;             /* all members understand FEATURE_LEVEL_0_3, so the change may write its rows */
     bool form_0_4;             /* AUTH_USER_PASSWORD: a user without a password gets it too; needs FEATURE_LEVEL_0_4 */
-    uint64_t unsigned_until_s; /* AUTH_SIGNER: counts if it is the first */
+    uint64_t unsigned_until_s; /* AUTH_SIGNER: as in struct auth; only the first signer sets it */
     uint64_t checked_revision; /* of the users and roles that allowed it; 0: authentication was off */
 };
 

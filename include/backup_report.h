@@ -87,7 +87,7 @@ MUST_USE enum err backup_cluster_decode(struct view in, struct backup_cluster *o
 MUST_USE enum err backup_call_decode(struct view in, struct backup_call *out);
 MUST_USE enum err backup_status_decode(struct view in, struct backup_status *out);
 
-/* No service is active at this cluster time. */
+/* Whether no service is active at this cluster time. */
 bool backup_is_vacant(const struct backup_status *status, uint64_t cluster_time_us);
 
 /* The message Backup of holdfast.proto explains the fields. */

@@ -56,7 +56,7 @@ MIN_MAX_DEFINE(ullong, unsigned long long)
 /* ---- errors ---------------------------------------------------------------------------------- */
 
 /* Code and text for operators. src/api maps errors to etcd's texts and gRPC codes. The audit log shows the texts, and
- * relay_wire.c sends the names of the codes to other versions. So both must stay. */
+ * relay_wire.c sends the names of the codes to other versions. So neither the texts nor the names may change. */
 #define ERR_TABLE(X)                                                                      \
     X(OK, "ok")                                                                           \
     X(ERR_INVALID, "invalid argument")                                                    \

@@ -52,7 +52,7 @@
  *
  * In a cluster with partitions, several Raft groups share one order of revisions. There, AT contains each command that
  * may change keys, and says which revision its changes have. A command without AT has the revision after the store's
- * own. The group's leader writes the revision when it appends the entry, like the stamp without decoding. Until then
+ * own. The group's leader writes the revision into the encoded command when it appends the entry. Until then
  * the number is the proposer's checked_index, as in struct query.
  *
  * Each operation has its own format number. A node that is too old for an operation then refuses it as written by a
@@ -190,7 +190,7 @@ void command_peek(struct view in, uint8_t *op, uint32_t *key_size);
 void command_stamp(uint8_t *encoded, size_t size, uint64_t cluster_time_us);
 /* The inner command of an encoded AT or CHECKED; otherwise the command itself. */
 struct view command_innermost(struct view in);
-/* op: any byte. An unknown operation has no rule. */
+/* Whether the rule holds for the operation. `op` may be any byte; an unknown operation has no rule. */
 bool command_has_rule(unsigned op, enum command_rule rule);
 /* An encoded command inside AT, for a proposal. */
 struct bytes command_at(struct view inner, uint64_t checked_index);

@@ -258,7 +258,8 @@ MUST_USE enum err config_load_client(const char *path, struct config_client *out
  */
 MUST_USE enum err config_reload(const char *path, const struct config *running, const struct config *file,
                                 struct config *out, struct problem *problem);
-/* The configuration that says what the node's file has for the keys that the cluster stores. */
+/* Returns the configuration that has the newest values from the node's file for the keys that the cluster stores. After
+ * a reload, these may differ from the values in *c. */
 static inline const struct config *config_declared(const struct config *c)
 {
     return c->reloaded != NULL ? c->reloaded : c;

@@ -145,7 +145,8 @@ void kv_flushed(struct kv *kv, uint64_t number);
 /* Frees a slice of the memory of that batch. True: more is left. kv_seal frees the rest. */
 bool kv_tidy(struct kv *kv);
 bool kv_is_full(const struct kv *kv);
-/* kv_is_full is true because the next entries need the last one in kv.db, which is no sign of a slow disk. */
+/* Whether kv_is_full is true only because the next entries must wait until the last one is in kv.db. That is no sign of
+ * a slow disk. */
 bool kv_awaits_flush(const struct kv *kv);
 /* Applies and reads share one snapshot of kv.db until this call. Call it after each group of them. */
 void kv_release(struct kv *kv);
@@ -167,7 +168,7 @@ bool kv_unrecorded_take(struct kv *kv, struct bytes *key, struct bytes *range_en
  */
 uint64_t kv_cluster_time_us(const struct kv *kv);
 uint64_t kv_lease_count(const struct kv *kv);
-/* The term has no stamp yet. Until it has one, no lease is due. */
+/* Whether no entry of the present term has carried a time stamp yet. Until one has, no lease is due. */
 bool kv_leases_await_stamp(const struct kv *kv);
 /* Renewals applied since kv_create, for metrics. */
 uint64_t kv_leases_renewed(const struct kv *kv);
@@ -218,14 +219,14 @@ struct kv_leader {
 const struct kv_leader *kv_leaders(const struct kv *kv, size_t *count);
 /* The newest revision that has a time (src/kv/times.h); 0: none has. */
 int64_t kv_marked_revision(const struct kv *kv);
-/* Its time of day. */
+/* The time of day of kv_marked_revision. */
 int64_t kv_marked_ms(const struct kv *kv);
 /* Borrowed until the next entry is applied. */
 const struct backup_status *kv_backup_status(const struct kv *kv);
 
 /* The keys that this group serves. Views are borrowed until the next entry is applied. */
 struct kv_served {
-    uint64_t map_version; /* with which they have changed last; 0: the cluster has no partitions */
+    uint64_t map_version; /* the version of the map that last changed them; 0: no partitions */
     bool none;
     struct view from, to; /* as in partition.h */
 };
@@ -257,7 +258,7 @@ int64_t kv_compact_revision(const struct kv *kv);
 int64_t kv_events_from(const struct kv *kv);
 uint64_t kv_applied_index(const struct kv *kv);
 uint64_t kv_applied_term(const struct kv *kv);
-/* Borrowed. All are 0 below FEATURE_LEVEL_0_3. */
+/* The digests of the applied entries (digests.h), borrowed. All are 0 below FEATURE_LEVEL_0_3. */
 const struct digests *kv_digests(const struct kv *kv);
 /* As kv_reader_mark_damaged. */
 MUST_USE enum err kv_mark_damaged(const struct kv *kv, const char **reason);

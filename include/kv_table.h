@@ -196,7 +196,7 @@ MUST_USE enum err kv_writer_maintain(struct kv_writer *w, bool idle);
  * only an idle kv_writer_maintain runs a checkpoint. So the WAL takes at most KV_WRITER_KEPT_BYTES_MAX of pages besides
  * the next batch. */
 bool kv_writer_postpones_checkpoint(const struct kv_writer *w);
-/* As log_db_give_back. */
+/* Gives a slice of kv.db's free pages back to the file system. Arguments and errors are those of log_db_give_back. */
 MUST_USE enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more);
 /* How many pages the last transaction wrote. */
 uint64_t kv_writer_commit_pages(const struct kv_writer *w);

@@ -51,8 +51,8 @@ struct log_recovered {
 };
 
 /*
- * Opens or creates data_dir/raft.db. Before SQLite opens it, raft.mark is read, and the WAL is scanned for a valid
- * commit frame after an invalid one (trap 22).
+ * Opens or creates data_dir/raft.db. Before SQLite opens it, raft.mark (the *mark*, store.h) is read, and the WAL is
+ * scanned for a valid commit frame after an invalid one (trap 22).
  *
  * data_dir       borrowed; must exist
  * cluster, node  names from the configuration; ERR_IDENTITY if an existing file has others

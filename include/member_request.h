@@ -30,7 +30,7 @@ struct member_request {
     char peer[MEMBER_ADDRESS_MAX + 1];
     char client[MEMBER_ADDRESS_MAX + 1];
     bool learner;
-    bool undo;  /* DRAIN */
+    bool undo;  /* MEMBER_DRAIN: the member may vote and lead again */
     bool again; /* a repetition: it is no error if the change was made already */
     bool set_voters, set_heal_after_s, set_paused;
     bool set_remove_after_s; /* from FEATURE_LEVEL_0_3 on */

@@ -22,10 +22,10 @@
 #include "space.h"
 #include "store.h"
 
-#define METRICS_GROUPS_MAX 512                            /* GROUPS_MAX */
+#define METRICS_GROUPS_MAX 512                            /* equals GROUPS_MAX of node/message.h */
 #define METRICS_STOPS_MAX  (208 + 3 * METRICS_GROUPS_MAX) /* client actors, peers, groups and the others */
 #define METRICS_METHODS    80                             /* at least the number of gRPC methods */
-#define METRICS_CODES      17                             /* gRPC's */
+#define METRICS_CODES      17                             /* the number of gRPC's status codes */
 #define METRICS_VERSIONS   8                              /* of client libraries; further ones are counted together */
 
 #define METRICS_LEADERS_SPAN_US UINT64_C(900000000) /* the time over which recent_leader_changes counts */
@@ -95,7 +95,7 @@ struct node_metrics {
     struct actor_figures *actors; /* owned, from the first node_metrics_pass_on */
 
     char cluster[MEMBER_NAME_MAX + 1], node[MEMBER_NAME_MAX + 1];
-    uint64_t low_space_bytes; /* the setting */
+    uint64_t low_space_bytes; /* the setting store.low_space_bytes */
 
     struct raft_status raft;
     struct configuration configuration;

@@ -24,7 +24,7 @@
 #define PARTITIONS_MAX       512
 #define PARTITION_NAME_MAX   MEMBER_NAME_MAX
 #define PARTITION_BOUND_MAX  1024 /* bytes of a bound; the keys themselves may be longer */
-#define PARTITION_NODES_MAX  16   /* in `nodes`, and founders */
+#define PARTITION_NODES_MAX  16   /* the most entries in `nodes`, and in `founders` */
 #define PARTITION_MAP_FORMAT 2    /* the newest; a map is written in the oldest format that can hold it */
 
 enum partition_origin { PARTITION_BEGAN_SO, PARTITION_BEGAN_EMPTY, PARTITION_BEGAN_OTHERWISE };
@@ -198,7 +198,7 @@ MUST_USE enum err partition_map_split(struct partition_map *m, struct view at, b
                                       const struct partition *fresh, char *problem);
 /* A new group gets all keys of group 0, which has some. fresh: as for a split. */
 MUST_USE enum err partition_map_leave_group_0(struct partition_map *m, const struct partition *fresh, char *problem);
-/* Whether the transfer of the map is such a one, and has not switched yet. */
+/* Whether the map's transfer moves all keys out of group 0 (partition_map_leave_group_0), and has not switched yet. */
 bool partition_map_leaves_group_0(const struct partition_map *m);
 /* The group `source` gives all its keys to its neighbour `target`, and ends. Group 0 cannot end. */
 MUST_USE enum err partition_map_merge(struct partition_map *m, uint32_t source, uint32_t target, char *problem);

@@ -196,12 +196,10 @@ struct raft_boot {
     bool leader_lease;
     /* After its start, and after it last heard a leader, this node votes for no other candidate for one election
      * timeout, unless that leader asks it to. The leader may be reading by a lease, even if this node's own setting is
-     * off
-     * (trap 10). Nodes always set it. */
+     * off (trap 10). Nodes always set it. */
     bool vote_guard;
     /* This is not group 0. A member that has left may return under its id, because it keeps its term and vote.
-     * Heartbeats are
- * due at multiples of their interval, so that those of all groups of a node travel together. */
+     * Heartbeats are due at multiples of their interval, so that those of all groups of a node travel together. */
     bool data_group;
     uint64_t pace_us; /* a busy leader may hold back messages for this long, to send them together (pace.c); 0: never */
     uint64_t window_bytes;          /* appends in flight per follower */

@@ -51,7 +51,7 @@ struct recover_found {
 MUST_USE enum err recover_look(const char *data_dir, const char *cluster, const char *node, uint32_t group,
                                uint64_t seed, struct recover **out, struct problem *problem);
 const struct recover_found *recover_found(const struct recover *r);
-/* This node is the only member already. */
+/* Whether this node is the only member already. */
 bool recover_is_alone(const struct recover *r);
 
 /*

@@ -37,7 +37,7 @@ struct backup_facts {
     int64_t compact_revision; /* 0: never */
     uint64_t key_count, lease_count;
     bool partial;                       /* it is one group of a cluster with partitions */
-    struct partition_map partitions;    /* that a restore makes; count 0: none */
+    struct partition_map partitions;    /* the partitions that a restore creates; count 0: none */
     uint64_t cluster_id;                /* of the cluster it comes from; 0: from a node without a cluster */
     char members[BACKUP_NAMES_MAX + 1]; /* names of that cluster's members, separated by ", " */
 };

@@ -52,7 +52,7 @@ struct kv_meta {
     int64_t revision;          /* 1 when empty */
     int64_t compact_revision;  /* 0: never compacted */
     uint64_t cluster_time_us;  /* greatest time stamp of an applied entry */
-    uint64_t compact_progress; /* a digest of all changes (digests.h); 0: the group keeps none yet */
+    uint64_t compact_progress; /* up to this change id, compaction has removed its rows */
     uint64_t digest;           /* of what all entries have changed (digests.h); 0: the group keeps none yet */
     bool has_checksums;        /* all rows have one */
     bool damaged;              /* the table cannot be used. Only generation and perhaps configuration describe it */

@@ -16,7 +16,8 @@
 #define AUTH_ROW_PREFIX "auth"
 /* The cluster time at which the newest leader took over the leases (src/kv/lease/lease.h). */
 #define KV_TAKEOVER_ROW "takeover"
-/* A revision follows. The value says when the cluster had that revision (src/kv/times.h). A restore removes it. */
+/* The name ends with a revision. The value says when the cluster had that revision (src/kv/times.h). A restore removes
+ * it. */
 #define KV_TIME_ROW_PREFIX "time/"
 /* The active backup service and its report (src/kv/backups.h). A restore removes it. */
 #define KV_BACKUP_ROW "backup"
@@ -29,23 +30,24 @@
 #define KV_MAP_ROW "map"
 /* The sequencer may give out revisions up to this one. */
 #define KV_BOUND_ROW "bound"
-/* The number of a group follows. The value is the newest term in which the leader of that group has registered. */
+/* The name ends with the number of a group. The value is the newest term in which the leader of that group has
+ * registered. */
 #define KV_LEADER_ROW_PREFIX "leader/"
 
 /* ---- in each group of a cluster with partitions ---------------------------------------------------- */
 
 /* The version of the map with which the keys of the group have changed last (src/kv/group/ranges.h). */
 #define KV_RANGES_ROW "ranges"
-/* The first key that the group serves follows. The value is the end of its keys. */
+/* The name ends with the first key that the group serves. The value is the end of its keys. */
 #define KV_RANGE_ROW_PREFIX "range/"
-/* The id of a lease follows each of these. They are for leases with keys in several groups (group_lease.h). */
+/* These two names end with the id of a lease. The rows are for leases with keys in several groups (group_lease.h). */
 #define KV_LEASE_ROW_PREFIX "lease/"
 #define KV_ENDED_ROW_PREFIX "ended/"
 /* The state of the group in its newest split or merge, as an encoded struct transfer_state (transfer.h). */
 #define KV_TRANSFER_ROW "transfer"
-/* The name of a row of src/partition/two_phase_state.c follows. These rows are about two-phase commits. */
+/* The rows about two-phase commits. src/partition/two_phase_state.c chooses the rest of each name. */
 #define KV_TWO_PHASE_ROW_PREFIX "change/"
-/* The one of these names whose row exists while the group is prepared. */
+/* The rest of the name of the row that exists while the group is prepared. */
 #define KV_TWO_PHASE_PREPARED "taken"
 
 /* ---- in a backup without history, and in the cluster that is restored from it ---------------------- */

@@ -46,7 +46,7 @@ enum transfer_kind {
     TRANSFER_READ_SCANNED,
 };
 
-#define TRANSFER_ROW_BYTES 64 /* that a row takes in kv.db beside its key and value, roughly */
+#define TRANSFER_ROW_BYTES 64 /* roughly the bytes that a row takes in kv.db beside its key and value */
 
 struct transfer_step {
     enum transfer_kind kind;
@@ -78,7 +78,7 @@ struct transfer_state {
     uint64_t rows, bytes;       /* imported */
     int64_t given_revision;     /* of GIVE */
     int64_t compact_revision;   /* of the group, while the transfer lasts */
-    int64_t wanted_compaction;  /* follows when the transfer is over */
+    int64_t wanted_compaction;  /* the revision of a compaction that waits until the transfer is over */
 };
 
 /* Encoding appends, decoding borrows views. ERR_MALFORMED. */

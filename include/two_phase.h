@@ -30,7 +30,7 @@
 #include "base.h"
 #include "txn_body.h"
 
-#define TWO_PHASE_GROUPS_MAX  512                       /* PARTITIONS_MAX */
+#define TWO_PHASE_GROUPS_MAX  512                       /* equals PARTITIONS_MAX */
 #define TWO_PHASE_CHANGES_MAX ((UINT64_C(1) << 20) - 1) /* keys that one revision can change, in all groups together */
 
 /* ---- commands -------------------------------------------------------------------------------------- */

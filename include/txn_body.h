@@ -110,7 +110,7 @@ struct query *query_create(const struct query *from);
 /* Whether the range leaves out pairs by their revisions. */
 bool query_has_filter(const struct query *q);
 
-/* False: its answer has at most one key. */
+/* Whether the answer may be large. If not, it has at most one key. */
 static inline bool query_may_be_large(const struct query *q)
 {
     if (q->kind == QUERY_RANGE) {

@@ -10,6 +10,9 @@
  * that. A receiver may change a message's kind and send it on without a copy: a read travels client -> raft -> apply in
  * one allocation.
  *
+ * A *group* is one Raft group (partition.h). Group 0 has the members, users and leases. The others are *data groups*.
+ * In the comments, `groups`, `multi` and `relay` name the actors in the folders of these names.
+ *
  * Requests to a group and their answers may travel to another node. A new field of one needs a line in
  * relay/relay_wire.c.
  */
@@ -39,7 +42,7 @@
 #include "store.h"
 #include "watch.h"
 
-#define GROUPS_MAX PARTITIONS_MAX /* on one node, with group 0 */
+#define GROUPS_MAX PARTITIONS_MAX /* the most groups on one node, including group 0 */
 
 #define GROUP_NUMBERS 65536      /* groups have numbers below it, because each has a place in raft.mark */
 #define GROUP_BATCHER UINT32_MAX /* in place of a group: the batcher actor (node/groups/batcher_actor.h) */
@@ -49,9 +52,9 @@ struct group_actors {
     uint32_t group;
     struct actor *raft, *apply, *watch, *flush, *snapshot;
     bool began_empty;         /* the replica had no state when it was opened */
-    enum condition condition; /* as last told */
-    /* Not 0 if the relay stands in for the actors. The number changes whenever the relay has lost the group's
-     * watchers. */
+    enum condition condition; /* whether the replica is damaged (damage.h), as last reported */
+    /* Not 0 if this node uses another node's replica, and the relay (relay/relay_actor.h) stands in for the actors.
+     * The number changes whenever the relay has lost the group's watchers, which must then be created again. */
     uint64_t link;
 };
 
@@ -63,8 +66,8 @@ struct group_told {
     struct group_actors actors;
 };
 
-/* Places for peer actors. They are for the members that the configuration file lists, for the members of the cluster,
- * which may all be others, and for the addresses in `join`. Free places take nodes that want to become members. */
+/* The most peer actors on one node. There is room for the members that the configuration file lists, for as many other
+ * members of the cluster, and for the addresses in `join`. Unused actors talk to nodes that want to become members. */
 #define PEER_SLOTS_MAX (2 * MEMBERS_MAX + 8)
 
 /*
@@ -112,7 +115,7 @@ struct tick {
     uint64_t generation;
 };
 
-/* Send struct timer_arm. */
+/* Sends struct timer_arm with these fields to the timer actor. `number` becomes its field `timer`. */
 void timer_arm(struct actor *timer, struct actor *to, uint32_t number, uint32_t kind, uint64_t generation,
                uint64_t at_us);
 
@@ -169,7 +172,8 @@ struct raft_propose {
     struct msg base;
     uint32_t group;
     uint64_t request_id;
-    uint64_t deadline_us; /* the client has had an error since then: do not propose the command any more */
+    /* After this time the client has been told of a timeout, so raft no longer proposes the command. */
+    uint64_t deadline_us;
     bool only_if_leader;  /* from apply, with request_id 0: drop it if this node does not lead */
     struct bytes command; /* encoded, command.h */
 };
@@ -220,7 +224,7 @@ struct raft_change_members {
 struct node_status {
     struct msg base;
     uint32_t group;
-    bool all_groups;     /* send it on to the data groups */
+    bool all_groups;     /* the client actor sends the message on to the data groups */
     uint32_t last_group; /* the last group that has added its part */
     uint64_t request_id;
     struct raft_status raft;
@@ -228,18 +232,18 @@ struct node_status {
     struct cluster_report report;
     struct upgrade_report upgrade;
     struct outlook outlook;
-    struct balance_plan plan; /* from the leader */
+    struct balance_plan plan; /* the moves of replicas that the leader plans (balance.h) */
     struct backup_view backup;
     int64_t revision;
     uint64_t applied_index;
     uint64_t db_file_bytes, db_used_bytes;
-    uint64_t entries_per_second; /* committed in this group, lately */
+    uint64_t entries_per_second; /* the recent rate of commits in this group */
     uint64_t stages_since_us;    /* not 0: fill `stages` for the entries that were under way since then */
     struct stage_durations stages;
 };
 
-/* apply of group 0 -> raft: the newest revision that has a time, and the state of backups. It comes before
- * RAFT_APPLIED. */
+/* apply of group 0 -> raft: the newest revision that has a time of day (stamp.h), that time, and the state of backups.
+ * It comes before RAFT_APPLIED. */
 struct raft_times {
     struct msg base;
     int64_t marked_revision, marked_ms;
@@ -249,8 +253,9 @@ struct raft_times {
 /* client -> raft of group 0: a backup service has called this node. There is at most one message for each call. */
 struct raft_backup_word {
     struct msg base;
-    bool is_refusal;                      /* the caller may not report, so it need not be a service */
-    char problem[BACKUP_PROBLEM_MAX + 1]; /* why it could not take over; "": it could, or it is active */
+    bool is_refusal; /* the caller was refused for lack of rights, so it may not be a service */
+    /* Why the service could not become the active one; "": it could, or it is active already. */
+    char problem[BACKUP_PROBLEM_MAX + 1];
 };
 
 /* peer -> raft: a Raft message of another node. */
@@ -281,11 +286,12 @@ struct raft_peer_down {
 
 /* RAFT_REMOVED carries nothing, peer -> raft: a member refused the connection because this node was removed. */
 
-/* peer -> raft: the other node knows a later start of this data directory, so its files were put back from an old
- * copy. Or this node was admitted under the id that MemberAdd returned. */
+/* peer -> raft: this node must restart with another member id. Either the other node knows a later start of this data
+ * directory, which means that this node's files were put back from an old copy. Or this node was admitted under the id
+ * that MemberAdd returned. */
 struct raft_renew {
     struct msg base;
-    uint64_t given_id; /* that id; 0: the files are old */
+    uint64_t given_id; /* the id from MemberAdd; 0: the files are old, so draw a new id */
     char told_by[MEMBER_NAME_MAX + 1];
 };
 
@@ -324,7 +330,9 @@ struct raft_index {
 struct raft_applied {
     struct msg base;
     uint32_t group;
-    uint32_t decider; /* if this group is prepared, the commit's decider; else the group itself */
+    /* While this group is prepared for a two-phase commit, the group that decides it (two_phase.h). Otherwise this
+     * group's own number. */
+    uint32_t decider;
     uint64_t index;
     uint64_t cluster_time_us; /* the greatest time stamp in the applied entries; 0: none */
     uint64_t lease_count;
@@ -336,7 +344,7 @@ struct raft_applied {
 /* snapshot -> raft: the progress of a scan (table/table_scan.h). */
 struct raft_scanned {
     struct msg base;
-    uint32_t permille; /* 1000: it is over, and the next fields count */
+    uint32_t permille; /* 1000: the scan has ended; only then are the next fields valid */
     enum err error;
     bool fast;
 };
@@ -364,7 +372,8 @@ struct raft_sequencer_state {
     size_t leader_count;
 };
 
-/* groups -> raft of a data group: which members its partition asks for. The partition has no bounds. */
+/* groups -> raft of a data group: which members its partition asks for. The partition's first and last keys are left
+ * out of the message. */
 struct raft_placement {
     struct msg base;
     struct partition partition;
@@ -375,20 +384,22 @@ struct raft_placement {
 struct group_reported {
     struct msg base;
     struct group_report report;
-    uint64_t settled_index; /* the members are committed, and in force at this index; 0: they are changing */
-    uint32_t decider;       /* as in struct raft_applied */
+    /* The report's members are committed, and in force at this log index. 0: a change of the members is under way. */
+    uint64_t settled_index;
+    uint32_t decider; /* as in struct raft_applied */
 };
 
 /* batcher -> raft of group 0 and relay (RAFT_REPORTS): the newest report of each group of the map. */
 struct group_reports {
     struct msg base;
     struct outages outages;
-    struct rooms rooms; /* of the other nodes */
+    struct rooms rooms; /* how much each other node can still write to its disk (placement.h) */
     size_t count;
     struct group_report reports[];
 };
 
-/* space -> raft after each look at the disk. As LOG_SPACE and FLUSH_SPACE to log and flush when `low` changes. */
+/* space -> raft (RAFT_SPACE): the usage of the disk, after each measurement. log and flush get it as LOG_SPACE and
+ * FLUSH_SPACE, but only when usage.low changes. */
 struct raft_space {
     struct msg base;
     uint32_t group;
@@ -453,13 +464,13 @@ struct log_member_starts {
  * again. */
 struct log_renew {
     struct msg base;
-    uint64_t given_id; /* 0: draw one from the seed */
+    uint64_t given_id; /* the new member id; 0: draw one from the seed */
     uint64_t seed;
     char told_by[MEMBER_NAME_MAX + 1];
 };
 
-/* groups -> log (LOG_FIND_GROUP) -> groups (GROUPS_FOUND): what raft.db knows of a group. LOG_DROP_GROUP deletes its
- * log before. */
+/* groups -> log (LOG_FIND_GROUP) -> groups (GROUPS_FOUND): what raft.db knows of a group. LOG_DROP_GROUP deletes the
+ * group's log first, and is answered in the same way. */
 struct group_find {
     struct msg base;
     uint32_t group;
@@ -476,7 +487,7 @@ struct group_open {
     uint32_t group;
     bool begin;
     struct kv_meta meta;
-    enum err error; /* the following are set if it is OK */
+    enum err error; /* the next two fields are set only if this is OK */
     struct log_recovered recovered;
     struct entries *tail; /* the log after recovered.applied_index; NULL: none */
 };
@@ -503,7 +514,8 @@ struct groups_map {
     struct partition_map map; /* owned */
 };
 
-/* GROUPS_IDENTITY carries struct peer_identity, raft of group 0 -> groups, as to the peers. */
+/* GROUPS_IDENTITY carries struct peer_identity, raft of group 0 -> groups, with this node's identity and the
+ * members. */
 
 /* GROUPS_LOG_READY carries struct group_told, the answer to LOG_GROUP: the log actor answers the group's messages
  * now. */
@@ -517,8 +529,9 @@ struct groups_map {
 /* node/groups/batcher_actor.h lists its other messages. */
 enum batcher_kind { BATCHER_REPORT = 880, BATCHER_TURN_WANTED, BATCHER_TURN_DONE };
 
-/* BATCHER_TURN_WANTED and BATCHER_TURN_DONE carry nothing, raft of a leader -> batcher (partition/write_turns.h). The
- * batcher gives the turn by a RAFT_SEQUENCE_REPLY with this number, which no question has. Its `writes` is the number
+/* The leaders on one node write in turns (partition/write_turns.h). A leader's raft actor asks the batcher for a turn
+ * with BATCHER_TURN_WANTED, and ends it with BATCHER_TURN_DONE. Both carry nothing. The batcher grants the turn with a
+ * RAFT_SEQUENCE_REPLY that has this number, which no question to the sequencer has. The reply's `writes` is the number
  * of leaders in the turn. */
 #define QUESTION_TURN 0
 
@@ -562,9 +575,9 @@ struct peer_identity {
 /*
  * raft -> peer: the node to talk to from now on.
  *
- * If this is another node than before, the peer actor closes both connections and forgets what it knew. So it does
- * without name and address; it has no target then. The connections stay if there was no name before and the node that
- * answered at the address has this name.
+ * If this is another node than before, the peer actor closes both connections and forgets what it knew. It does the
+ * same if name and address are empty, and then has no target. The connections stay if there was no name before and the
+ * node that answered at the address has this name.
  */
 struct peer_target {
     struct msg base;
@@ -586,7 +599,7 @@ struct raft_seeds {
 
 enum discovery_kind { DISCOVERY_WANTED = 340, DISCOVERY_RELOAD };
 
-/* raft -> discovery: whether to ask DNS. discovery begins with it when it starts. After each message
+/* raft -> discovery: whether to ask DNS. discovery asks from its start until it is told not to. After each message
  * with `wanted` it sends RAFT_SEEDS again, even if the records have not changed. */
 struct discovery_wanted {
     struct msg base;
@@ -596,8 +609,8 @@ struct discovery_wanted {
 /* ---- to listener -------------------------------------------------------------------------------- */
 
 enum listener_kind { LISTENER_IDENTITY = 350, LISTENER_PEERS, LISTENER_STATE, LISTENER_CERTIFICATES };
-/* LISTENER_IDENTITY carries struct peer_identity; LISTENER_STATE struct client_state, raft -> listener, as to the
- * clients. */
+/* LISTENER_IDENTITY carries struct peer_identity; LISTENER_STATE struct client_state, which raft also sends to the
+ * client actors. */
 
 /* raft -> listener: which node each peer actor talks to. Connections from that node go to that actor. */
 struct listener_peers {
@@ -669,7 +682,9 @@ struct apply_clock {
     uint32_t group;
     uint64_t term;
     uint64_t cluster_time_us;
-    /* Not 0 after a connection has broken. A PREPARE that waits for so long is then recovered. */
+    /* Not 0 for a while after a connection has broken, because the coordinator of a two-phase commit may be gone. A
+     * PREPARE that has waited for this long is then recovered, which is earlier than usual
+     * (apply/silent_coordinator.h). */
     uint64_t patience_us;
     bool leads;
 };
@@ -682,12 +697,13 @@ struct apply_flushed {
     struct msg base;
     uint32_t group;
     uint64_t batch_number;
-    uint64_t changes, pages; /* how many the batch wrote */
+    uint64_t changes, pages; /* the changes of keys, and the pages of kv.db, that the batch wrote */
 };
 
 /*
- * watch -> apply: with a new epoch: send all changes from now on (WATCH_CHANGES), the first message at once. With the
- * same epoch: this many bytes of the changes were processed.
+ * watch -> apply: subscribes to the changes. An *epoch* is the number of one subscription. With a new epoch, apply
+ * sends all changes from now on (WATCH_CHANGES), the first message at once. With the same epoch, the message says that
+ * watch has processed taken_bytes of them.
  */
 struct apply_watch {
     struct msg base;
@@ -735,16 +751,19 @@ struct watch_changes {
     int64_t from_revision, revision;
     int64_t compact_revision;
     int64_t kept_revision;      /* not 0: history is still whole from here on (node/apply/compaction_grace.h) */
-    int64_t events_from;        /* kv_events_from */
+    int64_t events_from;        /* a watch that begins before this revision would lack events (kv_events_from) */
     int64_t committed_revision; /* kv.db holds everything up to this revision */
     struct event_block events;  /* owned */
     /* There are no events, because all changes since from_revision are deletions of the keys from `key` to
      * `range_end`. */
     bool unrecorded;
     struct bytes key, range_end;
-    uint64_t bytes; /* the actor returns them by APPLY_WATCH when the changes are processed */
-    bool paused;    /* changes after this message are not recorded until enough bytes were returned */
-    /* If map_version is not 0, the group serves these keys from now on, as in struct kv_served. There are no events. */
+    /* Counts against WATCH_CHANGES_BYTES_MAX until watch returns it in APPLY_WATCH, after it has processed the
+     * changes. */
+    uint64_t bytes;
+    bool paused; /* changes after this message are not recorded until enough bytes were returned */
+    /* If map_version is not 0, the group serves the keys [from, to) from now on, or none, as in struct kv_served. There
+     * are no events. */
     uint64_t map_version;
     bool serves_none;
     struct bytes from, to;
@@ -859,8 +878,8 @@ struct snapshot_fill {
 };
 
 /* client -> snapshot (SNAPSHOT_ACK): this many bytes of chunks were written to the socket. client -> apply
- * (APPLY_SNAPSHOT_CANCEL) -> snapshot (SNAPSHOT_CANCEL): the client has gone. This takes the way of the request, so
- * that it cannot arrive before it. */
+ * (APPLY_SNAPSHOT_CANCEL) -> snapshot (SNAPSHOT_CANCEL): the client has gone. The cancellation passes through apply
+ * like the request, so that it cannot overtake the request. */
 struct snapshot_ack {
     struct msg base;
     uint64_t number;
@@ -894,7 +913,8 @@ struct snapshot_chunk {
     uint64_t member; /* the receiver; on the receiving node the sender */
     uint64_t index, term;
     uint64_t offset, total_bytes;
-    /* On the receiving node: the snapshot waits unless so much stays free; 0: it never waits. */
+    /* On the receiving node: the transfer pauses unless this much disk space would remain after the whole snapshot. 0:
+     * it never pauses. */
     uint64_t keep_free_bytes;
     struct bytes content; /* if `done`: the SHA-256 of the whole file, and no part of it */
     bool done;
@@ -934,7 +954,7 @@ enum client_kind {
     CLIENT_RELOAD,
     CLIENT_SURVEY,
     CLIENT_FORWARDED_CALL,
-    CLIENT_CLUSTER_CLOCK, /* struct client_wall_clock; raft of group 0 -> client, once that clock is settled */
+    CLIENT_CLUSTER_CLOCK, /* struct client_wall_clock with the cluster's clock; raft of group 0 -> client */
 };
 
 /* listener -> client: an accepted connection. */
@@ -980,7 +1000,8 @@ struct forwarded_call {
     uint64_t number; /* call_stream_number of the client's call */
     uint64_t tag;    /* random, because numbers repeat after a restart */
     bool is_answer;
-    const char *obstacle; /* static. Not NULL: raft could not send the call, and answers with this reason */
+    /* A static string. If it is not NULL, raft could not send the call, and answers with this reason. */
+    const char *obstacle;
     struct bytes content; /* up to SNAPSHOT_CHUNK_BYTES_MAX; empty only with an obstacle */
 };
 
@@ -1007,7 +1028,7 @@ struct client_groups {
     size_t count;
     struct group_actors items[];
 };
-/* A message without a map and without groups, with room for so many. */
+/* A message without a map and without groups, with room for `capacity` groups. */
 struct client_groups *client_groups_new(size_t capacity);
 
 /* apply of a leader -> multi: the coordinator of this two-phase commit is silent, so recover it
@@ -1016,11 +1037,12 @@ struct client_recover {
     struct msg base;
     uint32_t decider;
     uint64_t commit_id;
-    uint32_t group; /* waits for the FINISH of its PREPARE with this number; number 0: no group waits */
+    /* The group that waits for a FINISH, and the number of its PREPARE. If the number is 0, no group waits. */
+    uint32_t group;
     uint64_t number;
 };
 
-/* apply of group 0 -> multi: a compaction begins. The other groups follow. */
+/* apply of group 0 -> multi: group 0 compacts to this revision, and the other groups must do so too. */
 struct client_compacted {
     struct msg base;
     int64_t revision;
@@ -1079,7 +1101,7 @@ struct client_auth {
     struct bytes change; /* encoded, auth.h */
 };
 
-/* Brings the copy up to date. *copy is NULL before the first message. */
+/* Applies the message to an actor's own copy of the users and roles. *copy is NULL before the first message. */
 void client_auth_take(struct client_auth *m, struct auth **copy);
 
 /* client -> the other client actors: the credentials with this digest are right, and valid until login.expires_s. */
@@ -1105,7 +1127,7 @@ struct password_job {
     struct msg base;
     uint64_t number;      /* call_stream_number of the call */
     uint64_t deadline_us; /* do not begin after this time */
-    uint64_t origin;      /* stands for the client's address */
+    uint64_t origin;      /* a checksum of the client's address */
     char password[PASSWORD_MAX + 1];
     char hash[AUTH_HASH_SIZE + 1]; /* PASSWORD_CHECK: "" matches no password */
     struct auth_login login;       /* PASSWORD_CHECK */
@@ -1118,13 +1140,13 @@ struct password_job {
 
 enum audit_kind { AUDIT_LINE = 760, AUDIT_FILE };
 /* AUDIT_LINE carries struct logger_line, client -> audit. Its level is not used. */
-/* Only audit_actor.c sends and receives AUDIT_FILE. */
+/* AUDIT_FILE, main -> audit, carries the open file for all further lines. Its struct is private to audit_actor.c. */
 
 /* ---- to supervisor ------------------------------------------------------------------------------ */
 
 enum supervisor_kind { SUPERVISOR_STATE = 800, SUPERVISOR_TICK, SUPERVISOR_PROBED, SUPERVISOR_RELOAD };
 
-/* SUPERVISOR_STATE carries struct client_state, raft -> supervisor, as to the clients. */
+/* SUPERVISOR_STATE carries struct client_state, raft -> supervisor. The client actors get the same state. */
 
 /* supervisor -> raft (RAFT_PROBE) -> log (LOG_PROBE) -> supervisor (SUPERVISOR_PROBED). When it comes back, the threads
  * of raft and log still process messages. */
@@ -1145,7 +1167,7 @@ enum certificates_kind { CERTIFICATES_SUBSCRIBE = 890 };
  * change. */
 struct certificates_subscribe {
     struct msg base;
-    uint32_t kind; /* of the answers */
+    uint32_t kind; /* the message kind that the subscriber wants the answers to have */
 };
 
 /* ---- to logger ---------------------------------------------------------------------------------- */

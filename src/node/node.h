@@ -34,7 +34,7 @@ struct node_stores {
     struct kv_writer *writer;
     struct kv_reader *reader;
     struct kv_reader *watch_reader; /* for the watch actor */
-    struct kv_meta meta;            /* of an empty table if it is damaged */
+    struct kv_meta meta;            /* of kv.db; if that is damaged, of the empty table that replaces it */
     struct kv_damage damage;
     struct log_recovered recovered;
     struct node_identity identity;

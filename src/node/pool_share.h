@@ -16,8 +16,8 @@
 /* Each reserve is this fraction of its limit. */
 #define POOL_RESERVE             8
 #define POOL_RESERVE_CONNECTIONS 64
-/* The reserve of bytes has several levels. Each of the following users must leave the limit divided by its number free.
- * Up to there it may take bytes even if its party holds much. */
+/* The reserve of bytes has several levels. Each kind of request below must leave a fraction of the limit free: the
+ * limit divided by its constant. Up to there it may take bytes even if its party holds much. */
 #define POOL_RESERVE_SMALL   16 /* a connection that holds up to CONNECTION_SHARE_BYTES */
 #define POOL_RESERVE_ANSWERS 32 /* an answer that the apply actor is reading */
 #define POOL_RESERVE_VITAL   64 /* all but keepalives, probes and operators' calls */

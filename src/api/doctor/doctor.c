@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CUT_OFF_MS 3000 /* a new leader needs a moment until it has heard all members */
+/* A member that answers counts as down only if the leader has not heard it for this long. A new leader needs a moment
+ * until it has heard all members. */
+#define CUT_OFF_MS 3000
 
 /* ---- the members ----------------------------------------------------------------------------------- */
 
@@ -45,7 +47,8 @@ static bool is_down(const struct doctor *d, const struct doctor_member *m)
     return m->facts == NULL && !connected;
 }
 
-/* Returns the number of members with facts. */
+/* Chooses the best informed answer as d->view, and fills d->members from its list. Returns the number of members that
+ * have told their facts. */
 static size_t find_members(struct doctor *d, Holdfast__V1__Examination *const *asked, size_t count)
 {
     size_t examined = 0;

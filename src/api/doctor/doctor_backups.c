@@ -8,7 +8,9 @@
 #include <string.h>
 
 #define BACKUP_LATE_S 300
-#define RETIRED_S     (2 * DAY_S) /* a service may also run on a machine that is no node */
+/* If no node has backup.to, a service that has been silent for this long counts as retired. Until then it is expected,
+ * because it may run on a machine that is no node. */
+#define RETIRED_S (2 * DAY_S)
 
 static const char start[] = "Run `systemctl enable --now holdfast-backup` on the nodes, and read its log.";
 static const char read_log[] = "Read the log of holdfast-backup on that node.";
@@ -26,7 +28,8 @@ static const Holdfast__V1__ExamineResponse *settings_of(const struct doctor *d, 
     return found;
 }
 
-/* True: there is a finding that also explains late copies and verifications. */
+/* Reports a service that has stopped, lags or has a problem. True: that finding also explains late copies and
+ * verifications, so they need no check. */
 static bool check_changes(struct doctor *d, const Holdfast__V1__Backup *b)
 {
     const char *problem = b->report->problem;

@@ -11,7 +11,7 @@
 #define BEHIND_ENTRIES     1000
 #define LEADER_CHANGES_MAX 7 /* restarting seven voters one after another can cause this many */
 
-/* holdfast 0.1 and 0.2 do not have Examine. */
+/* Whether the member runs holdfast 0.1 or 0.2. These lack the method Examine, so they tell no facts. */
 static bool is_old(const struct doctor_member *m)
 {
     char series[sizeof("0.2.")] = "";
@@ -19,7 +19,7 @@ static bool is_old(const struct doctor_member *m)
     return strcmp(series, "0.1") == 0 || strcmp(series, "0.1.") == 0 || strcmp(series, "0.2.") == 0;
 }
 
-/* NULL: its replicas are sound. */
+/* The member's alarm about a damaged replica. NULL: its replicas are sound. */
 static const Holdfast__V1__Alarm *alarm_of(const struct doctor *d, const struct doctor_member *m)
 {
     const Holdfast__V1__GetClusterResponse *c = m->facts != NULL ? m->facts->cluster : d->cluster;
@@ -46,7 +46,8 @@ static void check_replicas(struct doctor *d)
     }
 }
 
-/* " n2 and n3 do not answer.", or nothing. */
+/* Returns sentences about the members that are down or could not be examined, such as " n2 and n3 do not answer." The
+ * text is empty if there are none. */
 static struct phrase missing_members(const struct doctor *d)
 {
     const struct doctor_member *missing[DOCTOR_MEMBERS_MAX], *connected[DOCTOR_MEMBERS_MAX];
@@ -176,7 +177,7 @@ static void check_upgrade(struct doctor *d)
     }
 }
 
-/* States that an operator has asked for, and may have forgotten. */
+/* Reports states that an operator has asked for, and may have forgotten. */
 static void check_maintenance(struct doctor *d)
 {
     if (d->cluster->wish != NULL && d->cluster->wish->paused) {

@@ -6,7 +6,7 @@
 
 #define UNSCANNED_S      (7 * DAY_S)
 #define UNCOMPARED_S     1200
-#define GROWTH_BYTES_MAX (1 << 30) /* of one key in an hour */
+#define GROWTH_BYTES_MAX (1 << 30) /* more history of one key in an hour is reported */
 #define ROW_BYTES        40        /* about what a row of history needs beside key and value */
 #define KEY_SHOWN_BYTES  128
 

@@ -17,7 +17,7 @@
 
 struct doctor_member {
     const char *name;
-    const Holdfast__V1__Member *seen;           /* in doctor.cluster */
+    const Holdfast__V1__Member *seen;           /* its entry in doctor.cluster */
     const Holdfast__V1__Examination *asked;     /* NULL: the client has not asked it */
     const Holdfast__V1__ExamineResponse *facts; /* NULL: none. Otherwise facts->cluster is set */
     bool down;                                  /* the cluster does not hear it */
@@ -49,7 +49,8 @@ struct doctor {
  */
 void doctor_report(struct doctor *d, const char *name, Holdfast__V1__Finding__Severity severity,
                    const struct doctor_member *member, const char *advice, const char *format, ...) PRINTF_LIKE(6, 7);
-/* A check asks this to leave out what only follows from an earlier finding. */
+/* Whether there is a finding of this name. A check uses it to leave out findings that only follow from an earlier
+ * one. */
 bool doctor_has(const struct doctor *d, const char *name);
 
 static inline bool doctor_votes(const Holdfast__V1__Member *m)

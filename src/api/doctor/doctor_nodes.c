@@ -140,7 +140,7 @@ static void check_clocks(struct doctor *d)
 
 /* ---- settings -------------------------------------------------------------------------------------- */
 
-/* NULL: the member has not told it. */
+/* The member's value of a configuration key. NULL: the member has not told it. */
 static const char *setting_of(const struct doctor_member *m, const char *key)
 {
     for (size_t i = 0; m->facts != NULL && i < m->facts->n_settings && i < CONFIG_SHARED_MAX; i++) {

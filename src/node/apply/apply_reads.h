@@ -55,7 +55,7 @@ struct pending_reads {
 /* Zero-initialise it and set its links. */
 struct apply_reads {
     const struct node_actors *links; /* borrowed: the clients, and their credit */
-    struct pending_reads waiting;    /* for their index; read indexes never fall */
+    struct pending_reads waiting;    /* reads whose index is not applied yet, in the order of their indexes */
     struct pending_reads active;
     struct read_request *
         gathered[KV_PREFETCH_MAX]; /* reads of one key that begin together, at the latest in reads_wake or reads_work */

@@ -37,7 +37,7 @@ struct auto_compact {
     uint64_t keep_us;       /* 0: not by age */
     int64_t keep_revisions; /* 0: not by number */
     uint64_t tick_us;
-    uint64_t again_us; /* between two compactions by age */
+    uint64_t again_us; /* the time between two compactions by age */
     uint64_t next_us;  /* the next tick; UINT64_MAX: none */
     uint64_t done_us;  /* time of the last compaction by age; 0: none yet */
     int64_t proposed;  /* newest revision that was proposed */

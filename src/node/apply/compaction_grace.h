@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * compaction_grace.h: a replica of a partition keeps compacted history for a few seconds. Only watchers that are under
- * way use it. Reads and new watchers are refused at once.
+ * compaction_grace.h: a replica of a partition keeps compacted history for a few seconds. Only watchers that already
+ * exist may use it. Reads and new watchers are refused at once. It is needed in this case:
  *
  *  1. Node A has no replica. Its watcher is served by node B, and has had no event for long.
  *  2. A client compacts. B dies before A has learned that the watcher has missed nothing.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * lease_expiry.h: proposes the end of expired leases while this node leads. In time without other entries it also
+ * lease_expiry.h: proposes the end of expired leases while this node leads. While no other entries come, it also
  * proposes the cluster time itself, so that the log holds it.
  *
  * Each proposal names the renewal of the lease that this node saw. When it is applied, every node decides the same way
@@ -8,7 +8,8 @@
  *
  * Invariants
  *  1. Nothing is proposed while this node does not lead.
- *  2. At most LEASE_EXPIRIES_MAX proposals are in progress in a term, beside those that are stuck.
+ *  2. At most LEASE_EXPIRIES_MAX proposals are in progress in a term, beside those that are *stuck*: they may be
+ *     waiting for a group that has no leader.
  */
 #ifndef HOLDFAST_NODE_LEASE_EXPIRY_H
 #define HOLDFAST_NODE_LEASE_EXPIRY_H

@@ -12,7 +12,7 @@
 #include "kv.h"
 #include "node/node_actors.h"
 
-/* Zero-initialised has told nothing. */
+/* Remembers what was told already. Zero-initialised: nothing was. */
 struct map_report {
     const struct partition_map *listed; /* in the configuration; NULL: none, or this is not group 0 */
     bool splits;                        /* the configuration has kv.split_bytes, so the map need not be as listed */

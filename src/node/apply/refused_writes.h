@@ -21,7 +21,7 @@ bool refused_writes_add(struct refused_writes *t, const struct entry *e, struct 
 /* The group is free, so answer the writes of clients. Of the waiting two-phase commits only the first is answered,
  * because it may prepare the group again, and the others would have to wait again. */
 void refused_writes_next(struct refused_writes *t, const struct node_actors *links);
-/* Answers all. */
+/* Sends all answers that are kept, whether or not the group is free. */
 void refused_writes_end(struct refused_writes *t, const struct node_actors *links);
 void refused_writes_free(struct refused_writes *t);
 

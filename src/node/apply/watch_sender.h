@@ -36,7 +36,7 @@ struct watch_sender {
 
 /* links is borrowed. grace_us: how long a partition keeps compacted history. */
 void watch_sender_init(struct watch_sender *s, const struct kv *kv, const struct node_actors *links, uint64_t grace_us);
-/* No answer may be held. */
+/* Call it only when no answer is held. */
 void watch_sender_free(struct watch_sender *s);
 
 /* Handles APPLY_WATCH. The message is borrowed. */

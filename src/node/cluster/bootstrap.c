@@ -13,7 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define VOTERS_OF_MANY 5 /* the voters of a cluster from DNS or from a long list, unless the configuration sets them */
+/* The number of voters of a cluster from DNS or from a long list, unless the configuration sets it. */
+#define VOTERS_OF_MANY 5
 
 struct bootstrap_decision bootstrap_decide(const struct config *config, const struct peer_hello *own,
                                            const struct heard_peer *peers, size_t peer_count, bool quiet)
@@ -48,7 +49,8 @@ struct bootstrap_decision bootstrap_decide(const struct config *config, const st
             continue;
         }
         decision.heard_count++;
-        /* if both have `bootstrap = true`, neither creates a cluster; otherwise this node joins the other */
+        /* If both nodes have `bootstrap = true`, neither creates a cluster. If only the peer has it, this node waits
+         * and joins the peer's cluster. */
         if (peers[i].hello.bootstrap) {
             decision.action = config->bootstrap ? BOOTSTRAP_TWO_FOUNDERS : BOOTSTRAP_WAIT;
             decision.peer_index = i;

@@ -45,7 +45,7 @@ enum bootstrap_action {
 
 struct bootstrap_decision {
     enum bootstrap_action action;
-    uint64_t cluster_id; /* JOIN */
+    uint64_t cluster_id; /* only for BOOTSTRAP_JOIN */
     size_t peer_index;   /* the peer that the decision is about, or the first that has not answered; else SIZE_MAX */
     size_t heard_count;
 };
@@ -68,8 +68,8 @@ struct bootstrap_answer bootstrap_answer_of(const struct config *config, const s
 struct bootstrap_decision bootstrap_decide(const struct config *config, const struct peer_hello *own,
                                            const struct heard_peer *peers, size_t peer_count, bool quiet);
 
-/* With `expect`, after bootstrap_decide has said BOOTSTRAP_WAIT. heard_count: the other nodes that announce the same
- * answer. */
+/* Decides by the rules "From DNS" above. Call it if `expect` is set and bootstrap_decide has said BOOTSTRAP_WAIT. The
+ * result's heard_count is the number of other nodes that announce the same answer. */
 struct bootstrap_decision bootstrap_decide_by_dns(const struct peer_hello *own, const struct heard_peer *peers,
                                                   size_t peer_count, const struct bootstrap_answer *answer);
 

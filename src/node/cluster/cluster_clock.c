@@ -56,7 +56,7 @@ static int64_t estimate_us(const struct cluster_clock *c, struct clock_range ran
 /* The known clocks of the members. */
 struct poll {
     size_t count;
-    /* ascending; one more than MEMBERS_MAX, because this node may be no member yet. */
+    /* In ascending order. There is room for one more than MEMBERS_MAX, because this node may be no member yet. */
     int64_t offsets_us[MEMBERS_MAX + 1];
     bool has_majority, has_all;
     const struct member_clock *settled; /* a member whose result is settled; NULL: none */

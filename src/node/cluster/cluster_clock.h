@@ -37,15 +37,16 @@ struct member_clock {
     uint64_t id;
     struct clock_range own;
     bool settled;
-    struct clock_range cluster; /* its result, if that is settled */
+    struct clock_range cluster; /* the cluster's clock as that member has computed it; valid only if `settled` */
 };
 
 /* Zero-initialised: nothing is known. */
 struct cluster_clock {
     int64_t own_offset_us; /* of this machine's clock; 0: not known */
-    int64_t offset_us;     /* the result */
+    int64_t offset_us;     /* of the cluster's clock, as this node has computed it */
     bool settled;
-    uint64_t tie_ends_us; /* 0: there was no tie yet */
+    /* The end of the wait for further members when two clocks in the middle differ. 0: that has not happened. */
+    uint64_t tie_ends_us;
     size_t count;
     struct member_clock members[MEMBERS_MAX];
 };
@@ -54,8 +55,10 @@ struct cluster_clock {
 struct clock_view {
     const struct configuration *configuration; /* borrowed */
     uint64_t own_id, leader_id;
-    bool is_old[MEMBERS_MAX]; /* by the place in the configuration: it is connected, but its version tells no clock */
-    int64_t marked_ms;        /* the time of the newest mark; 0: there is none */
+    /* For each member, by its place in the configuration: it is connected, but its version is too old to report a
+     * clock. */
+    bool is_old[MEMBERS_MAX];
+    int64_t marked_ms; /* the time of the newest mark; 0: there is none */
     uint64_t now_us;
 };
 

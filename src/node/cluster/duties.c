@@ -222,7 +222,7 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
 
 /* ---- a round -------------------------------------------------------------------------------------- */
 
-/* The core has had its FLUSH, and none of its effects is carried out yet. */
+/* Runs after the core's FLUSH, before any of its effects is carried out. */
 static void before_sending(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     struct cluster_duties *d = a->duties;

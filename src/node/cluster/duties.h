@@ -20,7 +20,8 @@ void duties_start(struct raft_actor *a, uint64_t now_us);
 void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us);
 /* The places in the replica's round at which the duties act. */
 enum round_point { ROUND_BEGINS, ROUND_AFTER_PROPOSALS, ROUND_AFTER_MEMBERS, ROUND_BEFORE_CORE, ROUND_BEFORE_SENDING };
-/* status: the present one at ROUND_AFTER_MEMBERS and ROUND_BEFORE_SENDING, else NULL. */
+/* Does the duties' work at this point of the round. `status` is the core's present status at ROUND_AFTER_MEMBERS and
+ * ROUND_BEFORE_SENDING, else NULL. */
 void duties_at(struct raft_actor *a, enum round_point point, const struct raft_status *status, uint64_t now_us);
 /* Group 0 calls this instead of raft_status_changed. It calls that function, and then tells the rest of the node. */
 void duty_status_changed(struct raft_actor *a, const struct raft_status *status);
@@ -31,7 +32,7 @@ int64_t duties_clock_ms(const struct raft_actor *a);
 /* This and the next two functions may also be called in a data group, which has no duties. UINT64_MAX: the duties have
  * no deadline. */
 uint64_t duties_deadline_us(const struct raft_actor *a);
-/* The sequencer has answers. They may append entries, for which the core needs another FLUSH. */
+/* Whether the sequencer has answers to deliver. They may append entries, for which the core needs another FLUSH. */
 bool duties_need_round(const struct cluster_duties *duties);
 void duties_free(struct cluster_duties **duties);
 
@@ -40,9 +41,10 @@ bool duty_members_advance(struct raft_actor *a, const struct raft_status *status
                           uint64_t now_us);
 /* Refuse a request that another node has forwarded. */
 void duty_members_refuse(struct raft_actor *a, const struct member_waiting *w, enum err error);
-/* The condition of a replica or a report may have changed. */
+/* Works out again which members have a damaged replica. Call it when the condition of a replica here, or a member's
+ * report, may have changed. */
 void duty_alarms_look(struct raft_actor *a);
-/* Group 0 asks for revisions for its own writes and reads. */
+/* Passes a question for revisions to the sequencer. Group 0 uses it for its own writes and reads. */
 void duty_sequencer_ask(struct raft_actor *a, const struct sequence_question *question);
 /* A round of ReadIndex that the sequencer began is over. */
 void duty_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer);

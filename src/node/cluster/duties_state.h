@@ -44,7 +44,7 @@
 struct duty_majority {
     uint64_t since_us;              /* since when no leader is known; 0: there is one */
     uint64_t stuck_since_us;        /* since when none is known although a majority is connected; 0: not so */
-    bool lost_logged, stuck_logged; /* the line about it was logged */
+    bool lost_logged, stuck_logged; /* the missing majority, or the missing leader, has been logged */
     uint64_t look_at_us;            /* when the next line is due */
 };
 
@@ -67,11 +67,11 @@ struct duty_removal {
 /* duty_clocks.c */
 struct duty_clocks {
     struct cluster_clock clock;
-    int64_t told_offset_us;   /* to the client actors */
+    int64_t told_offset_us;   /* the offset of the cluster's clock that the client actors were last told */
     uint64_t next_us, all_us; /* when this node next asks the members whose clocks it lacks, and when it asks all */
 };
 
-/* duty_times.c */
+/* duty_times.c. A *mark* is a log entry that gives the revisions up to a certain one their time of day. */
 struct duty_times {
     int64_t applied_ms;         /* the time of day of applied_mark */
     int64_t jumped_ms;          /* the sum of the jumps of the cluster's clock since applied_mark */
@@ -86,8 +86,9 @@ struct duty_times {
 
 /* duty_backups.c */
 struct duty_backups {
-    struct backup_status status;          /* as applied */
-    uint64_t jumped_us;                   /* as in the status, but of the jumps that this node has seen */
+    struct backup_status status; /* as applied */
+    /* Like status.jumped_us, but for the last jump of the cluster's clock that this node has seen itself. */
+    uint64_t jumped_us;
     uint64_t heard_us;                    /* the last call of this node's service, or the start of the node */
     char problem[BACKUP_PROBLEM_MAX + 1]; /* the problem that the service reported in that call */
 };
@@ -109,14 +110,15 @@ struct cluster_duties {
     uint64_t quiet_at_us; /* by this time a member of an existing cluster of this name would have called */
     enum bootstrap_action bootstrap_logged;
     size_t bootstrap_logged_peer;
-    struct bootstrap_answer answer; /* with `expect`; it may be announced from quiet_at_us on */
-    bool bootstrap_pending;         /* the first configuration is not durable yet: no other node may hear of it */
-    uint64_t bootstrap_sequence;    /* the persist that holds the first configuration; 0: not handed out yet */
+    /* The answer from DNS, if `expect` is set. This node may announce it from quiet_at_us on. */
+    struct bootstrap_answer answer;
+    bool bootstrap_pending;      /* the first configuration is not durable yet: no other node may hear of it */
+    uint64_t bootstrap_sequence; /* the persist that holds the first configuration; 0: not handed out yet */
 
     unsigned announced_feature_level; /* the level in force, as the peer actors last heard */
     struct group_links groups;        /* of this node */
     struct group_reports *reports;    /* the reports of all groups; NULL: none yet */
-    struct rooms rooms;               /* of all nodes */
+    struct rooms rooms;               /* how much each node can still write to its disk (placement.h) */
     struct alarms alarms;
 
     /* duty_map.c */
@@ -145,7 +147,7 @@ struct cluster_duties {
     bool removed_logged;
 
     struct sequencer sequencer;
-    uint64_t sequencer_start_index; /* the sequencer counts when this entry is applied */
+    uint64_t sequencer_start_index; /* the sequencer's state is up to date once this entry is applied */
 };
 
 /* ---- duty_identity.c ----------------------------------------------------------------------------------- */
@@ -153,8 +155,8 @@ struct cluster_duties {
 /* Give the peer actors and the listener the identity of this node and the members, which they announce to other
  * nodes. */
 void duty_identity_announce(struct raft_actor *a);
-/* For a list that handshakes use: clear joined_as where the admission is not committed. Another node may still get that
- * id. */
+/* Prepares a list of members for handshakes: clears joined_as of each member whose admission is not committed. If the
+ * admission is lost, another node may still get that id. */
 void duty_identity_hide_uncommitted(const struct raft_actor *a, struct configuration *c);
 /* Log it if this node is not among the members. */
 void duty_identity_log(const struct raft_actor *a, const struct configuration *members);
@@ -165,14 +167,14 @@ void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello
 /* ---- duty_alarms.c ------------------------------------------------------------------------------------- */
 
 void duty_alarms_take(struct raft_actor *a, const struct group_actors *group);
-/* Adds a stop at each replica of this node, for RAFT_CHECK_STATE. */
+/* Adds each replica of this node to the actors that RAFT_CHECK_STATE visits. */
 void duty_alarms_visit(const struct raft_actor *a, struct node_metrics *metrics);
 
 /* ---- duty_groups.c ------------------------------------------------------------------------------------- */
 
 /* A data group runs on this node now. Tell it the members and the connected nodes. */
 void duty_groups_add(struct raft_actor *a, const struct group_actors *actors);
-/* The members have changed, or a connection was made or broke. */
+/* These tell the data groups that the members have changed, or that a connection was made or broke. */
 void duty_groups_identity(const struct raft_actor *a);
 void duty_groups_up(const struct raft_actor *a, const struct raft_peer_up *up);
 void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *down);
@@ -184,7 +186,7 @@ void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *d
 void duty_map_flush(struct raft_actor *a, uint64_t now_us);
 /* Proposes a version of the map, which is freed. It is dropped unless this node leads. */
 void duty_map_propose(struct raft_actor *a, struct partition_map *next);
-/* The map is moved. */
+/* Stores the map that group 0 has applied. The map moves. */
 void duty_map_take(struct raft_actor *a, struct partition_map *map);
 
 /* ---- duty_majority.c ----------------------------------------------------------------------------------- */
@@ -198,7 +200,8 @@ void duty_majority_flush(struct raft_actor *a, const struct raft_status *status,
 void duty_rights_init(struct raft_actor *a, uint64_t now_us);
 /* Call it after the core's FLUSH, before its effects are carried out. True: rights.in_doubt has changed. */
 bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
-/* The rights index for an answer of the sequencer. 0: a member may be too old to read it. */
+/* The index of the last entry that may change users or roles, for an answer of the sequencer. 0: a member may be too
+ * old to read that field. */
 uint64_t duty_rights_told(const struct raft_actor *a);
 
 /* ---- duty_port.c --------------------------------------------------------------------------------------- */
@@ -227,7 +230,7 @@ void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us);
 void duty_clocks_take_own(struct raft_actor *a, uint64_t offset_us);
 /* Handles RAFT_CLOCK of another member. The message is borrowed. */
 void duty_clocks_received(struct raft_actor *a, const struct raft_message *message);
-/* The members, their connections or the leader may have changed. */
+/* Compares the clocks again soon. Call it when the members, their connections or the leader may have changed. */
 void duty_clocks_hurry(struct raft_actor *a);
 void duty_clocks_flush(struct raft_actor *a, uint64_t now_us);
 uint64_t duty_clocks_deadline_us(const struct duty_clocks *clocks);
@@ -236,7 +239,8 @@ uint64_t duty_clocks_deadline_us(const struct duty_clocks *clocks);
 
 /* Handles RAFT_TIMES. The message is borrowed. */
 void duty_times_take(struct raft_actor *a, const struct raft_times *applied);
-/* Finds out whether the settled clock has jumped since the newest applied mark, which another process has made. */
+/* Finds out whether the settled clock has jumped since the newest applied mark, which another node or an earlier run of
+ * this node has made. */
 void duty_times_compare_mark(struct raft_actor *a);
 /* The cluster's clock has just jumped. */
 void duty_times_note_jump(struct raft_actor *a, int64_t jump_ms);
@@ -252,7 +256,7 @@ void duty_status_tell(const struct raft_actor *a);
 
 /* The cluster's clock has just jumped. */
 void duty_backups_note_jump(struct raft_actor *a);
-/* The status as it is applied; borrowed. */
+/* Stores a copy of the status of backups that group 0 has applied. */
 void duty_backups_take(struct raft_actor *a, const struct backup_status *status);
 /* Handles RAFT_BACKUP_WORD. The message is borrowed. */
 void duty_backups_take_word(struct raft_actor *a, const struct raft_backup_word *word);
@@ -273,7 +277,7 @@ void duty_reports_take(struct raft_actor *a, struct group_reports *reports);
 /* Returns what this node knows of all groups. The view is valid until the next message. */
 struct groups_view duty_reports_view(const struct raft_actor *a);
 void duty_reports_outlook(const struct raft_actor *a, struct outlook *out);
-/* The disk usage of this node is new. */
+/* Call it when duties->space has a new measurement of this node's disk. */
 void duty_reports_take_space(struct raft_actor *a);
 /* Whether the data groups keep their majorities if the cluster has only these members. ERR_MEMBER_NEEDED: one would
  * not. ERR_CHANGE_PENDING: that is not known yet, so ask again. */
@@ -289,7 +293,8 @@ MUST_USE enum err duty_members_propose(struct raft_actor *a, const struct config
 /* RAFT_MEMBERS and its reply; borrowed. */
 void duty_members_forwarded(struct raft_actor *a, const struct raft_message *message, uint64_t now_us);
 void duty_members_replied(struct raft_actor *a, const struct raft_message *message);
-/* When it is due: run the autopilot, admit nodes, and raise the feature level. before: from raft_members_flush. */
+/* When it is due: run the autopilot, admit nodes, and raise the feature level. `before` is the status that
+ * raft_members_flush has returned. */
 void duty_members_look(struct raft_actor *a, const struct raft_status *before, uint64_t now_us);
 
 /* ---- duty_pilot.c -------------------------------------------------------------------------------------- */

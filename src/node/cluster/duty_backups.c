@@ -6,8 +6,10 @@
 
 #include <string.h>
 
-#define PROBLEM_LASTS_US UINT64_C(200000000) /* an idle service calls about once a minute */
-#define JUMP_MARGIN_US   UINT64_C(1000000)   /* a follower's cluster time is behind the stamps of the leader */
+/* A reported problem is shown for this long. An idle service calls about once a minute. */
+#define PROBLEM_LASTS_US UINT64_C(200000000)
+/* Added to the time of a jump, because a follower's cluster time is behind the stamps of the leader. */
+#define JUMP_MARGIN_US UINT64_C(1000000)
 
 void duty_backups_note_jump(struct raft_actor *a)
 {

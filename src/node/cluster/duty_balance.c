@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* duty_balance.c: the leader of group 0 moves the replicas of automatic partitions (balance.h). A move is one new
- * version of the map. If the map has changed meanwhile, group 0 refuses that version, and the next look decides
- * again. */
+ * version of the map. If the map has changed meanwhile, group 0 refuses that version, and the next call of
+ * duty_balance_look decides again. */
 #include "duties_state.h"
 
 /* After so many election timeouts, an unfinished move no longer delays other moves. Its target may lack disk space or

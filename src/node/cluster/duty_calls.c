@@ -8,7 +8,8 @@
  */
 #include "duties_state.h"
 
-/* An answer goes to the actor that has the client's call. Calls are spread over the actors. */
+/* Passes the message to a client actor of this node. An answer goes to the actor that has the client's call. Calls are
+ * spread over the actors by their random tag. */
 static void deliver(const struct raft_actor *a, struct forwarded_call *m)
 {
     size_t count = a->to.checking_count;

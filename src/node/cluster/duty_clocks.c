@@ -36,7 +36,7 @@ static void send_clock(struct raft_actor *a, uint64_t to, bool asks, uint64_t an
     buffer_free(&chunk);
 }
 
-/* Later versions may append fields. */
+/* False: the chunk is malformed. Further bytes are ignored, so that later versions may append fields. */
 static bool decode(struct view chunk, uint64_t now_us, struct clock_message *out)
 {
     const uint64_t most_us = (uint64_t)STAMP_ERA_MS * 1000;
@@ -152,7 +152,8 @@ static void forget_absent(struct raft_actor *a)
     }
 }
 
-/* True: the clock of the member is not known well yet. */
+/* Begins an exchange with the member if its clock is not known well, or if also_if_known. True: its clock is not known
+ * well yet. */
 static bool ask_member(struct raft_actor *a, uint64_t id, bool also_if_known)
 {
     const struct peer_hello *hello = raft_peers_hello(&a->peers, id);

@@ -31,7 +31,8 @@ void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
     if (actors->raft == NULL) {
         return;
     }
-    /* The batcher begins with the first map. The actors for partitions have heard nothing until then. */
+    /* The batcher is added when the cluster gets its first map. Until then the groups actor, relay and multi were told
+     * nothing, so they get the members or the state now. */
     if (actors->group == GROUP_BATCHER) {
         tell_members(a, a->to.groups, GROUPS_IDENTITY);
         a->effects.state_changed = true;
@@ -44,7 +45,7 @@ void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
     }
 }
 
-/* The first group of the table is group 0 itself. */
+/* The loops of this and the next two functions begin at 1, because the first group of the table is group 0 itself. */
 void duty_groups_identity(const struct raft_actor *a)
 {
     if (a->to.groups != NULL && a->duties->groups.count > 1) {

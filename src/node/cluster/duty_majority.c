@@ -11,8 +11,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LOST_ELECTION_TIMEOUTS  2  /* without a leader for this long: an ordinary election would be over */
-#define STUCK_ELECTION_TIMEOUTS 20 /* after so many, several split votes would be over too */
+/* "majority lost" is logged after this long without a leader, when an ordinary election would be over. */
+#define LOST_ELECTION_TIMEOUTS 2
+/* "no leader can be elected" is logged after this long, when several split votes would be over too. */
+#define STUCK_ELECTION_TIMEOUTS 20
 #define MISSING_TEXT_MAX        (MEMBERS_MAX * (MEMBER_NAME_MAX + 2) + 1)
 
 /* Whether the member is connected. It compares names, because a node that lost its files has another id. */

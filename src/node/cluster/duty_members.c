@@ -360,7 +360,7 @@ void duty_members_forwarded(struct raft_actor *a, const struct raft_message *mes
         if (w.origin == 0 || member_request_decode(e->data, &w.request) != OK) {
             continue;
         }
-        /* Other nodes repeat their requests to admit a node. */
+        /* Drop a request that is queued already. Other nodes repeat their requests to admit a node. */
         bool twice = false;
         for (size_t k = 0; k < a->members.count; k++) {
             const struct member_waiting *other = &a->members.waiting[k];

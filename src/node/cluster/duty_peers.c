@@ -73,7 +73,7 @@ static void want_discovery(struct duty_peers *p)
     ACTOR_SEND(p->to->discovery, m);
 }
 
-/* The slot has another node or another address. */
+/* Tells the slot's peer actor of its new node or address. Starts the actor if this is its first target. */
 static void slot_changed(struct duty_peers *p, size_t at)
 {
     const struct peer_slot *slot = &p->slots.items[at];
@@ -151,8 +151,8 @@ void duty_peers_identity(struct duty_peers *p, const struct peer_hello *own, con
     p->own = *own;
     p->peers->configuration = *configuration;
     want_discovery(p);
-    /* Messages to a former member were sent before this. The peer actor has one queue, so it sends them before it
-     * closes the connection. */
+    /* Raft's last messages to a former member were sent before this point. The peer actor has one queue, so it sends
+     * them before it closes the connection. */
     for (size_t i = 0; i < p->slots.count; i++) {
         if (p->running[i]) {
             tell_identity(p, p->to->peers[i], PEER_IDENTITY);

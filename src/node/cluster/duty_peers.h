@@ -24,8 +24,9 @@ struct duty_peers {
     const struct group_links *groups; /* of this node; borrowed */
     struct peer_slots slots;
     bool running[PEER_SLOTS_MAX];
-    bool discovers, discovery_wanted; /* there is a name to look up; what the discovery actor was told last */
-    bool has_seeds, dirty;            /* there are seeds; something has changed since the last look */
+    /* `discovers`: there is a name to look up in DNS. `discovery_wanted`: what the discovery actor was told last. */
+    bool discovers, discovery_wanted;
+    bool has_seeds, dirty; /* there are seeds; something has changed since the last look */
     uint64_t patience_us;
     bool lost;           /* no node has been heard for patience_us */
     uint64_t lost_at_us; /* while no node is heard: when to try all seeds again; else UINT64_MAX */
@@ -43,7 +44,7 @@ void duty_peers_identity(struct duty_peers *p, const struct peer_hello *own, con
 void duty_peers_group(const struct duty_peers *p, const struct group_actors *group);
 /* A connection was made. Returns its slot; SIZE_MAX: the slot belongs to another node by now. */
 size_t duty_peers_up(struct duty_peers *p, const struct raft_peer_up *up);
-/* Call it after raft_peers_down. */
+/* Notes that a connection broke, so that seeds may be needed again. Call it after raft_peers_down. */
 void duty_peers_lost(struct duty_peers *p);
 /* The addresses that DNS names now. */
 void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds);

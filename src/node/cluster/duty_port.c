@@ -20,7 +20,7 @@ static bool is_member(const struct raft_actor *a)
            configuration_find(raft_settled_configuration(a->core), a->own.member_id) >= 0;
 }
 
-/* Another member treats this node as a member, or there is no other one. */
+/* Whether another member treats this node as a member, or there is no other member. */
 static bool hears_cluster(const struct raft_actor *a, const struct raft_status *status)
 {
     return status->leader != 0 || raft_configuration(a->core)->count == 1 || raft_peers_any(&a->peers);

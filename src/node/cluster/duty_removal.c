@@ -51,7 +51,7 @@ static uint64_t silence_of(const struct raft_actor *a, const struct pilot_view *
     return silent_us < view->settle_us ? 0 : MAX(silent_us, absent_us);
 }
 
-/* Rule 1. A group that has not reported may have any voter. */
+/* Whether rule 1 forbids removing the member. If a group has not reported yet, any member may be one of its voters. */
 static bool is_needed(const struct raft_actor *a, const struct member *m)
 {
     const struct groups_view groups = duty_reports_view(a);

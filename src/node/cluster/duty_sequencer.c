@@ -14,7 +14,7 @@
 static void pass_on(struct raft_actor *a, const struct raft_message *m, const struct raft_status *status)
 {
     if (status->leader == 0) {
-        return; /* the question is repeated */
+        return; /* the group's leader will ask again */
     }
     struct raft_message question = *m;
     question.to = status->leader;

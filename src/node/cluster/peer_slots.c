@@ -64,7 +64,8 @@ static size_t place(struct peer_slots *s, const bool *wanted)
     return other;
 }
 
-/* The addresses of members were checked when they were added. Returns whether the slot has changed. */
+/* Gives the slot to a member. Returns whether the slot has changed. The address needs no check, because it was checked
+ * when the member was added. */
 static bool slot_take(struct peer_slot *slot, const char *name, const char *address)
 {
     struct peer_slot before = *slot;

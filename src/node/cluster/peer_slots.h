@@ -6,7 +6,7 @@
  *
  * The table has these nodes, in order of precedence:
  *   members      of the configuration, at the address that it names; the address of the config file is a second try
- *   listed ones  by the config file, until the log names them, and afterwards too
+ *   listed ones  those in the config file, whether or not they are members
  *   seeds        addresses to join by (`join`, and what DNS names); their names are not known yet
  *   strangers    nodes that called this one and may become members
  *
@@ -47,8 +47,8 @@ struct peer_slots {
     struct peer_slot items[PEER_SLOTS_MAX];
 };
 
-/* Fill the slots of the config file's members and join addresses. count: the number of slots, at least as many as
- * those. */
+/* Fills the slots of the config file's members and join addresses. `count` is the number of slots, and must be enough
+ * for all of them. */
 void peer_slots_init(struct peer_slots *s, const struct config *config, size_t count);
 /* Give the members of the configuration their slots, and free those of former members. Sets changed[i] for each slot
  * that has changed. */

@@ -15,7 +15,8 @@
 #include "damage.h"
 #include "digests.h"
 
-/* Any member may begin a round. The one with the greatest number, and then revision, counts. */
+/* Any member may begin a round. The round with the greatest number counts. Among equal numbers, the one with the
+ * greatest revision does. */
 struct hash_round {
     uint64_t number; /* 0: there was none */
     int64_t revision;
@@ -25,9 +26,9 @@ bool hash_round_is_later(struct hash_round a, struct hash_round b);
 struct check_report {
     uint64_t member; /* the sender; not encoded */
     enum condition condition;
-    struct digests digests; /* all 0 while it lacks its table */
+    struct digests digests; /* all 0 while the sender lacks its table */
     struct hash_round round;
-    bool hashed;           /* it has done its part of the round */
+    bool hashed;           /* the sender has finished hashing its keys for `round` */
     uint64_t hash, bounds; /* as in struct kv_hash. hash 0: it could not compute one */
     struct alarm alarm;    /* in group 0: about all replicas of the sender */
 

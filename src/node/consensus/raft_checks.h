@@ -6,8 +6,8 @@
  *   raft_repair.c   a replica without a table fetches a copy from another member; that member sends it
  *
  * A report goes to each member once in an election timeout if something has changed, and otherwise every tenth time. A
- * sound replica has no timer for that: it uses the rounds that heartbeats cause. Nodes before FEATURE_LEVEL_0_3 get no
- * reports.
+ * sound replica sets no timer for that, because heartbeats wake the actor often enough. Nodes before FEATURE_LEVEL_0_3
+ * get no reports.
  */
 #ifndef HOLDFAST_RAFT_CHECKS_H
 #define HOLDFAST_RAFT_CHECKS_H
@@ -46,11 +46,12 @@ struct raft_checks {
         unsigned failures;      /* how many copies have failed since the start */
         uint64_t source;        /* the member that is asked; 0: none */
         uint64_t last_source;
-        uint64_t number;     /* of that request */
-        uint64_t hopeful_us; /* when the replica last had a source, or began */
+        uint64_t number; /* of that request */
+        /* When the repair began, or last had a member to copy from. After too long without one it counts as stuck. */
+        uint64_t hopeful_us;
     } repair;
 
-    enum condition condition_told; /* to group 0 */
+    enum condition condition_told; /* the condition that group 0 was last told */
 };
 
 /* The replica's state on the disk, for its start. */
@@ -71,7 +72,7 @@ void raft_checks_plan_round(struct raft_actor *a);
 void raft_checks_flush(struct raft_actor *a, uint64_t now_us);
 /* When raft_checks_flush must be called. UINT64_MAX: the actor's next round is early enough. */
 uint64_t raft_checks_deadline_us(const struct raft_actor *a);
-/* Sends the reports in this round. */
+/* Makes the next raft_checks_flush send the reports, without waiting for their time. */
 void raft_checks_hurry(struct raft_checks *c);
 void raft_checks_set_condition(struct raft_actor *a, enum condition condition);
 /* NULL: the member has sent none. */
@@ -88,13 +89,14 @@ void raft_checks_add_state(struct raft_actor *a, struct node_metrics *metrics);
 /* ---- raft_repair.c ------------------------------------------------------------------------------------- */
 
 void raft_repair_start(struct raft_actor *a, const struct kv_damage *damage, uint64_t now_us);
-/* Chooses the source, if the replica lacks its table. */
+/* Chooses the member to fetch a copy from, if the replica lacks its table. */
 void raft_repair_look(struct raft_actor *a, uint64_t now_us);
 /* Whether a chunk of this member's snapshot may be written now. */
 bool raft_repair_takes_from(const struct raft_actor *a, uint64_t member);
 /* All actors use a received snapshot now. */
 void raft_repair_installed(struct raft_actor *a);
-/* The member's report has come: begin or end its copy. *begun: as in copies_begun. */
+/* Begins or ends sending a copy of this table, as the member's report asks. `begun` is that member's entry in
+ * copies_begun. */
 void raft_repair_serve(struct raft_actor *a, const struct check_report *report, uint64_t *begun);
 
 #endif

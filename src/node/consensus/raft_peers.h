@@ -22,18 +22,19 @@ struct raft_peers {
     struct configuration configuration; /* the members of the cluster, as group 0 last announced them */
 };
 
-/* `to` is borrowed, and complete. */
+/* `to` is borrowed. All of its actors must exist already. */
 void raft_peers_init(struct raft_peers *p, const struct node_actors *to);
 void raft_peers_free(struct raft_peers *p);
 /* The entry of a slot. It is valid until the next call. */
 struct heard_peer *raft_peers_at(struct raft_peers *p, size_t slot);
 /* A connection broke. False: its slot belongs to another node by now. */
 bool raft_peers_down(struct raft_peers *p, const struct raft_peer_down *down);
-/* Another node is connected. */
+/* Whether any other node is connected. */
 bool raft_peers_any(const struct raft_peers *p);
 /* The handshake of another member; NULL: it is not connected. */
 const struct peer_hello *raft_peers_hello(const struct raft_peers *p, uint64_t member_id);
-/* Takes what the message owns. Without a connection the message is dropped, because the protocol repeats itself. */
+/* Takes what the message owns. Without a connection the message is dropped, because Raft sends again what is not
+ * answered. */
 void raft_peers_send(struct raft_peers *p, struct raft_message *message);
 /* Like raft_peers_send, but the receiver is this group of the other node. */
 void raft_peers_send_to(struct raft_peers *p, uint32_t group, struct raft_message *message);

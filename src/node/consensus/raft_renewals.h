@@ -5,14 +5,16 @@
  *
  *  1. A client actor sends its keepalives as a linearizable read, QUERY_LEASE_RENEW.
  *  2. While the read waits for its index, its node sends the ids to the leader (RAFT_LEASES).
- *  3. The leader notes them in memory, and replies with a stamp. It appends them within RENEWALS_WAIT_US.
+ *  3. The leader notes them in memory, and replies with a *stamp*, its present cluster time. It appends them within
+ *     RENEWALS_WAIT_US.
  *  4. With index and stamp, the node's own state machine decides whether the clients may be answered
  *     (kv/lease/lease.h).
  *
  * A QUERY_LEASE_TTL takes the same way. The leader then notes nothing, and replies when it last noted the lease.
  *
  * Invariants
- *  1. The leader appends noted renewals before any other command. So no later expiry passes them.
+ *  1. The leader appends noted renewals before any other command. So a later expiry cannot get into the log before
+ *     them.
  *  2. The stamp of a reply is not below that of any earlier entry of the term. So no earlier expiry ends a lease whose
  *     deadline is after the stamp.
  *  3. A reply counts only if the read was confirmed in the same term. So each later leader takes over after the

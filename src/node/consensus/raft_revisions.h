@@ -20,7 +20,7 @@
 
 /* Commands that wait for revisions. */
 struct held_write {
-    uint64_t since_us; /* a blocked write: since when it waits */
+    uint64_t since_us; /* only for a write in `blocked` below: since when it has waited */
     uint64_t ticket;
     struct entries *block;
     uint64_t from; /* the member that forwarded them, to which a refusal goes; 0: they are of this node */
@@ -37,7 +37,7 @@ struct held_read {
 struct leader_turn {
     enum { TURN_NONE, TURN_GIVEN, TURN_ASKED, TURN_APPENDED } phase;
     bool shared;     /* other leaders are in this turn */
-    bool wants_next; /* the batcher was told */
+    bool wants_next; /* the batcher has been asked for the next turn */
     uint64_t index;  /* TURN_APPENDED: the last entry of this turn */
 };
 
@@ -59,7 +59,9 @@ struct raft_revisions {
     struct held_read *reads;
     size_t read_count, read_capacity;
     struct read_points points;
-    uint64_t rights_index;    /* the greatest that the sequencer has told (duty_rights.c); 0: none */
+    /* The last entry of group 0 that may change users or roles, as far as the sequencer has told (duty_rights.c). 0:
+     * none. */
+    uint64_t rights_index;
     int64_t applied_revision; /* of this group's store */
 };
 

@@ -19,8 +19,8 @@
  * Invariants
  *  1. At most one snapshot is on its way to a member, and a node receives at most one.
  *  2. A node answers `done` only when raft.db names the received file, or the snapshot is not needed.
- *  3. No other snapshot is accepted from then until apply, flush and copy use the received file. It would be written to
- *     the same place.
+ *  3. No other snapshot is accepted from then until all actors of the group use the received file. It would be written
+ *     to the same place.
  */
 #ifndef HOLDFAST_RAFT_SNAPSHOTS_H
 #define HOLDFAST_RAFT_SNAPSHOTS_H
@@ -31,7 +31,7 @@
 struct snapshot_send {
     uint64_t member; /* 0: free */
     bool repairs;    /* the member has asked for it. The core does not know of it, and this node need not lead */
-    bool ready;      /* made and still needed, so chunks are sent */
+    bool ready;      /* the snapshot is complete and still needed, so its chunks are sent */
     uint64_t index, term;
     uint64_t acknowledged; /* bytes that the member has durably */
     uint64_t moved_us;     /* when the member last made progress, or the window was last sent again */

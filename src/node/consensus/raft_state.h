@@ -80,7 +80,9 @@ struct raft_actor {
     struct raft_snapshots snapshots;
     struct raft_checks checks;
     uint64_t random_state;
-    uint64_t upgraded_since_us; /* leader: since when every member understands more than is in use; 0: not so */
+    /* On the leader: since when every member has understood a higher feature level than the one in use. 0: some member
+     * does not. */
+    uint64_t upgraded_since_us;
 
     struct proposal_queue proposals; /* to be proposed, in order; they wait while no leader is known */
     /* from apply, such as expired leases: appended at the next flush if this node leads, otherwise dropped */
@@ -100,11 +102,11 @@ struct raft_actor {
     /* Everything that any node had committed at known_as_of_us of our clock is at or below known_index. 0: nothing is
      * known. */
     uint64_t known_as_of_us, known_index;
-    int64_t known_revision; /* partitioned cluster: to read at with known_index */
+    int64_t known_revision; /* in a partitioned cluster, the revision that belongs to known_index */
 
     struct raft_revisions revisions;
     struct {
-        struct partition partition; /* without bounds */
+        struct partition partition; /* its first and last keys are left out */
         bool known;
         bool left;           /* the group goes on without this replica */
         bool prepared;       /* the group is prepared for a two-phase commit */
@@ -132,7 +134,7 @@ struct raft_actor {
     uint64_t leader_changes; /* changes to a known leader, counted as etcd does */
     struct recent_count recent_leader_changes;
     uint64_t proposals_failed;                          /* commands of this node's clients that were refused */
-    uint64_t late_heartbeats, reads_slow, reads_failed; /* node_metrics.h */
+    uint64_t late_heartbeats, reads_slow, reads_failed; /* counters, explained in node_metrics.h */
     struct stage_times stage_times;
 };
 
@@ -182,9 +184,9 @@ void raft_status_changed(struct raft_actor *a, const struct raft_status *status)
 /* ---- raft_placement.c ---------------------------------------------------------------------------------- */
 
 void raft_placement_take(struct raft_actor *a, const struct raft_placement *m);
-/* These are the members of the cluster. */
+/* Stores the members of the cluster, from which the leader of a data group chooses its own. */
 void raft_placement_follow(struct raft_actor *a, const struct peer_identity *m);
-/* The leader of a data group changes its members and reports them, when it is time to look. */
+/* The leader of a data group changes its members and reports them, once a->members.look_at_us has come. */
 void raft_placement_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* If this node leads one of several groups, tell all nodes about the replicas. */
 void raft_placement_report(const struct raft_actor *a);
@@ -201,7 +203,8 @@ void raft_members_add(struct raft_actor *a, const struct member_waiting *w);
 void raft_members_remove(struct raft_members *m, size_t at);
 /* Answer that the request will not be carried out. */
 void raft_members_fail(struct raft_actor *a, const struct member_waiting *w, enum err error);
-/* Call it before the core's FLUSH. status: afterwards. */
+/* Advances the requests that wait, and drops the expired ones. Call it before the core's FLUSH. It fills *status with
+ * the core's status after that work. */
 void raft_members_flush(struct raft_actor *a, struct raft_status *status, uint64_t now_us);
 uint64_t raft_members_look_us(const struct raft_actor *a);
 void raft_members_stop(struct raft_actor *a);
@@ -221,12 +224,13 @@ void raft_pilot_report(const struct raft_actor *a, uint64_t now_us, struct clust
 
 /* Called about once a second: raise the level if this node leads and it is time. */
 void raft_features_look(struct raft_actor *a, uint64_t now_us);
-/* Leader: every member understands this level. */
+/* On the leader: whether every member understands this feature level. */
 bool raft_features_possible(const struct raft_actor *a, unsigned level);
 /* Leader: raise the level so that commands that need it can be appended. ERR_NOT_AGREED: some member does not
  * understand it. ERR_CHANGE_PENDING: ask again. */
 MUST_USE enum err raft_features_raise(struct raft_actor *a, unsigned level, uint64_t now_us);
-/* The leader is connected and understands this level. An older leader would drop a message that it cannot read. */
+/* Whether the leader is connected and understands this level. An older leader would drop a message that it cannot
+ * read. */
 bool raft_features_leader_reads(const struct raft_actor *a, const struct raft_status *status, unsigned level);
 void raft_features_report(const struct raft_actor *a, struct upgrade_report *out);
 
@@ -288,7 +292,7 @@ bool raft_revisions_wanted(const struct entries *block);
 MUST_USE enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint64_t from);
 /* A message of another node, or of another group on this node. */
 void raft_revisions_received(struct raft_actor *a, const struct raft_message *m, uint64_t now_us);
-/* The sequencer answered. rights_index: duty_rights_told. */
+/* Handles an answer of the sequencer. rights_index is what duty_rights_told has returned on the sequencer's node. */
 void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *answer, uint64_t rights_index,
                            uint64_t now_us);
 /* Call it before the core's FLUSH, after proposals and reads. */

@@ -23,17 +23,20 @@
 #define SILENT_TICKS 4
 #define TICK_MIN_US  UINT64_C(1000000)
 /* The rate of writes of a group is averaged over about so many ticks, so that a burst moves no replicas (balance.h).
- * Other actors hear of a new rate or size only if it differs by more than this part. */
+ * Other actors hear of a new rate or size only if it differs from the old one by more than 1/LOAD_CHANGE_PART. */
 #define LOAD_TICKS       300
 #define LOAD_CHANGE_PART 8
-/* A turn lasts at most so many times raft.pace_ms: the sequencer may ignore a leader, or the disk may hang. */
+/* A turn to write (partition/write_turns.h) lasts at most so many times raft.pace_ms. The limit is needed because the
+ * sequencer may ignore a leader, or the disk may hang. */
 #define TURN_PACES 4
 
 enum item_kind { ITEM_MESSAGE = 1, ITEM_REPORT = 2, ITEM_ROOM = 3 };
 
 struct destination {
     uint64_t member_id; /* 0: not connected */
-    bool only_spreads;  /* it runs holdfast 0.2, and would hand gathered groups back again and again */
+    /* The node runs holdfast 0.2, which only spreads leaders. If leaders were gathered on one node (placement_spread),
+     * it would hand them back again and again. */
+    bool only_spreads;
     struct buffer batch;
 };
 
@@ -191,7 +194,8 @@ static bool is_silent(struct batcher *a, uint32_t group)
     return known != NULL && a->pulses[known - a->reports].silent_ticks == SILENT_TICKS;
 }
 
-/* Leaves out group 0, whose outages duty_majority.c logs. */
+/* Logs the partitions whose outage begins, changes or ends. It leaves out group 0, whose outages duty_majority.c
+ * logs. */
 static void log_outages(const struct batcher *a, const struct outages *next)
 {
     const struct partition_map *map = &a->groups->map;

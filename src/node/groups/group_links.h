@@ -25,7 +25,7 @@ size_t group_links_add(struct group_links *links, const struct group_actors *act
 /* SIZE_MAX: this node does not run the group, or the shared actor has not heard of it yet. */
 size_t group_links_find(const struct group_links *links, uint32_t group);
 
-/* NULL: the message does not have the group, or is NULL itself. */
+/* Finds the group's actors in a CLIENT_GROUPS message. NULL: it lacks the group, or `groups` is NULL. */
 const struct group_actors *client_groups_find(const struct client_groups *groups, uint32_t group);
 struct actor *group_actor_of(const struct group_actors *group, enum group_role role);
 

@@ -44,8 +44,8 @@
  * keys have moved, also those of nodes with an older map. */
 #define LINGER_TIMEOUTS 5
 
-/* Each CLIENT_GROUPS copies the map. So a node that opens many replicas sends one only when more than one in so many
- * replicas is new. */
+/* Each CLIENT_GROUPS copies the map. So a node that opens many replicas sends one only when more than 1/UNTOLD_SHARE of
+ * its replicas are new. */
 #define UNTOLD_SHARE 16
 
 _Static_assert(TWO_PHASE_GROUPS_MAX >= GROUPS_MAX, "a change can touch all groups");
@@ -53,7 +53,7 @@ _Static_assert(TWO_PHASE_GROUPS_MAX >= GROUPS_MAX, "a change can touch all group
 /* This actor keeps these facts about a replica, beside its entry in `running`. */
 struct replica {
     struct node_actors *actors; /* NULL for group 0 */
-    uint64_t ends_at_us;        /* UINT64_MAX: it is needed */
+    uint64_t ends_at_us;        /* when the replica is to end; UINT64_MAX: it is still needed */
 };
 
 struct groups_actor {
@@ -71,8 +71,8 @@ struct groups_actor {
     uint32_t swept; /* no group up to this number has left files behind */
 
     uint32_t opening;             /* the group that is being opened or ended; GROUP_DEFAULT: none */
-    uint32_t dropping;            /* its replica has ended, and its log is not deleted yet; GROUP_DEFAULT: none */
-    struct node_actors *retiring; /* of the replica that is ending */
+    uint32_t dropping;            /* the group whose replica has ended but whose log remains; GROUP_DEFAULT: none */
+    struct node_actors *retiring; /* the addresses that the ending replica's actors use; NULL: none ends */
     size_t retiring_count;        /* its actors that still have their files open */
     struct node_stores stores;
     uint64_t retry_at_us;
@@ -92,7 +92,8 @@ static void fail(struct groups_actor *a, enum err error, const char *problem)
     actor_fatal(node_exit_code(error), "the files of a group cannot be used", detail);
 }
 
-/* Begin with the group again later if nothing is wrong with the disk. Otherwise end the process. */
+/* Tries the group again later if the disk is only full, or a file is locked. After any other error it ends the
+ * process. */
 static void open_failed(struct groups_actor *a, enum err error, const char *problem, uint64_t now_us)
 {
     if (error != ERR_BUSY_FILE && error != ERR_DISK_FULL) {
@@ -114,7 +115,8 @@ static void tell(struct actor *to, uint32_t kind, const struct group_actors *gro
     }
 }
 
-/* The relay does not hear of a replica that lacks its table, so it lets other nodes serve that group. */
+/* Sends the map and this node's replicas to the batcher and the relay. The relay does not hear of a replica that lacks
+ * its table, so it lets other nodes serve that group. */
 static void tell_replicas(struct groups_actor *a)
 {
     a->untold_count = 0;
@@ -316,8 +318,8 @@ static void take_found(struct groups_actor *a, const struct group_find *m, uint6
     }
 }
 
-/* Judges the damaged log of a group's only voter, which no leader can repair. As in a cluster of one member (main.c),
- * the replica goes on unless acknowledged writes are missing. */
+/* Decides whether a group's only voter may go on with a damaged log, which no leader can repair. As in a cluster of one
+ * member (main.c), the replica goes on unless acknowledged writes are missing. */
 static void judge_damage(const struct groups_actor *a, struct log_recovered *found)
 {
     const struct configuration *c = &found->configuration;

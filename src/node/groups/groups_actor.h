@@ -38,7 +38,7 @@ struct groups_actor_settings {
     struct group_links *running;
     struct retired *retired; /* the caller owns it too, and destroys it after the groups actor has stopped */
     struct file_budget files;
-    struct limits limits;    /* to log their sum; without lines: nothing is logged */
+    struct limits limits;    /* the limits whose sum the actor logs; if they have no lines, it logs nothing */
     bool unbounded;          /* for the simulator: a new group serves any key */
     bool accept_damaged_log; /* the only voter of a group goes on although it has lost entries */
 };

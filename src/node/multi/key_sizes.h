@@ -12,8 +12,10 @@
 
 /* Zero-initialised: nothing was read yet. */
 struct key_sizes {
-    uint64_t after, bytes;  /* the rows so far: their last change, and their size */
-    struct result *samples; /* key, and in `version` the bytes that it stands for; NULL: none */
+    uint64_t after, bytes; /* the number of the last change read so far, and the size of all rows read */
+    /* Each sample is a pair with a key, whose `version` holds the number of bytes that it stands for. NULL: there are
+     * no samples. */
+    struct result *samples;
 };
 
 /* The next question to the group that has this key. It points into `body`. A group that uses at most used_bytes_min

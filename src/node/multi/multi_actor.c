@@ -36,7 +36,7 @@ uint64_t multi_timeout_us(const struct multi_actor *a)
 
 /* ---- news of the node --------------------------------------------------------------------------------- */
 
-/* Begin the work that has no client. */
+/* Starts the jobs that no client asks for: a split or merge under way, and the regular upkeep. */
 static void start_jobs(struct multi_actor *a)
 {
     if (a->state != NULL && routes_have_map(&a->routes)) {

@@ -24,9 +24,9 @@ struct actor *multi_actor_create(size_t client_index, const struct config *confi
 struct multi_metrics {
     size_t reads;  /* ranges that are not answered completely */
     size_t steps;  /* questions to groups without a reply */
-    size_t hashes; /* without an answer */
+    size_t hashes; /* requests for a hash that are not answered yet */
     size_t streams, watchers;
-    size_t parts;        /* watchers in the groups */
+    size_t parts;        /* watchers that this actor has created in the groups */
     uint64_t held_bytes; /* events that wait for other groups */
 };
 

@@ -2,7 +2,7 @@
 /*
  * multi_backup.c: a client's snapshot of a cluster with partitions. The file is that of a cluster without partitions.
  *
- *  1. The groups scan their tables, one after the other.
+ *  1. The groups scan their tables for damage, one after the other.
  *  2. A range over all keys begins, in parts. So all groups are read as of one revision (trap P40).
  *  3. The snapshot actor of group 0 copies its table, for members, leases and users, and removes the keys.
  *  4. It gets the parts of the range, one at a time. After the last one it sends the file to the client.

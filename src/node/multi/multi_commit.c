@@ -36,7 +36,7 @@ struct multi_commit {
     struct deadline until;        /* the client waits no longer */
     struct coordinator *coordinator;
     LIST_HEAD(commit_steps, commit_step) steps;
-    uint64_t recovered_id, recovered_prepare; /* of CLIENT_RECOVER */
+    uint64_t recovered_id, recovered_prepare; /* the commit id and PREPARE that CLIENT_RECOVER named; else 0 */
     size_t probes;                            /* how many of the steps are probes */
     uint64_t probed_us;                       /* when the decider has answered its last probe */
     struct deadline probe_until;              /* when the probe before DECIDE times out */
@@ -80,7 +80,7 @@ static void commit_stop(struct multi_actor *a, struct multi_commit *c)
     commit_continue(a, c);
 }
 
-/* The client actor has answered with a timeout by now. */
+/* Stops the commit without an answer, because the client actor has answered with a timeout by now. */
 static void client_timed_out(void *self, struct deadline *d)
 {
     struct multi_commit *c = CONTAINER_OF(d, struct multi_commit, until);
@@ -188,7 +188,7 @@ static struct bytes command_of(const struct multi_commit *c, struct coordinator_
     return out;
 }
 
-/* Each attempt gets the whole request timeout. */
+/* Sends the step, after the pause if there is one. Each attempt gets the whole request timeout. */
 static void step_send(struct multi_actor *a, struct commit_step *step, uint64_t pause_us)
 {
     step->kept.until_us = multi_timeout_us(a) + pause_us;
@@ -277,7 +277,8 @@ static void propose_next(struct multi_actor *a, struct multi_commit *c)
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */
 
-/* Whether the operation has no result. If none has, the client's answer need not wait for FINISH. */
+/* Whether the client needs no result from the operation. If that holds for all of them, its answer need not wait for
+ * FINISH. */
 static bool is_silent(const struct txn_op *op)
 {
     return op->kind == TXN_TXN || (op->kind == TXN_PUT && (op->flags & COMMAND_PREV_KV) == 0);

@@ -8,7 +8,8 @@
  */
 #include "multi_job.h"
 
-/* job->held is the answer of group 0. */
+/* Takes one group's answer, and sends the compaction to the next group. job->held keeps the answer of group 0, which
+ * the client gets at the end. */
 static void compacted(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_job *j = job;

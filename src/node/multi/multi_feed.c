@@ -150,7 +150,7 @@ static void share(struct multi_actor *a, struct multi_feed *f)
     f->same_next = first;
     f->same_previous = first == f ? f : first->same_previous;
     f->same_previous->same_next = f->same_next->same_previous = f;
-    /* Fresh watermarks make both feeds live, so that they can merge before the next event. */
+    /* Ask for new watermarks for both feeds. These make them live, so that they can merge before the next event. */
     if (first != f && !f->live) {
         feed_want_serial(a, first, first->live ? 0 : a->serial + 1);
         feed_want_serial(a, f, a->serial + 1);
@@ -349,8 +349,8 @@ void feed_advance(struct multi_actor *a, struct multi_feed *f)
     feed_end(a, f);
 }
 
-/* A part stays in a group that has lost its keys until that group cancels it. The cancellation tells the part's last
- * revision. */
+/* A part stays in a group that has lost the part's keys, until that group cancels it. The cancellation tells the part's
+ * last revision. */
 void multi_watch_groups(struct multi_actor *a)
 {
     struct multi_feed *f = NULL;
@@ -417,7 +417,8 @@ static bool is_moved(const struct watch_response *r)
     return r->cancel_reason != NULL && strcmp(r->cancel_reason, WATCH_REASON_MOVED) == 0;
 }
 
-/* Frees the feed. A watcher that is already past the compaction continues with another feed. */
+/* A group has cancelled one of the feed's parts. Cancels the watchers, and frees the feed. If the reason is a
+ * compaction, a watcher that is already past it continues with another feed. */
 static void feed_cancel(struct multi_actor *a, struct multi_feed *f, const struct watch_response *r)
 {
     for (struct multi_watcher *w; (w = LIST_FIRST(&f->watchers)) != NULL;) {
@@ -432,8 +433,8 @@ static void feed_cancel(struct multi_actor *a, struct multi_feed *f, const struc
     feed_end(a, f);
 }
 
-/* The group judges a compaction by the last revision that it has sent to the part. A watermark may have moved the part
- * further since. */
+/* Whether the part can begin again although its group has cancelled it for a compaction. The group judges by the last
+ * revision that it has sent to the part. A watermark may have moved the part further since. */
 static bool is_past_compaction(const struct multi_part *p, const struct watch_response *r)
 {
     return r->compact_revision > 0 && p->through + 1 >= r->compact_revision;
@@ -481,7 +482,8 @@ static void take_response(struct multi_actor *a, struct multi_part *p, const str
     part_ack(p, r->cost);
 }
 
-/* Each client actor gets the events with its own responses. A relay has the responses for all of them in one batch. */
+/* Passes the batch on, split by client actor if necessary. That is needed for a batch from the relay, which has the
+ * responses for all client actors. */
 static void send_to_clients(struct multi_actor *a, struct client_watch *m)
 {
     struct watch_batch *b = m->batch;

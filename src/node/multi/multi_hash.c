@@ -22,9 +22,9 @@ struct hash_part {
 struct multi_hash {
     struct snapshot_request *request;
     struct gather watermarks; /* of steps 1 and 4 */
-    struct deadline deadline; /* for them */
+    struct deadline deadline; /* for the answers of `watermarks` */
     unsigned tries;
-    uint64_t map_version; /* by which the groups were asked; 0: keys were switching */
+    uint64_t map_version; /* of the map at step 1; 0: keys were switching to another group */
     int64_t revision;     /* of step 1 */
     size_t part_count;    /* 0 until step 2 */
     size_t waiting;       /* parts without an answer */
@@ -46,7 +46,7 @@ static void parts_drop(struct multi_actor *a, struct multi_hash *h)
     h->part_count = 0;
 }
 
-/* It sends no message, so it also works when the groups' actors are gone. */
+/* Frees the hash. It sends no message, so it also works when the groups' actors are gone. */
 static void release(struct multi_actor *a, struct multi_hash *h)
 {
     for (size_t i = 0; i < h->part_count; i++) {
@@ -83,7 +83,7 @@ static void ask_watermarks(struct multi_actor *a, struct multi_hash *h)
     for (size_t i = 0; all && i < map->count; i++) {
         all = gather_add(&h->watermarks, routes_find(&a->routes, map->items[i].group));
     }
-    if (!all) { /* a group is about to begin on this node */
+    if (!all) { /* the map, or the actors of one of its groups, have not arrived yet */
         conclude(a, h, ERR_LEADER_CHANGED);
         return;
     }

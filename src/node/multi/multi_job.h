@@ -18,9 +18,10 @@
 #include "node/request/kept_request.h"
 #include "node/request/read_cursor.h"
 
-#define MULTI_JOBS_MAX     65536
-#define MULTI_JOB_POLL_US  UINT64_C(5000)  /* after ERR_OVERLOAD: the group is writing or scanning kv.db */
-#define MULTI_JOB_PAUSE_US UINT64_C(50000) /* after a failure, unless another map comes first */
+#define MULTI_JOBS_MAX 65536
+/* The wait before a job asks again after ERR_OVERLOAD, which says that the group is writing or scanning kv.db. */
+#define MULTI_JOB_POLL_US  UINT64_C(5000)
+#define MULTI_JOB_PAUSE_US UINT64_C(50000) /* the wait after a failure; a new map ends it early */
 
 /* Gets the answer to a job's request, never before the function that sent the request has returned. It must send
  * another request, wait, or end the job. `job` is the struct that begins with struct multi_job.
@@ -37,13 +38,14 @@ struct multi_job {
     /* The rights with which the client's request was checked, as in struct query. It is 0 once a group has accepted a
      * command with them. */
     uint64_t checked_index;
-    struct msg *request;        /* of its client; owned, may be NULL */
-    struct result *result;      /* the last answer; NULL: it had none. Take it to keep it */
-    struct result *held;        /* for the owner; freed with the job */
-    struct read_cursor *cursor; /* owned in the same way */
+    struct msg *request; /* of its client; owned, may be NULL */
+    /* The result of the last answer; NULL: it had none. To keep it, move it away and set this field to NULL. */
+    struct result *result;
+    struct result *held;        /* a result that the job's own code wants to keep; freed with the job */
+    struct read_cursor *cursor; /* for a read in parts; also freed with the job */
 };
 
-/* Why no job can begin for a client: ERR_MOVED without a map, ERR_OVERLOAD. */
+/* Whether a job can begin for a client. ERR_MOVED: there is no map yet. ERR_OVERLOAD: there are too many jobs. */
 enum err multi_job_refusal(const struct multi_actor *a);
 /* A zeroed struct of this size that begins with struct multi_job. The request moves. */
 void *multi_job_create(struct multi_actor *a, size_t size, void *request);
@@ -57,18 +59,18 @@ void multi_job_propose(struct multi_job *job, uint32_t group, const struct comma
 void multi_job_read(struct multi_job *job, uint32_t group, const struct query *query, uint64_t until_us,
                     multi_job_fn *then);
 /* Asks the replica that this node reads the group from to scan its kv.db. Rows that a damaged page hides would be
- * missing for good in another group or a backup. `then` gets ERR_OVERLOAD while the scan runs; ask again. Call it from
- * FEATURE_LEVEL_0_3 on. */
+ * missing for good in another group or a backup. `then` gets ERR_OVERLOAD while the scan runs; ask again. Call it only
+ * if the cluster uses FEATURE_LEVEL_0_3 or higher. */
 void multi_job_scan(struct multi_actor *a, struct multi_job *job, uint32_t group, multi_job_fn *then);
 /* Proposes the next version of the map, which is freed. */
 void multi_job_propose_map(struct multi_actor *a, struct multi_job *job, struct partition_map *next,
                            multi_job_fn *then);
 /* Opens job->kept.request for a message that the caller sends, and returns its id. It is not sent again. */
 uint64_t multi_job_expect(struct multi_job *job, uint64_t until_us, multi_job_fn *then);
-/* Goes on after this time, or earlier if a map comes. */
+/* Calls `then` after wait_us, or earlier if a new map of partitions comes. */
 void multi_job_wait(struct multi_actor *a, struct multi_job *job, uint64_t wait_us, multi_job_fn *then);
 
-/* This node leads group 0. */
+/* Whether this node leads group 0. */
 bool multi_leads(const struct multi_actor *a);
 /* The group of the map with the next higher number; GROUP_DEFAULT: there is none. */
 uint32_t multi_group_after(const struct multi_actor *a, uint32_t group);

@@ -278,7 +278,7 @@ static void keys_read(struct multi_actor *a, void *job, enum err error)
         partition_map_running(a->routes.map, j->kept.request.group) != NULL) {
         watermark_query(a, j->kept.request.group)->silent_until_us =
             a->now_us + a->config.raft.election_timeout_ms * UINT64_C(2000);
-    } else if (error != OK || j->result->map_version > k->map_version) { /* keys may be between two groups */
+    } else if (error != OK || j->result->map_version > k->map_version) { /* after a newer map, keys may have moved */
         multi_job_answer(a, j, k->request->request_id, error == OK ? ERR_MOVED : error);
         return;
     }

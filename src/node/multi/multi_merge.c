@@ -115,7 +115,7 @@ static size_t place_in(struct multi_output *out, const struct chunk *chunk)
     return out->chunk_ref;
 }
 
-/* Sends the events of the watcher's chunk from `first` on and before `end`. */
+/* Sends the events of the watcher's chunk with the indexes [first, end). */
 static void send_events(struct multi_actor *a, struct multi_watcher *w, size_t first, size_t end)
 {
     const struct watch_batch *events = &w->chunk->events;

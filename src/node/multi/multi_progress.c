@@ -23,13 +23,14 @@ static void tell(struct multi_actor *a, struct multi_stream *s, int64_t watch_id
     stream_owes(a, s, 0, r->cost);
 }
 
-/* The watcher has all events that the cluster had before the query with this serial. */
+/* Whether the watcher has all events that the cluster had before the query with this serial. */
 static bool is_fresh(const struct multi_watcher *w, uint64_t serial)
 {
     return w->feed != NULL && w->feed->watermark_serial >= serial && watcher_through(w) >= w->feed->watermark;
 }
 
-/* A watcher may begin at a revision that does not exist yet. As in etcd, it gets no notification until then. */
+/* Returns the revision for a notification, which is never in the future. A watcher may begin at a revision that does
+ * not exist yet. As in etcd, it gets no notification until then. */
 static int64_t progress_of(const struct multi_actor *a, const struct multi_watcher *w)
 {
     return MIN(watcher_through(w), a->known);
@@ -79,7 +80,8 @@ void stream_want_progress(struct multi_actor *a, struct multi_stream *s)
     }
 }
 
-/* The search for the revision of a notification is over. */
+/* Ends the search for the revision of the stream's notification, and lifts its limit. It begins another search if one
+ * was requested meanwhile. */
 static void conclude(struct multi_actor *a, struct multi_stream *s)
 {
     s->progress_serial = 0;

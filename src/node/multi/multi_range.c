@@ -17,7 +17,7 @@
 
 #include "kv/read/range_sort.h"
 
-/* The keys of one group in the range. The part of the gather with the same index reads them. */
+/* A *piece* is the keys of the range that one group has. The part of the gather with the same index reads them. */
 struct piece {
     struct bytes key, range_end;
 };
@@ -28,7 +28,7 @@ struct multi_range {
     bool begun;
     bool answered; /* the client has its part, and has not asked for more */
     size_t at;
-    /* Of all groups so far. */
+    /* Totals over the groups that have answered so far. */
     uint64_t pairs, whole_bytes, pair_bytes, held_bytes;
     int64_t count;
     bool more;
@@ -46,7 +46,7 @@ static const struct result *held_part(const struct multi_range *r, size_t piece)
     return r->read.gather.parts[piece].reply.result;
 }
 
-/* The group keeps further parts of the piece. */
+/* Whether the group still keeps further parts of the piece. */
 static bool group_has_more(const struct multi_range *r, size_t piece)
 {
     return r->read.gather.parts[piece].request.read_id != 0;
@@ -54,7 +54,7 @@ static bool group_has_more(const struct multi_range *r, size_t piece)
 
 /* ---- what the client wants ---------------------------------------------------------------------------- */
 
-/* The answer is not in the order of its keys. */
+/* Whether the answer is sorted by something other than the key. All pairs must then be collected here and sorted. */
 static bool is_collected(const struct query *q)
 {
     return q->sort_target != SORT_KEY && !q->count_only;
@@ -76,7 +76,7 @@ static uint64_t pairs_max(const struct query *q)
     return (uint64_t)q->limit + (sorts_first_pairs(q) ? 1 : 0);
 }
 
-/* All pairs of the answer have been found. The other groups only count theirs. */
+/* Whether the limit of the range is reached. The remaining groups then only count their pairs. */
 static bool has_enough(const struct multi_range *r)
 {
     const struct query *q = r->read.request->query;
@@ -94,7 +94,8 @@ static struct result *answer_create(const struct multi_range *r)
     return result;
 }
 
-/* Move the pairs that are held of pieces[at] into the answer, and what they are charged to *charged. */
+/* Moves the pairs that have arrived for pieces[at] into the answer. Adds the bytes that are charged for them to
+ * *charged. */
 static void add_pairs(struct result *to, struct multi_range *r, uint64_t *charged)
 {
     struct result *from = gather_take(&r->read.gather, r->at, charged);
@@ -121,7 +122,7 @@ static void hand_out(struct multi_actor *a, struct multi_range *r, struct result
     }
 }
 
-/* All groups have sent a first part, in the order of the answer. */
+/* Sends the first part of an answer in key order. Call it when every group has sent its first part. */
 static void answer_in_order(struct multi_actor *a, struct multi_range *r)
 {
     struct result *result = answer_create(r);
@@ -137,7 +138,8 @@ static void answer_in_order(struct multi_actor *a, struct multi_range *r)
     hand_out(a, r, &result, charged);
 }
 
-/* All groups have sent all of their pairs. */
+/* Sorts the pairs of all groups, cuts them to the limit, and sends them. Call it when every group has sent all of its
+ * pairs. */
 static void answer_collected(struct multi_actor *a, struct multi_range *r)
 {
     const struct query *q = r->read.request->query;

@@ -3,7 +3,8 @@
  * multi_read.h: a client's read whose keys are in several groups. multi_range.c and multi_txn.c say how a request is
  * cut into reads of the groups, and how the answers are joined. This file has what they share:
  *
- *  1. It asks the groups for their watermarks (request/gather.h). The least one is the revision of the answer.
+ *  1. It asks the groups for their watermarks (request/gather.h). A *watermark* is a revision at or below which a group
+ *     changes nothing any more. The least one is the revision of the answer.
  *  2. ops->begin reads the groups at that revision. This node has applied what is needed, so the apply actors answer at
  *     once.
  *  3. If a compaction passes the revision meanwhile, the read begins again at step 1 (trap P37).
@@ -45,13 +46,14 @@ struct multi_read {
     bool is_long;
 };
 
-/* A zeroed struct of `size` bytes, with room for so many parts in its gather. The request moves. */
+/* A zeroed struct of `size` bytes, whose gather has room for part_count reads of groups. The request moves. */
 void *multi_read_create(struct multi_actor *a, size_t size, const struct multi_read_ops *ops,
                         struct read_request *request, size_t part_count);
-/* Begins with step 1. If a part could not be added, it refuses with ERR_MOVED, and the client actor waits for a newer
- * map. */
+/* Begins with step 1. If the caller could not add the read of a group to the gather, it refuses with ERR_MOVED, and the
+ * client actor waits for a newer map. */
 void multi_read_start(struct multi_actor *a, struct multi_read *r);
-/* The read ends without an answer at the deadline of its request, because the client has had an error then. */
+/* Sets the read's deadline to that of its request. The read then ends without an answer, because the client has already
+ * been told of a timeout. */
 void multi_read_arm(struct multi_actor *a, struct multi_read *r);
 /* Answers with a refusal of the state machine, and ends the read. */
 void multi_read_refuse(struct multi_actor *a, struct multi_read *r, enum err error, int64_t compact_revision);

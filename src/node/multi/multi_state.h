@@ -24,9 +24,12 @@
 #include <sys/queue.h>
 
 #define MULTI_COMMITS_MAX 4096
-#define MULTI_PLACES_MAX  (2 * GROUPS_MAX) /* groups that have just ended keep their places for a moment */
+/* The most watermark queries. It exceeds GROUPS_MAX, because a group that has just ended keeps its query for a
+ * moment. */
+#define MULTI_PLACES_MAX (2 * GROUPS_MAX)
 
-/* Asks one group for its watermark, one query at a time, for all feeds (multi_watermark.c). */
+/* Asks one group for its watermark, one query at a time, for all feeds (multi_watermark.c). multi_watch.h defines
+ * watermark, feed, part, chunk and serial. */
 struct watermark_query {
     struct request request;
     uint32_t group;
@@ -78,10 +81,10 @@ struct multi_actor {
     LIST_HEAD(multi_commits, multi_commit) commits;
     size_t commit_count;
 
-    struct client_state *state; /* the newest one; NULL: none yet */
+    struct client_state *state; /* the newest CLIENT_STATE; NULL: none yet */
     LIST_HEAD(multi_jobs, multi_job) jobs;
     size_t job_count;
-    struct multi_job *transfer, *upkeep; /* NULL: it does not run */
+    struct multi_job *transfer, *upkeep; /* the jobs of multi_transfer.c and multi_upkeep.c; NULL: not running */
     struct lease_batch *lease_batches;
     struct auto_compact auto_compact;
     struct id_map expiries; /* jobs by the id of their lease */
@@ -120,7 +123,7 @@ void multi_watch_hand_over(struct multi_actor *a, const struct watch_hand_over *
 void multi_watch_ack(struct multi_actor *a, const struct watch_ack *m);
 /* CLIENT_WATCH of a group's watch actor; the message moves. */
 void multi_watch_take(struct multi_actor *a, struct client_watch *m);
-/* There is a newer map, or another group on this node. */
+/* Call it when there is a newer map, or a group has other actors. The watchers then follow their keys. */
 void multi_watch_groups(struct multi_actor *a);
 /* Moves all watchers up to this compacted revision, so that they can still begin again at another replica. */
 void multi_watch_reach(struct multi_actor *a, int64_t revision);

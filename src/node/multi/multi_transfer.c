@@ -12,8 +12,9 @@
 #include <inttypes.h>
 
 #define TRANSFER_STEP_US     UINT64_C(2000000) /* a step without an answer is repeated */
-#define TRANSFER_PROGRESS_US UINT64_C(2000000) /* between two reports in the map */
-#define TRANSFER_MARGIN_PART 16                /* a node must keep the bytes copied so far, divided by this, free */
+#define TRANSFER_PROGRESS_US UINT64_C(2000000) /* how often the progress is written into the map */
+/* The room that must stay free on a node is the bytes copied so far, divided by this. */
+#define TRANSFER_MARGIN_PART 16
 /* So many timeouts cause a warning; fewer are usual while a new group elects a leader. */
 #define TRANSFER_WARN_TIMEOUTS 4
 /* The source keeps its rows for this long after the switch, for reads and watchers that have begun there. Slower ones
@@ -30,8 +31,8 @@ struct multi_transfer {
     bool scanned;                         /* the replica from which this node reads the source was scanned for damage */
     bool caught_up;                       /* the last rows that were read were the newest in the source's kv.db */
     uint64_t timeouts;                    /* in this phase */
-    /* The room of each node as if nothing had been copied: its first report, plus what the rows copied until then had
-     * taken. */
+    /* The room (free bytes, placement.h) of each node as if nothing had been copied: its first report, plus what the
+     * rows copied until then had taken. */
     struct rooms rooms;
 };
 
@@ -93,7 +94,7 @@ static void propose(struct multi_actor *a, struct multi_transfer *t, uint32_t gr
     buffer_free(&encoded);
 }
 
-/* A group has answered with the next IMPORT or DROP. */
+/* A group has answered a read with the next IMPORT or DROP step. Proposes that step. */
 static void take_step(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_transfer *t = job;
@@ -224,8 +225,8 @@ static bool is_over(const struct transfer_state *state)
     return state->id != 0 && state->role == TRANSFER_OVER;
 }
 
-/* The next step of the group that does not keep the keys. A group that ends need not remove rows, because its files
- * go. */
+/* Takes the next step in the group that does not keep the keys. A group that ends need not remove rows, because its
+ * files are deleted. */
 static void remove_rows(struct multi_actor *a, struct multi_transfer *t, uint32_t group,
                         const struct transfer_state *state)
 {

@@ -195,7 +195,7 @@ static void part_encode(const struct multi_txn *t, size_t partition, struct buff
 
 /* ---- steps ------------------------------------------------------------------------------------------------------- */
 
-/* encode: appends the transaction for one partition. */
+/* Sends each group its read. `encode` appends the transaction for one partition. */
 static void read_all(struct multi_txn *t,
                      void (*encode)(const struct multi_txn *t, size_t partition, struct buffer *out))
 {
@@ -244,7 +244,8 @@ static void answer(struct multi_actor *a, struct multi_txn *t)
     for (size_t i = 0; i < gather->count; i++) {
         parts[i] = gather_take(gather, i, &charged);
     }
-    /* An operation that has changed nothing shows the revision before that of the transaction. */
+    /* txn_parts_join takes the revision of a write, and gives the revision before it to operations that have changed
+     * nothing. Hence the + 1. */
     struct result *joined = txn_parts_join(t->body, revision + 1, parts, gather->count);
     ASSERT(joined != NULL); /* all parts took the same branches */
     for (size_t i = 0; i < gather->count; i++) {

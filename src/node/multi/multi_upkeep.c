@@ -25,7 +25,7 @@ struct upkeep {
     bool present;                           /* step 1 asks for the present revision in this round */
     int64_t compacted;                      /* up to which revision group 0 is compacted, as last read */
     int64_t wanted;                         /* the revision that step 2 proposes */
-    uint32_t wanted_groups;                 /* next_group of the map at that time */
+    uint32_t wanted_groups;                 /* the map's next_group when `wanted` was proposed; 0: a spare group ran */
     bool followed;                          /* no group has failed to compact up to `wanted` */
     uint32_t measured;                      /* the group of step 3 */
     uint64_t measured_us;                   /* when step 3 began */
@@ -52,7 +52,8 @@ static void skip(struct multi_actor *a, struct upkeep *u, const struct partition
     *until_us = a->now_us + MAX(skip_us, UPKEEP_SKIP_US);
 }
 
-/* The new partition gets the voters and nodes of the old one. False: nothing is proposed. */
+/* Proposes a split of the partition at the key `at`. The new partition gets the voters and nodes of the old one. False:
+ * nothing is proposed. */
 static bool split(struct multi_actor *a, struct upkeep *u, const struct partition *old, struct view at)
 {
     char problem[PARTITION_PROBLEM_MAX];

@@ -160,7 +160,7 @@ static void watcher_create(struct multi_actor *a, struct multi_stream *s, const 
     }
 }
 
-/* The watcher must have no feed. */
+/* Frees the watcher, which must have left its feed. */
 static void watcher_free(struct multi_actor *a, struct multi_watcher *w)
 {
     watcher_set_hungry(w, false);
@@ -202,7 +202,7 @@ void stream_set_ready(struct multi_actor *a, struct multi_stream *s)
     }
 }
 
-/* Its watchers must have no feeds. */
+/* Frees the stream and its watchers, which must have left their feeds. */
 static void stream_free(struct multi_actor *a, struct multi_stream *s)
 {
     while (!LIST_EMPTY(&s->base.watchers)) {

@@ -44,12 +44,12 @@
 
 #include "multi_state.h"
 
-#define entry search_entry /* this header has a struct entry of its own */
+#define entry search_entry /* the system header below has a struct entry too, which would clash with ours */
 #include <search.h>
 #undef entry
 
-/* Numbers of parts' streams. The upper bits are those of a client, so that a group's watch actor puts all parts of one
- * client into one batch. This bit separates them from the client's own numbers. */
+/* Numbers of parts' streams. The upper bits are the index of a client actor, so that a group's watch actor puts all
+ * parts of one client into one batch. The bit WATCH_STREAM_OF_MULTI separates them from the client's own numbers. */
 #define PART_NUMBER(client, counter) (REQUEST_ID((client), (counter)) | WATCH_STREAM_OF_MULTI)
 
 #define MULTI_RESPONSE_BYTES (1 << 20) /* a batch for a client actor is sent when it has this size */
@@ -107,7 +107,7 @@ struct feed_range {
 
 struct multi_feed {
     struct feed_range range; /* first, because a->shared orders feeds by it; the bytes follow this struct */
-    size_t client;           /* of its first watcher */
+    size_t client;           /* the index of the client actor of its first watcher */
     LIST_HEAD(multi_watcher_list, multi_watcher) watchers;
     size_t part_count, part_capacity;
     struct multi_part **parts; /* in the order of their keys */
@@ -116,7 +116,7 @@ struct multi_feed {
     struct chunk *first, *last;
     uint64_t chunk_bytes;
 
-    int64_t needed;            /* all parts are to reach this revision, although no event waits */
+    int64_t needed;            /* the feed must advance to this revision, even if no event is held */
     uint64_t since;            /* held events and `needed` require the answer to a query with a greater serial */
     uint64_t fresh_serial;     /* all groups must answer a query with at least this serial; 0: no need */
     uint64_t watermark_serial; /* the least watermark_serial of the parts */
@@ -137,7 +137,7 @@ struct multi_watcher {
     struct chunk *chunk;      /* the next one that it gets; NULL: it has all of its feed */
     int64_t through;          /* the client has all events up to here, at least: see watcher_through */
     int64_t told;             /* the client would resume after this revision */
-    bool accepted;            /* as for a feed */
+    bool accepted;            /* its first revision is known not to be compacted */
     bool hungry;              /* it waits until its stream has credit */
     bool quiet;               /* no event since the last progress tick */
     uint64_t progress_serial; /* its next notification needs queries with at least this serial; 0: none is due */
@@ -151,7 +151,7 @@ struct owed {
     uint64_t cost;
 };
 
-/* A request that waits. */
+/* A request that waits behind an earlier one of its stream (invariant 1). */
 struct deferred {
     struct msg *request;
     uint64_t serial; /* of the newest query when the request came */
@@ -180,7 +180,7 @@ static inline struct multi_stream *stream_of(const struct multi_watcher *w)
 
 /* ---- multi_watch.c ------------------------------------------------------------------------------------- */
 
-/* A response for the client, to be filled in. It is sent at the end of the round. */
+/* Adds a response for the client, and returns it for the caller to complete. It is sent at the end of the round. */
 struct watch_response *multi_respond(struct multi_actor *a, const struct multi_stream *s, enum watch_response_kind kind,
                                      int64_t watch_id, int64_t revision);
 /* Returns the batch for the client actor's next responses. A full batch is sent first. */
@@ -232,7 +232,8 @@ bool watcher_can_take(const struct multi_actor *a, const struct multi_watcher *w
 
 /* Ask the groups for the watermarks that the feed lacks. */
 void feed_ask_groups(struct multi_actor *a, struct multi_feed *f);
-/* All parts are to reach this revision, which was given out already. */
+/* Makes the feed advance to this revision, even without events. The sequencer must have given the revision out
+ * already. */
 void feed_need(struct multi_actor *a, struct multi_feed *f, int64_t revision);
 /* All groups of the feed must answer a query with at least this serial. The serial 0 has no effect. */
 void feed_want_serial(struct multi_actor *a, struct multi_feed *f, uint64_t serial);
@@ -243,7 +244,7 @@ void part_check_candidate(struct multi_actor *a, struct multi_part *p, int64_t r
 /* Whether a->known comes from a later query than the one with this serial, and so is the present revision for a request
  * that came then. If not, this asks group 0, and the stream becomes ready with the answer. */
 bool stream_knows_present(struct multi_actor *a, struct multi_stream *s, uint64_t serial);
-/* Ask the group again soon, or try again what failed. */
+/* Makes sure that multi_watch_retry runs soon. It repeats the questions and requests of feeds that wait. */
 void multi_retry_soon(struct multi_actor *a);
 
 /* ---- multi_progress.c ---------------------------------------------------------------------------------- */

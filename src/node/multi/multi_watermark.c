@@ -158,7 +158,8 @@ void feed_ask_groups(struct multi_actor *a, struct multi_feed *f)
         bool placed = p->number != 0 && p->settled; /* otherwise it waits for a map, or until its group cancels it */
         bool awaited = placed && (p->through < needed || stale);
         part_set_awaited(a, p, awaited);
-        if (awaited && p->candidate.serial <= since) { /* otherwise only its watch actor is behind */
+        /* A newer candidate needs no further query. It only waits for the watch actor's events. */
+        if (awaited && p->candidate.serial <= since) {
             query_want(a, p->query, since);
         }
         waits = waits || awaited || !placed;

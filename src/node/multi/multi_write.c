@@ -17,7 +17,7 @@ struct need {
 struct multi_write {
     struct multi_job job;
     const struct raft_propose *request; /* the job owns it */
-    uint64_t map_version;               /* by which the needs were found */
+    uint64_t map_version;               /* of the map that gave the groups in `needs` */
     bool missing;                       /* group 0 does not have one of the leases */
     size_t at, count;
     struct need needs[];
@@ -32,7 +32,7 @@ static void written(struct multi_actor *a, void *job, enum err error)
         error = ERR_MOVED;
     } else if (error == ERR_LEASE_UNKNOWN_HERE && w->missing) {
         error = ERR_LEASE_NOT_FOUND;
-    } else if (error == ERR_LEASE_UNKNOWN_HERE) { /* it has ended meanwhile */
+    } else if (error == ERR_LEASE_UNKNOWN_HERE) { /* a lease has ended meanwhile, so begin again */
         w->at = 0;
         next(a, w);
         return;

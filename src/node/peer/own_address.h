@@ -10,7 +10,7 @@
 #include "config.h"
 #include "net/socket.h"
 
-/* False: "host:port" has no IP address as its host. It asks no name server. */
+/* Parses "host:port" without asking a name server. False: the host is not an IP address. */
 MUST_USE bool own_address_parse(const char *address, struct socket_address *out);
 /* Whether a socket at this address can be reached: an interface has it, or it is loopback or stands for all. True if
  * that is unknown. */

@@ -7,8 +7,8 @@
 
 enum exposure_moment {
     EXPOSURE_CHECK,    /* --check-config, which reads in the data directory whether authentication is on */
-    EXPOSURE_START,    /* what does not depend on authentication */
-    EXPOSURE_AUTH_OFF, /* the node has learned this, at its start or later */
+    EXPOSURE_START,    /* at the start: the warnings that do not depend on authentication */
+    EXPOSURE_AUTH_OFF, /* the node has learned that authentication is off, at its start or later */
     EXPOSURE_AUTH_ON,
 };
 

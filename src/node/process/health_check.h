@@ -9,7 +9,7 @@
  * Ask the node of this configuration for /livez: at the first address of listen_metrics, or else of listen_client.
  * It waits for the answer.
  *
- * said  gets the finding
+ * said  gets a sentence about the result
  */
 bool health_check(const struct config *config, struct problem *said);
 

@@ -20,7 +20,8 @@
 
 #include "node/node_actors.h"
 
-/* `holdfastd --reload` gets the number from the running node, which may be older. */
+/* These numbers must not change, because `holdfastd --reload` gets one from the running node, which may be of an older
+ * version. */
 enum reload_result { RELOAD_DONE, RELOAD_NEEDS_RESTART, RELOAD_REFUSED, RELOAD_NEEDS_APPLY, RELOAD_NEEDS_BOTH };
 
 /*

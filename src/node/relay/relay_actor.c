@@ -124,7 +124,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         node_metrics_pass_on(&metrics);
         return;
     }
-    /* The others are news for all clients, and questions about the files of this node. */
+    /* The other messages are news that every client gets, which the relay does not need, and questions about the files
+     * of this node, which it cannot answer. */
     default: /* lint-allow: they belong to several enums */
         retired_refuse(a->links, m, ERR_UNIMPLEMENTED);
         return;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay_calls.c: the requests of this node's clients that go to a server. A request with an answer is a *call*. It
- * waits while its route has no session; the credits of the client actors limit how many there are. Messages about
- * watchers do not wait, because the multi actor creates its watchers again for each new session.
+ * relay_calls.c: the requests of this node's clients that go to a server. relay_state.h defines server, session and
+ * route. A request with an answer is a *call*. It waits while its route has no session; the credits of the client
+ * actors limit how many there are. Messages about watchers do not wait, because the multi actor creates its watchers
+ * again for each new session.
  */
 #include "relay_state.h"
 
@@ -78,7 +79,7 @@ static struct relay_session *open_session(const struct relay_route *route)
 
 /* ---- requests ---------------------------------------------------------------------------------------- */
 
-/* A message that continues or ends the call `id`. */
+/* Sends a message that continues or ends the call `id` to the server that has this call. Takes the message. */
 static void follow_up(struct relay_actor *a, struct msg *m, uint64_t id, bool ends)
 {
     struct relay_call *first = id_map_find(&a->calls, id);
@@ -136,8 +137,8 @@ void relay_calls_request(struct relay_actor *a, struct msg *m)
     }
 }
 
-/* The route leads to this node's replica by now. A write returns to its client actor to be sent again, because the
- * replica must get a client's writes in the order of their numbers. */
+/* Passes a waiting request to this node's replica, to which the route leads by now. A write returns to its client actor
+ * to be sent again, because the replica must get a client's writes in the order of their numbers. */
 static void give_to_replica(const struct relay_actor *a, const struct relay_route *route, struct msg *m)
 {
     if (m->kind == RAFT_PROPOSE) {
@@ -222,7 +223,7 @@ void relay_calls_withdraw(struct relay_actor *a, struct relay_session *session, 
     mem_free(calls);
 }
 
-/* Drops the calls whose deadline has passed. Their clients have had an error. */
+/* Drops the calls whose deadline is at or before until_us. Their clients have already been told of a timeout. */
 static void end_calls_until(struct relay_actor *a, uint64_t until_us)
 {
     void **calls = id_map_list(&a->calls);

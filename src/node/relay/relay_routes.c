@@ -2,7 +2,8 @@
 /*
  * relay_routes.c: which replica of each group serves the clients of this node. The node's own replica does, once it has
  * caught up and until it is about to be removed. Otherwise a voter on another node does, at first the leader. A route
- * keeps its server while that works, because the watchers must begin again after each change.
+ * keeps its server while that works, because the watchers must begin again after each change. relay_state.h defines
+ * route, server and session, and has the invariants.
  */
 #include "relay_state.h"
 
@@ -168,7 +169,8 @@ static bool is_connected(const struct relay_actor *a, uint64_t id)
     return false;
 }
 
-/* Also checks the connection, because the report may still list a member that has died. */
+/* Whether the member can be a server: it votes and has caught up. It must also be connected, because the report may
+ * still list a member that has died. */
 static bool can_serve(const struct relay_actor *a, const struct group_report *report, uint64_t id)
 {
     return is_connected(a, id) && has_flags(report, id, REPLICA_VOTES | REPLICA_READY);
@@ -250,7 +252,8 @@ static void switch_to_own(struct relay_actor *a, struct relay_route *route, cons
         use(a, route, own);
     } else if (route->writes == 0 && a->now_us >= route->proof_until_us) { /* invariants 2 and 3 */
         route->proof_until_us = a->now_us + RELAY_SILENT_TIMEOUTS * a->timeout_us;
-        /* A prepared group gives no watermark, and its FINISH may be waiting for this route. */
+        /* The read asks for no watermark. A prepared group would give none until its FINISH, which may be waiting for
+         * this route. */
         route->proof.ops = &proof_ops;
         relay_ask_revision(a, &route->proof, own, false, route->proof_until_us);
         route->proving = own->raft;

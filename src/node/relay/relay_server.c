@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * relay_server.c: the server's side of sessions. Each request and each watch stream of a relay client is a *remote
- * request*. On this node it has an id of the relay, which is exchanged for the client's id in each answer.
+ * relay_server.c: the server's side of sessions (relay_state.h has the words and the invariants). Each request and each
+ * watch stream of a relay client is a *remote request*. On this node it has an id of the relay, which is exchanged for
+ * the client's id in each answer.
  */
 #include "relay_state.h"
 
@@ -32,7 +33,7 @@ struct remote_request {
 static void take_reply(void *self, struct request *request, struct client_reply *reply);
 static const struct request_ops remote_ops = {.reply = take_reply, .stays_open = true};
 
-/* The caller must open its `request`. */
+/* Creates the remote request for a relay client's message. The caller must open its `request`. */
 static struct remote_request *remote_request_create(const struct relay_actor *a, struct relay_client *client,
                                                     struct msg *m)
 {
@@ -46,7 +47,7 @@ static struct remote_request *remote_request_create(const struct relay_actor *a,
     return remote;
 }
 
-/* id: on this node. NULL: it has ended. */
+/* Finds a remote request by its id on this node. NULL: it has ended. */
 static struct remote_request *remote_request_find(const struct relay_actor *a, uint64_t id)
 {
     struct request *request = requester_find(&a->requester, id);
@@ -107,7 +108,7 @@ static void relay_client_end(struct relay_actor *a, struct relay_client *client)
 
 /* ---- requests ---------------------------------------------------------------------------------------- */
 
-/* The replica must have all its changes up to this revision before it serves the request. */
+/* Returns the revision up to which the replica must have all its changes before it serves the request. */
 static int64_t revision_needed(const struct msg *m)
 {
     if (m->kind == APPLY_SNAPSHOT) {
@@ -177,7 +178,7 @@ static void take_request(struct relay_actor *a, struct relay_client *client, str
         remote_request_cancel(a, remote);
         msg_free_base(&m);
     } else {
-        if (m->kind == WATCH_ACK) { /* it may include responses of the client's previous server */
+        if (m->kind == WATCH_ACK) { /* the cost may include responses of the client's previous server */
             struct watch_acked *acked = &((struct watch_ack *)m)->items[0];
             acked->cost = MIN(acked->cost, remote->owed);
             remote->owed -= acked->cost;
@@ -221,7 +222,7 @@ void relay_server_take_part(struct relay_actor *a, uint32_t group, const struct 
 
 /* ---- answers ----------------------------------------------------------------------------------------- */
 
-/* Each relay client gets the events of the batch with its own responses. */
+/* Sends each relay client the events of the batch, with only those responses that are for its streams. */
 static void answer_watchers(struct relay_actor *a, const struct client_watch *m)
 {
     const struct watch_batch *all = m->batch;
@@ -245,8 +246,8 @@ static void answer_watchers(struct relay_actor *a, const struct client_watch *m)
     mem_free(own.responses);
 }
 
-/* Notes the replica's watermark. False: the relay itself has asked for it, and the request that waited for it goes on
- * or fails. */
+/* Notes the replica's watermark from the reply. False: the reply is not for the relay client, because the relay itself
+ * has asked. The held request has then been passed on or has failed. */
 static bool note_watermark(struct relay_actor *a, struct remote_request *remote, const struct client_reply *reply)
 {
     enum err error = request_error(reply);

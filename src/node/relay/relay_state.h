@@ -10,8 +10,9 @@
  *   relay_wire.c     messages of actors as bytes
  *
  * A node without a replica of a group is a *relay client*. The node whose replica it uses is its *relay server*, or
- * server for short. A *session* connects the two, for one group. It ends when a part of it is lost, or when the other
- * side is silent.
+ * server for short. A *session* connects the two, for one group. Its bytes travel in messages called *parts*
+ * (relay_stream.h). It ends when a part is lost, or when the other side is silent. A *route* says which replica this
+ * node's clients use for one group.
  *
  * Invariants
  *  1. A write is sent once. If its session ends without an answer, its outcome is unknown (trap P42). A read is sent
@@ -32,9 +33,9 @@
 #include "relay_stream.h"
 #include "relay_wire.h"
 
-#define RELAY_SILENT_TIMEOUTS 2                  /* election timeouts without a word from the other side */
+#define RELAY_SILENT_TIMEOUTS 2                  /* a session ends after this many election timeouts of silence */
 #define RELAY_BACKLOG_MAX     ((size_t)64 << 20) /* unsent bytes of a session at which requests are refused */
-#define RELAY_STATUS_US       UINT64_C(10000000) /* a question about the status has no deadline of its own */
+#define RELAY_STATUS_US       UINT64_C(10000000) /* the timeout of status requests, which bring no deadline */
 
 struct relay_route;
 
@@ -43,21 +44,24 @@ struct relay_session {
     struct relay_stream stream;
     struct relay_route *route;
     bool open;    /* the server has answered */
-    size_t calls; /* that were sent here and are not finished */
+    size_t calls; /* the number of unfinished calls that were sent in this session */
     struct relay_session *next;
 };
 
 struct relay_route {
     uint32_t group;
-    struct group_actors used;      /* by the clients */
-    bool served;                   /* a replica, here or elsewhere, has been used since this node started */
-    struct relay_session *session; /* for new requests; NULL: none. Earlier ones stay until their calls are finished */
-    uint64_t failed_server;        /* of the last session that failed, or that its server left */
+    struct group_actors used; /* the actors to which this node's clients send: a local replica, or the relay */
+    bool served;              /* a replica, here or elsewhere, has been used since this node started */
+    /* The session for new requests; NULL: none. Earlier sessions stay open until their calls are finished. */
+    struct relay_session *session;
+    uint64_t failed_server; /* of the last session that failed, or that its server left */
     uint64_t retry_at_us;
     uint64_t drains_until_us; /* new calls wait until then, so that the writes at the server can end */
-    struct request proof;     /* the linearizable read before this node's replica is used */
+    /* A linearizable read at this node's replica. If the route has `served` before, the clients use that replica only
+     * after this read has succeeded (invariant 2). */
+    struct request proof;
     uint64_t proof_until_us;
-    const struct actor *proving; /* the raft actor that was asked */
+    const struct actor *proving; /* the raft actor to which `proof` was sent */
     size_t writes;               /* writes that are under way at servers */
     size_t sessions;
     uint64_t *waiting; /* ids of calls that are not sent, in order */
@@ -74,7 +78,7 @@ struct relay_actor {
     uint64_t now_us, timeout_us, beat_us, tick_at_us;
     uint64_t session_counter;
     struct requester requester;         /* requests to the replicas of this node */
-    struct client_groups *replicas;     /* of this node; NULL: there is no map yet */
+    struct client_groups *replicas;     /* the map, and this node's replicas; NULL: there is no map yet */
     struct group_reports *reports;      /* NULL: none yet */
     bool reconsider;                    /* the routes must be chosen again */
     bool publish;                       /* send the routes to the clients */
@@ -83,7 +87,7 @@ struct relay_actor {
     struct relay_session *sessions;
     struct id_map calls; /* struct relay_call by the client's id */
     struct relay_client *clients;
-    bool caught_up; /* invariant 4 */
+    bool caught_up; /* this node has caught up with group 0 since its start (invariant 4) */
     struct request catch_up;
     uint64_t catch_up_until_us;
     bool stopping;
@@ -94,8 +98,8 @@ struct relay_actor {
 
 /* Until when the client waits for an answer to this message; UINT64_MAX: until it cancels. */
 uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m);
-/* Opens the request, and sends a linearizable read of nothing. With `watermark` the read waits while the group is
- * prepared. */
+/* Opens the request, and asks the group for its revision by a linearizable read of no keys. With `watermark`, the read
+ * waits while the group is prepared for a two-phase commit. */
 void relay_ask_revision(struct relay_actor *a, struct request *request, const struct group_actors *group,
                         bool watermark, uint64_t deadline_us);
 /* Appends the message, which is borrowed, to the stream. */
@@ -110,7 +114,7 @@ void relay_send(const struct relay_actor *a, struct relay_stream *stream);
 
 struct relay_route *relay_routes_find(const struct relay_actor *a, uint32_t group);
 bool route_is_local(const struct relay_actor *a, const struct relay_route *route);
-/* A part of a session, from its server. */
+/* Handles a part that a server has sent to this node. */
 void relay_routes_take_part(struct relay_actor *a, const struct raft_message *part);
 void relay_routes_peer_down(struct relay_actor *a, uint64_t member);
 void relay_routes_tick(struct relay_actor *a);
@@ -122,7 +126,7 @@ void relay_routes_free(struct relay_actor *a);
 /* A client's message to a group, and a server's answer. Both take the message. */
 void relay_calls_request(struct relay_actor *a, struct msg *m);
 void relay_calls_answer(struct relay_actor *a, struct relay_session *session, struct msg *m);
-/* Sends the calls that wait, if the route leads somewhere now. */
+/* Sends the calls that wait, if the route now has a local replica or a usable session. */
 void relay_calls_resume(struct relay_actor *a, struct relay_route *route);
 /* The session gets no new calls, and its reads wait for the next one. If it has `ended`, its other calls fail. */
 void relay_calls_withdraw(struct relay_actor *a, struct relay_session *session, bool ended);
@@ -132,10 +136,11 @@ void relay_calls_free(struct relay_actor *a);
 /* ---- relay_server.c ------------------------------------------------------------------------------------ */
 
 void relay_server_take_part(struct relay_actor *a, uint32_t group, const struct raft_message *part);
-/* An answer of a replica of this node, other than CLIENT_REPLY; borrowed and changed. */
+/* Passes an answer of this node's replica to the relay client that asked. The message is borrowed, but its fields are
+ * changed. A CLIENT_REPLY comes here through a->requester. */
 void relay_server_answer(struct relay_actor *a, struct msg *m);
 void relay_server_tick(struct relay_actor *a);
-/* Returns how many sessions are open. */
+/* Call it at the end of each round. Returns how many sessions this node still serves. */
 size_t relay_server_flush(struct relay_actor *a);
 void relay_server_free(struct relay_actor *a);
 

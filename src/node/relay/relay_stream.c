@@ -2,7 +2,8 @@
 /* relay_stream.c: see relay_stream.h. A record is its size as u64, then its bytes. */
 #include "relay_stream.h"
 
-/* Moves the rest to the front only when it is the smaller half, so that a long backlog is not copied for each part. */
+/* Drops the first *at bytes, which are used up. It moves the rest to the front only when that is the smaller half, so
+ * that a long backlog is not copied for each part. */
 static void drop_used(struct buffer *b, size_t *at)
 {
     if (*at == b->size && b->capacity > RELAY_PART_BYTES) {

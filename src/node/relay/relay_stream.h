@@ -18,13 +18,13 @@
 #define RELAY_WINDOW_BYTES (8 * RELAY_PART_BYTES)
 
 struct relay_stream {
-    uint64_t id;     /* of the session; those of one member rise */
+    uint64_t id;     /* of the session; each new session of a member has a greater id */
     uint64_t member; /* on the other side */
     uint32_t group;
     bool serves;  /* this side is the server */
     bool leaving; /* the server is about to stop */
     bool over;
-    bool speak; /* a part is due, also without bytes */
+    bool speak; /* send a part at the next chance, even if no bytes wait */
     uint64_t heard_us;
     struct buffer out, in;
     size_t out_at, in_at; /* bytes of the buffers that are used up */

@@ -6,7 +6,7 @@
 #include "relay_wire.h"
 
 struct codec {
-    struct buffer *out; /* NULL: it reads */
+    struct buffer *out; /* NULL: the codec decodes from `in` */
     struct reader in;
     uint64_t now_us;
     size_t (*pair_bytes)(const struct key_value *pair);
@@ -209,7 +209,7 @@ static void code_watch_request(struct codec *c, struct msg *base)
     FIELD(c, ((struct watch_request *)base)->watch_id);
 }
 
-/* Only for an acknowledgement with one item. */
+/* Codes only the first item. relay_calls.c therefore splits an acknowledgement into one message for each item. */
 static void code_watch_ack(struct codec *c, struct msg *base)
 {
     struct watch_ack *m = (struct watch_ack *)base;
@@ -309,7 +309,7 @@ static void code_reply(struct codec *c, struct msg *base)
     mem_free(open);
 }
 
-/* Has only the fields that an operator sees of a group. */
+/* Codes only the fields of the status that an operator sees of a group. */
 static void code_status(struct codec *c, struct msg *base)
 {
     struct node_status *m = (struct node_status *)base;
@@ -420,7 +420,7 @@ static void code_watched(struct codec *c, struct msg *base)
 
 /* ---- messages ---------------------------------------------------------------------------------------- */
 
-#define ANSWER GROUP_ROLES /* in place of a receiver */
+#define ANSWER GROUP_ROLES /* form.receiver of a message that goes back to the client */
 
 struct form {
     uint32_t kind;

@@ -10,11 +10,13 @@
 
 /* Deadlines travel as the time that is left at now_us. Leaves the message as it was. */
 void relay_wire_encode(struct msg *m, uint64_t now_us, struct buffer *out);
-/* NULL: malformed, or not of the expected direction. pair_bytes: for a read whose sender has such a function. */
+/* Decodes an answer if `answer` is set, else a request. NULL: the bytes are malformed, or of the other sort. A function
+ * cannot travel, so a read whose sender had set kv_parts.pair_bytes gets the one given here. */
 struct msg *relay_wire_decode(struct view in, bool answer, uint64_t now_us,
                               size_t (*pair_bytes)(const struct key_value *pair));
 
-/* The fields that most of these messages have under some name. NULL: this one has none. */
+/* Pointers to the fields that most of these messages have, under one name or another. A pointer is NULL if the
+ * message lacks that field. */
 struct relay_fields {
     uint32_t *group;
     uint64_t *id; /* of the request, the stream or the snapshot */

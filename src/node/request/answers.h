@@ -14,7 +14,7 @@ void answer_send(const struct node_actors *links, uint64_t id, struct msg *m);
 void answer_result(const struct node_actors *links, uint64_t id, struct result **result, uint64_t charged);
 /* CLIENT_REPLY without a result. Only the answer to SNAPSHOT_FILL may have the error OK. */
 void answer_error(const struct node_actors *links, uint64_t id, enum err error);
-/* CLIENT_READ_IS_LONG. */
+/* Sends CLIENT_READ_IS_LONG: the read takes long, and has no timeout any more. */
 void answer_is_long(const struct node_actors *links, uint64_t id);
 /* A CLIENT_SNAPSHOT, for answer_send. */
 struct client_snapshot *answer_snapshot_new(uint64_t number, enum err error);

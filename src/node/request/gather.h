@@ -40,9 +40,9 @@ struct gather {
     size_t waiting; /* parts whose read is under way */
 };
 
-/* With room for so many parts. */
+/* Begins an empty gather with room for `capacity` parts. A *part* is the read of one group. */
 void gather_init(struct gather *g, struct requester *requester, const struct gather_ops *ops, size_t capacity);
-/* group: from routes_find. False: it is NULL, and nothing was added. */
+/* Adds a part for the group, which comes from routes_find. False: `group` is NULL, and nothing was added. */
 bool gather_add(struct gather *g, const struct group_actors *group);
 /* Frees the replies and forgets the reads. It sends no message, so it also works when the groups' actors are gone. */
 void gather_free(struct gather *g);

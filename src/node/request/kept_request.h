@@ -31,7 +31,7 @@ void kept_request_send(struct kept_request *kept);
 void kept_request_send_after(struct kept_request *kept, uint64_t pause_us);
 /* Opens the request with its deadline, for a message that the owner sends itself. Returns the id. */
 uint64_t kept_request_expect(struct kept_request *kept);
-/* No ERR_TIMEOUT follows. For ops->is_long. */
+/* Removes the deadline, so that no ERR_TIMEOUT follows. Call it from ops->is_long. */
 void kept_request_drop_deadline(struct kept_request *kept);
 /* Forgets the request, and frees its content. It sends no message, and no reply follows. */
 void kept_request_clear(struct kept_request *kept);

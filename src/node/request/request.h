@@ -59,7 +59,7 @@ struct request {
     uint64_t id; /* 0: it is not under way */
     uint32_t group;
     enum request_sent sent;
-    uint64_t read_id;     /* under which `reader` keeps a read that is long or has further parts; 0: none */
+    uint64_t read_id;     /* the id under which `reader` keeps a read that is long or has further parts; 0: none */
     struct actor *reader; /* an apply actor, or the actor that stands in for it */
 };
 
@@ -124,7 +124,7 @@ void requester_each(struct requester *requester, request_visit_fn *visit, const 
 /* For other answers than CLIENT_REPLY. NULL: no request has this id. */
 struct request *requester_find(const struct requester *requester, uint64_t id);
 void requester_take_reply(struct requester *requester, struct client_reply *reply);
-/* CLIENT_READ_IS_LONG. */
+/* Handles CLIENT_READ_IS_LONG: calls ops->is_long of the request that it names. */
 void requester_take_long_read(struct requester *requester, const struct client_barrier *told);
 /* The writes that the message covers get ERR_LEADER_CHANGED for CLIENT_BARRIER, and ERR_TIMEOUT for CLIENT_UNKNOWN. */
 void requester_take_barrier(struct requester *requester, const struct client_barrier *through);

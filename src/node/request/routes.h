@@ -33,7 +33,8 @@ static inline bool routes_have_map(const struct routes *r)
     return r->map->count > 0;
 }
 
-/* The cluster has partitions, but their map has not come yet. It passes other threads, so the port may open before. */
+/* The cluster has partitions, but their map has not come yet. The map passes through other threads on its way here, so
+ * the client port may open before it arrives. */
 static inline bool routes_await_map(const struct routes *r)
 {
     return r->partitioned && !routes_have_map(r);

@@ -14,7 +14,7 @@
 
 #define AUDIT_BYTES_MAX ((uint64_t)16 << 20)
 
-/* The part for the senders. It does not change, and belongs to the actor. */
+/* The handle that senders of lines use. It never changes, and the actor owns it. */
 struct audit {
     struct actor *actor;
     struct credits *bytes; /* of the lines that wait */

@@ -9,9 +9,10 @@
 
 #include "base.h"
 
-/* marked: the result of marking the file. If that has failed, the process ends for good. */
+/* Starts the process again because kv.db is damaged. `marked` is the result of marking the file. If marking has failed,
+ * the process ends for good. */
 NO_RETURN void table_is_damaged(uint32_t group, enum err marked, const char *reason);
-/* For any other error. what: the work that has failed. */
+/* Ends the process after an error of kv.db that is no damage. `what` names the work that has failed. */
 NO_RETURN void table_has_failed(enum err error, const char *what);
 
 #endif

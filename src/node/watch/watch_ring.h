@@ -24,7 +24,7 @@ struct watch_ring {
 
 /* Where a change is. */
 struct ring_place {
-    size_t block; /* from the front */
+    size_t block; /* counted from the oldest block */
     size_t index;
 };
 

@@ -45,7 +45,7 @@
 #else
 #define WATCH_SLICE_EVENTS 1000      /* rows that a scan reads at a time, rounded up to whole revisions */
 #define WATCH_SLICE_BYTES  (1 << 20) /* the slice ends earlier when watchers get this many bytes of it */
-#define WATCH_SCANS_MAX    8         /* each round does a slice of the next one */
+#define WATCH_SCANS_MAX    8         /* the most scans at once; they take turns, one slice in each round */
 #define WATCH_SCAN_JOIN    10000     /* a watcher joins a scan that is at most this many revisions before it */
 #define WATCH_LINGER_US    (10 * UINT64_C(1000000)) /* apply continues to record after the last watcher has gone */
 #endif
@@ -215,7 +215,7 @@ void deliver_plain(struct watch_actor *a, struct watch_stream *s, enum watch_res
  * asked for it). */
 void deliver_compacted(struct watch_actor *a, struct watcher *w);
 void deliver_cancel(struct watch_actor *a, struct watcher *w, const char *reason);
-/* Begin with a new block. */
+/* Begins to note which watchers get the events of another block. */
 void gather_begin(struct watch_actor *a);
 /* Note the event for all watchers in the index that want it. True: there are any. `index` is its place in the block
  * that gather_deliver will get. */
@@ -243,7 +243,7 @@ void catch_up_gap(struct watch_actor *a, int64_t from_revision);
 void catch_up_unrecorded(struct watch_actor *a, struct view key, struct view range_end, int64_t revision);
 /* Do one slice of work for watchers that are behind. True: there is more to do at once. */
 bool catch_up_work(struct watch_actor *a, uint64_t now_us);
-/* kv.db holds everything that the ring does not. */
+/* Whether kv.db holds everything that the ring does not (invariant 2). */
 bool source_ready(const struct watch_actor *a);
 void catch_up_free(struct watch_actor *a);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * access.h: which user makes a call, and whether the user may. Each client actor has a copy of the users and roles,
- * which the apply actor of group 0 keeps up to date (CLIENT_AUTH).
+ * access.h: which user makes a call, and whether that user may make it. Each client actor has a copy of the users and
+ * roles, which the apply actor of group 0 keeps up to date (CLIENT_AUTH).
  *
  *   access_check.c     the check itself, and what it may have to wait for
  *   access_identity.c  finds the user: by token, password or certificate
@@ -77,12 +77,14 @@ bool access_login_has_ended(struct client_actor *a, const struct client_call *ca
 /* The internal call acts for the user of `client` from now on. */
 void access_inherit(struct client_call *internal, struct client_call *client);
 
-/* The rights that a forwarded method needs, at the entry and at the target (forward/forward.h). */
+/* The rights that a forwarded method needs, both at the node that forwards it and at the member that runs it
+ * (forward/forward.h). */
 struct need access_forwarded_need(const struct method *method);
-/* Appends the identity of a call that has passed its check. It has neither a token nor a password. */
+/* Appends the identity of a call that has passed its check, for another member. The bytes contain neither a token nor a
+ * password. */
 void access_write_caller(struct client_actor *a, struct client_call *call, struct buffer *out);
 /* The internal call, which has its method, acts for that caller. ERR_MALFORMED, or the refusal if this node has newer
- * users and roles than the entry. */
+ * users and roles than the node that forwarded the call. */
 MUST_USE enum err access_take_caller(struct client_actor *a, struct client_call *call, struct reader *in);
 
 /* Sends a job to the password actor, which takes it over; ops->password follows. */

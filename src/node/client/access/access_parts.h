@@ -56,9 +56,10 @@ void access_digest_of(enum credentials_kind of, struct view credentials, uint8_t
 /* Adds or replaces a session at all client actors. */
 void access_share_session(struct client_actor *a, const uint8_t digest[SESSION_DIGEST_BYTES],
                           const struct auth_login *login);
-/* The latest time at which a simple token expires that any node has made until now. */
+/* No simple token that any node has made until now expires after this time. */
 uint64_t access_expiry_max_s(const struct client_actor *a);
-/* Lets the helper check the caller's Basic credentials, and takes the result. */
+/* access_basic_ask has the internal call `helper` check the caller's Basic credentials. access_basic_take takes the
+ * result. */
 void access_basic_ask(struct client_actor *a, const struct caller *caller, struct client_call *helper);
 void access_basic_take(struct client_actor *a, struct caller *caller, const struct password_job *job);
 

@@ -85,7 +85,8 @@ static inline struct client_actor *client_actor_of(const struct client_connectio
     return c->shared->owner;
 }
 
-/* This node knows no leader, and has no reason to doubt its users and roles. */
+/* Whether calls for which a leader is optional go on without one: this node knows no leader, and has no reason to doubt
+ * its users and roles. */
 static inline bool calls_do_without_leader(const struct client_actor *a)
 {
     return a->state.leader_id == 0 && !a->state.rights_in_doubt;

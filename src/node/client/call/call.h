@@ -147,7 +147,8 @@ struct client_call {
     const struct method *method; /* NULL: not an RPC */
     void *state;                 /* belongs to the ops */
     bool long_lived;
-    bool vital;                /* a keepalive, a probe or a call of an operator */
+    /* A keepalive, a probe or a call of an operator. It may use the reserve of credits (node/pool_share.h). */
+    bool vital;
     bool has_leader;           /* the client requires a leader (metadata hasleader) */
     bool background;           /* a RangeStream gives way to other calls (metadata background-read) */
     bool uncounted;            /* its reads are not counted as those of a client */

@@ -9,7 +9,7 @@
 
 #include "call_transport.h"
 
-#define AUDIT_UNKNOWN "unknown" /* the result of a change whose call has ended before it */
+#define AUDIT_UNKNOWN "unknown" /* the audited result of a change whose call ended before the reply */
 
 /* ---- admission ------------------------------------------------------------------------------- */
 
@@ -40,7 +40,8 @@ MUST_USE enum err access_check_answer(struct client_actor *a, struct client_call
 /* Call it when call->step.command has just been allowed. A command that changes users or roles gets the revision of the
  * users and roles that allowed it. A command that revokes a lease gets the keys that its user may delete. */
 void access_stamp(const struct client_actor *a, struct client_call *call);
-/* For a step that was allowed just now: its checked_index, as in struct query. */
+/* How far this actor had applied group 0 when it allowed the step just now. It becomes the step's checked_index, as in
+ * struct query. It is 0 if the group need not check it. */
 uint64_t access_checked_index(const struct client_actor *a, const struct client_call *call);
 /* The disk has begun to hang. Checks that wait for the node to catch up are made again, because some need not wait
  * now. */

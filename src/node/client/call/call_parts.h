@@ -76,7 +76,7 @@ void calls_follow_outages(struct client_actor *a);
 /* ---- call_tally.c ---------------------------------------------------------------------------- */
 
 /* The read or write of a client's call has ended; also counts it in call->costs. result may be NULL.
- * Returns the weight of the answer. */
+ * Returns the weight of the answer, which is the work that is counted for it. */
 uint64_t call_tally_step(struct client_actor *a, struct client_call *call, const struct result *result);
 
 #endif

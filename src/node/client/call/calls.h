@@ -19,7 +19,7 @@ void calls_ignore_list(struct client_actor *a);
 void calls_take_state(struct client_actor *a, const struct client_state *state);
 /* At the end of each round: sends the steps whose turn has come. */
 void calls_send_waiting(struct client_actor *a);
-/* The handler of a->leaderless. */
+/* Handles the deadline a->leaderless: ends the calls that require a leader and have been without one for too long. */
 void calls_leaderless(void *self, struct deadline *d);
 
 /* ---- stopping -------------------------------------------------------------------------------- */

@@ -60,7 +60,7 @@
 /* Time limit for a stalled connection above CONNECTION_SHARE_BYTES, while less than a quarter of the bytes in flight is
  * free. */
 #define CONNECTION_STALL_SCARCE_US UINT64_C(5000000)
-#define CONNECTION_SHARE_BYTES     ((uint64_t)64 * 1024) /* that every connection may hold if credits are left */
+#define CONNECTION_SHARE_BYTES     ((uint64_t)64 * 1024) /* any connection may hold this much while credits are left */
 
 enum connection_protocol { PROTOCOL_UNKNOWN, PROTOCOL_HTTP2, PROTOCOL_HTTP1 };
 
@@ -94,7 +94,7 @@ struct connection_shared {
     size_t count;
     struct parties parties;
 
-    bool name_is_user; /* of client_tls */
+    bool name_is_user; /* the setting of client_tls: a certificate's common name is a user */
     struct certificates certificates;
     struct metrics_tls tls_counts;
     /* Checksums of the reasons for refusals that were logged in this minute. */
@@ -163,7 +163,7 @@ void connection_touch(struct client_connection *c);
  * the call is vital.
  */
 bool connection_charge(struct client_connection *c, uint64_t bytes, bool vital);
-/* The latest call is of this proven user; NULL: it has none. */
+/* Sets the connection's party to the proven user of its latest call. NULL: that call has no user. */
 void connection_set_user(struct client_connection *c, const char *user);
 void connection_discharge(struct client_connection *c, uint64_t bytes);
 /* The connection takes over the charge for this many bytes, until the socket has taken what is in `out` now. */

@@ -24,7 +24,8 @@
 
 #include <stdio.h>
 
-#define KEEPALIVE_US UINT64_C(15000000) /* a comment in an idle stream, for proxies and half-open connections */
+/* An idle stream gets a comment line this often, so that proxies keep it open and a dead connection is noticed. */
+#define KEEPALIVE_US UINT64_C(15000000)
 #define NUMBER_MAX   24
 
 struct events_carrier {
@@ -365,7 +366,7 @@ static void refuse(const struct web_request *request, int status, const char *te
     web_answer_request(request, &answer);
 }
 
-/* Takes over *parsed. */
+/* Admits the request as a call, and begins its watch. Takes over *parsed. */
 static void start(struct client_actor *a, const struct web_request *request, struct rest_request *parsed,
                   const struct call_request *what, int64_t start_revision)
 {

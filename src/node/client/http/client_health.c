@@ -27,8 +27,8 @@ _Static_assert(HEALTH_REASON_MAX + 64 <= WEB_HEALTH_BODY_MAX, "the reason fits i
 
 #define METRICS_COUNT_US UINT64_C(1000000) /* for counting the keys; Prometheus waits ten seconds by default */
 
-/* With partitions the key may be in a group that is down, while this node serves all others. So group 0 is asked
- * instead. */
+/* Sends the read of a health check. With partitions, HEALTH_KEY may be in a group that is down while this node serves
+ * all others. So the read then asks group 0 for its revision instead. */
 static void ask(struct client_actor *a, struct client_call *call, bool serializable)
 {
     const struct query key = {.key = view_of_text(HEALTH_KEY), .count_only = true, .serializable = serializable};
@@ -72,7 +72,7 @@ static void health_fail(struct client_actor *a, struct client_call *call, struct
     web_answer_call(a, call, &answer);
 }
 
-/* False: this node knows no outage. */
+/* Names the partitions that cannot write, as a reason for /health. False: this node knows none. */
 static bool outage_reason(const struct client_actor *a, char reason[HEALTH_REASON_MAX])
 {
     client_outages_text(a, reason);
@@ -83,7 +83,8 @@ static bool outage_reason(const struct client_actor *a, char reason[HEALTH_REASO
     return reason[0] != '\0';
 }
 
-/* The outage may have become known while the read waited. */
+/* Fails a check of all partitions. If an outage has become known while the read waited, the answer names it instead of
+ * the error. */
 static void health_of_all_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {
     char reason[HEALTH_REASON_MAX], room[WEB_HEALTH_BODY_MAX];
@@ -151,7 +152,7 @@ static bool query_says(struct view query, const char *wanted, const char *as)
     return false;
 }
 
-/* Why a linearizable read cannot show that the node is healthy. NULL: it can. */
+/* Returns why the node is unhealthy, if that is known without a read. NULL: a read must decide. */
 static const char *known_reason(const struct client_actor *a, struct view query, bool all, char room[HEALTH_REASON_MAX])
 {
     if (client_own_alarm(a) != NULL && !query_says(query, "exclude", "CORRUPT")) {

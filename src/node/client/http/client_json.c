@@ -19,7 +19,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* for names, braces and blanks around the largest message in base64 */
+/* A body may exceed the largest message in base64 by this much, for names, braces and blanks. */
 #define JSON_BODY_SLACK         (64 * 1024)
 #define STREAM_QUEUED_BYTES_MAX ((uint64_t)1 << 20) /* unread answers to one stream of requests */
 
@@ -113,7 +113,8 @@ static void json_commit(struct client_actor *a, struct client_call *call)
     }
 }
 
-/* The text of an answer is longer than its protobuf message, and needs memory in addition to that. */
+/* Charges the call for the JSON text, which is kept in addition to the protobuf message. False: there are no credits
+ * for it, and the answer may be withheld. */
 static bool json_ready(struct client_actor *a, struct client_call *call)
 {
     const struct json_carrier *carrier = call->carrier;
@@ -219,7 +220,7 @@ static void fail_size(struct client_actor *a, struct client_call *call)
     call_fail(a, call, (struct rpc_error){GRPC_RESOURCE_EXHAUSTED, text});
 }
 
-/* False: the call has failed. */
+/* Fails the call if `got` says that its JSON is invalid or too large. False: the call has failed. */
 static bool fail_read(struct client_actor *a, struct client_call *call, enum json_read got)
 {
     switch (got) {
@@ -239,7 +240,8 @@ static bool fail_read(struct client_actor *a, struct client_call *call, enum jso
     return false;
 }
 
-/* False: the call may have been freed. */
+/* Converts one JSON object to protobuf, and passes it to the ops. False: the call has ended, and may have been
+ * freed. */
 static bool dispatch(struct client_actor *a, struct client_call *call, struct view object)
 {
     struct json_carrier *carrier = call->carrier;

@@ -176,7 +176,7 @@ static void on_http1_ended(void *context)
 const struct http1_callbacks client_http1_callbacks = {
     .request = on_http1_request, .data = on_http1_data, .ended = on_http1_ended};
 
-/* The path of the request. A long one is among the fields. */
+/* The path of the request. One that is too long for s->path is kept among the header fields. */
 static struct view stream_path(const struct http2_stream *s)
 {
     struct view longer = http_fields_get(s->fields, ":path");

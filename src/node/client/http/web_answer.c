@@ -41,7 +41,8 @@ static void add_common(const struct client_connection *c, const struct http2_str
     struct view origin = http_fields_get(fields_of(c, s), "origin");
     web_add_header(answer, "x-content-type-options", view_of_text("nosniff"));
     if (answer->status == 401) {
-        /* A browser would remember a Basic password, and send it with the requests of any page. */
+        /* A browser is not offered Basic, because it would remember the password and send it with the requests of any
+         * page. */
         bool browser = http_fields_get(fields_of(c, s), "accept-language").size > 0;
         web_add_header(answer, "www-authenticate", view_of_text(browser ? "Bearer" : "Basic realm=\"holdfast\""));
     }
@@ -49,7 +50,7 @@ static void add_common(const struct client_connection *c, const struct http2_str
         return;
     }
     bool console = web_is_from_console(c, s, origin);
-    /* Without this a browser drops the answer to a request that may show its client certificate. */
+    /* Without this header a browser drops the answer to a request that was allowed to send a client certificate. */
     if (console || web_origin_is_listed(&client_actor_of(c)->config, origin)) {
         web_add_header(answer, "access-control-allow-credentials", view_of_text("true"));
     }

@@ -47,7 +47,7 @@ struct parties {
 
 /* The party with this name. It is created if necessary. The caller gets a reference. */
 struct party *party_take(struct parties *all, enum load_list list, struct view name);
-/* Only party_drop calls it, when the last reference is gone. */
+/* Removes the party from the table and frees it. Only party_drop calls it, when the last reference is gone. */
 void party_free(struct parties *all, struct party *party);
 
 /* Takes one more reference. */

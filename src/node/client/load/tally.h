@@ -37,7 +37,7 @@ struct tally {
     uint64_t random;
 };
 
-/* The current window has ended. */
+/* Closes the current window, and begins the next one. Call it when until_us has come. */
 void tally_next_window(struct parties *all, uint64_t now_us);
 /* Decides whether the request is sampled. Returns how many requests it stands for, which the next two functions take as
  * `times`. 0: it is left out. */

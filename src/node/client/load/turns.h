@@ -55,7 +55,7 @@ struct turn {
 
 struct lane {
     uint64_t budget, held;
-    size_t holders, waiting_count; /* of parties */
+    size_t holders, waiting_count; /* the number of parties that hold turns, and of those that wait */
     TAILQ_HEAD(waiting_parties, party_lane) waiting;
 };
 

@@ -18,7 +18,7 @@ struct auth_call {
     struct bytes message;
     struct auth_request request; /* points into the message */
     int64_t revision;            /* of the store, for the answer's header */
-    bool announced;              /* the log-in has proposed the node's key */
+    bool announced;              /* this log-in has proposed the key that checks this node's tokens */
     bool catches_up;             /* the node catches up before it proposes the new password */
 };
 
@@ -33,7 +33,7 @@ static void auth_closed(struct client_actor *a, struct client_call *call)
     }
 }
 
-/* NULL: the call has failed. */
+/* Decodes the request, and keeps it in call->state. NULL: it is invalid, and the call has failed. */
 static const struct auth_request *take_request(struct client_actor *a, struct client_call *call, struct view message)
 {
     struct auth_call *state = mem_zalloc(sizeof(*state));
@@ -64,8 +64,9 @@ static void propose_change(struct client_actor *a, struct client_call *call)
     }
 }
 
-/* The reply to the change, or to the catching up before it. Below the feature level of 0.4, only the first password of
- * a user is proposed in the form of 0.4. That raises the feature level, or is refused. */
+/* Handles the reply to the change, or to the catching up before it. While the cluster is below the feature level of
+ * 0.4, a new password is proposed in the form of 0.4 only if the user has none yet. Such a proposal raises the feature
+ * level, or is refused. */
 static void change_reply(struct client_actor *a, struct client_call *call, const struct result *result)
 {
     struct auth_call *state = call->state;
@@ -133,7 +134,7 @@ static void catch_up_message(struct client_actor *a, struct client_call *call, s
     }
 }
 
-/* Any user may see which roles that user has, and their permissions. All other questions need root. */
+/* Whether the question needs root. Users may see their own roles, and the permissions of these roles, without it. */
 static bool needs_root(const struct client_actor *a, const struct client_call *call, const struct auth_change *names)
 {
     if (call->method->kind == METHOD_AUTH_STATUS || !a->auth->enabled) {

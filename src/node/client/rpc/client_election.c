@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * client_election.c: the Election service except Campaign, which is in client_lock.c. Proclaim, Leader and Resign take
- * one step each. Observe streams who leads, and what the leader proclaims.
+ * one step each. Observe streams which client leads, and what the leader proclaims.
  *
- * Observe sends the first key of the queue and watches it. A put is the next proclamation. After a deletion it looks
- * for the first key again. If the queue is empty, it watches the whole queue until a key appears. The watch actor's
- * credit limits what is queued. So a client that reads slowly gets everything later, and a client that falls behind a
- * compaction continues with the current leader.
+ * Observe sends the first key of the election's queue (client_lock.h) and watches it. A put is the next proclamation.
+ * After a deletion it looks for the first key again. If the queue is empty, it watches the whole queue until a key
+ * appears. The watch actor's credit limits what is queued. So a client that reads slowly gets everything later, and a
+ * client that falls behind a compaction continues with the current leader.
  */
 #include "client_methods.h"
 #include "client_lock.h"
@@ -35,7 +35,7 @@ static bool check_leader(struct client_actor *a, struct client_call *call, enum 
     } else if (request->leader.key.size == 0) {
         call_fail(a, call, rpc_lock_error(ERR_KEY_EMPTY));
     } else if (3 * request->leader.key.size + request->value.size + 256 >
-               /* the key is in the comparison, in the operation and in front of the body */
+               /* the log entry has the key three times: in its header, the compare and the operation */
                a->config.request_bytes_max) {
         call_fail(a, call, rpc_lock_error(ERR_TOO_LARGE));
     } else {
@@ -126,7 +126,7 @@ const struct call_ops client_leader_ops = {
 struct observer {
     struct lock_queue queue;
     struct call_watches watches;
-    int64_t watch_id; /* the newest; responses to earlier ones are ignored */
+    int64_t watch_id; /* of the newest watch; responses to earlier ones are ignored */
     bool watching;
     bool has_head;         /* the watch is for one key, not for the whole queue */
     struct bytes sent_key; /* the key that was sent last, and its mod revision */

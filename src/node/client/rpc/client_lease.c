@@ -344,7 +344,8 @@ static void batch_timer(struct client_actor *a, struct client_call *call)
     send_batch(a, k, true);
 }
 
-/* Only a stop of the node ends this call. It ends the streams too. */
+/* Only a stop of the node ends the internal call. The stop ends the clients' streams too, so they need no answer
+ * here. */
 static void batch_closed(struct client_actor *a, struct client_call *call)
 {
     struct keepalives *k = call->state;

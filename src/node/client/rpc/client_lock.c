@@ -66,7 +66,7 @@ struct lock_waiter {
     int64_t put_revision;
     size_t leave_tries;
     struct call_watches watches;
-    int64_t watch_id;     /* the newest; lower ones belong to earlier looks */
+    int64_t watch_id;     /* of the newest watch; older ones are from before the last LOOKING */
     int64_t own_watch_id; /* of the watch for our key; 0: none yet */
 };
 

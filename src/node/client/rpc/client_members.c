@@ -28,7 +28,8 @@ static void look(struct client_actor *a, struct client_call *call, struct view m
 
 /* ---- MemberList ------------------------------------------------------------------------------------------- */
 
-/* A client that takes its endpoints from the list keeps the scheme that it uses now. */
+/* Says which URLs in the list of members get https. Client URLs have the scheme of the caller's own connection, so that
+ * a client that takes its endpoints from the list keeps its scheme. */
 static unsigned schemes_for(const struct client_actor *a, const struct client_call *call)
 {
     return (a->config.peer_tls.mode != TLS_OFF ? (unsigned)URLS_PEER_TLS : 0) |

@@ -28,7 +28,7 @@ void calls_take_survey(struct client_actor *a, struct client_survey *m);
 uint8_t *client_cluster_encode(const struct client_actor *a, const struct node_status *status, size_t *size);
 
 /* client_maintenance.c */
-/* Valid during this handler. */
+/* The cluster's members and map, to compare with the configuration file. Valid only during this handler. */
 struct stored_values client_stored_values(const struct client_actor *a);
 
 /* client_backup.c */
@@ -46,7 +46,7 @@ void client_damage_text(const struct client_actor *a, char out[ALARMS_TEXT_MAX])
 void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGES_TEXT_MAX]);
 /* Fails the call with `why` and that text. False: this node knows no outage, and the call goes on. */
 bool client_refuse_outages(struct client_actor *a, struct client_call *call, const char *why);
-/* Fills the numbers of partitions. */
+/* Fills in the counts of partitions for /metrics. */
 void client_count_partitions(const struct client_actor *a, struct metrics_keys *keys);
 /* A step: read a key of each of these partitions of the map. It needs all that a write needs: a leader with a majority,
  * a revision from group 0, and no transaction that holds the group. */

@@ -6,7 +6,7 @@
  * A split or merge blocks all others until both of its groups have done their part, and its rows need disk space. So
  * these checks come before the proposal:
  *
- *  1. A read shows that the groups work. Not for a move, which blocks nothing.
+ *  1. A read shows that the groups work. A move of replicas blocks nothing, so it needs no read.
  *  2. The status of the source has its size and its members.
  *  3. If a disk has no room for the whole source, a split measures the keys that it takes.
  */
@@ -209,7 +209,7 @@ static void get_partitions_status(struct client_actor *a, struct client_call *ca
     facts->term = status->raft.current_term;
     facts->applied_index = status->applied_index;
     facts->last_log_index = status->raft.last_log_index;
-    const struct configuration *members = &a->state.configuration; /* of group 0: a new group has no names yet */
+    const struct configuration *members = &a->state.configuration; /* a new group has no names yet, so use group 0's */
     int leader = configuration_find(members, status->raft.leader);
     if (leader >= 0) {
         memcpy(facts->leader, members->members[leader].name, sizeof(facts->leader));
@@ -271,7 +271,8 @@ static void propose_change(struct client_actor *a, struct client_call *call);
 
 /* ---- checks before a split, merge or move --------------------------------------------------------- */
 
-/* Only the replicas of a group change. Otherwise keys go to another group, also in a move out of group 0. */
+/* Whether the change only moves the replicas of a group. Otherwise keys go to another group, which is also so when a
+ * partition moves out of group 0. */
 static bool only_moves(const struct change *c)
 {
     return c->next.transfer.id != c->next.version;
@@ -296,7 +297,7 @@ static void checks_end(struct client_actor *a, struct client_call *call)
     propose_change(a, call);
 }
 
-/* True: the call has failed. */
+/* Fails the call if the source or the target has an outage. True: it has failed. */
 static bool refuse_outage(struct client_actor *a, struct client_call *call)
 {
     const struct change *c = call->state;
@@ -367,7 +368,8 @@ static void take_sizes(struct client_actor *a, struct client_call *call, const s
     }
 }
 
-/* In a move each new replica receives a copy of kv.db, which the leader first makes on its own disk. */
+/* Finds a member whose disk has no room for the move; NULL: none. Each new replica receives a copy of kv.db, which the
+ * leader first makes on its own disk. */
 static const struct member *move_lacks_room(const struct client_actor *a, const struct partition *p,
                                             const struct node_status *group)
 {
@@ -431,8 +433,9 @@ static void checks_begin(struct client_actor *a, struct client_call *call)
     client_probe_partitions(a, call, MIN(source, other), MAX(source, other));
 }
 
-/* The size could not be found out, so the change begins without that check. A split or merge gives up by itself if a
- * disk fills (multi_transfer.c). */
+/* A check has failed or taken too long. If the groups did not answer the read (check 1), the change is refused. If only
+ * the size is unknown, the change begins without that check, because a split or merge gives up by itself if a disk
+ * fills (multi_transfer.c). */
 static void check_failed(struct client_actor *a, struct client_call *call)
 {
     const struct change *c = call->state;

@@ -118,7 +118,7 @@ static void stream_message(struct client_actor *a, struct client_call *call, str
     if (error != OK) {
         call_fail_with(a, call, error);
     } else if (query.sort_order == SORT_DESCEND || query.sort_target != SORT_KEY) {
-        /* A sort_target sorts even without a sort_order. */
+        /* RangeStream has only the order of keys. A sort_target sorts even without a sort_order. */
         call_fail(a, call, rpc_error_stream_order);
     } else if (query_has_filter(&query)) {
         call_fail(a, call, rpc_error_stream_filter);

@@ -85,8 +85,8 @@ static void take_refusal(struct client_actor *a, struct client_call *call, enum 
     }
 }
 
-/* Cancel a request. The message takes the request's way through apply, which holds the request until kv.db is far
- * enough. Sent directly to the snapshot actor it might arrive before the request. */
+/* Cancel a request. The message goes through the apply actor, like the request, which waits there until kv.db has
+ * caught up. If it were sent directly to the snapshot actor, it might arrive before the request. */
 static void cancel(struct client_actor *a, uint64_t number)
 {
     struct snapshot_ack *m = MSG_NEW(struct snapshot_ack, APPLY_SNAPSHOT_CANCEL, NULL);

@@ -26,7 +26,7 @@
 
 #include <string.h>
 
-#define FRAMES_BYTES       64        /* most that is added around one response */
+#define FRAMES_BYTES       64        /* the most bytes that framing adds to one response */
 #define ENCODED_BYTES_KEPT (4 << 20) /* memory for encoded events that is kept while unused */
 
 /* Where the encoding of an event of the current batch is. */
@@ -394,8 +394,8 @@ static void check_again(struct client_actor *a, struct client_call *call, struct
 static void watch_rights_changed(struct client_actor *a, struct client_call *call)
 {
     struct watch_state *state = call->state;
-    /* A client gives a cancelled watcher up for good. So end the whole stream instead: the client then logs in and
-     * creates its watchers again. */
+    /* End the whole stream if its watchers were never checked, or if the log-in has ended. A client would give a
+     * cancelled watcher up for good. After the end of the stream it logs in and creates its watchers again. */
     if ((state != NULL && !state->checked) || access_login_has_ended(a, call)) {
         call_fail_with(a, call, ERR_RIGHTS_CHANGED);
         return;
