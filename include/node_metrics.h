@@ -19,6 +19,7 @@
 #include "outlook.h"
 #include "backup_report.h"
 #include "raft.h"
+#include "sickness.h"
 #include "space.h"
 #include "store.h"
 
@@ -101,6 +102,7 @@ struct node_metrics {
     struct configuration configuration;
     struct cluster_report report;
     struct outlook outlook;
+    struct sickness_report sickness;
     struct backup_view backup;
     struct backup_service backup_service;
     uint64_t now_us; /* the steady clock; the client actor sets it */

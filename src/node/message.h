@@ -38,6 +38,7 @@
 #include "kv_table.h"
 #include "log_db.h"
 #include "partition.h"
+#include "sickness.h"
 #include "space.h"
 #include "store.h"
 #include "watch.h"
@@ -1066,7 +1067,8 @@ struct client_state {
     bool list_ignored;     /* the configuration lists partitions, but the cluster began without them */
     bool archive_has_eras; /* the archive's newest time is from after a jump of the clock (stamp.h) */
     enum client_port port;
-    unsigned feature_level; /* in use (feature.h); features of higher levels must not be used yet */
+    struct sickness sends_away; /* why this node sends clients to other nodes (sickness.h); SICK_NOT: it does not */
+    unsigned feature_level;     /* in use (feature.h); features of higher levels must not be used yet */
     struct configuration configuration;
     struct outages outages;
     struct rooms rooms;

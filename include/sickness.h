@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * sickness.h: the rule by which a node that is much worse off than the others *steps aside*. Pure functions, as those
+ * of pilot.h. docs/decisions/0190-sick-nodes.md has the reasons.
+ *
+ * Each node measures its disk and its links, and tells all members these *vitals* (node/cluster/duty_sickness.c). Each
+ * node judges only itself, because a node that is cut off cannot be told anything.
+ *
+ * A node that has stepped aside hands over what it leads, and loses its vote to a standby (pilot.h, placement.h). If it
+ * cannot serve well, it also *sends clients away*: it fails /readyz, and moves clients that know other nodes.
+ *
+ * Rules
+ *  1. A figure counts only if it is several times that of a majority of the voters. So nothing changes if all are slow.
+ *  2. Delays that the load of a node or of a link explains do not count.
+ *  3. A node steps aside only if a majority of the voters works without it, and only a minority of the members does.
+ *     The exception is a node that hears no majority, because it cannot know whether the others have one.
+ *  4. A sickness must last for a while before the node steps aside, and must be over for longer before it returns. That
+ *     time doubles with each relapse. A node that has returned is not asked to lead for a minute.
+ *  5. Raft does not know of this rule. A node that has stepped aside still votes, replicates and answers.
+ */
+#ifndef HOLDFAST_SICKNESS_H
+#define HOLDFAST_SICKNESS_H
+
+#include "base.h"
+#include "membership.h"
+
+#define SICKNESS_TEXT_MAX (2 * MEMBER_NAME_MAX + 160)
+
+/* If too many nodes are sick, those with the higher numbers step aside. The numbers travel between nodes. */
+enum sickness_kind {
+    SICK_NOT = 0,
+    SICK_DISK_SLOW = 1, /* also a disk that hangs */
+    SICK_DISK_FULL = 2,
+    SICK_LINK = 3,    /* the link is slow, or loses packets */
+    SICK_CUT_OFF = 4, /* from a member that the others reach */
+    SICK_ALONE = 5,   /* the node hears no majority and no leader */
+};
+#define SICKNESS_KINDS (SICK_ALONE + 1)
+
+/* A word for labels and logs, such as "disk_slow". */
+const char *sickness_name(enum sickness_kind kind);
+
+/* What one end has measured of a link during the last seconds. */
+struct link_figures {
+    uint64_t id;               /* of the member at the other end */
+    uint32_t round_trip_us;    /* the shortest; 0: not known */
+    uint32_t delayed_permille; /* of the round trips took as much longer as a lost packet costs */
+    uint32_t excused_us;       /* so much of a round trip may be due to load */
+    bool silent;               /* the other end does not answer */
+};
+
+/* What is wrong with a node, with its figure beside that of the others. */
+struct sickness {
+    enum sickness_kind kind;
+    uint64_t other; /* SICK_LINK, SICK_CUT_OFF: the member at the other end; 0: a majority */
+    /* SICK_DISK_SLOW: microseconds of a write. SICK_DISK_FULL: free bytes. SICK_LINK: microseconds of a round trip. */
+    uint64_t own, usual;
+    uint32_t own_delayed_permille, usual_delayed_permille; /* SICK_LINK */
+};
+
+/* One sentence without a full stop: "its disk takes 301 ms for a write, the others 1.2 ms". `members` has the names. */
+void sickness_text(const struct sickness *s, const struct configuration *members, char out[SICKNESS_TEXT_MAX]);
+
+/* The numbers travel between nodes. */
+enum standing {
+    STANDING_SOUND = 0,
+    STANDING_RETURNED = 1,   /* it serves again, but is not asked to lead or to vote yet */
+    STANDING_ASIDE = 2,      /* it has stepped aside, and still serves its clients well */
+    STANDING_SENDS_AWAY = 3, /* it has stepped aside, and sends clients away */
+};
+
+static inline bool standing_is_aside(enum standing standing)
+{
+    return standing >= STANDING_ASIDE;
+}
+
+/* What a node knows about the sickness of all members, for operators. Members of 0.3 and silent ones are missing. */
+struct sickness_report {
+    uint64_t disk_write_us; /* of this node; 0: not known */
+    size_t link_count;
+    struct link_figures links[MEMBERS_MAX]; /* of this node */
+    size_t aside_count;
+    struct member_aside {
+        uint64_t id;
+        bool sends_away;
+        struct sickness sickness;
+    } aside[MEMBERS_MAX]; /* the members that have stepped aside, this node included */
+};
+
+#endif
