@@ -12,6 +12,7 @@ ETCD compares with another etcd than Debian's. BENCH passes options to the bench
   growth      reads and puts in a large store
   curves      rates as connections, versions and watchers grow
   scale       many watchers, many leases, and the pause after a crash of the leader
+  sick        what clients get while one node has a bad disk or link; needs root
   pages       processor time and memory of pages, counts and very large lists
   reads       what linearizable reads cost the leader
   tls         handshakes, calls and memory with TLS
@@ -23,7 +24,7 @@ ETCD compares with another etcd than Debian's. BENCH passes options to the bench
   backup      full copies, trial restores, restores and undo
   etcd-files  a million keys from etcd and back
 endef
-BENCH_BESIDE_ETCD := requests tail start growth curves scale pages tls
+BENCH_BESIDE_ETCD := requests tail start growth curves scale sick pages tls
 BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads rights partitions capacity snapshot scan backup etcd-files
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)
@@ -38,7 +39,7 @@ else ifneq ($(words $(filter $(BENCH_NAME),$(BENCH_NAMES))),1)
 	$(error there is no benchmark "$(BENCH_NAME)"; make bench NAME=list shows them)
 else
 	@.ci/deps bench
-	@$(MAKE) -j$(CORES) all build/load $(OUT)/tests/bench/sequencer
+	@$(MAKE) -j$(CORES) all build/load build/steady $(OUT)/tests/bench/sequencer
 	@/usr/bin/python3 $(BENCH_SCRIPT) $(BENCH_ETCD) $(BENCH)
 endif
 
@@ -46,13 +47,22 @@ endif
 $(BENCH_NAMES:%=bench-%):
 	@$(MAKE) bench NAME=$(@:bench-%=%)
 
-# Compiler and libraries are Debian's. `make lint` builds it, too, for the checks.
+# Compiler and libraries are Debian's. `make lint` builds both programs, too, for the checks.
 DEBIAN_GO := env -u GOROOT GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS= /usr/bin/go
 build/load: $(wildcard tests/bench/load/*.go)
 	$(call say,GO,$@)
 	$(Q)! /usr/bin/gofmt -d $^ | grep .
 	$(Q)$(DEBIAN_GO) vet $^
 	$(Q)$(DEBIAN_GO) build -o $@ $^
+
+# Debian 12 has the client of etcd 3.4, whose package has another path.
+OLD_ETCD_CLIENT := $(wildcard /usr/share/gocode/src/go.etcd.io/etcd/clientv3)
+build/steady: tests/bench/steady/main.go
+	$(call say,GO,$@)
+	$(Q)! /usr/bin/gofmt -d $< | grep .
+	$(Q)mkdir -p $(@D) && sed '$(if $(OLD_ETCD_CLIENT),s|etcd/client/v3|etcd/clientv3|)' $< >$@.go
+	$(Q)$(DEBIAN_GO) vet $@.go
+	$(Q)$(DEBIAN_GO) build -o $@ $@.go
 
 $(OUT)/tests/bench/sequencer: $(OUT)/tests/bench/sequencer.o $(LIBRARY_FILES)
 	$(call say,LD,$@)

@@ -68,7 +68,8 @@ def write_losses() -> None:
 
 
 class Comparison:
-    def __init__(self, name: str, description: str, parts: Sequence[str], **sizes: tuple[int, int, str]) -> None:
+    def __init__(self, name: str, description: str, parts: Sequence[str],
+                 add_options: Callable[[argparse.ArgumentParser], None] = lambda _: None, /, **sizes: tuple[int, int, str]) -> None:
         """Reads the command line. sizes: options, each with its default, its value for --quick, and its text."""
         parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
         parser.add_argument("--etcd", default="etcd", metavar="PROGRAM")
@@ -79,6 +80,7 @@ class Comparison:
         sizes = {"rounds": (3, 1, "figures are medians over the rounds"), **sizes}
         for option, (usual, quick, text) in sizes.items():
             parser.add_argument(f"--{option}", type=positive, metavar="N", help=f"{text} ({usual:,}; quick {quick:,})")
+        add_options(parser)
         self.options = parser.parse_args()
         for option, (usual, quick, _) in sizes.items():
             setattr(self.options, option, getattr(self.options, option) or (quick if self.options.quick else usual))
@@ -118,13 +120,13 @@ class Comparison:
     def take_turns(self, part: str, measure: Callable[[type[bench.System], argparse.Namespace], Figures],
                    kinds: Sequence[type[bench.System]] = SYSTEMS) -> None:
         """The figures before a failure are kept."""
-        kinds = [bench.Holdfast] if self.options.alone else kinds
+        kinds = [kind for kind in kinds if kind.name != bench.Etcd.name or not self.options.alone]
         for turn in range(self.options.rounds if part in self.parts else 0):
             for kind in kinds if turn % 2 == 0 else reversed(kinds):
                 try:
                     for what, value in measure(kind, self.options):
                         self.values[kind.name, what].append(value)
-                        print(f"{time.monotonic() - self.began:5.0f} s  {kind.name:9}{what:64}{number(value):>12}", flush=True)
+                        print(f"{time.monotonic() - self.began:5.0f} s  {kind.name:10}{what:64}{number(value):>12}", flush=True)
                 except (drive.Failed, subprocess.TimeoutExpired, bench.rpc.grpc.RpcError) as why:
                     text = (why.details() if isinstance(why, bench.rpc.grpc.RpcError) else
                             str(why) if isinstance(why, drive.Failed) else "the load did not end")
