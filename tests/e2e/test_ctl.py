@@ -11,7 +11,7 @@ import threading
 import unittest
 
 import cluster as e2e
-from ctl import Running
+from ctl import Proxy, Running
 
 OK, REFUSED, NOT_FOUND, UNKNOWN, UNREACHABLE, USAGE = 0, 1, 2, 3, 4, 64
 
@@ -272,10 +272,33 @@ class Ctl(e2e.ClusterTest):
             self.addCleanup(silent.close)
             for words, printed in ((("put", f"mute/{cuts}", "x"), "OK\n"), (("get", f"mute/{cuts}", "--value-only"), "x\n"),
                                    (("del", f"mute/{cuts}"), "1\n")):
-                got, out, err = ctl(f"{silent.address},{live}", "--timeout", "1s", *words)
+                got, out, err = ctl(f"{silent.address},{live}", "--timeout", "1h", *words)
                 self.assertEqual((got, out), (OK, printed), err)
-                self.assertIn(f"{silent.address}: {'closed' if cuts else 'accepts'}", err)
-            self.assertEqual(ctl(silent.address, "--timeout", "1s", "put", "mute", "x")[0], UNREACHABLE)
+                self.assertIn(f"{silent.address}: {'closed' if cuts else 'has not answered'}", err)
+            got, _, err = ctl(silent.address, "--timeout", "1s", "put", "mute", "x")
+            self.assertEqual((got, f"{silent.address}: {'closed' if cuts else 'accepts'}" in err), (UNREACHABLE, True), err)
+
+    def test_endpoint_that_drops_packets(self):
+        """The kernel drops a SYN while the queue of the port is full. A command that stays passes the endpoint over, too."""
+        with socket.create_server(("127.0.0.1", 0), backlog=0) as full, socket.create_connection(full.getsockname()):
+            endpoints = f"127.0.0.1:{full.getsockname()[1]},{self.cluster['n1'].client_address}"
+            self.assertEqual(ctl(endpoints, "--timeout", "1h", "put", "dropped", "x")[:2], (OK, "OK\n"))
+            self.assertEqual(ctl(endpoints, "--timeout", "1h", "lock", "dropped", "--", "true")[0], OK)
+
+    def test_slow_endpoints_get_the_whole_timeout_and_one_write(self):
+        """Both endpoints answer only after the third was dialled."""
+        slow = [Proxy(self.cluster[name].client_address) for name in ("n1", "n2")]
+        for proxy in slow:
+            self.addCleanup(proxy.close)
+            proxy.freeze()
+        dead = f"127.0.0.1:{e2e.free_port()}"
+        put = Running([e2e.HOLDFASTCTL, "-e", f"{slow[0].address},{slow[1].address},{dead}", "--timeout", "1h", "put", "slow", "x"])
+        self.addCleanup(put.close)
+        put.wait_err(dead)
+        for proxy in slow:
+            proxy.mend()
+        self.assertEqual(put.wait(), OK)
+        self.assertEqual(self.cluster["n3"].client.range("slow").kvs[0].version, 1)
 
     def test_status_that_leaves_it_open(self):
         """A status that a framework or proxy gives for a call cut short does not say "not written"; etcd's

@@ -99,14 +99,6 @@ static void route_end(struct ask_route *r)
     r->state = ROUTE_FAILED;
 }
 
-static struct pollfd route_to_poll(const struct ask_route *r)
-{
-    if (r->channel == NULL) {
-        return (struct pollfd){.fd = -1};
-    }
-    return (struct pollfd){.fd = grpc_channel_fd(r->channel), .events = grpc_channel_events(r->channel)};
-}
-
 /* ---- a question -------------------------------------------------------------------------------------------- */
 
 static void start_direct(const struct cli_asking *asking, struct cli_question *q)
@@ -289,8 +281,8 @@ static size_t work_all(struct cli_asking *asking, struct pollfd *ready, uint64_t
             work_direct(asking, q, now_ms, due_ms);
         }
         open += !q->done;
-        ready[ROUTES * i] = route_to_poll(&q->through_entry);
-        ready[ROUTES * i + 1] = route_to_poll(&q->direct);
+        ready[ROUTES * i] = grpc_channel_to_poll(q->through_entry.channel);
+        ready[ROUTES * i + 1] = grpc_channel_to_poll(q->direct.channel);
     }
     return open;
 }
@@ -307,7 +299,7 @@ bool cli_ask_wait(struct cli_asking *asking, uint32_t wait_ms, enum cli_ask_goal
         if (open == 0 || now_ms >= until_ms || is_reached(asking, goal)) {
             break;
         }
-        (void)poll(ready, ROUTES * asking->count, due_ms > now_ms ? (int)(due_ms - now_ms) : 0);
+        (void)poll(ready, ROUTES * asking->count, grpc_channel_poll_ms(due_ms, now_ms));
     }
     mem_free(ready);
     return open == 0;

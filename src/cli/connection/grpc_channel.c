@@ -75,6 +75,7 @@ struct grpc_channel {
     bool logs_in;         /* a log-in is under way */
     const char *mismatch; /* the server's first bytes show that it expects something else; NULL: they do not */
     bool in_work;
+    bool sent_away;
     uint32_t timeout_ms;
     char address[MEMBER_ADDRESS_MAX + 1];
     char problem[MEMBER_ADDRESS_MAX + TLS_REASON_MAX + 128];
@@ -272,6 +273,11 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     struct grpc_channel *channel = user_data;
     if (frame->hd.type == NGHTTP2_SETTINGS && channel->state == CHANNEL_GREETING) {
         channel->state = CHANNEL_READY;
+    }
+    for (size_t i = 0; frame->hd.type == NGHTTP2_SETTINGS && i < frame->settings.niv; i++) {
+        if (frame->settings.iv[i].settings_id == GRPC_SETTING_SENDS_AWAY) {
+            channel->sent_away = frame->settings.iv[i].value != 0;
+        }
     }
     if ((frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) ||
         (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {
@@ -484,11 +490,18 @@ uint64_t grpc_channel_clock_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+int grpc_channel_poll_ms(uint64_t due_ms, uint64_t now_ms)
+{
+    if (due_ms == UINT64_MAX) {
+        return -1;
+    }
+    return due_ms > now_ms ? (int)MIN(due_ms - now_ms, (uint64_t)INT32_MAX) : 0;
+}
+
 enum err grpc_channel_wait(struct grpc_channel *channel, uint64_t due_ms)
 {
-    uint64_t now_ms = grpc_channel_clock_ms();
-    struct pollfd ready = {.fd = grpc_channel_fd(channel), .events = grpc_channel_events(channel)};
-    (void)poll(&ready, 1, due_ms > now_ms ? (int)MIN(due_ms - now_ms, (uint64_t)INT32_MAX) : 0);
+    struct pollfd ready = grpc_channel_to_poll(channel);
+    (void)poll(&ready, 1, grpc_channel_poll_ms(due_ms, grpc_channel_clock_ms()));
     return grpc_channel_work(channel);
 }
 
@@ -727,6 +740,11 @@ bool grpc_channel_is_connected(const struct grpc_channel *channel)
     return channel->state == CHANNEL_READY;
 }
 
+bool grpc_channel_is_sent_away(const struct grpc_channel *channel)
+{
+    return channel->sent_away;
+}
+
 const char *grpc_channel_problem(const struct grpc_channel *channel)
 {
     return channel->problem;
@@ -743,6 +761,14 @@ short grpc_channel_events(const struct grpc_channel *channel)
     bool writes = tls_is_blocked(channel->tls) || (channel->out.size > 0 && !tls_in_handshake(channel->tls)) ||
                   (channel->state == CHANNEL_READY && nghttp2_session_want_write(channel->session) != 0);
     return writes ? POLLIN | POLLOUT : POLLIN;
+}
+
+struct pollfd grpc_channel_to_poll(const struct grpc_channel *channel)
+{
+    if (channel == NULL) {
+        return (struct pollfd){.fd = -1};
+    }
+    return (struct pollfd){.fd = grpc_channel_fd(channel), .events = grpc_channel_events(channel)};
 }
 
 static enum err write_some(struct grpc_channel *channel)

@@ -26,6 +26,7 @@
 #include "base.h"
 #include "api/method.h"
 
+#include <poll.h>
 #include <protobuf-c/protobuf-c.h>
 
 #define GRPC_ANSWER_TEXT_MAX 255
@@ -86,9 +87,15 @@ void grpc_call_cancel(struct grpc_call **call);
 
 int grpc_channel_fd(const struct grpc_channel *channel);
 short grpc_channel_events(const struct grpc_channel *channel); /* what to poll for */
+/* Both of them. channel may be NULL: then poll ignores the result. */
+struct pollfd grpc_channel_to_poll(const struct grpc_channel *channel);
 bool grpc_channel_is_connected(const struct grpc_channel *channel);
+/* Whether the node has said that other nodes serve better (GRPC_SETTING_SENDS_AWAY). It still takes calls. */
+bool grpc_channel_is_sent_away(const struct grpc_channel *channel);
 /* Milliseconds of CLOCK_MONOTONIC, the clock of all now_ms here. */
 uint64_t grpc_channel_clock_ms(void);
+/* The timeout for poll that ends at due_ms. UINT64_MAX gives -1. */
+int grpc_channel_poll_ms(uint64_t due_ms, uint64_t now_ms);
 /* Connect, read and write as far as possible without waiting. ERR_CLOSED: all calls have ended with `transport`. */
 MUST_USE enum err grpc_channel_work(struct grpc_channel *channel);
 /* Wait until the connection is ready or until due_ms, then do grpc_channel_work. */

@@ -87,11 +87,13 @@ static bool is_news(struct cli_loop *loop, const char *problem)
     return true;
 }
 
-static void endpoint_failed(struct cli_loop *loop, const char *problem)
+static void endpoint_failed(struct cli_loop *loop, size_t at, const char *problem)
 {
-    size_t count = loop->arguments->endpoint_count;
     loop->failures++;
-    if (!loop->has_been_good && loop->failures >= count) {
+    if (!loop->has_been_good) {
+        loop->untried &= ~endpoints_one(at);
+    }
+    if (loop->untried == 0) {
         cli_loop_stop(loop, cli_unreachable(problem));
         return;
     }
@@ -100,7 +102,7 @@ static void endpoint_failed(struct cli_loop *loop, const char *problem)
     } else if (is_news(loop, problem)) {
         fprintf(stderr, "holdfastctl: %s; continuing as soon as an endpoint answers\n", problem);
     }
-    loop->at = (loop->at + 1) % count;
+    loop->at = (at + 1) % loop->arguments->endpoint_count;
     loop->dial_at_ms = loop->now_ms + pause_ms(loop);
 }
 
@@ -110,39 +112,60 @@ static void drop(struct cli_loop *loop, const char *why)
     (void)snprintf(problem, sizeof(problem), "%s", why);
     grpc_channel_close(&loop->channel);
     loop->break_asked = false; /* callbacks of the ended calls may have set it again */
-    if (loop->is_up) {
-        loop->is_up = false;
-        if (loop->user->down != NULL) {
-            loop->user->down(loop->context);
-        }
+    if (loop->user->down != NULL) {
+        loop->user->down(loop->context);
     }
     if (!loop->stopped) {
-        endpoint_failed(loop, problem);
+        endpoint_failed(loop, loop->at, problem);
     }
 }
 
-static void dial(struct cli_loop *loop)
+/* Work towards a connection. Returns when more work is due. */
+static uint64_t dial(struct cli_loop *loop)
 {
-    if (grpc_channel_start(cli_loop_endpoint(loop), loop->arguments->credentials, loop->arguments->timeout_ms,
-                           &loop->channel) != OK) {
-        endpoint_failed(loop, grpc_channel_problem(loop->channel));
-        grpc_channel_close(&loop->channel);
+    struct dial_news news;
+    if (!dialler_is_active(&loop->dialler)) {
+        if (loop->now_ms < loop->dial_at_ms) {
+            return loop->dial_at_ms;
+        }
+        dialler_start(&loop->dialler, loop->arguments, loop->untried, loop->at);
     }
+    dialler_work(&loop->dialler, loop->now_ms, &news);
+    switch (news.kind) {
+    case DIAL_WAITS:
+        return news.due_ms;
+    case DIAL_FAILED:
+        endpoint_failed(loop, news.at, news.problem);
+        break;
+    case DIAL_PASSES_OVER:
+        if (!loop->has_been_good) {
+            fprintf(stderr, "holdfastctl: %s; trying the next endpoint\n", news.problem);
+        }
+        break;
+    case DIAL_CONNECTED:
+        loop->at = news.at;
+        loop->channel = news.channel;
+        loop->user->up(loop->context);
+        break;
+    }
+    return loop->now_ms;
 }
 
 static void after_work(struct cli_loop *loop, enum err error)
 {
     if (error != OK) {
         drop(loop, grpc_channel_problem(loop->channel));
-        return;
-    }
-    if (!loop->is_up && grpc_channel_is_connected(loop->channel)) {
-        loop->is_up = true;
-        loop->user->up(loop->context);
-    }
-    if (loop->break_asked) {
+    } else if (loop->break_asked) {
         drop(loop, loop->problem);
     }
+}
+
+/* Check the time limits of the connection. Returns when more work is due. */
+static uint64_t tick_channel(struct cli_loop *loop)
+{
+    uint64_t due_ms = UINT64_MAX;
+    after_work(loop, loop->paused ? OK : grpc_channel_tick(loop->channel, loop->now_ms, &due_ms));
+    return loop->channel != NULL ? due_ms : loop->now_ms;
 }
 
 void cli_loop_good(struct cli_loop *loop)
@@ -151,6 +174,7 @@ void cli_loop_good(struct cli_loop *loop)
         fprintf(stderr, "holdfastctl: continuing at %s\n", cli_loop_endpoint(loop));
     }
     loop->has_been_good = true;
+    loop->untried = endpoints_all(loop->arguments);
     loop->failures = 0;
     loop->reason_count = 0;
 }
@@ -179,6 +203,7 @@ void cli_loop_start(struct cli_loop *loop, const struct cli_arguments *arguments
 {
     memset(loop, 0, sizeof(*loop));
     loop->arguments = arguments;
+    loop->untried = endpoints_all(arguments);
     loop->user = user;
     loop->context = context;
     loop->now_ms = grpc_channel_clock_ms();
@@ -199,26 +224,11 @@ static int on_time(struct cli_loop *loop)
         loop->user->tick(loop->context, loop->now_ms);
         due_ms = user_due_ms(loop);
     }
-    if (!loop->stopped && loop->channel == NULL && loop->now_ms >= loop->dial_at_ms) {
-        dial(loop);
-    }
     if (loop->stopped) {
         return 0;
     }
-    uint64_t channel_due_ms = loop->dial_at_ms;
-    if (loop->channel != NULL) {
-        channel_due_ms = UINT64_MAX;
-        after_work(loop, loop->paused ? OK : grpc_channel_tick(loop->channel, loop->now_ms, &channel_due_ms));
-        if (loop->channel == NULL) {
-            channel_due_ms = loop->dial_at_ms;
-        }
-    }
-    due_ms = MIN(due_ms, channel_due_ms);
-    if (due_ms == UINT64_MAX) {
-        return -1;
-    }
-    uint64_t wait_ms = due_ms > loop->now_ms ? due_ms - loop->now_ms : 0;
-    return wait_ms > INT32_MAX ? INT32_MAX : (int)wait_ms;
+    uint64_t channel_due_ms = loop->channel != NULL ? tick_channel(loop) : dial(loop);
+    return grpc_channel_poll_ms(MIN(due_ms, channel_due_ms), loop->now_ms);
 }
 
 enum cli_exit cli_loop_run(struct cli_loop *loop)
@@ -229,18 +239,19 @@ enum cli_exit cli_loop_run(struct cli_loop *loop)
             break;
         }
         bool reads = loop->channel != NULL && !loop->paused;
-        struct pollfd ready[] = {
-            {.fd = loop->signal_fd, .events = POLLIN},
-            {.fd = reads ? grpc_channel_fd(loop->channel) : -1,
-             .events = reads ? grpc_channel_events(loop->channel) : 0},
+        enum { SIGNALS, CHANNEL, DIALLED };
+        struct pollfd ready[DIALLED + ENDPOINTS_MAX] = {
+            [SIGNALS] = {.fd = loop->signal_fd, .events = POLLIN},
+            [CHANNEL] = grpc_channel_to_poll(reads ? loop->channel : NULL),
         };
-        if (poll(ready, ARRAY_COUNT(ready), wait_ms) < 0 && errno != EINTR) {
+        dialler_to_poll(&loop->dialler, &ready[DIALLED]);
+        if (poll(ready, DIALLED + loop->arguments->endpoint_count, wait_ms) < 0 && errno != EINTR) {
             fprintf(stderr, "holdfastctl: poll: %s\n", strerror(errno));
             cli_loop_stop(loop, CLI_FAILED);
         }
         loop->now_ms = grpc_channel_clock_ms();
         read_signals(loop);
-        if (!loop->stopped && reads && ready[1].revents != 0) {
+        if (!loop->stopped && reads && ready[CHANNEL].revents != 0) {
             after_work(loop, grpc_channel_work(loop->channel));
         }
     }
@@ -250,6 +261,7 @@ enum cli_exit cli_loop_run(struct cli_loop *loop)
 void cli_loop_end(struct cli_loop *loop)
 {
     grpc_channel_close(&loop->channel);
+    dialler_end(&loop->dialler);
     (void)close(loop->signal_fd);
     (void)sigprocmask(SIG_SETMASK, &loop->mask_before, NULL);
 }

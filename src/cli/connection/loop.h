@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * loop.h: the poll loop of the long-running commands: watch, lease keep-alive, lock, elect. It holds a connection to
- * one endpoint at a time and connects to the next when that one breaks. It calls functions of its user for signals,
+ * one endpoint at a time and connects to another when that one breaks (dialler.h). It calls functions of its user for signals,
  * timers and the end of a child process.
  *
  * The user makes the gRPC calls: it starts them in `up` and forgets them in `down`.
@@ -20,7 +20,7 @@
 #define HOLDFAST_CLI_LOOP_H
 
 #include "cli/arguments.h"
-#include "cli/connection/grpc_channel.h"
+#include "cli/connection/dialler.h"
 
 #include <signal.h>
 #include <sys/types.h>
@@ -43,12 +43,14 @@ struct cli_loop {
     const struct cli_loop_user *user;
     void *context;
 
-    struct grpc_channel *channel; /* NULL: none */
+    struct grpc_channel *channel; /* connected; NULL: none */
     size_t at;                    /* endpoint of the channel, or the next to try */
     uint64_t now_ms;              /* time of the last wake-up */
 
     /* private to loop.c */
-    bool is_up, has_been_good, paused, stopped, break_asked;
+    struct dialler dialler;
+    uint32_t untried; /* the set of endpoints that may be dialled; all, once one has worked */
+    bool has_been_good, paused, stopped, break_asked;
     enum cli_exit code;
     uint32_t failures;                  /* consecutive endpoints that failed */
     uint64_t reasons[LOOP_REASONS_MAX]; /* checksums of the problems that were printed for them */

@@ -3,6 +3,7 @@
 #include "session.h"
 
 #include "api/rpc/rpc_error.h"
+#include "cli/connection/dialler.h"
 #include "cli/connection/failure.h"
 #include "net/grpc.h"
 #include "cli/output/progress.h"
@@ -12,6 +13,47 @@
 
 #define ROUNDS_MAX     10 /* for waits_for_leader: with their pauses, they outlast an election */
 #define ROUND_PAUSE_MS 1000
+
+/* ---- connecting -------------------------------------------------------------------------------------------- */
+
+static void tell_of_next_endpoint(const char *problem, struct cli_policy policy, uint32_t untried)
+{
+    if (untried != 0 && !policy.quiet) {
+        fprintf(stderr, "holdfastctl: %s; trying the next endpoint\n", problem);
+    }
+}
+
+/* Connect to one of the set `untried`, and remove those that fail from it. False: all have failed. */
+static bool connect_to_any(struct cli_session *session, struct cli_policy policy, uint32_t *untried)
+{
+    struct dialler dialler = {0};
+    dialler_start(&dialler, session->arguments, *untried, session->at);
+    while (dialler_is_active(&dialler)) {
+        struct dial_news news;
+        struct pollfd ready[ENDPOINTS_MAX];
+        uint64_t now_ms = grpc_channel_clock_ms();
+        dialler_work(&dialler, now_ms, &news);
+        switch (news.kind) {
+        case DIAL_WAITS:
+            dialler_to_poll(&dialler, ready);
+            (void)poll(ready, session->arguments->endpoint_count, grpc_channel_poll_ms(news.due_ms, now_ms));
+            break;
+        case DIAL_FAILED:
+            *untried &= ~endpoints_one(news.at);
+            (void)snprintf(session->problem, sizeof(session->problem), "%s", news.problem);
+            tell_of_next_endpoint(news.problem, policy, *untried);
+            break;
+        case DIAL_PASSES_OVER:
+            tell_of_next_endpoint(news.problem, policy, *untried);
+            break;
+        case DIAL_CONNECTED:
+            session->at = news.at;
+            session->channel = news.channel;
+            break;
+        }
+    }
+    return session->channel != NULL;
+}
 
 /* ---- one try ----------------------------------------------------------------------------------------------- */
 
@@ -53,33 +95,26 @@ static bool work_until_done(const struct cli_session *session, struct waiting_ca
 
 enum try_result {
     TRY_ANSWERED,
-    TRY_NO_EFFECT, /* the server has not executed the call, for example because there was no connection */
+    TRY_NO_EFFECT, /* the server has not executed the call, for example because it has refused the stream */
     TRY_UNKNOWN,   /* the connection broke or the time ran out */
 };
 
-/* Call the present endpoint. Sets session->answer if it answers, and session->problem if not. */
+/* Make the call on the open connection. Sets session->answer if it answers, and session->problem if not. */
 static enum try_result try_once(struct cli_session *session, enum method_kind method, const ProtobufCMessage *request)
 {
-    const struct cli_arguments *arguments = session->arguments;
-    const char *address = cli_session_endpoint(session);
-    struct waiting_call waiting = {.transport = true, .refused = true};
-    bool in_time = true;
-    if (session->channel != NULL ||
-        grpc_channel_open(address, arguments->credentials, arguments->timeout_ms, &session->channel) == OK) {
-        waiting = (struct waiting_call){0};
-        const struct grpc_stream_settings call = {.method = method,
-                                                  .request = request,
-                                                  .max_staleness_ms = session->max_staleness_ms,
-                                                  .done = take_answer,
-                                                  .context = &waiting};
-        (void)grpc_channel_stream(session->channel, &call);
-        in_time = work_until_done(session, &waiting);
-    }
+    struct waiting_call waiting = {0};
+    const struct grpc_stream_settings call = {.method = method,
+                                              .request = request,
+                                              .max_staleness_ms = session->max_staleness_ms,
+                                              .done = take_answer,
+                                              .context = &waiting};
+    (void)grpc_channel_stream(session->channel, &call);
+    bool in_time = work_until_done(session, &waiting);
     if (in_time && !waiting.transport) {
         session->answer = waiting.answer;
         return TRY_ANSWERED;
     }
-    (void)snprintf(session->problem, sizeof(session->problem), "%s: %s", address,
+    (void)snprintf(session->problem, sizeof(session->problem), "%s: %s", cli_session_endpoint(session),
                    in_time ? "connection broke before the answer" : "no answer in time");
     if (waiting.refused && grpc_channel_problem(session->channel)[0] != '\0') {
         (void)snprintf(session->problem, sizeof(session->problem), "%.511s", grpc_channel_problem(session->channel));
@@ -179,10 +214,11 @@ static enum cli_exit report_refusal(struct cli_session *session, struct cli_poli
 static enum cli_exit try_endpoints(struct cli_session *session, enum method_kind method,
                                    const ProtobufCMessage *request, struct cli_policy policy)
 {
-    size_t count = session->arguments->endpoint_count;
+    uint32_t untried = policy.repeat == REPEAT_NEVER ? endpoints_one(session->at) : endpoints_all(session->arguments);
     const char *refused_by = NULL;
     session->answer = (struct cli_answer){0};
-    for (size_t tries = 0; tries < count; tries++) {
+    while (untried != 0 && (session->channel != NULL || connect_to_any(session, policy, &untried))) {
+        untried &= ~endpoints_one(session->at);
         enum try_result tried = try_once(session, method, request);
         if (tried == TRY_ANSWERED && session->answer.status == GRPC_OK) {
             return CLI_OK;
@@ -197,11 +233,11 @@ static enum cli_exit try_endpoints(struct cli_session *session, enum method_kind
         if (!goes_to_next_endpoint(policy.repeat, tried, &session->answer)) {
             break;
         }
-        if (tried != TRY_ANSWERED && count > 1 && !policy.quiet) {
-            fprintf(stderr, "holdfastctl: %s; trying the next endpoint\n", session->problem);
+        if (tried != TRY_ANSWERED) {
+            tell_of_next_endpoint(session->problem, policy, untried);
         }
         cli_session_close(session);
-        session->at = (session->at + 1) % count;
+        session->at = (session->at + 1) % session->arguments->endpoint_count;
     }
     if (refused_by != NULL) {
         return report_refusal(session, policy, refused_by);

@@ -7,7 +7,8 @@
  *     cli_session_close(&session);
  *
  * A session has a connection to one of the endpoints in its arguments, and uses the credentials of these arguments. The
- * policy of each call says when the session moves to the next endpoint, and which failures it prints.
+ * policy of each call says when the session moves to the next endpoint, and which failures it prints. Unless the
+ * policy is REPEAT_NEVER, it also passes over endpoints that are silent or send clients away (dialler.h).
  *
  * Commands that stay, such as `watch`, use loop.h instead. Commands that call several servers at once use ask.h.
  */

@@ -125,13 +125,13 @@ int command_del(const struct cli_arguments *arguments)
  * After a timeout, compact again without waiting for the disk. Success and "already compacted" both mean that it is
  * done. False if no endpoint confirmed it.
  */
-static bool settle_compaction(const struct cli_arguments *arguments, int64_t revision)
+static bool settle_compaction(const struct cli_arguments *arguments, size_t first, int64_t revision)
 {
     Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     bool done = false;
     request.revision = revision;
     for (size_t i = 0; i < arguments->endpoint_count && !done; i++) {
-        struct cli_session session = {.arguments = arguments, .at = i};
+        struct cli_session session = {.arguments = arguments, .at = (first + i) % arguments->endpoint_count};
         done = cli_call(&session, METHOD_COMPACT, &request.base, CLI_ONCE_QUIETLY, NULL) == CLI_OK ||
                strstr(session.answer.message, "required revision has been compacted") != NULL;
         cli_session_close(&session);
@@ -150,7 +150,7 @@ int command_compact(const struct cli_arguments *arguments)
     const struct cli_policy policy = {.repeat = REPEAT_IF_NOT_DONE, .settles_unknown = true};
     enum cli_exit code = cli_call(&session, METHOD_COMPACT, &request.base, policy, NULL);
     cli_session_close(&session);
-    if (code == CLI_UNKNOWN && settle_compaction(arguments, request.revision)) {
+    if (code == CLI_UNKNOWN && settle_compaction(arguments, session.at, request.revision)) {
         code = CLI_OK;
         if (request.physical) {
             fprintf(

@@ -85,7 +85,7 @@ void lease_keeper_start(struct lease_keeper *k, int64_t lease, int64_t ttl_s, ui
     k->ttl_ms = ttl_s > 0 ? (uint64_t)ttl_s * 1000 : 0;
     k->confirmed_ms = sent_ms;
     k->active = true;
-    if (ttl_s <= 0 && k->loop->is_up) {
+    if (ttl_s <= 0 && k->loop->channel != NULL) {
         send_renewal(k, k->loop->now_ms);
     }
 }
@@ -119,7 +119,7 @@ uint64_t lease_keeper_due_ms(const struct lease_keeper *k)
     uint64_t next_ms = UINT64_MAX;
     if (k->sent_ms != 0) {
         next_ms = k->sent_ms + third_ms(k);
-    } else if (k->loop->is_up) {
+    } else if (k->loop->channel != NULL) {
         next_ms = k->confirmed_ms + third_ms(k);
     }
     return MIN(next_ms, end_ms);
@@ -137,7 +137,7 @@ void lease_keeper_tick(struct lease_keeper *k, uint64_t now_ms)
             k->sent_ms = 0;
             cli_loop_break(k->loop, "does not answer a keep-alive");
         }
-    } else if (k->loop->is_up && now_ms >= k->confirmed_ms + third_ms(k)) {
+    } else if (k->loop->channel != NULL && now_ms >= k->confirmed_ms + third_ms(k)) {
         send_renewal(k, now_ms);
     }
 }
