@@ -25,6 +25,7 @@
 #include "net/peer_wire.h"
 #include "net/socket.h"
 #include "node/service/certificates_actor.h"
+#include "peer_actor.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -35,7 +36,7 @@
 
 #define ACCEPT_BATCH_MAX 64 /* connections accepted from one port before the listener looks at other events */
 #define GREETINGS_MAX    64
-#define HELLO_TIMEOUT_US (3 * US_PER_S)
+#define HELLO_TIMEOUT_US (2 * PEER_HANDSHAKE_STEP_MAX_US)
 
 /* After REFUSED the socket is read to its end for a moment. Closing it with unread bytes would reset the connection,
  * and the other node would not get the reason. */
@@ -342,7 +343,7 @@ static void accept_peers(struct listener *l, struct port *d, uint64_t now_us)
     for (int i = 0; i < ACCEPT_BATCH_MAX && port_accept(d, now_us, &fd); i++) {
         struct greeting *g = greeting_place(l, now_us);
         g->fd = fd;
-        g->deadline_us = now_us + HELLO_TIMEOUT_US;
+        g->deadline_us = now_us + (l->settings.hello_timeout_us != 0 ? l->settings.hello_timeout_us : HELLO_TIMEOUT_US);
         peer_decoder_init(&g->decoder, PEER_HELLO_FRAME_BYTES_MAX);
         actor_watch(actor_self(), fd, EPOLLIN, g);
     }

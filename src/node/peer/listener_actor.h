@@ -38,6 +38,7 @@ struct listener_actor_settings {
     struct configuration configuration;
     struct credits *connections; /* limits client connections; the client actor gives a credit back when one ends */
     const struct node_actors *actors;
+    uint64_t hello_timeout_us; /* for a peer's whole handshake; 0: as long as the dialling node may wait */
 };
 struct actor *listener_actor_create(const struct listener_actor_settings *settings);
 

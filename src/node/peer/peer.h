@@ -34,6 +34,8 @@
  *     connection has brought news. Each loss of the connection after it sends RAFT_PEER_DOWN.
  * 10. With TLS, GREETING begins with the TLS handshake. HELLO is sent only to a node whose certificate names the
  *     target.
+ * 11. The time for a step of the handshake doubles when it has run out, up to PEER_HANDSHAKE_STEP_MAX_US. It is
+ *     dial_timeout_us again when the connection is up, and when a new start of the peer has dialled.
  */
 #ifndef HOLDFAST_NODE_PEER_H
 #define HOLDFAST_NODE_PEER_H
@@ -54,7 +56,7 @@
 #define PEER_US_PER_MS UINT64_C(1000)
 
 #define PEER_BACKOFF_MIN_US      (50 * PEER_US_PER_MS)
-#define PEER_DIAL_TIMEOUT_MIN_MS 1000 /* for one address, and for the handshake after it */
+#define PEER_DIAL_TIMEOUT_MIN_MS 1000 /* for one address, and at first for each step of the handshake */
 #define PEER_LOOK_US             (5000 * PEER_US_PER_MS)
 
 _Static_assert(PEER_READ_BYTES >= TLS_READ_BYTES, "tls_read has room");
@@ -77,6 +79,8 @@ struct outbound {
     struct tls *tls;      /* NULL: plain text */
     uint64_t deadline_us; /* WAITING: dial then; UP: not used; else: give the attempt up then */
     uint64_t backoff_us;
+    uint64_t handshake_us;   /* the time for each step of GREETING */
+    uint64_t called_boot_id; /* of the start of the peer that dialled last; 0: none has */
     uint64_t up_since_us;
     struct resolver *resolver;
     bool tls_unanswered; /* the last connection began with TLS, and the peer did not answer with TLS */

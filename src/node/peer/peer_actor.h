@@ -28,6 +28,9 @@ static inline uint64_t peer_stall_us(uint64_t election_timeout_ms)
 /* Encoded bytes that wait for the socket, in addition to the core's window. Beyond it the connection is closed. */
 #define PEER_UNSENT_BYTES_MAX ((uint64_t)32 << 20)
 
+/* A handshake has up to two steps: TLS, and HELLO with its answer. On a busy machine each can take seconds. */
+#define PEER_HANDSHAKE_STEP_MAX_US UINT64_C(8000000)
+
 struct peer_actor_settings {
     size_t peer_index;                    /* own place in actors->peers */
     char name[MEMBER_NAME_MAX + 1];       /* the member this actor talks to; "": see struct peer_target */

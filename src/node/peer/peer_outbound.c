@@ -354,7 +354,7 @@ static void dial_connected(struct peer *p, uint64_t now_us)
     socket_tune_peer(out->fd, (uint32_t)(p->stall_us / PEER_US_PER_MS));
     peer_decoder_init(&out->decoder, PEER_HELLO_FRAME_BYTES_MAX);
     outbound_move(p, OUT_GREETING);
-    out->deadline_us = now_us + p->dial_timeout_us;
+    out->deadline_us = now_us + out->handshake_us;
     outbound_watch(p, false);
     if (peer_handshake_dials_tls(p->settings.tls_mode, out->tls_unanswered)) {
         out->tls = tls_connect(&p->tls, NULL);
@@ -390,6 +390,7 @@ static void outbound_welcome(struct peer *p, const struct peer_greeting *greetin
     peer_inbound_heard(p, &greeting->hello);
     out->hello = greeting->hello;
     out->up_since_us = now_us;
+    out->handshake_us = p->dial_timeout_us;
     outbound_move(p, OUT_UP);
     measure(p);
     out->look_at_us = now_us + PEER_LOOK_US;
@@ -436,7 +437,7 @@ static void outbound_secured(struct peer *p, uint64_t now_us)
         outbound_refuse(p, now_us, &why);
         return;
     }
-    p->out.deadline_us = now_us + p->dial_timeout_us;
+    p->out.deadline_us = now_us + p->out.handshake_us;
     outbound_announce(p, PEER_FRAME_HELLO);
     outbound_write(p, now_us);
 }
@@ -507,6 +508,7 @@ void peer_outbound_init(struct peer *p)
     p->out.state = OUT_WAITING;
     p->out.fd = -1;
     p->out.backoff_us = PEER_BACKOFF_MIN_US;
+    p->out.handshake_us = p->dial_timeout_us;
     p->out.resolver = resolve_create(&resolve);
 }
 
@@ -558,6 +560,8 @@ void peer_outbound_expired(struct peer *p, uint64_t now_us)
         return;
     case OUT_GREETING:
         if (due) {
+            uint64_t longer_us = MIN(2 * out->handshake_us, PEER_HANDSHAKE_STEP_MAX_US);
+            out->handshake_us = MAX(longer_us, p->dial_timeout_us);
             outbound_fail(p, now_us, "the peer does not answer the handshake");
         }
         return;
@@ -653,12 +657,31 @@ void peer_outbound_retarget(struct peer *p, uint64_t now_us)
     out->moved = false;
     out->called_from.size = 0;
     out->names_logged = 0;
+    out->called_boot_id = 0;
+    out->handshake_us = p->dial_timeout_us;
     out->backoff_us = PEER_BACKOFF_MIN_US;
     out->deadline_us = p->settings.address[0] != '\0' ? now_us : UINT64_MAX;
 }
 
+/*
+ * A new start of the peer has dialled. A long handshake may be waiting for the last start, which has hung. This happens
+ * only once for each start: otherwise two slow nodes would end each other's handshakes for ever.
+ */
+static void forget_slowness(struct peer *p, uint64_t now_us)
+{
+    struct outbound *out = &p->out;
+    if (out->state == OUT_GREETING && out->handshake_us > p->dial_timeout_us) {
+        outbound_fail(p, now_us, "a new start of the peer has dialled");
+    }
+    out->handshake_us = p->dial_timeout_us;
+}
+
 void peer_outbound_hurry(struct peer *p, uint64_t now_us)
 {
+    if (p->out.called_boot_id != p->in.hello.boot_id) {
+        p->out.called_boot_id = p->in.hello.boot_id;
+        forget_slowness(p, now_us);
+    }
     uint64_t soon_us = now_us + PEER_BACKOFF_MIN_US / 2;
     if (p->out.state == OUT_WAITING && p->settings.address[0] != '\0' && p->out.deadline_us > soon_us) {
         p->out.deadline_us = soon_us;

@@ -48,6 +48,7 @@ static void set_up(struct rig *rig, uint64_t connections)
                                                .hello = raw_hello(1),
                                                .connections = rig->connections,
                                                .actors = &rig->actors};
+    settings.hello_timeout_us = 3000000;
     rig->client_port = socket_local_port(settings.sockets.items[0].fd);
     rig->peer_port = socket_local_port(settings.sockets.items[1].fd);
     rig->listener = listener_actor_create(&settings);

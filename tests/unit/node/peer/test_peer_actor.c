@@ -300,6 +300,62 @@ static void mute_acceptor_is_given_up(void)
     tear_down(&rig);
 }
 
+#define FIRST_TIMEOUT_MS 1000 /* as the election timeout, it is also the first time for a handshake */
+
+/* Whether n1 closes the connection within this time. */
+static bool ends_within(const struct raw_peer *raw, int ms)
+{
+    struct pollfd ready = {.fd = raw->fd, .events = POLLIN};
+    return poll(&ready, 1, ms) > 0;
+}
+
+/* Invariant 11 of peer.h: a peer that needs half as much again as the first timeout is connected at a later attempt. */
+static void slow_handshake_gets_more_time(void)
+{
+    enum { SLOW_MS = FIRST_TIMEOUT_MS * 3 / 2, ATTEMPTS_MAX = 5 };
+    struct rig rig;
+    set_up_to(&rig, "127.0.0.1", NULL, FIRST_TIMEOUT_MS);
+    actor_start(rig.peer);
+    struct raw_peer raw = take_dial(&rig);
+    for (int attempts = 1; ends_within(&raw, SLOW_MS); attempts++) {
+        CU_ASSERT_FATAL(attempts < ATTEMPTS_MAX);
+        raw_close(&raw);
+        raw = take_dial(&rig);
+    }
+    welcome(&raw, &rig.n2);
+    CU_ASSERT_EQUAL(take_up(&rig).boot_id, rig.n2.boot_id);
+    raw_close(&raw);
+    tear_down(&rig);
+}
+
+/* Invariant 11 of peer.h: a long handshake ends when a new start of the peer dials, but not when a known one does. */
+static void new_start_ends_a_long_handshake(void)
+{
+    struct rig rig;
+    set_up_to(&rig, "127.0.0.1", NULL, FIRST_TIMEOUT_MS);
+    actor_start(rig.peer);
+    struct raw_peer in = connect_in(&rig, &rig.n2), raw = take_dial(&rig);
+    for (int timeouts = 0; timeouts < 2; timeouts++) {
+        raw_expect_end(&raw);
+        raw_close(&raw);
+        raw = take_dial(&rig);
+    }
+    struct raw_peer again = connect_in(&rig, &rig.n2);
+    raw_expect_end(&in);
+    CU_ASSERT_FALSE(ends_within(&raw, 0));
+    rig.n2.boot_id++;
+    rig.n2.boot_number++;
+    struct raw_peer restarted = connect_in(&rig, &rig.n2);
+    raw_expect_end(&raw);
+    log_catch_wait(&rig.log, "a new start of the peer has dialled", 1);
+    struct raw_peer out = connect_out(&rig);
+    struct raw_peer *all[] = {&in, &raw, &again, &restarted, &out};
+    for (size_t i = 0; i < ARRAY_COUNT(all); i++) {
+        raw_close(all[i]);
+    }
+    tear_down(&rig);
+}
+
 /* Invariant 5 of peer.h: the pauses at least double from 25..50 ms until one election timeout. */
 static void pauses_grow(void)
 {
@@ -1050,8 +1106,9 @@ static void stop_in_every_state(void)
 
 SUITE("peer actor", TEST(dial_greet_send), TEST(unconnected_messages_are_dropped), TEST(failed_attempts_are_repeated),
       TEST(answers_that_are_none), TEST(refused_connection_is_repeated), TEST(mute_acceptor_is_given_up),
-      TEST(pauses_grow), TEST(name_is_resolved_at_every_dial), TEST(last_good_address_when_names_fail),
-      TEST(address_the_peer_dials_from), TEST(who_has_moved_is_called_back), TEST(silent_connection_follows_the_name),
+      TEST(slow_handshake_gets_more_time), TEST(new_start_ends_a_long_handshake), TEST(pauses_grow),
+      TEST(name_is_resolved_at_every_dial), TEST(last_good_address_when_names_fail), TEST(address_the_peer_dials_from),
+      TEST(who_has_moved_is_called_back), TEST(silent_connection_follows_the_name),
       TEST(seeds_without_names_are_dialled), TEST(unknown_name_is_told), TEST(addresses_are_tried_in_turn),
       TEST(being_refused_is_told_once_per_reason), TEST(refused_behind_the_welcome),
       TEST(being_refused_as_removed_is_told_to_raft), TEST(answerers_that_do_not_fit), TEST(messages_from_the_peer),
