@@ -87,4 +87,15 @@ struct sickness_report {
     } aside[MEMBERS_MAX]; /* the members that have stepped aside, this node included */
 };
 
+/* NULL: the member has not stepped aside. */
+static inline const struct member_aside *sickness_report_find(const struct sickness_report *report, uint64_t id)
+{
+    for (size_t i = 0; i < report->aside_count; i++) {
+        if (report->aside[i].id == id) {
+            return &report->aside[i];
+        }
+    }
+    return NULL;
+}
+
 #endif

@@ -26,6 +26,11 @@ groups:
         expr: |
           last_over_time(holdfast_member_info[1w]) and on (job, instance) up == 0
 
+      # Only for the targets at which most syncs are slow.
+      - record: instance:holdfast_slow_sync_seconds:median
+        expr: |
+          histogram_quantile(0.5, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.131072
+
       - alert: HoldfastNoLeader
         expr: |
           group by (job, cluster_name) (holdfast_member_info or instance:holdfast_not_scraped:info)
@@ -63,6 +68,25 @@ groups:
           description: >-
             The leader does not hear this member, so the cluster survives fewer further failures. Start the node, or repair the
             network between the peer addresses. If the machine is gone for good, use `holdfastctl cluster replace`.
+
+      # The alerts about a silent member and about a full, hanging or slow disk take precedence.
+      - alert: HoldfastMemberAside
+        expr: |
+          (holdfast_member_aside == 1
+           unless on (job, instance) (holdfast_disk_low_space == 1 or holdfast_disk_hangs == 1 or instance:holdfast_slow_sync_seconds:median))
+          * on (job, instance) group_left (cluster_name, member) holdfast_member_info
+          and on (job, cluster_name) cluster:holdfast_has_leader:max == 1
+          unless on (job, cluster_name, member) member:holdfast_silent_seconds:max > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.member }} of {{ $labels.cluster_name }} has stepped aside: {{ $labels.reason }}{{ with $labels.peer }},
+            on its link to {{ . }}{{ end }}.
+          description: >-
+            Its disk or its link is much worse than those of the other members, which do its work. `holdfastctl doctor` shows its
+            figure beside theirs, and so do holdfast_disk_write_seconds and holdfast_link_round_trip_seconds. Repair the disk or
+            the network. The member returns by itself.
 
       - alert: HoldfastMemberUnreachable
         expr: |
@@ -125,16 +149,28 @@ groups:
 
       - alert: HoldfastDiskFull
         expr: |
-          (holdfast_disk_low_space == 1)
+          (holdfast_disk_low_space == 1 and holdfast_cluster_low_space == 1)
           * on (job, instance) group_left (cluster_name, member) holdfast_member_info
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is full."
+          summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is full, and writes are refused."
           description: >-
-            Less than store.low_space_bytes is free. If the member votes, the whole cluster refuses writes that need space. Free
+            Less than store.low_space_bytes is free, and too few voters have room. The cluster refuses writes that need space. Free
             or add disk space, or delete keys and run `holdfastctl compact`. Writes are then accepted again without a further
             step.
+
+      - alert: HoldfastDiskFull
+        expr: |
+          (holdfast_disk_low_space == 1 and holdfast_cluster_low_space == 0)
+          * on (job, instance) group_left (cluster_name, member) holdfast_member_info
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is full."
+          description: >-
+            Less than store.low_space_bytes is free. The member steps aside, and writes go on while a majority of the voters has
+            room. Free or add disk space, or delete keys and run `holdfastctl compact`. The member returns by itself.
 
       - alert: HoldfastDiskNearlyFull
         expr: |
@@ -157,12 +193,12 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} hangs."
           description: >-
-            A write has waited for longer than raft.disk_stall_ms. The member acknowledges nothing, and its clients wait. Look at
-            the disk, its controller and the hypervisor. Stop the node if its clients do not move to other members.
+            A write has waited for longer than raft.disk_stall_ms. The member acknowledges nothing. Look at the disk, its
+            controller and the hypervisor. Stop the node if its clients wait and do not move to other members.
 
       - alert: HoldfastDiskSlow
         expr: |
-          (histogram_quantile(0.5, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.131072)
+          instance:holdfast_slow_sync_seconds:median
           * on (job, instance) group_left (cluster_name, member) holdfast_member_info
         for: 10m
         labels: {severity: warning}

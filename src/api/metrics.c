@@ -583,6 +583,57 @@ static void write_silence(const struct node_metrics *f, struct buffer *out)
     }
 }
 
+static const char *member_name(const struct node_metrics *f, uint64_t id)
+{
+    int at = configuration_find(&f->configuration, id);
+    return at >= 0 ? f->configuration.members[at].name : "";
+}
+
+static void write_sickness(const struct node_metrics *f, uint64_t member_id, struct buffer *out)
+{
+    static const char aside[] = "holdfast_member_aside", write[] = "holdfast_disk_write_seconds";
+    const struct member_aside *own = sickness_report_find(&f->sickness, member_id);
+    struct sickness sickness = own != NULL ? own->sickness : (struct sickness){.kind = SICK_NOT};
+    head(out, aside, "gauge", "Whether this member has stepped aside. The labels say why, and name a bad link's peer.");
+    buffer_printf(out, "%s{reason=\"%s\"", aside, sickness_name(sickness.kind));
+    put_label(out, "peer", member_name(f, sickness.other), ",", "}");
+    buffer_printf(out, " %d\n", own != NULL);
+    gauge(out, "holdfast_sends_clients_away", "Whether this member moves clients to other members.",
+          own != NULL && own->sends_away);
+    if (f->sickness.disk_write_us != 0) {
+        head(out, write, "gauge", "Recent time of a write to disk, which this member compares with the others.");
+        buffer_printf(out, "%s %.6f\n", write, (double)f->sickness.disk_write_us * 1e-6);
+    }
+}
+
+/* Only for the links that have figures. */
+static void write_links(const struct node_metrics *f, struct buffer *out)
+{
+    static const struct {
+        const char *name, *help;
+    } heads[] = {
+        {"holdfast_link_round_trip_seconds", "Shortest recent time in which the peer has answered this member."},
+        {"holdfast_link_delayed_ratio", "Share of recent round trips that were as late as a lost packet makes them."},
+    };
+    for (size_t h = 0; h < ARRAY_COUNT(heads); h++) {
+        size_t written = 0;
+        for (size_t i = 0; i < f->sickness.link_count; i++) {
+            const struct link_figures *link = &f->sickness.links[i];
+            const double values[] = {link->round_trip_us * 1e-6, link->delayed_permille * 1e-3};
+            const char *peer = member_name(f, link->id);
+            if (link->silent || link->round_trip_us == 0 || peer[0] == '\0') {
+                continue;
+            }
+            if (written++ == 0) {
+                head(out, heads[h].name, "gauge", heads[h].help);
+            }
+            buffer_printf(out, "%s", heads[h].name);
+            put_label(out, "peer", peer, "{", "}");
+            buffer_printf(out, " %.9g\n", values[h]);
+        }
+    }
+}
+
 /* ---- process ---------------------------------------------------------------------------------------- */
 
 static void write_process(const struct process_metrics *p, struct buffer *out)
@@ -665,6 +716,8 @@ void metrics_write(const struct node_metrics *metrics, const struct metrics_keys
     write_grpc(&metrics->clients, out);
     write_actors(metrics, out);
     write_own(metrics, out);
+    write_sickness(metrics, member_id, out);
+    write_links(metrics, out);
     if (!metrics->disk_hangs) {
         write_files(metrics, out);
     }

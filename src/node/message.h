@@ -233,6 +233,7 @@ struct node_status {
     struct cluster_report report;
     struct upgrade_report upgrade;
     struct outlook outlook;
+    struct sickness_report sickness;
     struct balance_plan plan; /* the moves of replicas that the leader plans (balance.h) */
     struct backup_view backup;
     int64_t revision;

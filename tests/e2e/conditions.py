@@ -274,7 +274,7 @@ class Conditions(Examined):
         disks.fill(n3.data_dir, leave=40 * MIB)
         self.see("disk_nearly_full", r"has only \d+ MiB free", n3)
         disks.fill(n3.data_dir, leave=8 * MIB)
-        self.see("disk_full", "refuses writes", n3, "CRITICAL")
+        self.see("disk_full", "n3 has stepped aside, because its disk is full.* Writes go on", n3)
         disks.empty(n3.data_dir)
         self.see()
         disk.freeze()
@@ -285,9 +285,23 @@ class Conditions(Examined):
     def test_a_disk_is_slow(self) -> None:
         n1, n2, _ = self.begin()
         self.machines[n2].add(sync_ms=150)
-        self.see("disk_slow", "n2 is slow", n2, meanwhile=lambda: put(n1))
+        self.see("disk_slow", r"n2 has stepped aside, because its disk takes \d+ ms", n2, meanwhile=lambda: put(n1))
         self.machines[n2].add(sync_ms=-150)
         self.let_pass(60)
+
+    def test_a_disk_is_only_much_slower_than_the_others(self) -> None:
+        n1, n2, _ = self.begin()
+        self.machines[n2].add(sync_ms=100)
+        self.see("member_aside", r"n2 has stepped aside, because its disk takes \d+ ms", n2, meanwhile=lambda: put(n1))
+        self.assertRegex(self.run_ctl("cluster", "status")[1], r"\nn2 .*, aside .*\n(.*\n)+n2 has stepped aside.*, because its disk")
+        self.machines[n2].add(sync_ms=-100)
+
+    def test_the_only_disk_is_full(self) -> None:
+        (node,) = self.prepare(e2e.Cluster(1, extra=f"store = {{ low_space_bytes = {1 << 40}; }};"))
+        self.ignored.add("node_loss_not_survived")
+        node.start()
+        self.see("disk_full", "The disk of n1 is full.* refuses writes", node, "CRITICAL")
+        node.kill9()
 
     def test_a_reader_pins_a_file(self) -> None:
         n1, _, _ = self.begin()

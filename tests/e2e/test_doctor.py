@@ -131,6 +131,34 @@ class Calls(conditions.Examined):
             member["facts"]["uncompared_s"] = 9000
         self.assertRegex(self.diagnose(leader, one, two)["damage_not_checked"], "n1 .* for 2 hours. This also concerns n2 and n3.$")
 
+    def test_a_member_that_has_stepped_aside_is_reported_once(self):
+        self.begin(election_timeout_ms=3000)
+        nodes = [self.cluster.leader(), *self.cluster.followers()]
+        name = nodes[2].name
+
+        def findings(reason, teller=2, heard=True, refused=False, **facts):
+            """The member at `teller` says that the last one has stepped aside. If that is another one, the last does not answer."""
+            answers = [self.examine(node) for node in nodes]
+            entries = [next(m for m in answer["facts"]["cluster"]["members"] if m["name"] == name) for answer in answers]
+            entries[teller]["aside"] = {"reason": reason, "text": "it is ill", "sends_away": reason != "DISK_SLOW"}
+            entries[0].update({} if heard else {"alive": False, "silent_ms": 9000})
+            answers[0]["facts"]["writes_refused"] = refused
+            answers[2]["facts"].update(facts)
+            found = self.post(nodes[0], "diagnose", {"members": answers if teller == 2 else answers[:2]})["findings"]
+            (only,) = (f for f in found if f["name"] not in self.ignored)
+            self.assertEqual((only["node"], only["text"].count("has stepped aside")), (name, 1), only)
+            return " | ".join(only[key] for key in ("severity", "name", "text", "advice"))
+
+        self.assertRegex(findings("LINK_SLOW"), f"^WARNING . member_aside . {name} .*because it is ill.*sends clients.*Check the network")
+        self.assertRegex(findings("DISK_SLOW"), "^WARNING . member_aside .*still serves its clients.*a faster disk")
+        self.assertRegex(findings("DISK_FULL", teller=1), "^WARNING . member_aside .*because it is ill.*disk space")
+        self.assertRegex(findings("DISK_SLOW", recent_syncs=20, recent_slow_syncs=20), "^WARNING . disk_slow .*because it is ill")
+        self.assertRegex(findings("DISK_SLOW", disk_hangs=True), "^CRITICAL . disk_hangs")
+        self.assertRegex(findings("DISK_FULL", low_space=True), "^WARNING . disk_full .*because it is ill.*Writes go on")
+        self.assertRegex(findings("DISK_FULL", low_space=True, refused=True), "^CRITICAL . disk_full .*refuses writes")
+        for teller in 1, 2:
+            self.assertRegex(findings("CUT_OFF", teller, heard=False), f"^WARNING . member_down . {name} runs, .*because it is ill")
+
     def test_plan_says_what_is_wrong_with_its_input(self):
         (node,) = self.prepare(e2e.Cluster(1)).start()
         present = web.post(node.client_address, "/v3/cluster", {}).json

@@ -47,6 +47,29 @@ static bool is_down(const struct doctor *d, const struct doctor_member *m)
     return m->facts == NULL && !connected;
 }
 
+static const Holdfast__V1__Aside *aside_in(const Holdfast__V1__GetClusterResponse *cluster, uint64_t id)
+{
+    for (size_t i = 0; i < listed_count(cluster); i++) {
+        if (cluster->members[i]->id == id) {
+            return cluster->members[i]->aside;
+        }
+    }
+    return NULL;
+}
+
+/* The member's own word counts. Without it, that of any member that has heard it does. */
+static const Holdfast__V1__Aside *aside_of(const struct doctor *d, const struct doctor_member *m)
+{
+    if (m->facts != NULL) {
+        return aside_in(m->facts->cluster, m->seen->id);
+    }
+    const Holdfast__V1__Aside *found = m->seen->aside;
+    for (const struct doctor_member *other = d->members; found == NULL && other < d->members + d->count; other++) {
+        found = other->facts != NULL ? aside_in(other->facts->cluster, m->seen->id) : NULL;
+    }
+    return found;
+}
+
 /* Chooses the best informed answer as d->view, and fills d->members from its list. Returns the number of members that
  * have told their facts. */
 static size_t find_members(struct doctor *d, Holdfast__V1__Examination *const *asked, size_t count)
@@ -82,6 +105,9 @@ static size_t find_members(struct doctor *d, Holdfast__V1__Examination *const *a
             d->count++;
         }
     }
+    for (struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        m->aside = aside_of(d, m);
+    }
     return examined;
 }
 
@@ -99,6 +125,17 @@ static size_t place_of(const struct doctor *d, const char *name)
 bool doctor_has(const struct doctor *d, const char *name)
 {
     return place_of(d, name) < d->finding_count;
+}
+
+bool doctor_names(const struct doctor *d, const char *name, const struct doctor_member *member)
+{
+    size_t at = place_of(d, name);
+    for (size_t i = 0; at < d->finding_count && i < d->findings[at].member_count; i++) {
+        if (d->findings[at].members[i] == member) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void add_member(struct doctor_finding *f, const struct doctor_member *member, bool as_first)

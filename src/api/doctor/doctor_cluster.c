@@ -93,16 +93,52 @@ static struct phrase at_risk(const struct doctor *d)
     return p;
 }
 
+static void report_down(struct doctor *d, const struct doctor_member *m, const char *risk)
+{
+    struct phrase p = {0};
+    if (m->aside != NULL) {
+        phrase_add(&p, " %s", phrase_of_aside("It", m->aside).text);
+    }
+    if (risk[0] != '\0') {
+        phrase_add(&p, " One more failure can stop %s.", risk);
+    }
+    bool runs = m->facts != NULL || m->aside != NULL;
+    doctor_report(d, "member_down", WARNING, m,
+                  runs ? "Check the network between the peer addresses, and read the node's log."
+                       : "Start the node. If it is gone for good, use `holdfastctl cluster replace`.",
+                  "%s %s.%s", m->name, runs ? "runs, but the leader does not hear it" : "is down", p.text);
+}
+
+static const char *aside_advice(const struct doctor_member *m)
+{
+    if (doctor_is_aside_for(m, ASIDE_DISK_SLOW)) {
+        return DISK_SLOW_ADVICE " It returns by itself.";
+    }
+    if (doctor_is_aside_for(m, ASIDE_DISK_FULL)) {
+        return DISK_FULL_ADVICE " The node returns by itself.";
+    }
+    return "Check the network between the peer addresses. The node returns by itself.";
+}
+
+/* A member that has stepped aside is reported here, unless another finding says so already. */
+static void check_aside(struct doctor *d, const struct doctor_member *m)
+{
+    bool is_told = doctor_names(d, "member_down", m) || doctor_names(d, "disk_hangs", m) ||
+                   (doctor_is_aside_for(m, ASIDE_DISK_SLOW) && doctor_names(d, "disk_slow", m)) ||
+                   (doctor_is_aside_for(m, ASIDE_DISK_FULL) && doctor_names(d, "disk_full", m));
+    if (m->aside != NULL && !is_told) {
+        doctor_report(d, "member_aside", WARNING, m, aside_advice(m), "%s", phrase_of_aside(m->name, m->aside).text);
+    }
+}
+
 static void check_member(struct doctor *d, const struct doctor_member *m, const char *risk)
 {
     if (m->down && !doctor_has(d, "partition_down")) {
-        doctor_report(d, "member_down", WARNING, m,
-                      m->facts != NULL ? "Check the network between the peer addresses, and read the node's log."
-                                       : "Start the node. If it is gone for good, use `holdfastctl cluster replace`.",
-                      "%s %s.%s%s%s", m->name, m->facts != NULL ? "runs, but the leader does not hear it" : "is down",
-                      risk[0] != '\0' ? " One more failure can stop " : "", risk, risk[0] != '\0' ? "." : "");
+        report_down(d, m, risk);
     }
-    if (m->down || alarm_of(d, m) != NULL || (m->facts != NULL && (m->facts->disk_hangs || m->facts->low_space))) {
+    check_aside(d, m);
+    if (m->down || m->aside != NULL || alarm_of(d, m) != NULL ||
+        (m->facts != NULL && (m->facts->disk_hangs || m->facts->low_space))) {
         return; /* each of these explains why it lags or does not answer */
     }
     if (d->cluster->from_leader && !m->seen->caught_up && m->seen->lag_entries >= BEHIND_ENTRIES) {
@@ -125,6 +161,11 @@ static void check_survival(struct doctor *d, const char *risk)
                                          "disk_hangs"};
     for (size_t i = 0; i < ARRAY_COUNT(causes); i++) {
         if (doctor_has(d, causes[i])) {
+            return;
+        }
+    }
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        if (m->aside != NULL) {
             return;
         }
     }

@@ -13,6 +13,12 @@
 #define WARNING  HOLDFAST__V1__FINDING__SEVERITY__WARNING
 #define CRITICAL HOLDFAST__V1__FINDING__SEVERITY__CRITICAL
 
+#define ASIDE_DISK_SLOW HOLDFAST__V1__ASIDE__REASON__DISK_SLOW
+#define ASIDE_DISK_FULL HOLDFAST__V1__ASIDE__REASON__DISK_FULL
+
+#define DISK_SLOW_ADVICE "Give the node a faster disk, or one that other programs do not load."
+#define DISK_FULL_ADVICE \
+    "Free or add disk space. `holdfastctl du` shows what takes it, and `holdfastctl compact` removes history."
 #define NO_LEADER_ADVICE "Start a majority of the voters, and let them reach each other. If they run, read their logs."
 
 struct doctor_member {
@@ -21,6 +27,7 @@ struct doctor_member {
     const Holdfast__V1__Examination *asked;     /* NULL: the client has not asked it */
     const Holdfast__V1__ExamineResponse *facts; /* NULL: none. Otherwise facts->cluster is set */
     bool down;                                  /* the cluster does not hear it */
+    const Holdfast__V1__Aside *aside;           /* NULL: it is not known to have stepped aside */
 };
 
 struct doctor_finding {
@@ -52,10 +59,17 @@ void doctor_report(struct doctor *d, const char *name, Holdfast__V1__Finding__Se
 /* Whether there is a finding of this name. A check uses it to leave out findings that only follow from an earlier
  * one. */
 bool doctor_has(const struct doctor *d, const char *name);
+/* Whether the finding of this name concerns the member. */
+bool doctor_names(const struct doctor *d, const char *name, const struct doctor_member *member);
 
 static inline bool doctor_votes(const Holdfast__V1__Member *m)
 {
     return m->role != HOLDFAST__V1__ROLE__ROLE_STANDBY;
+}
+
+static inline bool doctor_is_aside_for(const struct doctor_member *m, Holdfast__V1__Aside__Reason reason)
+{
+    return m->aside != NULL && m->aside->reason == reason;
 }
 
 /* The checks, in the order in which they run. */
@@ -76,6 +90,8 @@ struct phrase phrase_of_seconds(uint64_t seconds);
 struct phrase phrase_of_bytes(double bytes);
 /* "n1, n2 and n3" */
 struct phrase phrase_of_members(const struct doctor_member *const *members, size_t count);
+/* "n3 has stepped aside, because ...", with a full stop. `who`: its name, or "It". */
+struct phrase phrase_of_aside(const char *who, const Holdfast__V1__Aside *aside);
 /* A copy with \xNN for control characters and for bytes that are not UTF-8. Free it with mem_free. */
 char *phrase_escape(struct view bytes);
 

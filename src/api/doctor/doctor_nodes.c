@@ -14,17 +14,40 @@
 #define CLOCK_MS               2000
 #define CERTIFICATE_CRITICAL_S (2 * DAY_S)
 
+static void report_full(struct doctor *d, const struct doctor_member *m)
+{
+    struct phrase p = {0};
+    if (doctor_is_aside_for(m, ASIDE_DISK_FULL)) {
+        p = phrase_of_aside(m->name, m->aside);
+    } else {
+        phrase_add(&p, "The disk of %s is full: %s are free.", m->name,
+                   phrase_of_bytes((double)m->facts->free_bytes).text);
+    }
+    bool refused = d->view->writes_refused;
+    doctor_report(d, "disk_full", refused ? CRITICAL : WARNING, m, DISK_FULL_ADVICE, "%s %s", p.text,
+                  refused ? "The cluster refuses writes that need space."
+                          : "Writes go on while a majority of the voters has room.");
+}
+
+static void report_slow(struct doctor *d, const struct doctor_member *m)
+{
+    struct phrase p = {0};
+    if (doctor_is_aside_for(m, ASIDE_DISK_SLOW)) {
+        p = phrase_of_aside(m->name, m->aside);
+    } else {
+        phrase_add(&p, "The disk of %s is slow: %" PRIu64 " of its last %" PRIu64 " syncs took over %d ms.", m->name,
+                   m->facts->recent_slow_syncs, m->facts->recent_syncs, METRICS_SLOW_SYNC_US / 1000);
+    }
+    doctor_report(d, "disk_slow", WARNING, m, DISK_SLOW_ADVICE, "%s", p.text);
+}
+
 static void check_space(struct doctor *d, const struct doctor_member *m)
 {
-    static const char advice[] =
-        "Free or add disk space. `holdfastctl du` shows what takes it, and `holdfastctl compact` removes history.";
     const Holdfast__V1__ExamineResponse *f = m->facts;
     if (f->low_space) {
-        doctor_report(d, "disk_full", CRITICAL, m, advice, "The disk of %s is full: %s are free.%s", m->name,
-                      phrase_of_bytes((double)f->free_bytes).text,
-                      d->view->writes_refused ? " The cluster refuses writes that need space." : "");
+        report_full(d, m);
     } else if (f->free_bytes != 0 && f->free_bytes < f->wanted_bytes) {
-        doctor_report(d, "disk_nearly_full", WARNING, m, advice,
+        doctor_report(d, "disk_nearly_full", WARNING, m, DISK_FULL_ADVICE,
                       "The disk of %s has only %s free. A snapshot or a repair wants %s.", m->name,
                       phrase_of_bytes((double)f->free_bytes).text, phrase_of_bytes((double)f->wanted_bytes).text);
     }
@@ -35,12 +58,10 @@ static void check_files(struct doctor *d, const struct doctor_member *m)
     const Holdfast__V1__ExamineResponse *f = m->facts;
     if (f->disk_hangs && !f->low_space) {
         doctor_report(d, "disk_hangs", CRITICAL, m, "Look at the disk, its controller and the hypervisor.",
-                      "The disk of %s hangs: a write does not end.", m->name);
+                      "The disk of %s hangs: a write does not end.%s", m->name,
+                      m->aside != NULL ? " The member has stepped aside." : "");
     } else if (f->recent_slow_syncs >= SLOW_SYNCS_MIN && f->recent_slow_syncs > f->recent_syncs / 2) {
-        doctor_report(d, "disk_slow", WARNING, m,
-                      "Give the node a faster disk, or one that other programs do not load.",
-                      "The disk of %s is slow: %" PRIu64 " of its last %" PRIu64 " syncs took over %d ms.", m->name,
-                      f->recent_slow_syncs, f->recent_syncs, METRICS_SLOW_SYNC_US / 1000);
+        report_slow(d, m);
     }
     if (f->wal_pinned_s > PINNED_S) {
         doctor_report(d, "wal_pinned", WARNING, m, "End the program that reads the node's files, such as sqlite3.",
@@ -224,9 +245,9 @@ void doctor_check_nodes(struct doctor *d)
             check_stored_keys(d, m);
         }
     }
-    if (d->view->writes_refused) { /* this text stays only if the member with the full disk has not answered */
+    if (d->view->writes_refused) { /* this text stays only if no member with a full disk has answered */
         doctor_report(d, "disk_full", CRITICAL, NULL, "Free disk space at the members that were not examined.",
-                      "The disk of a voter is full. The cluster refuses writes that need space.");
+                      "Too few voters have free disk space. The cluster refuses writes that need space.");
     }
     check_clocks(d);
     check_settings(d);

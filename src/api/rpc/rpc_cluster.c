@@ -149,7 +149,9 @@ struct member_list {
         char name[MEMBER_NAME_MAX + 1], zone[MEMBER_NAME_MAX + 1];
         char peer[MEMBER_ADDRESS_MAX + 1], client[MEMBER_ADDRESS_MAX + 1];
         char version[RELEASE_TEXT_MAX + 1];
+        char sickness[SICKNESS_TEXT_MAX];
     } texts[LIST_MAX];
+    Holdfast__V1__Aside asides[LIST_MAX];
     Holdfast__V1__Member members[LIST_MAX];
     Holdfast__V1__Member *sorted[LIST_MAX];
 };
@@ -210,6 +212,23 @@ static void add_version(struct member_list *list, Holdfast__V1__Member *m, const
     }
 }
 
+static void add_aside(struct member_list *list, Holdfast__V1__Member *m, const struct cluster_facts *facts)
+{
+    _Static_assert(SICKNESS_KINDS == HOLDFAST__V1__ASIDE__REASON__ALONE + 1, "the two enums have the same numbers");
+    const struct member_aside *found = sickness_report_find(facts->sickness, m->id);
+    if (found == NULL) {
+        return;
+    }
+    size_t at = (size_t)(m - list->members);
+    sickness_text(&found->sickness, facts->configuration, list->texts[at].sickness);
+    m->aside = &list->asides[at];
+    holdfast__v1__aside__init(m->aside);
+    m->aside->reason = (Holdfast__V1__Aside__Reason)found->sickness.kind;
+    m->aside->text = list->texts[at].sickness;
+    m->aside->sends_away = found->sends_away;
+    m->aside->other_id = found->sickness.other;
+}
+
 static struct member_list *list_of(const struct cluster_facts *facts)
 {
     const struct configuration *c = facts->configuration;
@@ -225,6 +244,7 @@ static struct member_list *list_of(const struct cluster_facts *facts)
         m->zone = memcpy(list->texts[i].zone, from->zone, sizeof(from->zone));
         m->leader_priority = (uint32_t)(from->preference + LEADER_PRIORITY_DEFAULT);
         add_version(list, m, facts->upgrade);
+        add_aside(list, m, facts);
         if (facts->report->leads) {
             add_seen(m, facts);
         }

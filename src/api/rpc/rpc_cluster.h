@@ -15,6 +15,7 @@
 #include "member_request.h"
 #include "outlook.h"
 #include "rpc_kv.h"
+#include "sickness.h"
 
 /* Decode requests. ERR_MALFORMED. ERR_INVALID: the request names no member, or the membership policy is invalid. */
 MUST_USE enum err rpc_get_cluster_decode(struct view in, bool *linearizable);
@@ -34,6 +35,7 @@ struct cluster_facts {
     char damage[ALARMS_TEXT_MAX];
     const struct cluster_report *report;
     const struct upgrade_report *upgrade;
+    const struct sickness_report *sickness;
     struct certificate_facts certificates;
     struct outlook outlook;
     struct balance_plan plan;

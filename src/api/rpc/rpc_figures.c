@@ -34,6 +34,16 @@ static Holdfast__V1__GroupFigures group_of(const struct metrics_group *group)
     return out;
 }
 
+static Holdfast__V1__Link link_of(const struct link_figures *link)
+{
+    Holdfast__V1__Link out = HOLDFAST__V1__LINK__INIT;
+    out.member_id = link->id;
+    out.round_trip_us = link->round_trip_us;
+    out.delayed_permille = link->delayed_permille;
+    out.silent = link->silent;
+    return out;
+}
+
 uint8_t *rpc_figures_encode(struct view cluster, const struct node_metrics *metrics, const char *user, uint64_t now_us,
                             size_t *size)
 {
@@ -49,6 +59,11 @@ uint8_t *rpc_figures_encode(struct view cluster, const struct node_metrics *metr
         groups[i] = group_of(&metrics->groups[i]);
         list[i] = &groups[i];
     }
+    Holdfast__V1__Link links[MEMBERS_MAX], *link_list[MEMBERS_MAX];
+    for (size_t i = 0; i < metrics->sickness.link_count; i++) {
+        links[i] = link_of(&metrics->sickness.links[i]);
+        link_list[i] = &links[i];
+    }
     Holdfast__V1__WatchStatusResponse out;
     holdfast__v1__watch_status_response__init(&out);
     out.cluster = holdfast__v1__get_cluster_response__unpack(NULL, cluster.size, cluster.data);
@@ -60,6 +75,7 @@ uint8_t *rpc_figures_encode(struct view cluster, const struct node_metrics *metr
     out.compact_revision = MAX(metrics->compact_revision, 0);
     out.free_bytes = metrics->space.free_bytes;
     out.low_space = metrics->space.low;
+    out.writes_refused = metrics->raft.cluster_low_space;
     out.disk_hangs = metrics->disk_hangs;
     out.connections = metrics->clients.connections;
     out.watchers = metrics->watchers;
@@ -73,6 +89,8 @@ uint8_t *rpc_figures_encode(struct view cluster, const struct node_metrics *metr
     out.stage_apply = &apply;
     out.n_groups = metrics->group_count;
     out.groups = list;
+    out.n_links = metrics->sickness.link_count;
+    out.links = link_list;
     uint8_t *message = rpc_pack(&out.base, 0, size);
     holdfast__v1__get_cluster_response__free_unpacked(out.cluster, NULL);
     mem_free(out.user);

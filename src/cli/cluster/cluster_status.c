@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#define ROLE_TEXT_MAX 64
+#define ROLE_TEXT_MAX 80
 
 static void print_policy(const Holdfast__V1__GetClusterResponse *c)
 {
@@ -70,6 +70,17 @@ static void print_upgrade(const Holdfast__V1__GetClusterResponse *c)
     printf("\n");
 }
 
+static void print_asides(const Holdfast__V1__GetClusterResponse *c)
+{
+    for (size_t i = 0; i < c->n_members; i++) {
+        const Holdfast__V1__Member *m = c->members[i];
+        if (m->aside != NULL) {
+            printf("%s has stepped aside%s, because %s\n", m->name,
+                   m->aside->sends_away ? " and sends clients away" : "", m->aside->text);
+        }
+    }
+}
+
 static void print_zones(const Holdfast__V1__GetClusterResponse *c)
 {
     for (size_t i = 0; i < c->n_zones; i++) {
@@ -108,8 +119,8 @@ static void list_members(struct listing *l, const Holdfast__V1__GetClusterRespon
         bool has_priority = has_connected && c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_0_3;
         uint32_t priority = has_priority ? m->leader_priority : LEADER_PRIORITY_DEFAULT;
         char role[ROLE_TEXT_MAX];
-        int size = snprintf(role, sizeof(role), "%s%s%s", cluster_role_text(m->role), m->leader ? ", leader" : "",
-                            m->draining ? ", draining" : "");
+        int size = snprintf(role, sizeof(role), "%s%s%s%s", cluster_role_text(m->role), m->leader ? ", leader" : "",
+                            m->draining ? ", draining" : "", m->aside != NULL ? ", aside" : "");
         if (priority != LEADER_PRIORITY_DEFAULT) {
             (void)snprintf(role + size, sizeof(role) - (size_t)size, ", priority %" PRIu32, priority);
         }
@@ -120,6 +131,7 @@ static void list_members(struct listing *l, const Holdfast__V1__GetClusterRespon
         listing_text(l, "role", NULL, cluster_role_text(m->role));
         listing_flag(l, "leader", NULL, m->leader);
         listing_flag(l, "draining", NULL, m->draining);
+        listing_text(l, "aside", NULL, m->aside != NULL ? m->aside->text : "");
         listing_text(l, "zone", c->n_zones > 0 ? "ZONE" : NULL, m->zone);
         listing_value(l, "leader_priority", NULL, "%" PRIu32, priority);
         /* only the leader knows the progress of members */
@@ -200,6 +212,7 @@ enum cli_exit cluster_print(struct cli_session *session, bool fails_on_outage)
         struct listing members = {.json = false}, groups = {.json = false};
         list_members(&members, cluster);
         listing_end(&members);
+        print_asides(cluster);
         print_policy(cluster);
         print_zones(cluster);
         print_upgrade(cluster);

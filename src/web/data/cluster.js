@@ -13,7 +13,7 @@ import {firstOrigins, originOf} from "./page.js";
 /**
  * @typedef {{id: string, name?: string, peer: string, client?: string, role: string, leader?: boolean, alive?: boolean,
  *     silent_ms?: string, match_index?: string, lag_entries?: string, caught_up?: boolean, version?: string, draining?: boolean,
- *     zone?: string}} Member
+ *     zone?: string, aside?: {reason?: string, text?: string, sends_away?: boolean, other_id?: string}}} Member
  * @typedef {{header: {cluster_id?: string, member_id: string, raft_term?: string}, cluster: string, members?: Member[],
  *     wish?: {voters?: number, heal_after_s?: number, remove_after_s?: number, paused?: boolean},
  *     leader_id?: string, from_leader?: boolean, zones?: {name: string, needed_by?: string}[],
@@ -27,7 +27,8 @@ import {firstOrigins, originOf} from "./page.js";
  * @typedef {"writes" | "ranges" | "syncs" | "stage_disk" | "stage_commit" | "stage_apply"} Timed
  * @typedef {"clock_ms" | "applied_index" | "revision" | "compact_revision" | "free_bytes" | "connections" | "watchers" | "leases"
  *     | "reads"} Counted
- * @typedef {{cluster: Cluster, user?: string, low_space?: boolean, disk_hangs?: boolean,
+ * @typedef {{cluster: Cluster, user?: string, low_space?: boolean, writes_refused?: boolean, disk_hangs?: boolean,
+ *     links?: {member_id: string, round_trip_us?: number, delayed_permille?: number, silent?: boolean}[],
  *     groups?: {group?: number, writes?: string, used_bytes?: string}[]}
  *     & Partial<Record<Counted, string>> & Partial<Record<Timed, {count?: string, sum_us?: string}>>} Status
  * @typedef {{origin: string, stop: AbortController, feeds: Map<string, Feed>, id?: string, forwards?: boolean, problem?: string,

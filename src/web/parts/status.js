@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The state of a member and of the autopilot, for the views that share them.
 
-import {cluster, failureOf, feedOf, members, nameOf, outage, votes} from "../data/cluster.js";
+import {cluster, failureOf, feedOf, liveFeeds, members, nameOf, outage, votes} from "../data/cluster.js";
 import {h} from "../lib/dom.js";
 import {age, duration, number} from "../lib/format.js";
 import {badge, card, facts, row} from "./widgets.js";
@@ -22,6 +22,29 @@ export function roleBadges(member) {
 }
 
 /**
+ * Set if the member has stepped aside. Its own word counts. Without it, that of any member that has heard it does.
+ * @param {Member} member
+ */
+export function asideOf(member) {
+    const own = feedOf(member.id);
+    const views = (own ? [own] : liveFeeds()).map(feed => feed.recent[0].cluster);
+    return views.map(view => view.members?.find(one => one.id === member.id)?.aside).find(Boolean);
+}
+
+/**
+ * Says why these members have stepped aside, if any has.
+ * @param {Member[]} list
+ */
+export function asideNote(list) {
+    const lines = list.flatMap(member => {
+        const aside = asideOf(member);
+        const away = aside?.sends_away ? " and sends clients away" : "";
+        return aside ? [`${nameOf(member)} has stepped aside${away}, because ${aside.text}.`] : [];
+    });
+    return lines.length > 0 && h("ul.note", {}, lines.map(line => h("li", {}, line)));
+}
+
+/**
  * @param {Member} member
  * @returns {[string, "" | "good" | "warn" | "bad"]}
  */
@@ -30,19 +53,25 @@ export function healthOf(member) {
     if (member.role === "ROLE_DECLARED") {
         return ["not started", "warn"];
     }
-    if (cluster?.from_leader && !member.alive && !outage()) {
+    if (cluster?.from_leader && !member.alive && !outage() && !asideOf(member)) {
         return [`silent for ${age(member.silent_ms)}`, "bad"];
     }
     const alarm = cluster?.alarms?.find(one => one.member_id === member.id);
     if (alarm) {
         return [CONDITIONS[alarm.condition], "bad"];
     }
+    if (status?.disk_hangs) {
+        return ["disk hangs", "bad"];
+    }
+    if (status?.low_space) {
+        return ["disk full", status.writes_refused ? "bad" : "warn"];
+    }
+    if (asideOf(member) && cluster?.leader_id) {
+        return ["stepped aside", "warn"];
+    }
     if (!status) {
         const failed = failureOf(member);
         return failed ? [failed.refusesToken ? "log in again to see it" : "no answer to this page", "warn"] : ["connecting", ""];
-    }
-    if (status.disk_hangs || status.low_space) {
-        return [status.disk_hangs ? "disk hangs" : "disk full", "bad"];
     }
     return status.cluster.leader_id ? ["up", "good"] : ["has no leader", "warn"];
 }

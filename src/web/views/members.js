@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// #/members: the members and the autopilot, with their actions. Each action asks for confirmation.
+// #/members: the members, their round trips and the autopilot, with their actions. Each action asks for confirmation.
 
 import {write} from "../data/api.js";
 import {cluster, members as allMembers, nameOf, onStatus, votes} from "../data/cluster.js";
@@ -11,7 +11,8 @@ import {count, hexId} from "../lib/format.js";
 import {commandButton} from "../parts/commands.js";
 import {confirmAction} from "../parts/dialog.js";
 import {plannerCard} from "../parts/planner.js";
-import {autopilotCard, healthOf, roleBadges} from "../parts/status.js";
+import {roundTripsCard} from "../parts/round_trips.js";
+import {asideNote, asideOf, autopilotCard, healthOf, roleBadges} from "../parts/status.js";
 import {action, badge, button, card, empty, form, heading, nodeLink, problem, select, table} from "../parts/widgets.js";
 
 /** @typedef {import("../data/cluster.js").Member} Member */
@@ -78,7 +79,8 @@ function setPaused(paused) {
 function memberRow(member) {
     const name = nameOf(member);
     const actions = h("div.row.end", {},
-        member.role === "ROLE_VOTER" && !member.leader && !member.draining && action("Make leader", name, () => moveLeader(member)),
+        member.role === "ROLE_VOTER" && !member.leader && !member.draining && !asideOf(member) &&
+            action("Make leader", name, () => moveLeader(member)),
         member.role !== "ROLE_DECLARED" && action(member.draining ? "Undrain" : "Drain", name, () => drain(member)),
         action("Remove", name, () => remove(member)));
     return {
@@ -104,7 +106,8 @@ export function members({signal, draw}) {
         root.value === false && h("p.quiet", {}, "Changes of members need the role root."),
         card("members", count(allMembers().length, "member"), null, table("Members",
             ["Member", "Role", "State", "Client address", "Peer address", ...mayManage() ? [">Actions"] : []],
-                allMembers().map(memberRow))),
+                allMembers().map(memberRow)), asideNote(allMembers())),
+        roundTripsCard(),
         autopilotCard(cluster.upgrade?.waits_for &&
             h("p.quiet", {}, `The cluster uses version ${cluster.upgrade.release}: ${cluster.upgrade.waits_for}`),
         mayManage() && autopilotControls()),

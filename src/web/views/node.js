@@ -17,7 +17,7 @@ import {commandButton, curlTo} from "../parts/commands.js";
 import {confirmAction} from "../parts/dialog.js";
 import {eventsTable} from "../parts/events.js";
 import {paging} from "../parts/paging.js";
-import {CONDITIONS, healthOf, missingNote, progressOf, roleBadges} from "../parts/status.js";
+import {asideNote, CONDITIONS, healthOf, missingNote, progressOf, roleBadges} from "../parts/status.js";
 import {address, badge, button, card, empty, facts, heading, problem, quiet, row, table} from "../parts/widgets.js";
 
 /** @typedef {import("../data/cluster.js").Member} Member */
@@ -43,7 +43,7 @@ function commandsOf(member) {
 /** @param {Member} member */
 function memberCard(member) {
     const status = feedOf(member.id)?.recent[0];
-    return card("member", "Member", [roleBadges(member), badge(...healthOf(member))], facts("facts.broad", {
+    return card("member", "Member", [roleBadges(member), badge(...healthOf(member))], asideNote([member]), facts("facts.broad", {
         "Id": h("code", {}, hexId(member.id)),
         "Client address": h("code", {}, member.client ?? "–"),
         "Peer address": h("code", {}, member.peer),

@@ -174,6 +174,41 @@ static void labels_are_whole(void)
     mem_free(f);
 }
 
+/* Another member's sickness does not count, and a link without figures has no sample. */
+static void sickness_of_this_member(void)
+{
+    struct node_metrics *f = some_metrics();
+    const struct process_metrics process = {0};
+    const struct metrics_keys keys = {0};
+    f->configuration.count = 4;
+    f->configuration.members[1] = (struct member){.id = 8, .name = "far"};
+    f->configuration.members[2] = (struct member){.id = 9, .name = "cut"};
+    f->configuration.members[3] = (struct member){.id = 10, .name = "old"};
+    f->sickness = (struct sickness_report){
+        .disk_write_us = 1200,
+        .link_count = 3,
+        .links = {{.id = 8, .round_trip_us = 200000, .delayed_permille = 190},
+                  {.id = 9, .round_trip_us = 500, .silent = true},
+                  {.id = 10}},
+        .aside_count = 1,
+        .aside[0] = {.id = 7, .sends_away = true, .sickness = {.kind = SICK_LINK, .other = 8}}};
+    struct buffer sick = {0}, sound = {0};
+    metrics_write(f, &keys, &process, 7, &sick);
+    buffer_u8(&sick, 0);
+    CU_ASSERT_TRUE(says(&sick, "\nholdfast_member_aside{reason=\"link_slow\",peer=\"far\"} 1\n"));
+    CU_ASSERT_TRUE(says(&sick, "\nholdfast_sends_clients_away 1\n"));
+    CU_ASSERT_TRUE(says(&sick, "\nholdfast_disk_write_seconds 0.001200\n"));
+    CU_ASSERT_TRUE(says(&sick, "gauge\nholdfast_link_round_trip_seconds{peer=\"far\"} 0.2\n#"));
+    CU_ASSERT_TRUE(says(&sick, "gauge\nholdfast_link_delayed_ratio{peer=\"far\"} 0.19\n#"));
+    metrics_write(f, &keys, &process, 8, &sound);
+    buffer_u8(&sound, 0);
+    CU_ASSERT_TRUE(says(&sound, "\nholdfast_member_aside{reason=\"none\",peer=\"\"} 0\n"));
+    CU_ASSERT_TRUE(says(&sound, "\nholdfast_sends_clients_away 0\n"));
+    buffer_free(&sick);
+    buffer_free(&sound);
+    mem_free(f);
+}
+
 /* Every value is at or below the limit of its bucket, and above that of the previous one. */
 static void histograms_count_right(void)
 {
@@ -200,4 +235,5 @@ static void histograms_count_right(void)
     }
 }
 
-SUITE("api metrics", TEST(names_and_numbers), TEST(labels_are_whole), TEST(histograms_count_right))
+SUITE("api metrics", TEST(names_and_numbers), TEST(labels_are_whole), TEST(sickness_of_this_member),
+      TEST(histograms_count_right))

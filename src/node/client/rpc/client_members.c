@@ -183,6 +183,7 @@ static void fill_facts(const struct client_actor *a, const struct node_status *s
         .leader_id = status->raft.leader,
         .report = &status->report,
         .upgrade = &status->upgrade,
+        .sickness = &status->sickness,
         .alarms = a->state.alarms,
         .outlook = status->outlook,
         .plan = status->plan,

@@ -185,12 +185,15 @@ static void encodes_the_cluster(void)
                                            .waits_for = "b is not connected",
                                            .member_count = 1,
                                            .members[0] = {.id = 6, .release = "0.2.0"}};
+    const struct sickness_report sickness = {
+        .aside_count = 1, .aside[0] = {.id = 6, .sends_away = true, .sickness = {.kind = SICK_CUT_OFF, .other = 5}}};
     struct cluster_facts facts = {.cluster = "demo",
                                   .configuration = &c,
                                   .last_log_index = 9,
                                   .leader_id = 5,
                                   .report = &report,
-                                  .upgrade = &upgrade};
+                                  .upgrade = &upgrade,
+                                  .sickness = &sickness};
     size_t size = 0;
     uint8_t *out = rpc_get_cluster_encode(&header, &facts, 0, &size);
     Holdfast__V1__GetClusterResponse *m = holdfast__v1__get_cluster_response__unpack(NULL, size, out);
@@ -210,6 +213,12 @@ static void encodes_the_cluster(void)
     CU_ASSERT_EQUAL(m->members[0]->role, HOLDFAST__V1__ROLE__ROLE_STANDBY);
     CU_ASSERT_EQUAL(m->members[0]->silent_ms, 2500);
     CU_ASSERT_EQUAL(m->members[0]->lag_entries, 5);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(m->members[0]->aside);
+    CU_ASSERT_EQUAL(m->members[0]->aside->reason, HOLDFAST__V1__ASIDE__REASON__CUT_OFF);
+    CU_ASSERT_PTR_NOT_NULL(strstr(m->members[0]->aside->text, "its link to b is cut"));
+    CU_ASSERT_TRUE(m->members[0]->aside->sends_away);
+    CU_ASSERT_EQUAL(m->members[0]->aside->other_id, 5);
+    CU_ASSERT_PTR_NULL(m->members[1]->aside);
     CU_ASSERT_TRUE(m->members[1]->leader);
     CU_ASSERT_EQUAL(m->members[1]->role, HOLDFAST__V1__ROLE__ROLE_VOTER);
     CU_ASSERT_EQUAL(m->autopilot->action, HOLDFAST__V1__AUTOPILOT__ACTION__WAIT);
