@@ -38,8 +38,7 @@ enum grpc_read grpc_reader_next(struct grpc_reader *r, struct view *in, struct v
         if (r->prefix_used < GRPC_PREFIX_BYTES) {
             return GRPC_READ_MORE;
         }
-        r->size = ((uint32_t)r->prefix[1] << 24) | ((uint32_t)r->prefix[2] << 16) | ((uint32_t)r->prefix[3] << 8) |
-                  (uint32_t)r->prefix[4];
+        r->size = grpc_prefix_size(r->prefix);
     }
     if (!r->admitted) {
         if (r->prefix[0] != 0 && !(r->prefix[0] == 1 && r->takes_compressed)) {
@@ -199,4 +198,18 @@ void grpc_unknown_text(const char *path, bool known_service, char *out, size_t o
     } else {
         (void)snprintf(out, out_size, "unknown service %.*s", service_size, service);
     }
+}
+
+enum grpc_library grpc_library_of(const char *user_agent)
+{
+    static const char *const marks[] = {[GRPC_LIBRARY_GO] = "grpc-go/",
+                                        [GRPC_LIBRARY_JAVA] = "grpc-java-",
+
+                                        [GRPC_LIBRARY_C] = "grpc-c/"};
+    for (size_t i = GRPC_LIBRARY_GO; i < ARRAY_COUNT(marks); i++) {
+        if (strstr(user_agent, marks[i]) != NULL) {
+            return (enum grpc_library)i;
+        }
+    }
+    return GRPC_LIBRARY_OTHER;
 }

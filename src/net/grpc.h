@@ -91,4 +91,14 @@ size_t grpc_message_encode(const char *text, char out[GRPC_MESSAGE_MAX]);
 /* The framework's error text for an unknown path. known_service: only the method is unknown. */
 void grpc_unknown_text(const char *path, bool known_service, char *out, size_t out_size);
 
+/* The size of the message that follows these GRPC_PREFIX_BYTES. */
+static inline uint32_t grpc_prefix_size(const uint8_t *prefix)
+{
+    return ((uint32_t)prefix[1] << 24) | ((uint32_t)prefix[2] << 16) | ((uint32_t)prefix[3] << 8) | (uint32_t)prefix[4];
+}
+
+/* Libraries that repeat a call that a GOAWAY disowns, at another node if they know one. Python uses the C core. */
+enum grpc_library { GRPC_LIBRARY_OTHER, GRPC_LIBRARY_GO, GRPC_LIBRARY_JAVA, GRPC_LIBRARY_C };
+enum grpc_library grpc_library_of(const char *user_agent);
+
 #endif

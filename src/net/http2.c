@@ -26,6 +26,7 @@ struct http2_shared {
 
 struct http2 {
     struct http2_shared *shared;
+    const struct http2_callbacks *callbacks;
     void *context;
     nghttp2_session *session;
     struct http2_stream_list streams; /* open streams, newest first */
@@ -42,6 +43,9 @@ struct http2 {
     bool greeted;   /* the client's SETTINGS have arrived */
     bool goes_away; /* http2_go_away has named the last stream */
     bool broken;
+    bool settings_acknowledged;
+    enum { NOTICE_NONE, NOTICE_QUEUED, NOTICE_SENT, NOTICE_ACKNOWLEDGED } notice;
+    char user_agent[HTTP2_USER_AGENT_MAX + 1];
 };
 
 /* ---- memory: nghttp2 through mem_*, so that exhaustion is fatal here as everywhere --------------- */
@@ -163,7 +167,7 @@ static void stream_destroy(struct http2_stream *s)
         forget_drained(s);
     }
     if (s->owner != NULL) {
-        h->shared->callbacks->closed(h->context, s);
+        h->callbacks->closed(h->context, s);
     }
     stream_drop_output(s);
     mem_free(s->trailer_message);
@@ -221,6 +225,10 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         }
         return 0;
     }
+    if (h->user_agent[0] == 0 && view_equal(view_of(name, name_size), view_of_text("user-agent"))) {
+        size_t size = MIN(value_size, HTTP2_USER_AGENT_MAX); /* gRPC puts its own name last */
+        memcpy(h->user_agent, value + value_size - size, size);
+    }
     http2_stream_keep(s, view_of(name, name_size), view_of(value, value_size));
     return 0;
 }
@@ -243,7 +251,7 @@ static void count_reset(struct http2 *h)
 static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
     struct http2 *h = user;
-    const struct http2_callbacks *callbacks = h->shared->callbacks;
+    const struct http2_callbacks *callbacks = h->callbacks;
     struct http2_stream *s;
     bool end = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
 
@@ -260,6 +268,12 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         break;
     case NGHTTP2_SETTINGS:
         h->greeted = true;
+        h->settings_acknowledged = h->settings_acknowledged || (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0;
+        return 0;
+    case NGHTTP2_PING:
+        if (h->notice == NOTICE_SENT && (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0) {
+            h->notice = NOTICE_ACKNOWLEDGED;
+        }
         return 0;
     case NGHTTP2_DATA:
         s = end ? nghttp2_session_get_stream_user_data(session, frame->hd.stream_id) : NULL;
@@ -290,7 +304,7 @@ static int on_data_chunk_recv(nghttp2_session *session, uint8_t flags, int32_t s
     h->connection_consumed += size;
     struct http2_stream *s = nghttp2_session_get_stream_user_data(session, stream_id);
     if (s != NULL && s->owner != NULL && !s->finished) {
-        h->shared->callbacks->data(h->context, s, view_of(data, size));
+        h->callbacks->data(h->context, s, view_of(data, size));
     }
     return 0;
 }
@@ -417,7 +431,7 @@ static void tell_drained(struct http2 *h)
         h->drained = s->next_drained;
         s->drain_listed = s->drain_wanted = false;
         if (s->owner != NULL) {
-            h->shared->callbacks->drained(h->context, s);
+            h->callbacks->drained(h->context, s);
         }
     }
 }
@@ -477,6 +491,10 @@ static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, v
     if (frame->hd.type == NGHTTP2_RST_STREAM && frame->rst_stream.error_code != NGHTTP2_NO_ERROR &&
         frame->rst_stream.error_code != NGHTTP2_REFUSED_STREAM) {
         count_reset(h);
+    }
+    if (frame->hd.type == NGHTTP2_GOAWAY && h->notice == NOTICE_QUEUED) {
+        h->notice = NOTICE_SENT; /* nghttp2 would have sent an earlier PING before the GOAWAY */
+        (void)nghttp2_submit_ping(session, NGHTTP2_FLAG_NONE, NULL);
     }
     if ((frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
         (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0 &&
@@ -570,11 +588,71 @@ void http2_reset(struct http2_stream *s, uint32_t code)
     (void)nghttp2_submit_rst_stream(s->connection->session, NGHTTP2_FLAG_NONE, s->id, code);
 }
 
-void http2_go_away(struct http2 *h, uint32_t code)
+static void go_away(struct http2 *h, int32_t last_stream, uint32_t code)
 {
     h->goes_away = true;
-    (void)nghttp2_submit_goaway(h->session, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(h->session),
-                                code, NULL, 0);
+    (void)nghttp2_submit_goaway(h->session, NGHTTP2_FLAG_NONE, last_stream, code, NULL, 0);
+}
+
+void http2_go_away(struct http2 *h, uint32_t code)
+{
+    if (!h->goes_away) {
+        go_away(h, nghttp2_session_get_last_proc_stream_id(h->session), code);
+    }
+}
+
+void http2_set_callbacks(struct http2 *h, const struct http2_callbacks *callbacks)
+{
+    ASSERT(!h->feeding && h->out == NULL);
+    h->callbacks = callbacks != NULL ? callbacks : h->shared->callbacks;
+}
+
+void http2_report_again(struct http2_stream *s, struct view body)
+{
+    struct http2 *h = s->connection;
+    ASSERT(s->owner == NULL && !h->goes_away);
+    bool ended = s->ended;
+    s->ended = ended && body.size == 0;
+    h->callbacks->request(h->context, s);
+    if (body.size > 0 && s->owner != NULL && !s->finished) {
+        h->callbacks->data(h->context, s, body);
+    }
+    s->ended = ended;
+    if (ended && s->owner != NULL) {
+        h->callbacks->ended(h->context, s);
+    }
+}
+
+void http2_give_notice(struct http2 *h)
+{
+    if (h->notice == NOTICE_NONE && !h->goes_away) {
+        h->notice = NOTICE_QUEUED;
+        (void)nghttp2_submit_shutdown_notice(h->session);
+    }
+}
+
+bool http2_notice_is_acknowledged(const struct http2 *h)
+{
+    return h->notice == NOTICE_ACKNOWLEDGED;
+}
+
+bool http2_settings_are_acknowledged(const struct http2 *h)
+{
+    return h->settings_acknowledged;
+}
+
+void http2_disown_all(struct http2 *h)
+{
+    for (const struct http2_stream *s = LIST_FIRST(&h->streams); s != NULL; s = LIST_NEXT(s, link)) {
+        ASSERT(s->owner == NULL && !s->responded);
+    }
+    h->reading = NULL; /* invariant 5: a header that is incomplete now is never reported */
+    go_away(h, 0, HTTP2_NO_ERROR);
+}
+
+const char *http2_user_agent(const struct http2 *h)
+{
+    return h->user_agent;
 }
 
 bool http2_take(struct http2 *h, struct buffer *out, size_t limit)
@@ -691,6 +769,7 @@ struct http2 *http2_create(struct http2_shared *shared, void *context)
 {
     struct http2 *h = mem_zalloc(sizeof *h);
     h->shared = shared;
+    h->callbacks = shared->callbacks;
     h->context = context;
     nghttp2_mem memory = {.mem_user_data = &shared->blocks,
                           .malloc = memory_malloc,

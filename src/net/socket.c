@@ -117,6 +117,12 @@ void socket_remote_text(int fd, char *out, size_t out_size)
     }
 }
 
+struct view socket_remote_host(const char *remote)
+{
+    const char *port = strrchr(remote, ':');
+    return view_of(remote, port != NULL ? (size_t)(port - remote) : 0);
+}
+
 /* ---- listening --------------------------------------------------------------------------------- */
 
 /* Option values are ints. On failure the system's default remains, which is slower but correct. */

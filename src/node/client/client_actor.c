@@ -23,6 +23,7 @@
 #include "rpc/client_lease.h"
 #include "rpc/client_watch.h"
 #include "connection/expiring_clients.h"
+#include "connection/send_away.h"
 #include "forward/forward.h"
 #include "http/client_web.h"
 #include "rpc/client_methods.h"
@@ -74,6 +75,27 @@ static void end_connections(struct client_actor *a)
     }
 }
 
+/* Ends a watch or a stream of keepalives, if its client then opens it again at another node. */
+static void move_stream(struct client_actor *a, struct client_call *call)
+{
+    bool resumable =
+        call->method != NULL && (call->method->kind == METHOD_WATCH || call->method->kind == METHOD_LEASE_KEEPALIVE);
+    if (resumable && call->transport == &grpc_transport && send_away_moves_streams(call->connection)) {
+        call_fail(a, call,
+                  (struct rpc_error){GRPC_UNAVAILABLE, "holdfast: this node sends its clients to other nodes"});
+    }
+}
+
+static void follow_sickness(struct client_actor *a)
+{
+    bool sent_away = a->shared.away != NULL;
+    bool serves = a->state.port == PORT_SERVES && !a->stopping;
+    send_away_set(&a->shared, serves ? a->state.sends_away.kind : SICK_NOT);
+    if (!sent_away && a->shared.away != NULL) {
+        calls_each_long_lived(a, move_stream);
+    }
+}
+
 static void take_state(struct client_actor *a, const struct client_state *state)
 {
     bool served = a->state.port == PORT_SERVES;
@@ -81,6 +103,7 @@ static void take_state(struct client_actor *a, const struct client_state *state)
     if (state->list_ignored) {
         calls_ignore_list(a);
     }
+    follow_sickness(a);
     a->shared.probes_only = state->port != PORT_SERVES;
     if (served && a->shared.probes_only) {
         end_connections(a);
@@ -92,6 +115,7 @@ static void open_connection(struct client_actor *a, struct client_socket *socket
     struct client_connection *c = connection_open(&a->shared, socket->fd, now_us);
     socket->fd = -1;
     c->metrics_port = socket->metrics_port;
+    c->placed_by_address = socket->placed_by_address;
     c->tls_mode = socket->plain ? TLS_OFF : a->config.client_tls.mode;
     c->id = a->connections_opened++ * a->links->checking_count + a->index + 1;
     /* The listener has taken the credit already. */
@@ -291,6 +315,9 @@ static void flush(void *self, uint64_t now_us)
     connections_flush(&a->shared, now_us);
     watches_flush(a);
     calls_send_waiting(a);
+#ifdef HOLDFAST_CHECK_SLOW
+    send_away_check(&a->shared);
+#endif
     if (a->stopping) {
         if (now_us >= a->stop_at_us) {
             end_now(a);
@@ -326,6 +353,7 @@ static void stop(void *self, uint64_t now_us)
     if (a->stopping) {
         return;
     }
+    send_away_set(&a->shared, SICK_NOT); /* first, so that the calls that it has kept back are still accepted */
     a->stopping = true;
     a->stop_at_us = now_us + CLIENT_STOP_US;
     end_connections(a);
@@ -338,6 +366,7 @@ static void destroy(void *self)
     struct client_actor *a = self;
     /* Normally nothing is left after a stop. After a crash in the simulator or a failed start there may be calls. */
     ASSERT(a->shared.count == 0);
+    send_away_set(&a->shared, SICK_NOT);
     calls_free(a);
     turns_forget_left(&a->turns);
     keepalives_free(a->keepalives);
@@ -396,6 +425,7 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
                                               .header_bytes_max = settings->config.client_header_bytes_max};
     a->shared = (struct connection_shared){
         .owner = a,
+        .now_us = &a->now_us,
         .closed = connection_closed,
         .drained = connection_drained,
         .http2 = http2_shared_create(&client_http2_callbacks, &http2_limits),

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* listener_actor.c: accepts connections. listener_actor.h has the messages.
  *
- * Each connection at the client port or the metrics port goes to the client actors, one after another. On a peer
+ * Each connection at the client port or the metrics port goes to the client actors, one after another. While the
+ * node sends clients away, those of one address go to one actor (client/connection/send_away.h). On a peer
  * connection the listener reads the HELLO, checks it (net/peer_handshake.h) and answers WELCOME or REFUSED. Then the
  * socket goes to the actor of that peer, with all bytes that were read after the HELLO. If no actor talks to a node of
  * that name, the socket goes to raft.
@@ -89,6 +90,7 @@ struct listener {
     size_t peer_count;
     char peer_names[PEER_SLOTS_MAX][MEMBER_NAME_MAX + 1]; /* by the actor's place; "": no target */
     size_t client_count, client_next;                     /* without multi and relay */
+    bool sends_away;
     struct greeting greetings[GREETINGS_MAX];
     struct logged_refusal refusals[REFUSALS_REMEMBERED];
     size_t refusal_next;
@@ -275,6 +277,16 @@ static bool port_accept(struct port *d, uint64_t now_us, int *fd)
     return false;
 }
 
+static struct actor *choose_client_actor(struct listener *l, int fd)
+{
+    if (!l->sends_away) {
+        return l->actors.clients[l->client_next++ % l->client_count];
+    }
+    char remote[SOCKET_ADDRESS_TEXT_MAX + 1];
+    socket_remote_text(fd, remote, sizeof(remote));
+    return l->actors.clients[checksum64(socket_remote_host(remote)) % l->client_count];
+}
+
 static void accept_clients(struct listener *l, struct port *d, uint64_t now_us)
 {
     int fd = -1;
@@ -292,8 +304,8 @@ static void accept_clients(struct listener *l, struct port *d, uint64_t now_us)
         m->fd = fd;
         m->metrics_port = d->use == LISTEN_METRICS;
         m->plain = d->plain;
-        struct actor *client = l->actors.clients[l->client_next % l->client_count];
-        l->client_next++;
+        m->placed_by_address = l->sends_away;
+        struct actor *client = choose_client_actor(l, fd);
         ACTOR_SEND(client, m);
     }
 }
@@ -596,6 +608,7 @@ static void listener_handle(void *self, struct msg *m, uint64_t now_us)
         msg_free_base(&m);
         return;
     case LISTENER_STATE:
+        l->sends_away = ((const struct client_state *)m)->sends_away.kind != SICK_NOT;
         for (struct port *d = l->ports; d < l->ports + l->port_count; d++) {
             if (d->use != LISTEN_PEERS && ((const struct client_state *)m)->port == PORT_CLOSED) {
                 port_close(d);

@@ -4,6 +4,8 @@
  */
 #include "client_connection.h"
 
+#include "send_away.h"
+
 #include "node/pool_share.h"
 
 #include <string.h>
@@ -190,9 +192,7 @@ struct client_connection *connection_open(struct connection_shared *shared, int 
     c->fd = fd;
     c->shared = shared;
     socket_remote_text(fd, c->remote, sizeof c->remote);
-    const char *port = strrchr(c->remote, ':');
-    c->address =
-        party_take(&shared->parties, LOAD_ADDRESSES, view_of(c->remote, port != NULL ? (size_t)(port - c->remote) : 0));
+    c->address = party_take(&shared->parties, LOAD_ADDRESSES, socket_remote_host(c->remote));
     c->address->connections++;
     c->party = party_keep(c->address);
     LIST_INSERT_HEAD(&shared->all, c, link);
@@ -293,6 +293,9 @@ void connection_close(struct client_connection *c)
     shared->closed(shared->owner, c);
     http2_destroy(&c->http2);
     http1_destroy(&c->http1);
+    if (c->trial != NULL) {
+        trial_closed(c);
+    }
     shared->tls_counts.plain_connections -= c->plain;
     buffer_free(&c->in);
     buffer_free(&c->out);
@@ -326,6 +329,9 @@ static void feed(struct client_connection *c, struct view in, uint64_t now_us)
         if (error != OK) {
             log_event(LOG_DEBUG, "client violated HTTP/2", "fd=%d", c->fd);
         }
+        if (c->trial != NULL) {
+            trial_take_input(c);
+        }
         update_partial(c, now_us);
         return;
     }
@@ -351,6 +357,9 @@ static bool sniff(struct client_connection *c, struct view in)
     } else if (size == SNIFF_BYTES) {
         c->protocol = PROTOCOL_HTTP2;
         c->http2 = http2_create(c->shared->http2, c);
+        if (c->shared->away != NULL) {
+            trial_begin(c);
+        }
     } else {
         return false;
     }
@@ -530,7 +539,7 @@ static void flush_one(struct client_connection *c, uint64_t now_us)
     struct buffer *scratch = &c->shared->scratch;
     size_t room =
         c->shared->waiting_bytes < CONNECTIONS_WAITING_BYTES ? CONNECTION_OUTPUT_BYTES : CONNECTION_OUTPUT_LEAST_BYTES;
-    bool more = true;
+    bool more = c->trial == NULL || !trial_holds(c);
     if ((c->out.size > 0 || tls_is_blocked(c->tls)) && !write_some(c, &c->out)) {
         connection_close(c);
         return;
@@ -631,6 +640,9 @@ void connection_drain(struct client_connection *c)
 {
     if (c->draining || c->fd < 0) {
         return;
+    }
+    if (c->trial != NULL) {
+        trial_serve(c);
     }
     c->draining = true;
     if (c->http2 != NULL) {
