@@ -7,7 +7,7 @@
  * The *weight* of a partition is its share of all bytes plus its share of all writes. The *load* of a member is the sum
  * of the weights of its replicas. Moves have these reasons, in this order:
  *
- *   repair   a node is silent for heal_after_s, draining or no member, or the partition has the wrong number of nodes
+ *   repair   a node is silent or sick for heal_after_s, draining or no member, or their number is wrong
  *   zones    two replicas share a zone, and another zone has fewer
  *   load     a member would still have clearly more load than the target had before
  *

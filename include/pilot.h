@@ -18,13 +18,16 @@
  *     step (trap 40).
  *  6. The voters spread over the zones. A vote goes to the zone with the fewest voters, and leaves the one with the
  *     most.
- *  7. The same view gives the same decision. Ties are broken by name.
+ *  7. A member that has stepped aside (sickness.h) hands over the lead. It gives its vote only to a sound standby. It
+ *     gets a vote only if no sound standby can take that.
+ *  8. The same view gives the same decision. Ties are broken by name.
  */
 #ifndef HOLDFAST_PILOT_H
 #define HOLDFAST_PILOT_H
 
 #include "base.h"
 #include "membership.h"
+#include "sickness.h"
 
 #define PILOT_REASON_MAX  192
 #define PILOT_VOTERS_AUTO 0 /* 1, 3 or 5, by the number of long-lived members */
@@ -45,6 +48,8 @@ struct pilot_member {
     bool caught_up;     /* voters: receive entries as they come; standbys: by rounds (Thesis §4.2.1) */
     bool unfit;         /* its log or table is damaged, or its disk hangs */
     bool draining;      /* the operator wants it neither to vote nor to lead */
+    enum standing standing;
+    uint64_t aside_us; /* for how long it has stepped aside; 0: it has not */
 };
 
 struct pilot_view {
@@ -85,6 +90,9 @@ struct cluster_report {
     } members[MEMBERS_MAX];
 };
 
+/* The policy of the configuration, in the units of the autopilot. */
+struct pilot_policy pilot_policy_of(const struct configuration *configuration);
+
 /* Decide. view and policy are borrowed. */
 void pilot_decide(const struct pilot_view *view, const struct pilot_policy *policy, struct pilot_decision *out);
 
@@ -93,10 +101,14 @@ const struct pilot_member *pilot_seen(const struct pilot_view *view, uint64_t id
 
 /* Whether the member could vote at once: it is alive, has the log, and its disk and log are sound. seen may be NULL. */
 bool pilot_is_sound(const struct pilot_member *seen);
+/* Whether the member has stepped aside for long enough to lose its vote. heal_after_us is that of the policy. */
+bool pilot_is_long_aside(const struct pilot_member *seen, uint64_t heal_after_us);
 /* Whether a leader with the preference `own` should hand over to this voter because of their leader priorities. */
 bool pilot_prefers(const struct pilot_view *view, const struct member *voter, int own);
-/* The voter to which the leader should hand over, because it is draining or has a lower priority. 0: it goes on
- * leading. */
+/* Whether `voter` is a better successor than `best`, which may be NULL: by standing, and then by leader priority. */
+bool pilot_is_better_successor(const struct pilot_view *view, const struct member *voter, const struct member *best);
+/* The voter to which the leader should hand over, because it is draining, has stepped aside or has a lower priority.
+ * 0: it goes on leading. */
 uint64_t pilot_successor(const struct pilot_view *view);
 
 /* How many members should vote. PILOT_VOTERS_AUTO: 5 if there are at least five long-lived members, 3 if there are at

@@ -17,6 +17,7 @@
  *  5. The leader hands over before it loses its vote, so that clients do not wait for an election. It also hands over
  *     to a voter with a higher leader priority.
  *  6. Votes go to the zones that have the fewest, also if that takes the vote from a sound member.
+ *  7. A leader that has stepped aside (sickness.h) hands over. Such a member gives its vote only to a sound one.
  */
 #ifndef HOLDFAST_PLACEMENT_H
 #define HOLDFAST_PLACEMENT_H
@@ -57,6 +58,7 @@ enum replica_flag {
     REPLICA_VOTED = 2, /* it votes in the outgoing majority; this differs from REPLICA_VOTES only during a change */
     REPLICA_READY = 4, /* alive and caught up */
     REPLICA_MAY_LEAD = 8,
+    REPLICA_SENDS_AWAY = 16, /* its node cannot serve well (sickness.h); leaders of 0.3 do not say that */
 };
 
 /* The leader of a group sends this report to all nodes. The struct has no padding, so that memcmp can compare two

@@ -16,7 +16,9 @@
  *  3. A message leaves only when the disk holds what it promises: votes, acknowledgements of appends, a new term. The
  *     core holds it back until DURABLE reports the sequence number (traps 1, 2, 12, 13). A leader sends entries while
  *     it writes them itself, and counts itself only when they are durable (Thesis §10.2.1).
- *  4. An entry is handed out for apply only when it is committed and durable on this node.
+ *  4. An entry is handed out for apply when it is committed and has been handed out for persist. It need not be durable
+ *     here, because the disks of a majority have it. So a slow disk does not delay this node's clients. The caller
+ *     must not write such an entry to kv.db before raft.db has it: see effects.apply_sequence.
  *  5. Each persist has a higher `sequence` than the one before. DURABLE(s) means that all persists up to s are on disk.
  *     An entry is durable when s reaches the persist that wrote it last, so the end of a write of a truncated entry
  *     never counts (trap 14).
@@ -63,6 +65,7 @@ enum raft_message_type {
     RAFT_LEASES = 23, /* about renewals (node/consensus/raft_renewals.h), to a leader that understands level 3 */
     RAFT_LEASES_REPLY = 24,
     RAFT_CLOCK = 25, /* the sender's time of day (node/cluster/duty_clocks.c), to nodes that understand level 4 */
+    RAFT_PING = 26,  /* measures a link (node/cluster/duty_sickness.c), to nodes that understand level 4 */
 };
 
 /*
@@ -98,6 +101,7 @@ enum raft_message_type {
  *   read_revision         read_id
  *   read_revision_reply   read_id as received; read_index and revision to read at
  *   batch, check, clock   chunk
+ *   ping                  chunk; total_bytes: all that the sender has sent to the receiver, set by its peer actor
  *   leases                read_id; chunk: lease ids; renews: the leader shall note them
  *   leases_reply          read_id as received; read_index; cluster_time_us: when the leader noted them, 0: it has not
  *   relay                 session_id; chunk and its offset; total_bytes: received so far; from_server; server_leaves:
@@ -125,7 +129,9 @@ struct raft_message {
     uint64_t cluster_time_us;  /* cluster time as the leader knows it (cluster_time.c) */
     /* append_reply: for so long after it heard this leader the sender votes for no other node; 0: not stated */
     uint64_t vote_promise_us;
-    uint64_t disk_age_us; /* age of the sender's oldest write that is not durable yet; 0: none */
+    /* The age of the sender's oldest write that is not durable yet, or the duration of its last write if that is longer
+     * and recent. */
+    uint64_t disk_age_us;
     union {
         bool granted;
         bool from_server; /* relay: the sender has the replica */
@@ -143,7 +149,7 @@ struct raft_message {
     bool flag_removed; /* the receiver was a member and has been removed (trap 7) */
     /* append_reply, read_index: the sender's log is damaged, so its answer does not count for reads (trap 22) */
     bool voting_suspended;
-    bool flag_low_space; /* append_reply: the sender's disk is nearly full; append_entries: that of some voter is */
+    bool flag_low_space; /* append_reply: the sender's disk is nearly full; append_entries: see cluster_low_space */
     uint64_t last_included_index, last_included_term;
     uint64_t offset, total_bytes, chunk_checksum;
     uint64_t group, group_term; /* of the leader that asks for revisions */
@@ -206,7 +212,9 @@ struct raft_boot {
     uint64_t append_bytes_max;      /* data bytes in one append_entries */
     uint64_t cache_bytes_max;       /* applied entries that are kept in memory for followers */
     uint64_t uncommitted_bytes_max; /* beyond this PROPOSE is refused with ERR_OVERLOAD (trap 26) */
-    uint64_t apply_bytes_max;       /* entries handed out for apply and not yet reported as applied */
+    /* Limits the entries that are handed out for apply and not yet reported as applied, and those that are handed out
+     * and not yet durable. */
+    uint64_t apply_bytes_max;
     /* The log keeps about this many bytes for members that lag. A member that lags further gets a snapshot. 0: the log
      * keeps everything, as it must without snapshots. */
     uint64_t log_keep_bytes;
@@ -244,6 +252,7 @@ enum raft_event_type {
     RAFT_EVENT_SNAPSHOT_INSTALLED,   /* a whole snapshot was received and is durable in a file of its own */
     RAFT_EVENT_TRANSFER,             /* hand leadership to another member */
     RAFT_EVENT_SPACE,                /* this node's disk has become nearly full, or no longer is */
+    RAFT_EVENT_PROBE_DISK,           /* make a persist even if nothing has changed, to measure the disk */
     RAFT_EVENT_FLUSH,                /* the batch of events is over */
 };
 
@@ -264,8 +273,11 @@ struct raft_event {
             /* Out: the batch of this read. effects.reads answers it under the same number. */
             uint64_t batch;
         } read;
-        uint64_t sequence; /* DURABLE */
-        bool low_space;    /* SPACE */
+        struct {
+            uint64_t sequence; /* DURABLE */
+            uint64_t write_us; /* DURABLE: how long the disk took for this write; 0: not known */
+        };
+        bool low_space; /* SPACE */
         struct {
             uint64_t index; /* APPLIED, KV_DURABLE */
             /* APPLIED: the greatest time stamp among all entries applied here; 0: none has one */
@@ -388,6 +400,7 @@ struct raft_effects {
 
     /* Committed entries to apply next, in order, each exactly once. NULL: none. */
     struct entries *apply;
+    uint64_t apply_sequence; /* with `apply`: raft.db has them once this persist is durable; 0: it has them now */
 
     struct raft_read_answer *reads;
     size_t read_count, read_capacity;
@@ -430,6 +443,7 @@ struct raft_status {
     uint64_t id, current_term, voted_for, leader; /* leader 0: unknown */
     enum raft_role role;
     uint64_t commit_index, last_applied, last_log_index, durable_index, first_log_index;
+    uint64_t known_commit_index;          /* the greatest that a leader has named; this log may end before it */
     uint64_t configuration_index;         /* of the configuration in force */
     uint64_t configuration_settled_index; /* of the newest configuration that is committed, as known here */
     bool removed;                         /* this node was a member and has been removed */
@@ -446,8 +460,7 @@ struct raft_status {
     uint64_t disk_age_us, leader_disk_age_us;
     bool disk_hangs; /* disk_age_us has reached disk_stall_ms */
     bool low_space;  /* this node's disk is nearly full */
-    /* this node's disk or, as far as is known, that of another voter is nearly full: writes that need space must
-     * wait */
+    /* Disks are nearly full, and the voters with room are no majority: writes that need space must wait. */
     bool cluster_low_space;
     size_t read_batches_waiting;
     uint64_t uncommitted_bytes, cache_bytes;

@@ -74,6 +74,68 @@ static inline bool standing_is_aside(enum standing standing)
     return standing >= STANDING_ASIDE;
 }
 
+/* What a node tells all members about itself. */
+struct vitals {
+    uint64_t id;
+    uint64_t leader;        /* of group 0, as this node knows it; 0: none */
+    uint64_t led_for_us;    /* for how long it has known a leader without a break */
+    uint64_t disk_write_us; /* the fastest write of the last seconds, or the age of one that hangs; 0: not known */
+    uint64_t free_bytes;
+    bool disk_full, disk_hangs;
+    enum standing standing;
+    bool is_sick;             /* `sickness` is present now. Otherwise it is the reason for the standing */
+    struct sickness sickness; /* SICK_NOT only if the node is neither sick nor has stepped aside */
+    size_t link_count;
+    struct link_figures links[MEMBERS_MAX];
+};
+
+/* The cluster as one node sees it. All is borrowed. The arrays are in the order of the configuration. */
+struct sickness_view {
+    const struct configuration *configuration;
+    size_t own;                               /* the place of this node */
+    const struct vitals *vitals[MEMBERS_MAX]; /* NULL: there are no recent ones. Never NULL for this node */
+    bool is_old[MEMBERS_MAX];                 /* it is connected, but its version sends no vitals */
+    bool partitioned;                         /* so this node may need any member, and not only the leader */
+    bool is_leaderless;                       /* this node has known no leader for an election timeout */
+    bool is_behind; /* this node cannot apply entries as fast as they are committed, or soon cannot */
+};
+
+/* Returns what is wrong with this node now (rules 1 and 2). */
+struct sickness sickness_find(const struct sickness_view *view);
+
+/*
+ * The standing of this node, and what it remembers for rule 4. Zero-initialised is a sound node.
+ *
+ * Invariants
+ *  1. sickness.kind is SICK_NOT exactly if the node is neither sick nor has stepped aside.
+ *  2. wait_us is 0 exactly if the standing is STANDING_SOUND.
+ */
+struct sickness_state {
+    enum standing standing;
+    bool is_sick;
+    struct sickness sickness; /* the last one that was found */
+    uint64_t changed_us;      /* when is_sick last changed */
+    uint64_t returned_us;     /* STANDING_RETURNED: since when */
+    uint64_t wait_us;         /* for how long the node must be sound before it returns */
+};
+
+/* Judges this node again. Call it a few times a second. */
+void sickness_step(struct sickness_state *state, const struct sickness_view *view, uint64_t now_us);
+void sickness_state_check(const struct sickness_state *state);
+
+/* The members whose standing is not STANDING_SOUND. Unused items are zero, and there is no padding, for memcmp. */
+struct standings {
+    size_t count;
+    struct member_standing {
+        uint64_t id;
+        uint64_t aside_since_us; /* by this node's clock, if it has stepped aside */
+        uint64_t standing;       /* enum standing */
+    } items[MEMBERS_MAX];
+};
+
+/* A member that is not in the list gets STANDING_SOUND. */
+struct member_standing standings_find(const struct standings *standings, uint64_t id);
+
 /* What a node knows about the sickness of all members, for operators. Members of 0.3 and silent ones are missing. */
 struct sickness_report {
     uint64_t disk_write_us; /* of this node; 0: not known */

@@ -164,6 +164,8 @@ enum raft_kind {
     RAFT_WALL_CLOCK,     /* struct client_wall_clock; the first client actor -> raft of group 0 */
     RAFT_FORWARDED_CALL, /* struct forwarded_call */
     RAFT_BACKUP_WORD,
+    RAFT_STANDINGS,
+    RAFT_BEHIND, /* struct msg; raft of any group -> raft of group 0: this replica applies entries much too late */
 };
 
 /* client -> raft: append this command to the log. apply answers with CLIENT_REPLY when it is applied, raft when it is
@@ -305,11 +307,18 @@ struct raft_renew {
  * RAFT_PEER_DOWN from there.
  */
 
+/* raft of group 0 -> raft of the data groups, after each change: the members that have stepped aside (sickness.h). */
+struct raft_standings {
+    struct msg base;
+    struct standings standings;
+};
+
 /* log -> raft: all log_persist messages up to this sequence number are on disk. */
 struct raft_durable {
     struct msg base;
     uint32_t group;
     uint64_t sequence;
+    uint64_t write_us; /* how long the commit took, beyond what its size explains */
 };
 
 /* log -> raft: the answer to LOG_READ. entries NULL: they were trimmed. */
@@ -424,6 +433,7 @@ enum log_kind {
     LOG_FIND_GROUP,
     LOG_OPEN_GROUP,
     LOG_DROP_GROUP,
+    LOG_AWAIT,
 };
 
 /* raft -> log: write this in one transaction with the other messages that wait. Answered by RAFT_DURABLE after the
@@ -434,6 +444,14 @@ struct log_persist {
     struct raft_persist persist; /* owns entries */
     uint64_t kv_generation;      /* with persist.reset_index: of the received table, which replaces kv.db; else 0 */
     uint64_t leader_id, commit_index; /* this node's current view; for display only */
+};
+
+/* apply -> log (LOG_AWAIT): answer when the group's persists up to this one are on disk. log -> apply (APPLY_LOGGED):
+ * they are. The log actor also sends that to each group when it stops. */
+struct log_sequence {
+    struct msg base;
+    uint32_t group;
+    uint64_t sequence;
 };
 
 /* raft -> log; answered by RAFT_LOG_ENTRIES. */
@@ -644,6 +662,7 @@ enum apply_kind {
     /* struct msg; flush -> apply: a full disk or a lock holds up the batch. Sent once. APPLY_FLUSHED follows if the
      * stall ends. */
     APPLY_FLUSH_STALLED,
+    APPLY_LOGGED, /* struct log_sequence */
 };
 
 /* raft -> apply: a majority has another state than this replica had at this index. Treat kv.db as damaged. */
@@ -654,7 +673,7 @@ struct apply_condemn {
 };
 
 /*
- * raft -> apply: committed and durable entries, in order.
+ * raft -> apply: committed entries, in order.
  *
  * If barrier_count > 0, the block holds the first entry of a new term. Once it is applied, requests of client actor i
  * with ids up to barriers[i] that are still unanswered were certainly not carried out. apply then sends CLIENT_BARRIER.
@@ -663,6 +682,7 @@ struct apply_entries {
     struct msg base;
     uint32_t group;
     struct entries *entries;
+    uint64_t sequence; /* raft.db has the entries once this persist is on disk; 0: it has them now */
     size_t barrier_count;
     uint64_t barriers[CLIENTS_MAX];
 };
@@ -1058,13 +1078,20 @@ enum client_port {
     PORT_CLOSED, /* none: this node was removed, and the port stays closed */
 };
 
+/* Which writes the disks keep from being committed (cluster/duty_writes.c). */
+struct stuck_writes {
+    bool disks_hang; /* in some group, no majority of the voters has a disk that works */
+    size_t full_count;
+    uint32_t full_groups[GROUPS_MAX]; /* the data groups in which no majority of the voters has room */
+};
+
 /* raft -> every client actor, when one of these fields has changed. Used for response headers and /health. */
 struct client_state {
     struct msg base;
     uint64_t cluster_id, member_id, leader_id, term;
     bool voting_suspended;
     bool disk_hangs;       /* this node's log is not written, so the node cannot catch up */
-    bool low_space;        /* a voter is short of disk space: writes that need room are refused */
+    bool low_space;        /* no majority of the cluster's voters has room: writes that need it are refused */
     bool rights_in_doubt;  /* the cluster may well have newer users and roles than this node (cluster/duty_rights.c) */
     bool list_ignored;     /* the configuration lists partitions, but the cluster began without them */
     bool archive_has_eras; /* the archive's newest time is from after a jump of the clock (stamp.h) */
@@ -1073,6 +1100,7 @@ struct client_state {
     unsigned feature_level;     /* in use (feature.h); features of higher levels must not be used yet */
     struct configuration configuration;
     struct outages outages;
+    struct stuck_writes stuck;
     struct rooms rooms;
     struct alarms alarms;
 };

@@ -29,9 +29,9 @@ struct model {
     const struct pilot_view *view;
     const struct configuration *cluster;
     const struct rooms *rooms;
-    /* Sets of members. A failed member is draining or has been silent for heal_after_s. A ready one may get a
+    /* Sets of members. A failed member is draining, or has been silent or sick for heal_after_s. A ready one may get a
      * replica. */
-    uint64_t alive, failed, ready;
+    uint64_t alive, failed, sick, ready;
     double loads[MEMBERS_MAX];
     double margin, lightest;
     size_t count;
@@ -81,6 +81,27 @@ static void add_members(struct model *m)
         m->failed |= failed ? only(i) : 0;
         m->ready |= !failed && pilot_is_sound(seen) && seen->steady_us >= m->view->stable_us ? only(i) : 0;
     }
+}
+
+/* A member that has stepped aside gets no replica, and loses its own after heal_after_s. That holds only if the sound
+ * members are enough for every partition, because a sick replica is better than none. */
+static void add_sick_members(struct model *m, const struct partition_map *map)
+{
+    uint64_t heal_after_us = pilot_policy_of(m->cluster).heal_after_us;
+    uint64_t unsound = 0, sick = 0;
+    for (size_t i = 0; i < m->cluster->count; i++) {
+        const struct pilot_member *seen = pilot_seen(m->view, m->cluster->members[i].id);
+        unsound |= seen->standing != STANDING_SOUND ? only(i) : 0;
+        sick |= seen->aside_us >= heal_after_us ? only(i) : 0;
+    }
+    for (size_t i = 0; i < map->count; i++) {
+        if (map->items[i].automatic && map->items[i].voters > count_of(m->ready & ~unsound)) {
+            return;
+        }
+    }
+    m->ready &= ~unsound;
+    m->sick = sick;
+    m->failed |= sick;
 }
 
 static void add_load(struct model *m, uint64_t hosts, double weight)
@@ -323,6 +344,9 @@ static const char *reason_text(const struct model *m, const struct move *move, u
     if ((gone & m->failed) == 0) {
         return "for its number of replicas, as far as there are members";
     }
+    if ((gone & m->sick) != 0) {
+        return "because a node has stepped aside";
+    }
     return (gone & m->failed & m->alive) != 0 ? "because a node is draining" : "because a node is silent";
 }
 
@@ -367,6 +391,7 @@ void balance_decide(const struct pilot_view *cluster, const struct groups_view *
     struct move move;
     *m = (struct model){.view = cluster, .cluster = cluster->configuration, .rooms = groups->rooms};
     add_members(m);
+    add_sick_members(m, groups->map);
     add_partitions(m, groups);
     out->due = false;
     plan->count = 0;

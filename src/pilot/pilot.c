@@ -9,6 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
+/* A silent voter keeps its vote for heal_after_s, because it may only be restarting. A sick one has no such excuse. */
+#define ASIDE_KEEPS_VOTE_US UINT64_C(10000000)
+
 /* A member: what the configuration says, and what the leader sees. */
 struct candidate {
     const struct member *member;
@@ -30,7 +33,17 @@ const struct pilot_member *pilot_seen(const struct pilot_view *view, uint64_t id
     return NULL;
 }
 
-/* Pairs each member with the leader's view of it. The table is sorted by name, so that names break ties (rule 7). */
+struct pilot_policy pilot_policy_of(const struct configuration *configuration)
+{
+    const struct membership_policy *p = &configuration->policy;
+    return (struct pilot_policy){
+        .voters = p->voters,
+        .heal_after_us = p->heal_after_s == POLICY_HEAL_NEVER ? UINT64_MAX : (uint64_t)p->heal_after_s * 1000000,
+        .paused = p->paused,
+    };
+}
+
+/* Pairs each member with the leader's view of it. The table is sorted by name, so that names break ties (rule 8). */
 static void table_fill(struct table *t, const struct pilot_view *view)
 {
     t->count = 0;
@@ -60,6 +73,11 @@ bool pilot_is_sound(const struct pilot_member *seen)
 static bool is_sound(const struct candidate *c)
 {
     return pilot_is_sound(c->seen);
+}
+
+bool pilot_is_long_aside(const struct pilot_member *seen, uint64_t heal_after_us)
+{
+    return heal_after_us != UINT64_MAX && seen->aside_us >= MIN(heal_after_us, ASIDE_KEEPS_VOTE_US);
 }
 
 /* Whether the member is a standby that may become a voter (rule 4). */
@@ -107,6 +125,16 @@ static bool target_is_sound(const struct table *t, const struct configuration *t
 
 /* ---- choosing ---------------------------------------------------------------------------------------- */
 
+/* Rules 6 and 7. */
+static bool is_better_standby(const struct configuration *target, const struct candidate *c,
+                              const struct candidate *best)
+{
+    if (c->seen->standing != best->seen->standing) {
+        return c->seen->standing < best->seen->standing;
+    }
+    return configuration_zone_voters(target, c->member) < configuration_zone_voters(target, best->member);
+}
+
 /* The standby that should be the next voter of the target; NULL: none is ready. */
 static const struct candidate *ready_standby(const struct table *t, const struct pilot_view *view,
                                              const struct configuration *target)
@@ -114,9 +142,7 @@ static const struct candidate *ready_standby(const struct table *t, const struct
     const struct candidate *best = NULL;
     for (const struct candidate *c = t->items; c < t->items + t->count; c++) {
         bool chosen = target->members[configuration_find(target, c->member->id)].voter_incoming;
-        if (is_ready(c, view) && !chosen &&
-            (best == NULL ||
-             configuration_zone_voters(target, c->member) < configuration_zone_voters(target, best->member))) {
+        if (is_ready(c, view) && !chosen && (best == NULL || is_better_standby(target, c, best))) {
             best = c;
         }
     }
@@ -138,7 +164,20 @@ static const struct candidate *failed_voter(const struct table *t, const struct 
     return worst;
 }
 
-/* Chooses the voter of the target that should lose its vote first. That is one that is silent, unfit or draining, or
+/* A voter that has stepped aside and should give its vote to a sound standby; NULL: there is none. A leader hands over
+ * first. */
+static const struct candidate *sick_voter(const struct table *t, const struct pilot_view *view,
+                                          const struct pilot_policy *policy)
+{
+    for (const struct candidate *c = t->items; c < t->items + t->count; c++) {
+        if (is_voter(c) && c->member->id != view->leader_id && pilot_is_long_aside(c->seen, policy->heal_after_us)) {
+            return c;
+        }
+    }
+    return NULL;
+}
+
+/* Chooses the voter of the target that should lose its vote first. That is one that is silent, unfit, sick or draining, or
  * else one in the zone with the most voters. Among equals it is the last by name, and the leader only if no other is
  * left.
  *
@@ -154,7 +193,7 @@ static const struct candidate *spare_voter(const struct table *t, const struct p
             continue;
         }
         size_t rank = 2 * others + (c->member->id != view->leader_id);
-        if (!is_sound(c) || c->seen->draining) {
+        if (!is_sound(c) || c->seen->draining || standing_is_aside(c->seen->standing)) {
             rank = SIZE_MAX;
         }
         if (best == NULL || rank >= best_rank) {
@@ -217,15 +256,15 @@ static void change_to(const struct table *t, struct pilot_decision *out)
 static void say_replace(struct pilot_decision *out, const struct candidate *failed, const struct candidate *standby)
 {
     if (failed->seen->alive) {
-        (void)snprintf(out->reason, sizeof(out->reason), "replace %s (draining) by %s", failed->member->name,
-                       standby->member->name);
+        (void)snprintf(out->reason, sizeof(out->reason), "replace %s (%s) by %s", failed->member->name,
+                       failed->seen->draining ? "draining" : "has stepped aside", standby->member->name);
     } else {
         (void)snprintf(out->reason, sizeof(out->reason), "replace %s (silent for %" PRIu64 " s) by %s",
                        failed->member->name, failed->seen->silent_us / 1000000, standby->member->name);
     }
 }
 
-/* Gives the vote of a silent or draining voter to a standby. Without a ready standby, the voter keeps it (rule 3). */
+/* Gives the vote of a silent, sick or draining voter to a standby. Without a ready standby, the voter keeps it (rule 3). */
 static void heal(const struct table *t, const struct pilot_view *view, const struct candidate *failed,
                  struct pilot_decision *out)
 {
@@ -296,7 +335,8 @@ void pilot_decide(const struct pilot_view *view, const struct pilot_policy *poli
     bool too_many = voters > wanted && policy->voters != PILOT_VOTERS_AUTO && voters > policy->voters;
     bool too_few = voters < wanted;
     const struct candidate *standby = ready_standby(&t, view, view->configuration), *crowded = NULL;
-    if (standby != NULL) {
+    if (standby != NULL && standby->seen->standing == STANDING_SOUND) {
+        failed = failed != NULL ? failed : sick_voter(&t, view, policy);
         size_t there = configuration_zone_voters(view->configuration, standby->member);
         crowded = spare_voter(&t, view, view->configuration, there + 1);
     }
@@ -327,7 +367,29 @@ void pilot_decide(const struct pilot_view *view, const struct pilot_policy *poli
 bool pilot_prefers(const struct pilot_view *view, const struct member *voter, int own)
 {
     const struct pilot_member *seen = pilot_seen(view, voter->id);
-    return voter->preference > own && pilot_is_sound(seen) && seen->steady_us >= view->settle_us;
+    return voter->preference > own && pilot_is_sound(seen) && seen->standing == STANDING_SOUND &&
+           seen->steady_us >= view->settle_us;
+}
+
+bool pilot_is_better_successor(const struct pilot_view *view, const struct member *voter, const struct member *best)
+{
+    if (best == NULL) {
+        return true;
+    }
+    enum standing standing = pilot_seen(view, voter->id)->standing, to_beat = pilot_seen(view, best->id)->standing;
+    return standing != to_beat ? standing < to_beat : voter->preference > best->preference;
+}
+
+/* Whether the leader should hand over to this voter. */
+static bool may_succeed(const struct pilot_view *view, const struct member *leader, const struct member *voter)
+{
+    const struct pilot_member *seen = pilot_seen(view, voter->id);
+    if (!voter->voter_incoming || voter->draining || !pilot_is_sound(seen)) {
+        return false;
+    }
+    bool is_sick = standing_is_aside(pilot_seen(view, leader->id)->standing);
+    return leader->draining || (is_sick && !standing_is_aside(seen->standing)) ||
+           pilot_prefers(view, voter, leader->preference);
 }
 
 uint64_t pilot_successor(const struct pilot_view *view)
@@ -340,8 +402,7 @@ uint64_t pilot_successor(const struct pilot_view *view)
     }
     const struct member *own = &c->members[at];
     for (const struct member *m = c->members; m < c->members + c->count; m++) {
-        bool better = own->draining ? pilot_is_sound(pilot_seen(view, m->id)) : pilot_prefers(view, m, own->preference);
-        if (better && m->voter_incoming && !m->draining && (best == NULL || m->preference > best->preference)) {
+        if (may_succeed(view, own, m) && pilot_is_better_successor(view, m, best)) {
             best = m;
         }
     }

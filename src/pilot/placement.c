@@ -9,10 +9,12 @@
 
 /* Members get the votes in this order. */
 enum claim {
-    CLAIM_KEEPS,   /* a voter that should stay one */
-    CLAIM_READY,   /* a learner that can vote at once */
-    CLAIM_FAILED,  /* a voter that is silent or draining */
-    CLAIM_FOREIGN, /* a voter that the partition does not ask for */
+    CLAIM_KEEPS,      /* a voter that should stay one */
+    CLAIM_READY,      /* a learner that can vote at once */
+    CLAIM_SICK_KEEPS, /* a voter that has stepped aside */
+    CLAIM_SICK_READY, /* a learner that could vote at once, but has stepped aside or only just returned */
+    CLAIM_FAILED,     /* a voter that is silent or draining */
+    CLAIM_FOREIGN,    /* a voter that the partition does not ask for */
     CLAIM_NONE,
 };
 
@@ -177,19 +179,25 @@ static bool is_sound(const struct pilot_view *view, uint64_t id)
     return pilot_is_sound(pilot_seen(view, id));
 }
 
-/* Which claim the member has to a vote in the group (rules 1 and 2). */
-static enum claim claim_of(const struct pilot_view *view, const struct partition *p,
-                           const struct membership_policy *policy, const struct member *m)
+/* Which claim the member has to a vote in the group (rules 1, 2 and 7). */
+static enum claim claim_of(const struct pilot_view *view, const struct partition *p, const struct pilot_policy *policy,
+                           const struct member *m)
 {
+    const struct pilot_member *seen = pilot_seen(view, m->id);
     if (!configuration_is_voter(view->configuration, m->id)) {
-        return may_vote(p, m) && !m->draining && is_sound(view, m->id) ? CLAIM_READY : CLAIM_NONE;
+        if (!may_vote(p, m) || m->draining || !pilot_is_sound(seen)) {
+            return CLAIM_NONE;
+        }
+        return seen->standing == STANDING_SOUND ? CLAIM_READY : CLAIM_SICK_READY;
     }
     if (!may_vote(p, m)) {
         return CLAIM_FOREIGN;
     }
-    bool heals = !policy->paused && policy->heal_after_s != POLICY_HEAL_NEVER;
-    bool silent = heals && pilot_seen(view, m->id)->silent_us >= (uint64_t)policy->heal_after_s * 1000000;
-    return silent || m->draining ? CLAIM_FAILED : CLAIM_KEEPS;
+    uint64_t heal_after_us = policy->paused ? UINT64_MAX : policy->heal_after_us;
+    if (seen->silent_us >= heal_after_us || m->draining) {
+        return CLAIM_FAILED;
+    }
+    return pilot_is_long_aside(seen, heal_after_us) ? CLAIM_SICK_KEEPS : CLAIM_KEEPS;
 }
 
 /* Sets votes[i] for each member i of the cluster that should vote next. */
@@ -198,14 +206,16 @@ static void choose(const struct pilot_view *view, const struct partition *p, con
 {
     enum claim claims[MEMBERS_MAX] = {0};
     size_t counts[CLAIM_NONE + 1] = {0};
+    const struct pilot_policy policy = pilot_policy_of(cluster);
     for (size_t i = 0; i < cluster->count; i++) {
-        claims[i] = claim_of(view, p, &cluster->policy, &cluster->members[i]);
+        claims[i] = claim_of(view, p, &policy, &cluster->members[i]);
         counts[claims[i]]++;
     }
     size_t wanted = placement_voters(p, cluster);
-    size_t able = counts[CLAIM_KEEPS] + counts[CLAIM_READY] + counts[CLAIM_FAILED];
+    size_t voting_hosts = counts[CLAIM_KEEPS] + counts[CLAIM_SICK_KEEPS] + counts[CLAIM_FAILED];
+    size_t able = voting_hosts + counts[CLAIM_READY] + counts[CLAIM_SICK_READY];
     if (wanted == 0 || able < wanted) { /* the number stays until enough hosts are ready */
-        wanted = counts[CLAIM_KEEPS] + counts[CLAIM_FAILED] + counts[CLAIM_FOREIGN];
+        wanted = voting_hosts + counts[CLAIM_FOREIGN];
     }
     /* An even spread over the zones matters more than the difference between CLAIM_KEEPS and CLAIM_READY, and less than
      * the later claims. Among equals, sound members come first. */
@@ -230,7 +240,7 @@ static bool has_sound_majority(const struct pilot_view *view, const struct confi
     return margin_has_majority(sound);
 }
 
-/* Of the present voters that stay and may lead, the first with the highest leader priority; NULL: there is none. */
+/* Of the present voters that stay and may lead, the first of the best successors; NULL: there is none. */
 static const struct member *find_successor(const struct pilot_view *view, const struct partition *p,
                                            const struct configuration *cluster, const bool *votes)
 {
@@ -239,7 +249,7 @@ static const struct member *find_successor(const struct pilot_view *view, const 
         size_t i = member_at_step(p, cluster, step);
         const struct member *m = &cluster->members[i];
         if (votes[i] && configuration_is_voter(view->configuration, m->id) && is_sound(view, m->id) &&
-            placement_may_lead(p, cluster, m->id) && (best == NULL || m->preference > best->preference)) {
+            placement_may_lead(p, cluster, m->id) && pilot_is_better_successor(view, m, best)) {
             best = m;
         }
     }
@@ -259,7 +269,9 @@ void placement_decide(const struct pilot_view *view, const struct partition *p, 
     choose(view, p, cluster, votes);
     const struct member *next = find_successor(view, p, cluster, votes);
     bool goes = !votes[own] || !placement_may_lead(p, cluster, view->leader_id);
-    if (next != NULL && (goes || pilot_prefers(view, next, cluster->members[own].preference))) {
+    bool is_sick = standing_is_aside(pilot_seen(view, view->leader_id)->standing);
+    bool is_relieved = is_sick && next != NULL && !standing_is_aside(pilot_seen(view, next->id)->standing);
+    if (next != NULL && (goes || is_relieved || pilot_prefers(view, next, cluster->members[own].preference))) {
         out->successor = next->id;
     }
     /* The leader keeps its vote until it has handed over (rule 5). */
@@ -296,8 +308,9 @@ static bool chooses_few_with(const struct pilot_view *cluster_view, const struct
         bool ready = (flags > 0 && (flags & REPLICA_READY) != 0) ||
                      ((others_catch_up || m->id == id) && is_sound(cluster_view, m->id));
         m->voter_incoming = m->voter_outgoing = flags > 0 && (flags & REPLICA_VOTES) != 0;
-        view.members[i] = (struct pilot_member){
-            .id = m->id, .alive = ready, .caught_up = ready, .silent_us = pilot_seen(cluster_view, m->id)->silent_us};
+        view.members[i] = *pilot_seen(cluster_view, m->id);
+        view.members[i].alive = view.members[i].caught_up = ready;
+        view.members[i].unfit = false;
     }
     choose(&view, p, cluster, votes);
     for (size_t i = 0; i < cluster->count; i++) {

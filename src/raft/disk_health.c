@@ -7,28 +7,34 @@
  * Why this is needed (trap 49):
  *  1. A's disk hangs while A leads. Heartbeats need no disk, so A stays leader.
  *  2. The cluster goes on committing, because a leader sends entries while it writes them itself (Thesis §10.2.1).
- *  3. A never applies these entries, because its own disk does not have them. Clients of A never get an answer.
+ *  3. A applies these entries until apply_bytes_max of them wait for its disk. Then it stops, and soon refuses writes.
  * If heartbeats waited for the disk instead, every slow sync would cause an election. So "alive" and "has a working
  * disk" are separate: every append and every reply carries the age of the sender's oldest write that is not durable.
  *
  * When this age reaches disk_stall_us, a leader hands over, provided that a majority without it is heard and has
- * working disks. If the transfer fails, the leader steps down. Without such a majority no other member would do better,
- * and it stays. A disk counts as working while its oldest write is younger than half of disk_stall_us, so that
- * leadership does not alternate between two equally bad disks.
+ * much faster disks. If the transfer fails, the leader steps down. Without such a majority no other member would do
+ * better, and it stays. A slow disk has no old write just after it has finished one. So a member reports the duration
+ * of that write for a while. This rule is quick and needs nothing from the node. The node has a wider and slower one
+ * (sickness.h).
  *
  * Time in which this node did not run is not the disk's fault (trap 9). After an event that comes an election timeout
  * later than requested, the age of outstanding writes starts again.
  *
- * Space: the node that a client asks refuses a write that needs space when any voter's disk is nearly full, because a
- * follower without space is as stuck as a leader. Followers tell the leader, and the leader tells all. A member that
- * has not been heard for an election timeout does not count. The core only passes this flag on. The node decides how
- * much space is enough.
+ * Space: a voter whose disk is nearly full counts like a dead one. The node that a client asks refuses a write that
+ * needs space when the other voters that are heard are no majority. Followers tell the leader, and the leader tells
+ * all. The core only passes this flag on. The node decides how much space is enough.
  *
  * Invariants
- *  1. The ring holds exactly the persists that are handed out and not yet durable, in order.
+ *  1. The ring is empty exactly if all persists are durable. Its persists ascend.
  *  2. This file changes the log, the term and votes only through transfer.c and election.c.
  */
 #include "raft_internal.h"
+
+/* One write may wait for a checkpoint and for the write before it, which together take several syncs. So a disk counts
+ * as much faster only by this factor. */
+#define FASTER_FACTOR 8
+/* The duration of a write is reported for this many times that duration. */
+#define WRITE_REMEMBERED_FACTOR 2
 
 void disk_health_step(struct raft *r, uint64_t now_us)
 {
@@ -46,14 +52,18 @@ void disk_health_stepped(struct raft *r, uint64_t deadline_us)
 void disk_health_handed(struct raft *r, uint64_t sequence)
 {
     struct disk_health *d = &r->disk;
-    ASSERT(d->count < PERSISTS_OUTSTANDING_MAX);
-    d->handed[(d->start + d->count++) % PERSISTS_OUTSTANDING_MAX] =
-        (struct disk_handed){.sequence = sequence, .handed_us = r->now_us};
+    d->probe_wanted = false;
+    if (d->count < PERSISTS_OUTSTANDING_MAX) {
+        d->handed[(d->start + d->count++) % PERSISTS_OUTSTANDING_MAX].handed_us = r->now_us;
+    }
+    d->handed[(d->start + d->count - 1) % PERSISTS_OUTSTANDING_MAX].sequence = sequence;
 }
 
-void disk_health_durable(struct raft *r, uint64_t sequence)
+void disk_health_durable(struct raft *r, uint64_t sequence, uint64_t write_us)
 {
     struct disk_health *d = &r->disk;
+    d->write_us = write_us;
+    d->written_us = r->now_us;
     while (d->count > 0 && d->handed[d->start].sequence <= sequence) {
         d->start = (d->start + 1) % PERSISTS_OUTSTANDING_MAX;
         d->count--;
@@ -77,9 +87,16 @@ bool disk_health_hangs(const struct raft *r)
 
 /* ---- what others say --------------------------------------------------------------------------------- */
 
-void disk_health_fill(const struct raft *r, struct raft_message *m)
+static uint64_t reported_age_us(const struct raft *r)
 {
-    m->disk_age_us = disk_health_age_us(r);
+    const struct disk_health *d = &r->disk;
+    bool is_recent = r->now_us - d->written_us < WRITE_REMEMBERED_FACTOR * d->write_us;
+    return raft_max(disk_health_age_us(r), is_recent ? d->write_us : 0);
+}
+
+void disk_health_fill(struct raft *r, struct raft_message *m)
+{
+    m->disk_age_us = reported_age_us(r);
     m->flag_low_space = m->type == RAFT_APPEND_ENTRIES ? disk_health_cluster_is_low(r) : r->disk.low_space;
 }
 
@@ -97,7 +114,7 @@ void disk_health_note_member(struct progress *p, const struct raft_message *m)
 
 bool disk_health_works(const struct raft *r, const struct progress *p)
 {
-    return r->disk.stall_us == 0 || p->disk_age_us < r->disk.stall_us / 2;
+    return r->disk.stall_us == 0 || p->disk_age_us < raft_max(r->disk.stall_us / 2, 2 * r->disk.write_us);
 }
 
 static bool is_heard(const struct raft *r, const struct progress *p)
@@ -105,27 +122,39 @@ static bool is_heard(const struct raft *r, const struct progress *p)
     return r->now_us - p->last_heard_us < r->election_timeout_us;
 }
 
-bool disk_health_cluster_is_low(const struct raft *r)
+static bool has_room(void *context, uint64_t id)
 {
-    const struct configuration *c = membership_current(r);
-    bool low = r->disk.low_space && configuration_is_voter(c, r->id);
-    if (r->role != RAFT_LEADER) {
-        return low || r->disk.leader_low_space;
+    const struct raft *r = context;
+    if (id == r->id) {
+        return !r->disk.low_space;
     }
+    const struct progress *p = replication_find(r, id);
+    return p != NULL && !p->low_space && is_heard(r, p);
+}
+
+bool disk_health_cluster_is_low(struct raft *r)
+{
+    if (r->role != RAFT_LEADER) {
+        /* After a start on a full disk, a node that is the only voter cannot even elect itself. */
+        return r->last_leader_contact_us == 0 ? r->disk.low_space : r->disk.leader_low_space;
+    }
+    const struct configuration *c = membership_current(r);
+    bool some_low = r->disk.low_space && configuration_is_voter(c, r->id);
     for (size_t i = 0; i < r->progress_count; i++) {
         const struct progress *p = &r->progress[i];
-        low = low || (p->low_space && is_heard(r, p) && configuration_is_voter(c, p->id));
+        some_low = some_low || (p->low_space && is_heard(r, p) && configuration_is_voter(c, p->id));
     }
-    return low;
+    return some_low && !configuration_has_quorum(c, has_room, r);
 }
 
 /* ---- giving way ----------------------------------------------------------------------------------------- */
 
-static bool is_other_that_works(void *context, uint64_t id)
+static bool is_much_faster(void *context, uint64_t id)
 {
     const struct raft *r = context;
     const struct progress *p = id == r->id ? NULL : replication_find(r, id);
-    return p != NULL && !p->voting_suspended && is_heard(r, p) && disk_health_works(r, p);
+    return p != NULL && !p->voting_suspended && is_heard(r, p) &&
+           p->disk_age_us < disk_health_age_us(r) / FASTER_FACTOR;
 }
 
 bool disk_health_flush(struct raft *r)
@@ -135,7 +164,7 @@ bool disk_health_flush(struct raft *r)
         r->disk.transfer_tried = false;
         return false;
     }
-    if (r->transfer_target != 0 || !configuration_has_quorum(membership_current(r), is_other_that_works, r)) {
+    if (r->transfer_target != 0 || !configuration_has_quorum(membership_current(r), is_much_faster, r)) {
         return false;
     }
     if (r->disk.transfer_tried) {
@@ -144,5 +173,6 @@ bool disk_health_flush(struct raft *r)
     struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .now_us = r->now_us};
     transfer_request(r, &event);
     r->disk.transfer_tried = true;
-    return event.transfer.error != OK; /* their disks work, but none is known to be ready: let them elect a leader */
+    return event.transfer.error !=
+           OK; /* their disks are faster, but none is known to be ready: let them elect a leader */
 }

@@ -17,12 +17,19 @@
  * election*. It still needs the pre-votes of a majority, which has then lost the leader too. A node that takes part
  * promises nothing for a leader's lease (leader_lease.c).
  *
+ * Votes wait for disks. So an attempt does not end while this node writes its vote, and afterwards it lasts longer if
+ * that write was slow, or if a vote came too late for the attempt before (trap 49).
+ *
  * Invariants
  *  1. Roles change only as `legal_moves` allows.
  *  2. A pre-vote request changes nothing on the node that answers it (trap 3).
  *  3. A candidate counts its own vote, and asks for others, only once that vote is on disk (trap 2).
  */
 #include "raft_internal.h"
+
+/* The vote of another node may wait for this many writes of its disk, because a checkpoint takes several syncs. */
+#define VOTE_WRITES     6
+#define PATIENCE_MAX_US UINT64_C(30000000)
 
 /* [from][to]. A leader becomes a follower before it can stand for election again. A follower becomes a candidate
  * without a pre-vote only if the leader asks it to. */
@@ -101,6 +108,15 @@ static void draw_timeout(struct raft *r)
     r->election_deadline_us = next_deadline_us(r);
 }
 
+/* This node's vote is on disk. The other nodes get as much time for theirs as the slowest known disk needs. */
+static void wait_for_slow_votes(struct raft *r)
+{
+    uint64_t patience_us = raft_max(VOTE_WRITES * r->disk.write_us, 2 * r->late_vote_us);
+    if (r->leader == 0 && patience_us != 0) {
+        r->election_deadline_us = next_deadline_us(r) + raft_min(patience_us, PATIENCE_MAX_US);
+    }
+}
+
 void election_init(struct raft *r, bool restarted)
 {
     draw_timeout(r);
@@ -135,6 +151,7 @@ void election_leader_heard(struct raft *r, uint64_t leader)
     }
     r->last_leader_contact_us = r->now_us;
     r->leader_heard = true;
+    r->late_vote_us = 0;
     r->election_deadline_us = next_deadline_us(r);
 }
 
@@ -220,6 +237,7 @@ static void become_leader(struct raft *r)
 {
     change_role(r, RAFT_LEADER);
     r->leader = r->id;
+    r->late_vote_us = 0;
     follower_forget_leader(r);
     replication_start(r);
     read_index_leader_changed(r);
@@ -259,6 +277,8 @@ static void become_candidate(struct raft *r, bool wanted)
     r->current_term++;
     r->voted_for = r->id;
     r->hard_state_dirty = true;
+    r->vote_is_unwritten = true;
+    r->candidate_since_us = r->now_us;
     r->vote_count = 0;
     r->own_vote_counted = false;
     follower_forget_leader(r);
@@ -306,7 +326,7 @@ void election_tick(struct raft *r)
         r->election_deadline_us = r->vote_from_us + turn_us(r);
         return;
     }
-    if (election_may_campaign(r)) {
+    if (election_may_campaign(r) && !r->vote_is_unwritten) {
         become_pre_candidate(r);
         return;
     }
@@ -331,6 +351,10 @@ void election_flush(struct raft *r)
     if (r->role == RAFT_FOLLOWER && r->leader == 0 && election_may_campaign(r) &&
         configuration_has_quorum(membership_current(r), is_self, r)) {
         become_pre_candidate(r);
+    }
+    if (r->vote_is_unwritten && raft_hard_state_durable(r)) {
+        r->vote_is_unwritten = false;
+        wait_for_slow_votes(r);
     }
     if (r->role == RAFT_CANDIDATE && !r->own_vote_counted && raft_hard_state_durable(r)) {
         r->own_vote_counted = true;
@@ -401,6 +425,7 @@ void election_on_request(struct raft *r, const struct raft_message *m)
         if (r->voted_for == 0) {
             r->voted_for = m->from;
             r->hard_state_dirty = true;
+            r->vote_is_unwritten = true;
         }
         if (r->role == RAFT_PRE_CANDIDATE) {
             change_role(r, RAFT_FOLLOWER); /* do not compete with the candidate that has this node's vote */
@@ -456,6 +481,9 @@ void election_on_reply(struct raft *r, const struct raft_message *m)
             }
         }
         return;
+    }
+    if (r->role == RAFT_PRE_CANDIDATE && m->term == r->current_term && r->candidate_since_us != 0) {
+        r->late_vote_us = r->now_us - r->candidate_since_us;
     }
     if (r->role == RAFT_CANDIDATE && m->term == r->current_term) {
         count_vote(r, m->from);

@@ -159,6 +159,7 @@ void follower_on_append(struct raft *r, const struct raft_message *m)
     }
     election_leader_heard(r, m->from);
     disk_health_note_leader(r, m);
+    r->leader_commit_index = raft_max(r->leader_commit_index, m->leader_commit);
     r->older_files = r->older_files || (m->voting_suspended && !r->voting_suspended);
     if (!prev_matches(r, m)) {
         refuse_conflict(r, m);

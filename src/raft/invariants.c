@@ -15,8 +15,8 @@ static void check_indexes(const struct raft *r)
     ASSERT(r->commit_index <= r->log.last_index);
     ASSERT(r->last_applied <= r->apply_handed_index);
     ASSERT(raft_log_last_term(&r->log) <= r->current_term);
-    /* Applied entries were committed and durable here, or were so before a damaged disk lost them. */
-    ASSERT(r->apply_handed_index <= raft_max(r->boot_applied_index, raft_min(r->commit_index, r->log.durable_index)));
+    /* Applied entries are committed and given to the disk, or were so before a damaged disk lost them. */
+    ASSERT(r->apply_handed_index <= raft_max(r->boot_applied_index, raft_min(r->commit_index, r->log.handed_index)));
     ASSERT(r->voting_suspended || r->boot_applied_index <= r->log.last_index);
     /* Entries that are still to be applied are in memory. */
     ASSERT(r->log.memory_first <= r->apply_handed_index + 1 || r->log.memory_first == r->log.last_index + 1);

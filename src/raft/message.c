@@ -36,7 +36,7 @@ enum {
 #define TYPES_OF_SNAPSHOTS (TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_INSTALL_SNAPSHOT_REPLY))
 #define TYPES_WITH_CHUNK                                                                                        \
     (TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_BATCH) | TYPE(RAFT_RELAY) | TYPE(RAFT_CHECK) | TYPE(RAFT_LEASES) | \
-     TYPE(RAFT_CLOCK))
+     TYPE(RAFT_CLOCK) | TYPE(RAFT_PING))
 #define TYPES_OF_LEASES (TYPE(RAFT_LEASES) | TYPE(RAFT_LEASES_REPLY))
 #define TYPES_OF_REVISIONS \
     (TYPE(RAFT_SEQUENCE) | TYPE(RAFT_SEQUENCE_REPLY) | TYPE(RAFT_READ_REVISION) | TYPE(RAFT_READ_REVISION_REPLY))
@@ -72,7 +72,7 @@ static const struct {
     {offsetof(struct raft_message, last_included_index), TYPES_OF_SNAPSHOTS},
     {offsetof(struct raft_message, last_included_term), TYPES_OF_SNAPSHOTS},
     {offsetof(struct raft_message, offset), TYPES_OF_SNAPSHOTS | TYPE(RAFT_RELAY)},
-    {offsetof(struct raft_message, total_bytes), TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_RELAY)},
+    {offsetof(struct raft_message, total_bytes), TYPE(RAFT_INSTALL_SNAPSHOT) | TYPE(RAFT_RELAY) | TYPE(RAFT_PING)},
     {offsetof(struct raft_message, chunk_checksum), TYPE(RAFT_INSTALL_SNAPSHOT)},
 };
 
@@ -166,7 +166,7 @@ enum err raft_message_decode(struct view in, struct raft_message *out)
     if (m.term > TERM_MAX || (format == MESSAGE_FORMAT && m.rights_index == 0)) {
         return ERR_MALFORMED;
     }
-    if (format == 0 || type > RAFT_CLOCK || (TYPE(type) & TYPES_KNOWN) == 0) {
+    if (format == 0 || type > RAFT_PING || (TYPE(type) & TYPES_KNOWN) == 0) {
         return ERR_MALFORMED;
     }
     if ((flags & ~(unsigned)FLAGS_ALL) != 0) {

@@ -122,8 +122,10 @@ static void outbox_flush(struct raft *r, struct raft_effects *out)
 static void persist_flush(struct raft *r, struct raft_effects *out)
 {
     bool is_needed = r->hard_state_dirty || r->log.truncate_from != 0 || r->log.reset_waiting ||
-                     r->log.handed_index < r->log.last_index;
-    if (!is_needed || out->has_persist || r->log.pending_count == PERSISTS_OUTSTANDING_MAX) {
+                     r->log.handed_index < r->log.last_index || r->disk.probe_wanted;
+    /* Entries gather while the disk is far behind, unless they are committed: then apply waits for them. */
+    bool gathers = r->log.pending_count == PERSISTS_OUTSTANDING_MAX && r->commit_index <= r->log.handed_index;
+    if (!is_needed || out->has_persist || gathers) {
         return;
     }
     struct raft_persist *p = &out->persist;
@@ -139,10 +141,20 @@ static void persist_flush(struct raft *r, struct raft_effects *out)
     }
 }
 
-/* Hand out entries that are committed and durable here, up to apply_bytes_max more than what is applied. */
+/* The last entry that may be applied. Entries that are not durable here stay in memory, so their size is limited. */
+static uint64_t appliable_index(const struct raft *r)
+{
+    uint64_t committed = raft_min(r->commit_index, r->log.handed_index);
+    if (committed <= r->log.durable_index) {
+        return committed;
+    }
+    return raft_log_fit(&r->log, r->log.durable_index, committed, r->apply_bytes_max);
+}
+
+/* Hand out committed entries, up to apply_bytes_max more than what is applied. */
 static void apply_flush(struct raft *r, struct raft_effects *out)
 {
-    uint64_t through = raft_min(r->commit_index, r->log.durable_index);
+    uint64_t through = appliable_index(r);
     if (out->apply != NULL || through <= r->apply_handed_index || raft_log_reset_pending(&r->log) || r->lacks_table) {
         return;
     }
@@ -152,6 +164,7 @@ static void apply_flush(struct raft *r, struct raft_effects *out)
     }
     uint64_t last = raft_log_fit(&r->log, r->apply_handed_index, through, r->apply_bytes_max - outstanding);
     out->apply = raft_log_slice(&r->log, r->apply_handed_index + 1, last);
+    out->apply_sequence = last > r->log.durable_index ? r->log.persist_sequence : 0;
     r->apply_handed_index = last;
 }
 
@@ -236,6 +249,7 @@ static void received_old(struct raft *r, const struct raft_message *m)
     case RAFT_LEASES:
     case RAFT_LEASES_REPLY:
     case RAFT_CLOCK:
+    case RAFT_PING:
         break;
     }
 }
@@ -311,6 +325,7 @@ static void received(struct raft *r, const struct raft_message *m, struct raft_e
     case RAFT_LEASES:
     case RAFT_LEASES_REPLY:
     case RAFT_CLOCK:
+    case RAFT_PING:
         break; /* handled by the raft actors, not by the core */
     }
 }
@@ -404,7 +419,7 @@ void raft_step(struct raft *r, struct raft_event *event, struct raft_effects *ou
         break;
     case RAFT_EVENT_DURABLE:
         raft_log_durable(&r->log, event->sequence);
-        disk_health_durable(r, event->sequence);
+        disk_health_durable(r, event->sequence, event->write_us);
         r->commit_stale = true;
         break;
     case RAFT_EVENT_APPLIED:
@@ -460,6 +475,9 @@ void raft_step(struct raft *r, struct raft_event *event, struct raft_effects *ou
         break;
     case RAFT_EVENT_SPACE:
         r->disk.low_space = event->low_space;
+        break;
+    case RAFT_EVENT_PROBE_DISK:
+        r->disk.probe_wanted = r->log.pending_count == 0;
         break;
     case RAFT_EVENT_FLUSH:
         flush(r, out);
@@ -564,6 +582,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
     out->voted_for = r->voted_for;
     out->lacks_table = r->lacks_table;
     out->commit_index = r->commit_index;
+    out->known_commit_index = raft_max(r->commit_index, r->leader_commit_index);
     out->last_applied = r->last_applied;
     out->last_log_index = r->log.last_index;
     out->durable_index = r->log.durable_index;

@@ -24,8 +24,8 @@
 #ifndef HOLDFAST_SMALL_BOUNDS
 /* So many messages may wait for the disk. Beyond that the oldest are dropped, as a network may drop them. */
 #define OUTBOX_MAX               256
-#define PERSISTS_OUTSTANDING_MAX 64    /* beyond it entries wait for the next persist */
-#define INFLIGHT_MAX             256   /* append messages under way to one follower */
+#define PERSISTS_OUTSTANDING_MAX 64    /* beyond it only committed entries get a further persist */
+#define INFLIGHT_MAX             256   /* appends under way to one follower that are counted one by one */
 #define READ_ROUNDS_MAX          4     /* rounds (leader) or asked batches (follower) outstanding */
 #define READ_REQUESTS_MAX        256   /* own batches and followers' requests held by a leader */
 #define LOG_CHUNK_ITEMS          256   /* entries in one chunk of the in-memory log */
@@ -146,7 +146,8 @@ struct entries *raft_log_slice(const struct raft_log *log, uint64_t first, uint6
 void raft_log_evict(struct raft_log *log, uint64_t applied, uint64_t bytes_max);
 /* Forget the entries up to and including index, which no follower and no disk read needs any more. */
 void raft_log_trim(struct raft_log *log, uint64_t index);
-/* Fill in truncate_from, entries and sequence of a persist. pending_count must be below PERSISTS_OUTSTANDING_MAX. */
+/* Fill in truncate_from, entries and sequence of a persist. If PERSISTS_OUTSTANDING_MAX are pending, the newest of them
+ * counts as durable only together with this one. */
 void raft_log_hand_out(struct raft_log *log, struct raft_persist *out);
 void raft_log_durable(struct raft_log *log, uint64_t sequence);
 /* Start the log again after index, which a snapshot covers and whose entry has this term. If the log holds that entry,
@@ -270,11 +271,13 @@ struct disk_handed {
 
 struct disk_health {
     uint64_t stall_us;                                   /* raft_boot.disk_stall_ms; 0: never */
-    struct disk_handed handed[PERSISTS_OUTSTANDING_MAX]; /* a ring of persists that are not durable yet */
+    struct disk_handed handed[PERSISTS_OUTSTANDING_MAX]; /* a ring, like raft_log.pending */
     size_t start, count;
-    uint64_t expected_us;    /* the latest time at which the next event was due */
-    uint64_t slept_until_us; /* when an event came much later than that: the process or the machine stood still */
-    uint64_t leader_age_us;  /* as the leader said last */
+    uint64_t expected_us;          /* the latest time at which the next event was due */
+    uint64_t slept_until_us;       /* when an event came much later than that: the process or the machine stood still */
+    uint64_t leader_age_us;        /* as the leader said last */
+    uint64_t write_us, written_us; /* how long the last write took, and when it ended */
+    bool probe_wanted;
     bool leader_low_space;
     bool low_space;      /* of this node */
     bool transfer_tried; /* leader: a transfer was tried since the disk began to hang */
@@ -318,8 +321,9 @@ struct raft {
     enum raft_role role;
     uint64_t leader; /* 0: unknown */
     uint64_t commit_index, last_applied;
-    uint64_t apply_handed_index; /* entries up to here were handed out for apply */
-    uint64_t boot_applied_index; /* applied before this start */
+    uint64_t leader_commit_index; /* the greatest that a leader has named */
+    uint64_t apply_handed_index;  /* entries up to here were handed out for apply */
+    uint64_t boot_applied_index;  /* applied before this start */
     uint64_t kv_durable_index;
     uint64_t leader_trim_index; /* every member has applied the log durably up to here */
 
@@ -333,15 +337,18 @@ struct raft {
     uint64_t last_leader_contact_us;
     uint64_t vote_from_us;          /* with vote_guard: no vote before this time */
     uint64_t lost_peer, lost_at_us; /* with partitions: the connection that broke last; 0: none */
+    uint64_t candidate_since_us;
+    uint64_t late_vote_us; /* a vote came this long after this node began to stand, and too late; 0: none did */
     uint64_t votes[MEMBERS_MAX];
     size_t vote_count;
     bool partitioned; /* RAFT_EVENT_PARTITIONED has come */
     bool has_leases;  /* as of the last RAFT_EVENT_APPLIED */
     bool lost_peer_is_back;
-    bool own_vote_counted; /* a candidate's vote for itself is on disk */
-    bool wanted_by_leader; /* candidate: the leader asked this node to take over (Thesis §3.10) */
-    bool older_files;      /* the leader has acknowledgements from us for entries that we do not have */
-    bool told_removed;     /* a member answered that this node has been removed */
+    bool vote_is_unwritten; /* this node has voted, and its disk does not have that yet */
+    bool own_vote_counted;  /* a candidate's vote for itself is on disk */
+    bool wanted_by_leader;  /* candidate: the leader asked this node to take over (Thesis §3.10) */
+    bool older_files;       /* the leader has acknowledgements from us for entries that we do not have */
+    bool told_removed;      /* a member answered that this node has been removed */
 
     /* follower.c: what this node owes to the leader of the current term */
     uint64_t matched_index; /* our log equals the leader's up to here */
@@ -507,19 +514,19 @@ uint64_t transfer_deadline_us(const struct raft *r);
 void disk_health_step(struct raft *r, uint64_t now_us);
 void disk_health_stepped(struct raft *r, uint64_t deadline_us);
 void disk_health_handed(struct raft *r, uint64_t sequence);
-void disk_health_durable(struct raft *r, uint64_t sequence);
+void disk_health_durable(struct raft *r, uint64_t sequence, uint64_t write_us);
 /* Age of the oldest write that is not durable; 0: all are durable. */
 uint64_t disk_health_age_us(const struct raft *r);
 /* That age has reached disk_stall_ms. */
 bool disk_health_hangs(const struct raft *r);
 /* Fill in what an append or a reply says about disks. */
-void disk_health_fill(const struct raft *r, struct raft_message *m);
+void disk_health_fill(struct raft *r, struct raft_message *m);
 void disk_health_note_leader(struct raft *r, const struct raft_message *m);
 void disk_health_note_member(struct progress *p, const struct raft_message *m);
-/* Whether another member's disk works, as the leader sees it. */
+/* Whether another member's disk works, or is at least not much slower than the leader's. */
 bool disk_health_works(const struct raft *r, const struct progress *p);
-/* The disk of some voter is nearly full. */
-bool disk_health_cluster_is_low(const struct raft *r);
+/* See raft_status.cluster_low_space. */
+bool disk_health_cluster_is_low(struct raft *r);
 /* FLUSH of a leader: begin a transfer if its disk hangs. True: it must step down. */
 MUST_USE bool disk_health_flush(struct raft *r);
 

@@ -400,7 +400,9 @@ bool raft_log_reset_pending(const struct raft_log *log)
 
 void raft_log_hand_out(struct raft_log *log, struct raft_persist *out)
 {
-    ASSERT(log->pending_count < PERSISTS_OUTSTANDING_MAX);
+    if (log->pending_count == PERSISTS_OUTSTANDING_MAX) {
+        log->pending_count--;
+    }
     out->sequence = ++log->persist_sequence;
     out->truncate_from = log->truncate_from;
     out->entries =

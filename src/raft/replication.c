@@ -46,6 +46,19 @@ static void ring_clear(struct progress *p)
     p->inflight_bytes = 0;
 }
 
+/* If the ring is full, the newest append in it counts as acknowledged only together with this one. So only bytes limit
+ * what a member with a slow disk gets, and it can apply small writes as fast as they are committed. */
+static void ring_add(struct progress *p, uint64_t last_index, uint64_t bytes)
+{
+    if (p->ring_count < INFLIGHT_MAX) {
+        p->ring[(p->ring_start + p->ring_count++) % INFLIGHT_MAX] = (struct inflight){0};
+    }
+    struct inflight *newest = &p->ring[(p->ring_start + p->ring_count - 1) % INFLIGHT_MAX];
+    newest->last_index = last_index;
+    newest->bytes += bytes;
+    p->inflight_bytes += bytes;
+}
+
 static void ring_acknowledge(struct progress *p, uint64_t match_index)
 {
     while (p->ring_count > 0 && p->ring[p->ring_start].last_index <= match_index) {
@@ -486,10 +499,7 @@ static void send_append(struct raft *r, struct progress *p, struct entries *entr
     }
     if (entries != NULL) {
         ASSERT(entries->first_index == p->next_index);
-        ASSERT(p->ring_count < INFLIGHT_MAX);
-        p->ring[(p->ring_start + p->ring_count++) % INFLIGHT_MAX] =
-            (struct inflight){.last_index = last, .bytes = entries->bytes};
-        p->inflight_bytes += entries->bytes;
+        ring_add(p, last, entries->bytes);
     }
     if (p->state == PROGRESS_PROBE) {
         p->probe_sent = true;
@@ -536,7 +546,7 @@ static bool send_entries(struct raft *r, struct progress *p, struct raft_effects
         send_append(r, p, in_memory ? next_block(r, p) : NULL, out);
         return true;
     }
-    while (p->next_index <= r->log.last_index && p->ring_count < INFLIGHT_MAX && p->inflight_bytes < r->window_bytes) {
+    while (p->next_index <= r->log.last_index && p->inflight_bytes < r->window_bytes) {
         struct entries *block = NULL;
         if (p->disk_entries != NULL && p->disk_entries->first_index == p->next_index) {
             block = p->disk_entries;

@@ -406,6 +406,9 @@ void cluster_kv_flush(struct cluster *c, uint64_t id)
     if (raft_log_reset_pending(&n->raft->log)) {
         return; /* raft.db names another table */
     }
+    if (n->applied_index > n->raft->log.durable_index && n->applied_index > n->kv_durable_index) {
+        return; /* kv.db must not get ahead of raft.db */
+    }
     n->kv_durable_index = n->applied_index;
     *n->durable_table = *n->table;
     struct raft_event event = {.type = RAFT_EVENT_KV_DURABLE, .index = n->kv_durable_index};

@@ -78,6 +78,7 @@ static const char *type_text(enum raft_message_type type)
     case RAFT_LEASES:
     case RAFT_LEASES_REPLY:
     case RAFT_CLOCK:
+    case RAFT_PING:
         return "read_revision_reply";
     }
     return "?";
@@ -154,6 +155,7 @@ void cluster_print_message(struct buffer *out, const struct raft_message *m)
     case RAFT_LEASES:
     case RAFT_LEASES_REPLY:
     case RAFT_CLOCK:
+    case RAFT_PING:
         break;
     }
 }

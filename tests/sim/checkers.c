@@ -14,7 +14,7 @@ static const char *const rule_texts[] = {
     [RULE_STATE_MACHINE_SAFETY] = "State Machine Safety: all nodes apply the same entries and have the same state",
     [RULE_PROMISE_ON_DISK] =
         "votes, terms and acknowledgements are sent only once they are on disk, one vote in a term",
-    [RULE_APPLY_COMMITTED] = "an entry is applied only when it is on this node's disk and committed by a leader",
+    [RULE_APPLY_COMMITTED] = "an entry is applied only when a leader has committed it",
     [RULE_COMMITTED_STAYS] = "a committed entry is never truncated",
     [RULE_DURABLE_STAYS] = "what was durable is there at the next start, and only a damaged log is called damaged",
     [RULE_DAMAGED_IS_SILENT] = "a node with a damaged log neither votes nor campaigns",
@@ -30,6 +30,7 @@ static const char *const rule_texts[] = {
     [RULE_ONE_CLUSTER] = "all disks belong to one cluster",
     [RULE_REMOVED_FOR_GOOD] = "the id of a removed member does not return",
     [RULE_LOST_ID_UNUSED] = "no node uses the id of a member whose disk was lost",
+    [RULE_TABLE_BEHIND_LOG] = "kv.db is never ahead of raft.db",
 };
 
 void checks_fail(struct checks *c, size_t node, enum checks_rule rule, const char *format, ...)
@@ -511,9 +512,6 @@ static void on_apply(struct checks *c, size_t node, const struct entries *entrie
                         n->handed_index);
         }
         n->handed_index = e->index;
-        if (term_at(&n->durable, e->index) != e->term) {
-            checks_fail(c, node, RULE_APPLY_COMMITTED, "applies entry %" PRIu64 ", which is not on its disk", e->index);
-        }
         char why[MODEL_TEXT_MAX];
         bool is_new = false;
         if (!model_committed(&c->model, e, &is_new, why)) {
@@ -528,6 +526,15 @@ static void on_apply(struct checks *c, size_t node, const struct entries *entrie
                 c->committed(c->context, e);
             }
         }
+    }
+}
+
+/* RULE_TABLE_BEHIND_LOG */
+static void on_flush(struct checks *c, size_t node, uint64_t index)
+{
+    if (index > c->model.count || term_at(&c->nodes[node].durable, index) != c->model.entries[index - 1].term) {
+        checks_fail(c, node, RULE_TABLE_BEHIND_LOG, "writes entry %" PRIu64 " to kv.db, which raft.db does not have",
+                    index);
     }
 }
 
@@ -575,6 +582,9 @@ void checks_sent(struct checks *c, size_t node, const struct msg *m)
         break;
     case APPLY_ENTRIES:
         on_apply(c, node, ((const struct apply_entries *)m)->entries);
+        break;
+    case FLUSH_BATCH:
+        on_flush(c, node, ((const struct flush_batch *)m)->batch->applied_index);
         break;
     case PEER_SEND:
         on_peer_send(c, node, &((const struct peer_send *)m)->message);

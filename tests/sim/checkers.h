@@ -31,7 +31,7 @@ enum checks_rule {
     /* One vote in a term, also across crashes. No vote, campaign, acknowledgement or new term is sent before the disk
      * has it. Traps 1, 2, 12, 13 */
     RULE_PROMISE_ON_DISK = 5,
-    /* An entry that is handed out for apply is on this node's disk, and a leader has committed it. Traps 11, 12, 13 */
+    /* An entry that is handed out for apply was committed by a leader. Traps 11, 12, 13 */
     RULE_APPLY_COMMITTED = 6,
     /* No committed entry is truncated. Trap 15 */
     RULE_COMMITTED_STAYS = 7,
@@ -57,6 +57,8 @@ enum checks_rule {
     RULE_REMOVED_FOR_GOOD = 19,
     /* No node starts with the id of a member whose disk, and the promises on it, are lost. Traps 1, 42 */
     RULE_LOST_ID_UNUSED = 20,
+    /* An entry is written to kv.db only when this node's raft.db has it. Trap 70 */
+    RULE_TABLE_BEHIND_LOG = 21,
 };
 
 /* A write that was handed to the log actor and that it has not reported durable. */

@@ -172,6 +172,9 @@ struct checks *groups_checks_of(struct cluster *c, const struct msg *m)
     case APPLY_ENTRIES:
         group = ((const struct apply_entries *)m)->group;
         break;
+    case FLUSH_BATCH:
+        group = ((const struct flush_batch *)m)->group;
+        break;
     case PEER_SEND:
         group = ((const struct peer_send *)m)->group;
         break;

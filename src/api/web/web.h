@@ -54,7 +54,7 @@ enum web_check {
 struct web_checks {
     bool verbose;
     bool wanted[WEB_CHECK_COUNT];
-    char failure[WEB_CHECK_COUNT][160]; /* empty: the check passed */
+    char failure[WEB_CHECK_COUNT][384]; /* empty: the check passed */
 };
 
 /*

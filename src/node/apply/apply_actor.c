@@ -10,6 +10,8 @@
  *     The core hands out at most apply_bytes_max of them, so memory is bounded (trap 26).
  *  3. The actor stops only when kv.db holds all that it has applied. It does not wait for a stalled write or for a
  *     received snapshot. The next start then applies the rest from the log.
+ *  4. An entry may be applied before raft.db has it. A batch goes to flush only when raft.db has all of its entries.
+ *     Otherwise a power cut could leave kv.db ahead of the log, which the next start takes for damage (trap 70).
  */
 #include "apply_actor.h"
 
@@ -67,6 +69,11 @@ struct apply_actor {
     uint64_t sealed_index;  /* last index in the batch that was sent to flush last */
     uint64_t sealed_us;     /* when that batch was sent */
     uint64_t flushed_index; /* kv.db holds everything up to here */
+
+    /* Invariant 4. raft.db has all entries that came here once the persist taken_sequence is on disk. */
+    uint64_t taken_sequence, logged_sequence;
+    struct flush_batch *unlogged; /* waits for the persist unlogged_sequence; NULL: no batch waits */
+    uint64_t unlogged_sequence;
 
     struct waiting_compaction *compactions; /* in the order of their revisions */
     size_t compaction_count, compaction_capacity;
@@ -153,6 +160,30 @@ static void adapt_batches(struct apply_actor *a, uint64_t took_us, uint64_t chan
     }
 }
 
+/* Invariant 4. */
+static void send_batch(struct apply_actor *a, struct flush_batch *batch)
+{
+    ASSERT(a->unlogged == NULL);
+    if (a->taken_sequence <= a->logged_sequence) {
+        ACTOR_SEND(a->flush, batch);
+        return;
+    }
+    a->unlogged = batch;
+    a->unlogged_sequence = a->taken_sequence;
+    struct log_sequence *await = MSG_NEW(struct log_sequence, LOG_AWAIT, NULL);
+    await->group = a->links->group;
+    await->sequence = a->unlogged_sequence;
+    ACTOR_SEND(a->links->log, await);
+}
+
+static void take_logged(struct apply_actor *a, uint64_t sequence)
+{
+    a->logged_sequence = sequence;
+    if (a->unlogged != NULL && a->unlogged_sequence <= sequence) {
+        ACTOR_SEND(a->flush, a->unlogged);
+    }
+}
+
 static void seal_if_due(struct apply_actor *a, uint64_t now_us)
 {
     bool watchers_wait = kv_committed_revision(a->kv) < a->watchers.seal_through;
@@ -168,7 +199,7 @@ static void seal_if_due(struct apply_actor *a, uint64_t now_us)
         struct flush_batch *flush = MSG_NEW(struct flush_batch, FLUSH_BATCH, release_flush_batch);
         flush->group = a->links->group;
         flush->batch = batch;
-        ACTOR_SEND(a->flush, flush);
+        send_batch(a, flush);
     }
 }
 
@@ -334,6 +365,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
 static void take_block(struct apply_actor *a, struct apply_entries *block)
 {
     ASSERT(block->entries != NULL && block->entries->count > 0);
+    a->taken_sequence = MAX(a->taken_sequence, block->sequence);
     QUEUE_RESERVE(a->blocks, a->block_first, a->block_count, a->block_capacity);
     a->blocks[a->block_first + a->block_count++] = block;
 }
@@ -398,6 +430,7 @@ static void begin_install(struct apply_actor *a, struct install *m)
         MSG_FREE(a->blocks[a->block_first + i]);
     }
     a->block_first = a->block_count = a->entry_at = 0;
+    MSG_FREE(a->unlogged); /* it is for the old table */
     answer_compactions(a, INT64_MAX);
     /* Reads that were begun use a revision of the old table, which may be compacted in the new one. */
     reads_hold(&a->reads, ERR_LEADER_CHANGED);
@@ -624,6 +657,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case APPLY_FLUSH_STALLED:
         a->flush_stalled = true;
         break;
+    case APPLY_LOGGED:
+        take_logged(a, ((const struct log_sequence *)m)->sequence);
+        break;
     case APPLY_SCANNED:
         reads_scanned(&a->reads, ((const struct raft_scanned *)m)->error, now_us);
         break;
@@ -694,12 +730,12 @@ static uint64_t used_bytes_lately(struct apply_actor *a, uint64_t now_us)
 }
 
 /* Invariant 3. Flush takes one batch at a time, so a stop may have to wait for the batch under way and for the next
- * one. */
+ * one. The log actor has stopped before, so a batch that still waits for raft.db would wait forever. */
 static bool may_stop(const struct apply_actor *a)
 {
     ASSERT(a->flushed_index <= a->sealed_index);
     ASSERT(a->sealed_index <= kv_applied_index(a->kv));
-    return a->flushed_index == kv_applied_index(a->kv) || a->flush_stalled || a->installing;
+    return a->flushed_index == kv_applied_index(a->kv) || a->flush_stalled || a->installing || a->unlogged != NULL;
 }
 
 static void flush(void *self, uint64_t now_us)
@@ -769,6 +805,7 @@ static void destroy(void *self)
 {
     struct apply_actor *a = self;
     reads_free(&a->reads);
+    MSG_FREE(a->unlogged);
     for (size_t i = 0; i < a->block_count; i++) {
         MSG_FREE(a->blocks[a->block_first + i]);
     }

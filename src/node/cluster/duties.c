@@ -29,6 +29,7 @@ void duties_free(struct cluster_duties **duties)
         MSG_FREE(d->reports);
         partition_map_free(&d->map);
         group_links_free(&d->groups);
+        mem_free(d->sickness.members);
         sequencer_free(&d->sequencer);
         mem_free(d);
         *duties = NULL;
@@ -53,6 +54,8 @@ static void take_received(struct raft_actor *a, const struct raft_message *messa
         duty_sequencer_received(a, message);
     } else if (message->type == RAFT_RELAY) {
         duty_calls_received(a, message);
+    } else if (message->type == RAFT_PING) {
+        duty_sickness_received(a, message);
     }
 }
 
@@ -63,6 +66,7 @@ static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, ui
         duty_identity_remember(a, &up->hello);
         duty_groups_up(a, up);
         duty_clocks_hurry(a);
+        duty_sickness_peer_up(a, up->hello.member_id);
         raft_actor_peer_up(a, up->hello.member_id, now_us);
     }
 }
@@ -104,6 +108,8 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     metrics->low_space_bytes = a->config.store.low_space_bytes;
     raft_pilot_report(a, a->now_us, &metrics->report);
     metrics->late_heartbeats = a->late_heartbeats;
+    metrics->raft.cluster_low_space = metrics->raft.cluster_low_space || a->duties->stuck.full_count > 0;
+    duty_sickness_report(a, &metrics->sickness);
     duty_reports_outlook(a, &metrics->outlook);
     duty_peers_metrics(&a->duties->peers, metrics);
     duty_alarms_visit(a, metrics);
@@ -111,6 +117,7 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
 
 void duties_add_status(const struct raft_actor *a, struct node_status *status)
 {
+    status->raft.cluster_low_space = status->raft.cluster_low_space || a->duties->stuck.full_count > 0;
     duty_reports_outlook(a, &status->outlook);
     duty_backups_view(a, &status->backup);
     if (a->pilot.leads) {
@@ -147,6 +154,7 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         return;
     case RAFT_DURABLE: {
         uint64_t sequence = ((const struct raft_durable *)m)->sequence;
+        duty_sickness_written(a, ((const struct raft_durable *)m)->write_us);
         raft_actor_handle(a, m, now_us);
         take_durable(a, sequence);
         return;
@@ -194,6 +202,10 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_CONDITION:
         duty_alarms_take(a, &((const struct group_told *)m)->actors);
         break;
+    case RAFT_BEHIND:
+        d->sickness.behind_us = now_us;
+        break;
+    case RAFT_STANDINGS:
     case RAFT_SCANNED:
     case RAFT_HASHED:
     case RAFT_CHECKSUMS:
@@ -253,6 +265,9 @@ uint64_t duties_deadline_us(const struct raft_actor *a)
         at_us = MIN(at_us, d->rights.leader_due_us);
     }
     at_us = MIN(at_us, duty_clocks_deadline_us(&d->clocks));
+    if (!raft_actor_is_blank(a)) {
+        at_us = MIN(at_us, d->sickness.tick_us);
+    }
     if (d->times.waits) {
         at_us = MIN(at_us, d->times.next_us);
     }
@@ -266,6 +281,9 @@ void duties_at(struct raft_actor *a, enum round_point point, const struct raft_s
         duty_bootstrap_consider(a, now_us);
         a->duties->look_for_peers_us = duty_peers_look(&a->duties->peers, now_us);
         duty_clocks_flush(a, now_us);
+        if (!raft_actor_is_blank(a)) {
+            duty_sickness_flush(a, now_us);
+        }
         break;
     case ROUND_AFTER_PROPOSALS:
         duty_map_flush(a, now_us);

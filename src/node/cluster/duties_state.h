@@ -13,6 +13,8 @@
  *   duty_rights.c     whether the log has users and roles that the client actors do not know
  *   duty_majority.c   logs when the cluster has no leader for long
  *   duty_alarms.c     which members have a damaged replica
+ *   duty_sickness.c   measures the links and the disk, and lets a sick node step aside
+ *   duty_writes.c     which groups cannot write because of their disks
  *   duty_clocks.c     compares the clocks of the members
  *   duty_times.c      gives revisions a time of day
  *   duty_backups.c    the ages of backups, and the service beside this node
@@ -27,7 +29,7 @@
  *   duty_reports.c    keeps the reports of all groups
  *   duty_sequencer.c  gives out the revisions
  *
- * Libraries, which send no messages: bootstrap.c, cluster_clock.c, member_change.c, peer_slots.c.
+ * Libraries, which send no messages: bootstrap.c, cluster_clock.c, member_change.c, meters.c, peer_slots.c, ping.c.
  */
 #ifndef HOLDFAST_DUTIES_STATE_H
 #define HOLDFAST_DUTIES_STATE_H
@@ -36,6 +38,7 @@
 #include "cluster_clock.h"
 #include "duties.h"
 #include "duty_peers.h"
+#include "meters.h"
 #include "node/consensus/raft_state.h"
 
 #define BOOTSTRAP_NOT_LOGGED (SIZE_MAX - 1)
@@ -62,6 +65,26 @@ struct duty_removal {
     struct {
         uint64_t id, since_us;
     } absent[MEMBERS_MAX];
+};
+
+/* duty_sickness.c */
+struct duty_sickness {
+    struct pinged_member {
+        uint64_t id;
+        uint64_t heard_us; /* when `vitals` came; 0: none have */
+        struct vitals vitals;
+        struct link_meter meter;
+    } * members; /* all but this node */
+    size_t count, capacity;
+    struct vitals own;
+    struct sickness_state state;
+    struct disk_meter disk;
+    struct recent_peak late_us; /* of the ticks */
+    uint64_t tick_us;           /* when the next tick is due */
+    uint64_t judged_us, written_us;
+    uint64_t leader_since_us; /* since when this node has known a leader, or has known none */
+    uint64_t behind_us;       /* when the last RAFT_BEHIND came; 0: none has */
+    bool has_news;            /* the standing of another member has changed */
 };
 
 /* duty_clocks.c */
@@ -100,6 +123,8 @@ struct cluster_duties {
     struct duty_majority majority;
     struct duty_rights rights;
     struct duty_removal removal;
+    struct duty_sickness sickness;
+    struct stuck_writes stuck; /* duty_writes.c */
     struct duty_clocks clocks;
     struct duty_times times;
     struct duty_backups backups;
@@ -174,8 +199,10 @@ void duty_alarms_visit(const struct raft_actor *a, struct node_metrics *metrics)
 
 /* A data group runs on this node now. Tell it the members and the connected nodes. */
 void duty_groups_add(struct raft_actor *a, const struct group_actors *actors);
-/* These tell the data groups that the members have changed, or that a connection was made or broke. */
+/* These tell the data groups that the members or their standings have changed, or that a connection was made or
+ * broke. */
 void duty_groups_identity(const struct raft_actor *a);
+void duty_groups_standings(const struct raft_actor *a);
 void duty_groups_up(const struct raft_actor *a, const struct raft_peer_up *up);
 void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *down);
 
@@ -223,6 +250,24 @@ void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us);
 void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m);
 void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer_state *state);
 void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us);
+
+/* ---- duty_sickness.c ----------------------------------------------------------------------------------- */
+
+/* Handles RAFT_PING. The message is borrowed. */
+void duty_sickness_received(struct raft_actor *a, const struct raft_message *message);
+void duty_sickness_peer_up(struct raft_actor *a, uint64_t id);
+/* A write of the log has ended. write_us is that of struct raft_durable. */
+void duty_sickness_written(struct raft_actor *a, uint64_t write_us);
+/* Pings and judges, if sickness.tick_us has come. */
+void duty_sickness_flush(struct raft_actor *a, uint64_t now_us);
+/* The vitals of a member, which may be this node. NULL: there are no recent ones. Borrowed until the next message. */
+const struct vitals *duty_sickness_vitals(const struct raft_actor *a, uint64_t id);
+void duty_sickness_report(const struct raft_actor *a, struct sickness_report *out);
+
+/* ---- duty_writes.c ------------------------------------------------------------------------------------- */
+
+/* Brings duties->stuck up to date. */
+void duty_writes_look(struct raft_actor *a);
 
 /* ---- duty_clocks.c ------------------------------------------------------------------------------------- */
 

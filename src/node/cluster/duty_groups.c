@@ -23,6 +23,15 @@ static void tell_members(const struct raft_actor *a, struct actor *to, uint32_t 
     ACTOR_SEND(to, m);
 }
 
+static void tell_standings(const struct raft_actor *a, const struct group_actors *to)
+{
+    if (to->group != GROUP_BATCHER) {
+        struct raft_standings *m = MSG_NEW(struct raft_standings, RAFT_STANDINGS, NULL);
+        m->standings = a->peers.standings;
+        ACTOR_SEND(to->raft, m);
+    }
+}
+
 void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
 {
     (void)group_links_add(&a->duties->groups, actors);
@@ -38,6 +47,9 @@ void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
         a->effects.state_changed = true;
     }
     tell_members(a, actors->raft, RAFT_IDENTITY);
+    if (a->peers.standings.count > 0) {
+        tell_standings(a, actors);
+    }
     for (size_t i = 0; i < a->peers.count; i++) {
         if (a->peers.heard[i].heard) {
             tell_up(actors->raft, i, &a->peers.heard[i].hello);
@@ -45,7 +57,7 @@ void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
     }
 }
 
-/* The loops of this and the next two functions begin at 1, because the first group of the table is group 0 itself. */
+/* The loops of this and the next three functions begin at 1, because the first group of the table is group 0 itself. */
 void duty_groups_identity(const struct raft_actor *a)
 {
     if (a->to.groups != NULL && a->duties->groups.count > 1) {
@@ -53,6 +65,13 @@ void duty_groups_identity(const struct raft_actor *a)
     }
     for (size_t i = 1; i < a->duties->groups.count; i++) {
         tell_members(a, a->duties->groups.items[i].raft, RAFT_IDENTITY);
+    }
+}
+
+void duty_groups_standings(const struct raft_actor *a)
+{
+    for (size_t i = 1; i < a->duties->groups.count; i++) {
+        tell_standings(a, &a->duties->groups.items[i]);
     }
 }
 

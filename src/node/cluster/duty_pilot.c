@@ -59,13 +59,7 @@ void duty_pilot_look(struct raft_actor *a, uint64_t now_us)
     struct pilot_view *view = mem_alloc(sizeof(*view));
     struct pilot_decision *decision = mem_zalloc(sizeof(*decision));
     raft_pilot_observe(a, now_us, view);
-    const struct membership_policy *replicated = &view->configuration->policy;
-    const struct pilot_policy policy = {
-        .voters = replicated->voters,
-        .heal_after_us =
-            replicated->heal_after_s == POLICY_HEAL_NEVER ? UINT64_MAX : (uint64_t)replicated->heal_after_s * 1000000,
-        .paused = replicated->paused,
-    };
+    const struct pilot_policy policy = pilot_policy_of(view->configuration);
     if (view->configuration->count > 0) {
         pilot_decide(view, &policy, decision);
         log_decision(&a->pilot, decision);

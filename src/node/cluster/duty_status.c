@@ -16,7 +16,11 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     state->voting_suspended = a->seen.voting_suspended;
     state->disk_hangs = a->seen.disk_hangs;
     state->low_space = a->seen.cluster_low_space;
+    state->stuck = a->duties->stuck;
     state->port = a->duties->port;
+    if (a->duties->sickness.state.standing == STANDING_SENDS_AWAY) {
+        state->sends_away = a->duties->sickness.state.sickness;
+    }
     state->rights_in_doubt = a->duties->rights.in_doubt;
     state->list_ignored = a->duties->list_ignored;
     state->archive_has_eras = stamp_era(a->duties->backups.status.last.report.archived_ms) != 0;
@@ -41,14 +45,6 @@ void duty_status_tell(const struct raft_actor *a)
     tell_state_to(a, a->to.listener, LISTENER_STATE);
 }
 
-static const char *full_disk_text(const struct raft_status *status)
-{
-    if (status->low_space) {
-        return "this node";
-    }
-    return status->cluster_low_space ? "another voter" : "none";
-}
-
 static void log_disk(const struct raft_status *before, const struct raft_status *status)
 {
     if (status->disk_hangs && !before->disk_hangs) {
@@ -60,11 +56,13 @@ static void log_disk(const struct raft_status *before, const struct raft_status 
     } else if (!status->disk_hangs && before->disk_hangs) {
         log_event(LOG_NOTICE, "disk works again", "oldest_write_ms=%" PRIu64, status->disk_age_us / 1000);
     }
-    if (status->cluster_low_space != before->cluster_low_space) {
-        log_event(status->cluster_low_space ? LOG_WARNING : LOG_NOTICE,
-                  status->cluster_low_space ? "writes that need space are refused"
-                                            : "writes that need space are accepted again",
-                  "disk_nearly_full=\"%s\"", full_disk_text(status));
+    if (status->cluster_low_space && !before->cluster_low_space) {
+        log_event(LOG_WARNING, "writes that need space are refused",
+                  "disk_nearly_full=\"%s\" reason=\"no majority of the voters has room\"",
+                  status->low_space ? "this node" : "another voter");
+    } else if (!status->cluster_low_space && before->cluster_low_space) {
+        log_event(LOG_NOTICE, "writes that need space are accepted again", "disk_nearly_full=\"%s\"",
+                  status->low_space ? "this node" : "none");
     }
 }
 

@@ -120,6 +120,7 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
     case RAFT_BATCH:
     case RAFT_RELAY:
     case RAFT_CLOCK:
+    case RAFT_PING:
         return; /* meant for the duties or the batcher */
     case RAFT_REQUEST_PRE_VOTE:
     case RAFT_PRE_VOTE_REPLY:
@@ -208,11 +209,12 @@ static void note_late_heartbeat(struct raft_actor *a, uint64_t now_us)
 }
 
 /* The log has written everything up to this persist. */
-static void take_durable(struct raft_actor *a, uint64_t sequence, uint64_t now_us)
+static void take_durable(struct raft_actor *a, const struct raft_durable *m, uint64_t now_us)
 {
-    struct raft_event event = {.type = RAFT_EVENT_DURABLE, .now_us = now_us, .sequence = sequence};
+    struct raft_event event = {
+        .type = RAFT_EVENT_DURABLE, .now_us = now_us, .sequence = m->sequence, .write_us = m->write_us};
     raft_actor_step(a, &event);
-    raft_snapshots_durable(&a->snapshots, sequence, a->barrier.current);
+    raft_snapshots_durable(&a->snapshots, m->sequence, a->barrier.current);
 }
 
 static void take_applied(struct raft_actor *a, const struct raft_applied *m, uint64_t now_us)
@@ -349,7 +351,7 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         take_peer_down(a, (const struct raft_peer_down *)m, now_us);
         break;
     case RAFT_DURABLE:
-        take_durable(a, ((const struct raft_durable *)m)->sequence, now_us);
+        take_durable(a, (const struct raft_durable *)m, now_us);
         break;
     case RAFT_LOG_ENTRIES: {
         struct raft_log_entries *answer = (struct raft_log_entries *)m;
@@ -403,6 +405,10 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_TICK:
         take_tick(a, ((const struct tick *)m)->generation, now_us);
         break;
+    case RAFT_STANDINGS:
+        raft_pilot_take_standings(a, &((const struct raft_standings *)m)->standings);
+        break;
+    case RAFT_BEHIND:
     case RAFT_STRANGER:
     case RAFT_SEEDS:
     case RAFT_GROUP:
@@ -466,6 +472,7 @@ static void round_once(struct raft_actor *a, uint64_t now_us)
     raft_status(a->core, &status);
     stage_times_note(&a->stage_times, &status, now_us);
     raft_status_note_rate(a, &status, now_us);
+    raft_status_note_lag(a, &status, now_us);
     duties_step(a, ROUND_BEFORE_SENDING, &status, now_us);
     raft_output_send(a, &status);
     if (a->effects.state_changed) {

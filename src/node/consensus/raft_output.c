@@ -26,6 +26,7 @@ static void send_apply(struct raft_actor *a)
     struct apply_entries *apply = MSG_NEW(struct apply_entries, APPLY_ENTRIES, release_apply_entries);
     apply->group = a->to.group;
     apply->entries = a->effects.apply;
+    apply->sequence = a->effects.apply_sequence;
     a->effects.apply = NULL;
     uint64_t greatest_term = apply->entries->items[apply->entries->count - 1].term;
     if (request_barrier_applying(&a->barrier, greatest_term, a->to.client_count, apply->barriers)) {

@@ -20,6 +20,7 @@ struct raft_peers {
     size_t count, capacity;
     struct heard_peer *heard;           /* in the order of the peer actors, up to the last one that was ever used */
     struct configuration configuration; /* the members of the cluster, as group 0 last announced them */
+    struct standings standings;         /* of the members, as group 0 knows them */
 };
 
 /* `to` is borrowed. All of its actors must exist already. */

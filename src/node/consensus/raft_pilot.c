@@ -28,7 +28,11 @@ static uint64_t alive_since(const struct raft_pilot *p, uint64_t id)
 
 static void view_member(const struct raft_actor *a, uint64_t id, uint64_t now_us, struct pilot_member *out)
 {
-    *out = (struct pilot_member){.id = id};
+    const struct member_standing known = standings_find(&a->peers.standings, id);
+    *out = (struct pilot_member){.id = id, .standing = (enum standing)known.standing};
+    if (standing_is_aside(out->standing) && now_us > known.aside_since_us) {
+        out->aside_us = now_us - known.aside_since_us;
+    }
     if (id == a->own.member_id) {
         out->alive = true;
         out->caught_up = true;
@@ -97,6 +101,12 @@ void raft_pilot_observe(struct raft_actor *a, uint64_t now_us, struct pilot_view
 {
     raft_pilot_view(a, now_us, out);
     remember_seen(a, out, now_us);
+}
+
+void raft_pilot_take_standings(struct raft_actor *a, const struct standings *standings)
+{
+    a->peers.standings = *standings;
+    a->members.look_at_us = 0;
 }
 
 void raft_pilot_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)

@@ -387,7 +387,8 @@ static void follow_turn(struct raft_actor *a, const struct raft_status *status)
         turn->wants_next = true;
         tell_batcher(a, BATCHER_TURN_WANTED);
     }
-    if (turn->phase == TURN_APPENDED && status->durable_index >= MIN(turn->index, status->last_log_index)) {
+    uint64_t written_index = MAX(status->durable_index, status->commit_index); /* the other disks may be faster */
+    if (turn->phase == TURN_APPENDED && written_index >= MIN(turn->index, status->last_log_index)) {
         turn->phase = TURN_NONE;
         tell_batcher(a, BATCHER_TURN_DONE);
     }

@@ -120,6 +120,9 @@ struct raft_actor {
         uint64_t since_us, index; /* where the present measurement began */
         uint64_t per_second;
     } rate; /* of committed entries */
+    struct {
+        uint64_t index, since_us; /* this entry was known to be committed at that time */
+    } lag;
 
     struct raft_renewals renewals;
     uint64_t lease_count; /* as apply last reported */
@@ -176,6 +179,8 @@ void raft_output_finish(struct raft_actor *a, const struct raft_status *status, 
 void raft_actor_status(struct raft_actor *a, struct node_status *status);
 /* Measure how many entries are committed in a second. */
 void raft_status_note_rate(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
+/* Sends RAFT_BEHIND while this replica applies entries long after they were committed. */
+void raft_status_note_lag(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* Answer a request of this node with the status. Requests of other nodes are ignored. */
 void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id);
 /* The core reported state_changed: log what is new, and keep the status in a->seen. */
@@ -214,6 +219,8 @@ void raft_members_stop(struct raft_actor *a);
 void raft_pilot_view(const struct raft_actor *a, uint64_t now_us, struct pilot_view *out);
 /* Like raft_pilot_view, and also notes since when each member has been heard without a break. */
 void raft_pilot_observe(struct raft_actor *a, uint64_t now_us, struct pilot_view *out);
+/* Keeps a copy of the standings. A leader acts on them in this round. */
+void raft_pilot_take_standings(struct raft_actor *a, const struct standings *standings);
 /* Note whether this node leads and when the members changed. */
 void raft_pilot_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us);
 /* Leader: no change of the members is under way, so another one may begin. */

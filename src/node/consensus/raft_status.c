@@ -4,6 +4,8 @@
 #include "node/request/answers.h"
 #include "node/cluster/duties.h"
 
+#define BEHIND_AFTER_US UINT64_C(500000)
+
 void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id)
 {
     struct node_status *status = MSG_NEW(struct node_status, CLIENT_STATUS, NULL);
@@ -37,6 +39,18 @@ void raft_status_note_rate(struct raft_actor *a, const struct raft_status *statu
             a->rate.index == 0 ? 0 : ((status->commit_index - a->rate.index) * second_us + passed_us / 2) / passed_us;
         a->rate.since_us = now_us;
         a->rate.index = status->commit_index;
+    }
+}
+
+void raft_status_note_lag(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
+{
+    if (status->last_applied >= a->lag.index) {
+        a->lag.index = status->known_commit_index;
+        a->lag.since_us = now_us;
+    } else if (now_us - a->lag.since_us >= BEHIND_AFTER_US) {
+        struct msg *behind = MSG_NEW(struct msg, RAFT_BEHIND, NULL);
+        actor_send_base(a->to.first_raft != NULL ? a->to.first_raft : a->to.raft, &behind);
+        a->lag.since_us = now_us;
     }
 }
 

@@ -16,7 +16,7 @@ static void note_log(struct stage_times *times, uint64_t last_index, uint64_t no
         times->end--;
         times->durable = MIN(times->durable, times->end);
     }
-    if (last_index > times->last_index && times->end - times->applied < STAGE_MARKS_MAX) {
+    if (last_index > times->last_index && times->end - MIN(times->applied, times->durable) < STAGE_MARKS_MAX) {
         *mark_at(times, times->end++) = (struct stage_mark){.index = last_index, .appended_us = now_us};
     }
     times->last_index = last_index;
@@ -46,8 +46,7 @@ void stage_times_note(struct stage_times *times, const struct raft_status *statu
         mark->committed_us = now_us;
         histogram_add(&times->commit_us, now_us - mark->appended_us, HISTOGRAM_TIMES);
     }
-    /* Only entries that are durable here are applied. An installed snapshot counts as both. */
-    for (; times->applied < MIN(times->committed, times->durable); times->applied++) {
+    for (; times->applied < times->committed; times->applied++) {
         struct stage_mark *mark = mark_at(times, times->applied);
         if (mark->index > status->last_applied) {
             break;
@@ -56,7 +55,7 @@ void stage_times_note(struct stage_times *times, const struct raft_status *statu
         histogram_add(&times->apply_us, now_us - mark->committed_us, HISTOGRAM_TIMES);
     }
     ASSERT(times->applied <= times->committed && times->committed <= times->end);
-    ASSERT(times->applied <= times->durable && times->durable <= times->end);
+    ASSERT(times->durable <= times->end);
 }
 
 struct stage_durations stage_times_longest(const struct stage_times *times, uint64_t since_us, uint64_t now_us)
@@ -75,7 +74,7 @@ struct stage_durations stage_times_longest(const struct stage_times *times, uint
         out.known = true;
         out.disk_us = MAX(out.disk_us, durable_us - mark->appended_us);
         out.commit_us = MAX(out.commit_us, committed_us - mark->appended_us);
-        out.apply_us = MAX(out.apply_us, applied_us - MAX(committed_us, durable_us));
+        out.apply_us = MAX(out.apply_us, applied_us - committed_us);
     }
     return out;
 }

@@ -8,7 +8,7 @@
  * Entries that were in the log when the node started are not measured.
  *
  * Invariants
- *  1. applied <= committed <= end and applied <= durable <= end: these count the marks that have reached each stage. A
+ *  1. applied <= committed <= end and durable <= end: these count the marks that have reached each stage. A
  *     *mark* holds the times of one batch of entries.
  *  2. Marks are in the order of their indexes. At most STAGE_MARKS_MAX wait; further entries are not measured.
  */

@@ -42,10 +42,15 @@
 #define LOG_SLICE_PAUSE_US UINT64_C(1000)
 #define LOG_SLICE_SHARE    4
 
-/* Entries of a group that may be deleted. */
-struct log_trimming {
-    uint64_t through;
-    bool pending;
+/* A sound disk writes at least so many bytes in a microsecond. A large commit does not show that the disk is slow. */
+#define LOG_BYTES_PER_US 20
+
+/* The log of one group. */
+struct group_log {
+    uint64_t trim_through; /* entries up to here may be deleted */
+    bool trim_pending;
+    uint64_t written_sequence; /* of the last persist that this process has committed */
+    uint64_t awaited_sequence; /* of LOG_AWAIT; 0: apply does not wait */
 };
 
 struct log_actor {
@@ -53,7 +58,7 @@ struct log_actor {
     const struct node_actors *links;
     struct actor *supervisor;
     struct group_links groups;
-    struct log_trimming trims[GROUPS_MAX]; /* by the group's place in `groups` */
+    struct group_log logs[GROUPS_MAX]; /* by the group's place in `groups` */
 
     struct log_persist **persists; /* waiting for the next commit, in order */
     size_t persist_count, persist_capacity;
@@ -76,6 +81,7 @@ struct log_actor {
     struct histogram commit_us, batch;
     struct recent_count syncs, slow_syncs;
     uint64_t bytes;
+    uint64_t write_us; /* of the last commit, as in struct raft_durable */
 };
 
 /* Starts the process again, or ends it, if raft.db is known to be damaged. Otherwise it returns. */
@@ -166,9 +172,25 @@ static bool trims(const struct log_actor *a)
 {
     bool pending = false;
     for (size_t i = 0; i < a->groups.count; i++) {
-        pending = pending || a->trims[i].pending;
+        pending = pending || a->logs[i].trim_pending;
     }
     return pending;
+}
+
+static void tell_logged(struct log_actor *a, size_t at)
+{
+    struct log_sequence *logged = MSG_NEW(struct log_sequence, APPLY_LOGGED, NULL);
+    logged->group = a->groups.items[at].group;
+    logged->sequence = a->logs[at].written_sequence;
+    a->logs[at].awaited_sequence = 0;
+    ACTOR_SEND(a->groups.items[at].apply, logged);
+}
+
+static void answer_await(struct log_actor *a, size_t at)
+{
+    if (a->logs[at].awaited_sequence != 0 && a->logs[at].awaited_sequence <= a->logs[at].written_sequence) {
+        tell_logged(a, at);
+    }
 }
 
 /* No transaction is open while messages are handled. */
@@ -195,8 +217,8 @@ static void forget_group(struct log_actor *a, uint32_t group)
         return;
     }
     size_t at = group_links_add(&a->groups, &none);
-    a->trims[at] = a->trims[a->groups.count];
-    a->trims[a->groups.count] = (struct log_trimming){0};
+    a->logs[at] = a->logs[a->groups.count];
+    a->logs[a->groups.count] = (struct group_log){0};
     for (size_t i = 0; i < a->persist_count; i++) {
         if (a->persists[i]->group == group) {
             MSG_FREE(a->persists[i]);
@@ -248,15 +270,21 @@ static uint32_t group_of(const struct msg *m)
     if (m->kind == LOG_TRIM) {
         return ((const struct log_trim *)m)->group;
     }
+    if (m->kind == LOG_AWAIT) {
+        return ((const struct log_sequence *)m)->group;
+    }
     return GROUP_DEFAULT;
 }
 
-/* The last messages of a raft actor may arrive after its replica was dropped. */
+/* The last messages of a replica's actors may arrive after it was dropped. */
 static bool is_of_ended_replica(const struct log_actor *a, const struct msg *m)
 {
     uint32_t group = group_of(m);
     size_t at = group_links_find(&a->groups, group);
-    return group != GROUP_DEFAULT && (at == SIZE_MAX || (m->from != NULL && m->from != a->groups.items[at].raft));
+    if (group == GROUP_DEFAULT || at == SIZE_MAX) {
+        return group != GROUP_DEFAULT;
+    }
+    return m->from != NULL && m->from != a->groups.items[at].raft && m->from != a->groups.items[at].apply;
 }
 
 static void handle(void *self, struct msg *m, uint64_t now_us)
@@ -277,14 +305,21 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         return;
     case LOG_TRIM: {
         const struct log_trim *trim = (const struct log_trim *)m;
-        struct log_trimming *of_group = &a->trims[place_of(a, trim->group)];
+        struct group_log *of_group = &a->logs[place_of(a, trim->group)];
         if (!trims(a)) {
             a->trim_alone_at_us = now_us + LOG_QUIET_US;
         }
-        if (trim->through > of_group->through) {
-            of_group->through = trim->through;
-            of_group->pending = true;
+        if (trim->through > of_group->trim_through) {
+            of_group->trim_through = trim->through;
+            of_group->trim_pending = true;
         }
+        break;
+    }
+    case LOG_AWAIT: {
+        const struct log_sequence *await = (const struct log_sequence *)m;
+        size_t at = place_of(a, await->group);
+        a->logs[at].awaited_sequence = await->sequence;
+        answer_await(a, at);
         break;
     }
     case LOG_FIND_GROUP:
@@ -349,12 +384,12 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
 static enum err write_trims(struct log_actor *a, bool trim_more[GROUPS_MAX])
 {
     for (size_t i = 0; i < a->groups.count; i++) {
-        trim_more[i] = a->trims[i].pending;
+        trim_more[i] = a->logs[i].trim_pending;
         if (!trim_more[i]) {
             continue;
         }
         enum err error =
-            log_db_trim(a->db, a->groups.items[i].group, a->trims[i].through, LOG_TRIM_ROWS_MAX, &trim_more[i]);
+            log_db_trim(a->db, a->groups.items[i].group, a->logs[i].trim_through, LOG_TRIM_ROWS_MAX, &trim_more[i]);
         if (error != OK) {
             return error;
         }
@@ -405,6 +440,24 @@ static enum err write_waiting(struct log_actor *a, bool trim_more[GROUPS_MAX], c
     return log_db_commit(a->db);
 }
 
+/* The persists that wait have just been committed. */
+static void measure_commit(struct log_actor *a, uint64_t took_us, uint64_t now_us)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < a->persist_count; i++) {
+        const struct entries *entries = a->persists[i]->persist.entries;
+        bytes += entries != NULL ? entries->bytes : 0;
+    }
+    a->bytes += bytes;
+    a->write_us = took_us - MIN(took_us, bytes / LOG_BYTES_PER_US);
+    histogram_add(&a->batch, a->persist_count, HISTOGRAM_COUNTS);
+    histogram_add(&a->commit_us, took_us, HISTOGRAM_TIMES);
+    recent_count_add(&a->syncs, METRICS_SYNCS_SPAN_US, now_us);
+    if (took_us > METRICS_SLOW_SYNC_US) {
+        recent_count_add(&a->slow_syncs, METRICS_SYNCS_SPAN_US, now_us);
+    }
+}
+
 /* False: another process holds the write lock or the disk is full; try again later. */
 static bool commit_waiting(struct log_actor *a, uint64_t now_us)
 {
@@ -435,23 +488,11 @@ static bool commit_waiting(struct log_actor *a, uint64_t now_us)
     }
     a->retry_at_us = UINT64_MAX;
     for (size_t i = 0; i < a->groups.count; i++) {
-        a->trims[i].pending = trim_more[i];
+        a->logs[i].trim_pending = trim_more[i];
     }
     if (a->persist_count > 0) {
         a->cluster_id = 0; /* it was written with them */
-    }
-    for (size_t i = 0; i < a->persist_count; i++) {
-        const struct entries *entries = a->persists[i]->persist.entries;
-        a->bytes += entries != NULL ? entries->bytes : 0;
-    }
-    if (a->persist_count > 0) {
-        histogram_add(&a->batch, a->persist_count, HISTOGRAM_COUNTS);
-        uint64_t took_us = actor_stopwatch_us() - begun_us;
-        histogram_add(&a->commit_us, took_us, HISTOGRAM_TIMES);
-        recent_count_add(&a->syncs, METRICS_SYNCS_SPAN_US, now_us);
-        if (took_us > METRICS_SLOW_SYNC_US) {
-            recent_count_add(&a->slow_syncs, METRICS_SYNCS_SPAN_US, now_us);
-        }
+        measure_commit(a, actor_stopwatch_us() - begun_us, now_us);
     }
     return true;
 }
@@ -471,7 +512,11 @@ static void answer_durable(struct log_actor *a)
             struct raft_durable *durable = MSG_NEW(struct raft_durable, RAFT_DURABLE, NULL);
             durable->group = done->group;
             durable->sequence = done->persist.sequence;
-            ACTOR_SEND(raft_of(a, done->group), durable);
+            durable->write_us = a->write_us;
+            size_t at = place_of(a, done->group);
+            ACTOR_SEND(a->groups.items[at].raft, durable);
+            a->logs[at].written_sequence = done->persist.sequence;
+            answer_await(a, at);
         }
     }
     for (size_t i = 0; i < a->persist_count; i++) {
@@ -609,8 +654,16 @@ static void stop(void *self, uint64_t now_us)
     struct log_actor *a = self;
     a->stopping = true;
     a->retry_at_us = UINT64_MAX;
-    memset(a->trims, 0, sizeof(a->trims));
+    for (size_t i = 0; i < a->groups.count; i++) {
+        a->logs[i].trim_pending = false;
+    }
     flush(a, now_us);
+    /* The apply actors stop later, and cannot ask then. */
+    for (size_t i = 0; i < a->groups.count; i++) {
+        if (a->groups.items[i].apply != NULL) {
+            tell_logged(a, i);
+        }
+    }
     actor_stopped(actor_self());
 }
 

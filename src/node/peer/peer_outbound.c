@@ -221,7 +221,13 @@ void peer_outbound_send(struct peer *p, const struct peer_send *m, uint64_t now_
         return;
     }
     size_t begin = peer_frame_begin(&out->unsent, PEER_FRAME_MESSAGE, m->group);
-    raft_message_encode(&m->message, &out->unsent);
+    if (m->message.type == RAFT_PING) {
+        struct raft_message ping = m->message;
+        ping.total_bytes = p->sent_bytes;
+        raft_message_encode(&ping, &out->unsent);
+    } else {
+        raft_message_encode(&m->message, &out->unsent);
+    }
     if (peer_frame_end(&out->unsent, begin) != OK) {
         p->dropped_count++;
         if (peer_is_news(&out->logged, "message too large")) { /* the core sends it again */

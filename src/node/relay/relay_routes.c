@@ -176,7 +176,13 @@ static bool can_serve(const struct relay_actor *a, const struct group_report *re
     return is_connected(a, id) && has_flags(report, id, REPLICA_VOTES | REPLICA_READY);
 }
 
-/* Chooses a server: the leader, or after a failure the next voter. 0: none is known. */
+static bool serves_well(const struct relay_actor *a, const struct group_report *report, uint64_t id)
+{
+    return can_serve(a, report, id) && !has_flags(report, id, REPLICA_SENDS_AWAY);
+}
+
+/* Chooses a server: the leader, or after a failure the next voter. One that sends its own clients away is the last
+ * choice. 0: none is known. */
 static uint64_t next_server(const struct relay_actor *a, const struct relay_route *route,
                             const struct group_report *report)
 {
@@ -190,13 +196,27 @@ static uint64_t next_server(const struct relay_actor *a, const struct relay_rout
             first = i;
         }
     }
+    uint64_t last_choice = 0;
     for (size_t i = 0; i < report->count; i++) {
         uint64_t id = report->ids[(first + i) % report->count];
-        if (can_serve(a, report, id)) {
+        if (serves_well(a, report, id)) {
             return id;
         }
+        if (last_choice == 0 && can_serve(a, report, id)) {
+            last_choice = id;
+        }
     }
-    return 0;
+    return last_choice;
+}
+
+/* Whether the route should leave its present server, if it has one, for `next`. */
+static bool is_better(const struct relay_actor *a, const struct relay_route *route, const struct group_report *report,
+                      uint64_t next)
+{
+    if (route->session == NULL || !can_serve(a, report, route->session->stream.member)) {
+        return true;
+    }
+    return serves_well(a, report, next) && !serves_well(a, report, route->session->stream.member);
 }
 
 /* Whether the clients should use this node's replica: it is going to stay, and it has the group's data. */
@@ -299,8 +319,7 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
     request_forget(&a->requester, &route->proof);
     route->proof_until_us = 0;
     uint64_t server = next_server(a, route, report);
-    if (has_caught_up(a) && server != 0 && a->now_us >= route->retry_at_us &&
-        (route->session == NULL || !can_serve(a, report, route->session->stream.member))) {
+    if (has_caught_up(a) && server != 0 && a->now_us >= route->retry_at_us && is_better(a, route, report, server)) {
         session_leave(a, route);
         session_begin(a, route, server);
     }

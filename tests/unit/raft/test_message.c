@@ -31,7 +31,8 @@ static const enum raft_message_type types[] = {RAFT_REQUEST_PRE_VOTE,
                                                RAFT_CHECK,
                                                RAFT_LEASES,
                                                RAFT_LEASES_REPLY,
-                                               RAFT_CLOCK};
+                                               RAFT_CLOCK,
+                                               RAFT_PING};
 
 static struct entries *two_entries(void)
 {
@@ -139,6 +140,10 @@ static struct raft_message full(enum raft_message_type type)
     case RAFT_CHECK:
     case RAFT_CLOCK:
         m.chunk = bytes_copy(view_of_text("lines"));
+        break;
+    case RAFT_PING:
+        m.chunk = bytes_copy(view_of_text("vitals"));
+        m.total_bytes = 61;
         break;
     case RAFT_LEASES:
         m.read_id = 56;

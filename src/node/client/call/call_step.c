@@ -191,6 +191,21 @@ static const struct group_actors *group_of_write(struct client_actor *a, const s
     return routes_for_command(&a->routes, bytes_view(&call->step.command));
 }
 
+/* Whether the write may go to a group in which no majority has room. */
+static bool meets_full_group(struct client_actor *a, const struct client_call *call)
+{
+    const struct stuck_writes *stuck = &a->state.stuck;
+    if (a->state.low_space || stuck->full_count == 0) {
+        return a->state.low_space;
+    }
+    const struct group_actors *to = routes_for_command(&a->routes, bytes_view(&call->step.command));
+    bool meets = to != NULL && to->group == ROUTE_MULTI;
+    for (size_t i = 0; to != NULL && i < stuck->full_count; i++) {
+        meets = meets || stuck->full_groups[i] == to->group;
+    }
+    return meets;
+}
+
 static void send_write(struct client_actor *a, struct client_call *call)
 {
     start(a, call);
@@ -199,7 +214,7 @@ static void send_write(struct client_actor *a, struct client_call *call)
         return;
     }
     access_stamp(a, call);
-    if (a->state.low_space && call->step.needs_space) {
+    if (call->step.needs_space && meets_full_group(a, call)) {
         call_step_refuse(a, call, ERR_NO_SPACE_LEFT);
         return;
     }
@@ -217,7 +232,7 @@ void call_propose(struct client_actor *a, struct client_call *call, const struct
     ASSERT(call->step.state == STEP_IDLE);
     call->step.kind = STEP_WRITE;
     call->step.command = command_bytes(command);
-    call->step.needs_space = a->state.low_space && command_grows(command);
+    call->step.needs_space = (a->state.low_space || a->state.stuck.full_count > 0) && command_grows(command);
     call->costs.writes = true;
     if (command->op == COMMAND_DELETE_RANGE && command->range_end.size > 0) {
         call->has_ranges = true;

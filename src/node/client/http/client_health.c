@@ -158,8 +158,15 @@ static const char *known_reason(const struct client_actor *a, struct view query,
     if (client_own_alarm(a) != NULL && !query_says(query, "exclude", "CORRUPT")) {
         return "ALARM CORRUPT";
     }
+    bool is_full = a->state.low_space || (all && a->state.stuck.full_count > 0);
+    if (is_full && !query_says(query, "exclude", "NOSPACE")) {
+        return "ALARM NOSPACE";
+    }
     if (a->state.leader_id == 0) {
         return "RAFT NO LEADER";
+    }
+    if (all && a->state.stuck.disks_hang) {
+        return "the disks of a majority of the voters hang";
     }
     if (all && outage_reason(a, room)) {
         return room;
@@ -228,6 +235,15 @@ static void check_here(const struct client_actor *a, struct checks_carrier *carr
     }
 }
 
+/* A node that sends its clients away is not ready, although a read might succeed. */
+static void note_sickness(const struct client_actor *a, struct checks_carrier *carrier)
+{
+    char text[SICKNESS_TEXT_MAX];
+    sickness_text(&a->state.sends_away, &a->state.configuration, text);
+    (void)snprintf(carrier->checks.failure[WEB_CHECK_LINEARIZABLE_READ], sizeof carrier->checks.failure[0],
+                   "this node has stepped aside: %s", text);
+}
+
 static bool check_reads(enum web_check check)
 {
     return check == WEB_CHECK_SERIALIZABLE_READ || check == WEB_CHECK_LINEARIZABLE_READ;
@@ -244,6 +260,8 @@ static void checks_go_on(struct client_actor *a, struct client_call *call)
         }
         if (check == WEB_CHECK_LINEARIZABLE_READ && a->state.port == PORT_PROBES) {
             (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], NOT_SERVING);
+        } else if (check == WEB_CHECK_LINEARIZABLE_READ && a->state.sends_away.kind != SICK_NOT) {
+            note_sickness(a, carrier);
         } else if (check == WEB_CHECK_SETTLED) {
             call_status(a, call);
             return;

@@ -411,6 +411,7 @@ static void harness_answer(struct raft_harness *h, struct harness_other *o, cons
         harness_keep_revision(h, m);
         break;
     case RAFT_CHECK:
+    case RAFT_PING:
         break;
     }
 }

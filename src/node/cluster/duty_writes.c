@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * duty_writes.c: finds the groups that cannot write because of their disks. A voter whose disk is full or hangs counts
+ * like a dead one. So a group is stuck only if it has such a voter, and its other working voters are no majority.
+ *
+ * The client actors refuse writes that need room in a full group. /health fails for both reasons.
+ */
+#include "duties_state.h"
+
+#include "margin.h"
+
+#include <string.h>
+
+typedef bool disk_test(const struct raft_actor *a, uint64_t id);
+
+static bool is_full(const struct raft_actor *a, uint64_t id)
+{
+    const struct room *room = rooms_find(&a->duties->rooms, id);
+    return room != NULL && room->bytes == 0;
+}
+
+static bool hangs(const struct raft_actor *a, uint64_t id)
+{
+    const struct vitals *v = duty_sickness_vitals(a, id);
+    return v != NULL && v->disk_hangs;
+}
+
+static bool is_stuck(const struct raft_actor *a, const struct group_report *report, disk_test *fails)
+{
+    struct margin working = {0};
+    bool some_fail = false;
+    for (size_t i = 0; i < report->count; i++) {
+        if ((report->flags[i] & REPLICA_VOTES) != 0) {
+            bool this_fails = fails(a, report->ids[i]);
+            some_fail = some_fail || this_fails;
+            margin_add_voter(&working, !this_fails && (report->flags[i] & REPLICA_READY) != 0);
+        }
+    }
+    return some_fail && !margin_has_majority(working);
+}
+
+/* Group 0 may have no report. Its members count as ready while they are connected. */
+static void report_group_0(const struct raft_actor *a, struct group_report *out)
+{
+    const struct configuration *c = raft_configuration(a->core);
+    *out = (struct group_report){.group = GROUP_DEFAULT, .count = (uint32_t)c->count};
+    for (size_t i = 0; i < c->count; i++) {
+        bool is_connected = raft_actor_hello(a, c->members[i].id) != NULL;
+        out->ids[i] = c->members[i].id;
+        out->flags[i] =
+            (uint8_t)((is_connected ? REPLICA_READY : 0) | (c->members[i].voter_incoming ? REPLICA_VOTES : 0));
+    }
+}
+
+void duty_writes_look(struct raft_actor *a)
+{
+    const struct groups_view groups = duty_reports_view(a);
+    struct group_report first;
+    struct stuck_writes next;
+    memset(&next, 0, sizeof(next)); /* also the padding, for memcmp */
+    report_group_0(a, &first);
+    next.disks_hang = is_stuck(a, &first, hangs);
+    for (const struct group_report *r = groups.reports; r < groups.reports + groups.report_count; r++) {
+        if (r->group == GROUP_DEFAULT) {
+            continue; /* its leader says whether it is full, in any version: raft_status.cluster_low_space */
+        }
+        next.disks_hang = next.disks_hang || is_stuck(a, r, hangs);
+        if (is_stuck(a, r, is_full)) {
+            ASSERT(next.full_count < GROUPS_MAX);
+            next.full_groups[next.full_count++] = r->group;
+        }
+    }
+    struct stuck_writes *known = &a->duties->stuck;
+    if (memcmp(&next, known, sizeof(next)) == 0) {
+        return;
+    }
+    if (next.full_count > known->full_count) {
+        log_event(LOG_WARNING, "writes that need space are refused",
+                  "partitions=%zu reason=\"no majority of their voters has room\"", next.full_count);
+    } else if (next.full_count == 0 && known->full_count > 0) {
+        log_event(LOG_NOTICE, "writes that need space are accepted again", "partitions=all");
+    }
+    memcpy(known, &next, sizeof(next));
+    a->effects.state_changed = true;
+}

@@ -1,0 +1,380 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sickness.c: see sickness.h. In this order: the links as both ends see them, what is wrong with this node, whether the
+ * others can do without it, and when it steps aside and returns. */
+#include "sickness.h"
+
+#include "margin.h"
+
+#include <stdlib.h>
+
+/* A figure is much worse than the usual one if it exceeds so many times that, plus a floor that clients would notice. */
+#define WORSE_FACTOR  4
+#define LINK_FLOOR_US UINT64_C(30000)
+#define DISK_FLOOR_US UINT64_C(50000)
+/* What a delayed round trip costs a call. TCP waits 200 ms for a lost packet, and a call needs two round trips. */
+#define DELAY_COST_US UINT64_C(400000)
+#define COST_SILENT   (UINT64_MAX / 2 / WORSE_FACTOR)
+
+/* Rule 4. SICK_FOR_US is longer than the vitals of other nodes take to show a fault that has hit all of them. */
+#define SICK_FOR_US        UINT64_C(1500000)
+#define RETURN_WAIT_US     UINT64_C(10000000)
+#define RETURN_WAIT_MAX_US (16 * RETURN_WAIT_US)
+#define PROBATION_US       UINT64_C(60000000)
+#define VITALS_DUE_US      UINT64_C(500000) /* after a link has returned, vitals have come through it by then */
+
+static bool is_much_worse(uint64_t own_us, uint64_t usual_us, uint64_t floor_us)
+{
+    return own_us > WORSE_FACTOR * usual_us + floor_us;
+}
+
+static size_t member_count(const struct sickness_view *view)
+{
+    return view->configuration->count;
+}
+
+static const struct member *member_at(const struct sickness_view *view, size_t at)
+{
+    return &view->configuration->members[at];
+}
+
+/* ---- links -------------------------------------------------------------------------------------------- */
+
+/* What the member at `from` has measured of its link to the member at `to`; NULL: nothing. */
+static const struct link_figures *measured(const struct sickness_view *view, size_t from, size_t to)
+{
+    const struct vitals *v = view->vitals[from];
+    for (size_t i = 0; v != NULL && i < v->link_count; i++) {
+        if (v->links[i].id == member_at(view, to)->id) {
+            return v->links[i].silent || v->links[i].round_trip_us != 0 ? &v->links[i] : NULL;
+        }
+    }
+    return NULL;
+}
+
+/* The link between two members by the figures of both ends. Its id is 0 if neither has any. */
+static struct link_figures link_between(const struct sickness_view *view, size_t a, size_t b)
+{
+    const struct link_figures *there = measured(view, a, b), *back = measured(view, b, a);
+    if (there == NULL || back == NULL) {
+        const struct link_figures *one = there != NULL ? there : back;
+        return one != NULL ? *one : (struct link_figures){0};
+    }
+    return (struct link_figures){
+        .id = there->id,
+        .round_trip_us = MIN(there->round_trip_us, back->round_trip_us),
+        .delayed_permille = MAX(there->delayed_permille, back->delayed_permille),
+        .excused_us = MAX(there->excused_us, back->excused_us),
+        .silent = there->silent || back->silent,
+    };
+}
+
+static bool link_works(struct link_figures link)
+{
+    return link.id != 0 && !link.silent;
+}
+
+static uint64_t cost_us(struct link_figures link)
+{
+    return link.silent ? COST_SILENT : link.round_trip_us + DELAY_COST_US * link.delayed_permille / 1000;
+}
+
+/* Rules 1 and 2. */
+static bool is_much_slower(struct link_figures link, struct link_figures usual)
+{
+    link.round_trip_us -= MIN(link.round_trip_us, link.excused_us);
+    return link.id != 0 && usual.id != 0 && is_much_worse(cost_us(link), cost_us(usual), LINK_FLOOR_US);
+}
+
+static int compare_links(const void *left, const void *right)
+{
+    uint64_t left_us = cost_us(*(const struct link_figures *)left);
+    uint64_t right_us = cost_us(*(const struct link_figures *)right);
+    return (left_us > right_us) - (left_us < right_us);
+}
+
+/* The link within which a member reaches half of the others, and so a majority with itself. Members that it does not
+ * reach are left out, so that a dead one changes nothing. The id is 0 if it reaches none. */
+static struct link_figures usual_link(const struct sickness_view *view, size_t at)
+{
+    struct link_figures links[MEMBERS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < member_count(view); i++) {
+        links[count] = link_between(view, at, i);
+        count += link_works(links[count]);
+    }
+    if (count == 0) {
+        return (struct link_figures){0};
+    }
+    qsort(links, count, sizeof(links[0]), compare_links);
+    return links[(count - 1) / 2];
+}
+
+static bool hears_majority(const struct sickness_view *view)
+{
+    struct margin heard = {0};
+    for (size_t i = 0; i < member_count(view); i++) {
+        const struct link_figures *link = measured(view, view->own, i);
+        if (member_at(view, i)->voter_incoming) {
+            margin_add_voter(&heard, link == NULL || !link->silent);
+        }
+    }
+    return margin_has_majority(heard);
+}
+
+/* ---- what is wrong ------------------------------------------------------------------------------------ */
+
+/* The leader that this node knows, or else one that another member knows. 0: none. */
+static uint64_t leader_of(const struct sickness_view *view)
+{
+    uint64_t leader = view->vitals[view->own]->leader;
+    for (size_t i = 0; i < member_count(view) && leader == 0; i++) {
+        if (view->vitals[i] != NULL && view->vitals[i]->leader != member_at(view, view->own)->id) {
+            leader = view->vitals[i]->leader;
+        }
+    }
+    return leader;
+}
+
+/* Only the link between this node and the member at `other` is bad, and both reach the rest. Returns whether this node
+ * is the one that has to step aside. Without partitions, followers do not need each other. */
+static bool yields_to(const struct sickness_view *view, size_t other)
+{
+    uint64_t leader = leader_of(view), own_id = member_at(view, view->own)->id, other_id = member_at(view, other)->id;
+    if (leader == own_id || leader == other_id) {
+        return leader == other_id;
+    }
+    return view->partitioned && own_id > other_id;
+}
+
+static struct sickness link_sickness(struct link_figures link, struct link_figures usual, uint64_t other)
+{
+    if (link.silent) {
+        return (struct sickness){.kind = SICK_CUT_OFF, .other = other};
+    }
+    return (struct sickness){.kind = SICK_LINK,
+                             .other = other,
+                             .own = link.round_trip_us,
+                             .usual = usual.round_trip_us,
+                             .own_delayed_permille = link.delayed_permille,
+                             .usual_delayed_permille = usual.delayed_permille};
+}
+
+/* Compares the link to each member with the links that this member has to the rest. So a member that is itself slow, or
+ * dead, does not make this node look sick. */
+static struct sickness find_bad_link(const struct sickness_view *view)
+{
+    /* A leader priority of 0 is how an operator marks a member that is far away on purpose. */
+    bool may_be_far = member_at(view, view->own)->preference == -LEADER_PRIORITY_DEFAULT;
+    struct link_figures own_usual = usual_link(view, view->own);
+    struct sickness worst = {0};
+    for (size_t i = 0; i < member_count(view); i++) {
+        struct link_figures link = link_between(view, view->own, i);
+        if (cost_us(link) <= LINK_FLOOR_US || (may_be_far && !link.silent)) {
+            continue; /* the usual case, which needs no comparison */
+        }
+        struct link_figures usual = usual_link(view, i);
+        struct sickness found = {0};
+        if (!may_be_far && is_much_slower(own_usual, usual)) {
+            found = link_sickness(own_usual, usual, 0);
+        } else if (is_much_slower(link, usual) && yields_to(view, i)) {
+            found = link_sickness(link, usual, member_at(view, i)->id);
+        }
+        if (found.kind > worst.kind) {
+            worst = found;
+        }
+    }
+    return worst;
+}
+
+static int compare_figures(const void *left, const void *right)
+{
+    return (*(const uint64_t *)left > *(const uint64_t *)right) - (*(const uint64_t *)left < *(const uint64_t *)right);
+}
+
+/* A full disk is a sickness as long as most members have room. Members of 0.3 count as having room. */
+static struct sickness find_full_disk(const struct sickness_view *view)
+{
+    struct sickness found = {.kind = SICK_DISK_FULL, .own = view->vitals[view->own]->free_bytes};
+    struct margin room = {0};
+    for (size_t i = 0; i < member_count(view); i++) {
+        const struct vitals *v = view->vitals[i];
+        if (v != NULL || view->is_old[i]) {
+            margin_add_voter(&room, v == NULL || !v->disk_full);
+        }
+        if (v != NULL && !v->disk_full && (found.usual == 0 || v->free_bytes < found.usual)) {
+            found.usual = v->free_bytes;
+        }
+    }
+    return view->vitals[view->own]->disk_full && margin_has_majority(room) ? found : (struct sickness){0};
+}
+
+/* Compares this node's disk with the slowest one that the other voters would need for a majority. */
+static struct sickness find_slow_disk(const struct sickness_view *view)
+{
+    uint64_t others_us[MEMBERS_MAX];
+    size_t count = 0, majority = configuration_voter_count(view->configuration) / 2 + 1;
+    for (size_t i = 0; i < member_count(view); i++) {
+        const struct vitals *v = view->vitals[i];
+        if (i != view->own && member_at(view, i)->voter_incoming && v != NULL && v->disk_write_us != 0) {
+            others_us[count++] = v->disk_write_us;
+        }
+    }
+    if (count < majority) {
+        return (struct sickness){0};
+    }
+    qsort(others_us, count, sizeof(others_us[0]), compare_figures);
+    const struct sickness found = {
+        .kind = SICK_DISK_SLOW, .own = view->vitals[view->own]->disk_write_us, .usual = others_us[majority - 1]};
+    return is_much_worse(found.own, found.usual, DISK_FLOOR_US) ? found : (struct sickness){0};
+}
+
+struct sickness sickness_find(const struct sickness_view *view)
+{
+    ASSERT(view->own < member_count(view) && view->vitals[view->own] != NULL);
+    uint64_t leader = leader_of(view);
+    if (leader == 0 && !hears_majority(view)) {
+        return (struct sickness){.kind = SICK_ALONE};
+    }
+    /* This needs no figures of the leader's links, so it also works with a leader of 0.3. */
+    if (leader != 0 && view->is_leaderless) {
+        return (struct sickness){.kind = SICK_CUT_OFF, .other = leader};
+    }
+    struct sickness found = find_bad_link(view);
+    if (found.kind == SICK_NOT) {
+        found = find_full_disk(view);
+    }
+    return found.kind != SICK_NOT ? found : find_slow_disk(view);
+}
+
+/* ---- whether the others can do without this node (rule 3) --------------------------------------------- */
+
+/* Of two nodes that cannot both step aside, the one with the higher rank does. 0: the node does not want to. */
+static unsigned rank_of(bool is_sick, enum sickness_kind kind, enum standing standing)
+{
+    return 2 * (is_sick ? (unsigned)kind : 0) + (standing_is_aside(standing) ? 1 : 0);
+}
+
+static bool goes_first(const struct sickness_view *view, size_t at, const struct sickness_state *own)
+{
+    const struct vitals *v = view->vitals[at];
+    if (v == NULL || at == view->own) {
+        return false;
+    }
+    unsigned rank = rank_of(v->is_sick, v->sickness.kind, v->standing);
+    unsigned own_rank = rank_of(own->is_sick, own->sickness.kind, own->standing);
+    return rank > own_rank || (rank == own_rank && v->id > member_at(view, view->own)->id);
+}
+
+/* Whether this node, or a member that it hears, reaches the member. */
+static bool is_reached(const struct sickness_view *view, size_t at)
+{
+    bool reached = view->is_old[at] || view->vitals[at] != NULL;
+    for (size_t i = 0; i < member_count(view) && !reached; i++) {
+        reached = link_works(link_between(view, i, at));
+    }
+    return reached;
+}
+
+static bool may_step_aside(const struct sickness_view *view, const struct sickness_state *own)
+{
+    /* With a leader of 0.3, no vitals show that it works. But some member follows it. */
+    if (!hears_majority(view) || (own->is_sick && view->is_leaderless && own->sickness.kind == SICK_CUT_OFF)) {
+        return true;
+    }
+    struct margin staying_voters = {0}, staying_members = {0};
+    for (size_t i = 0; i < member_count(view); i++) {
+        bool stays = i != view->own && !goes_first(view, i, own);
+        margin_add_voter(&staying_members, stays);
+        if (member_at(view, i)->voter_incoming) {
+            margin_add_voter(&staying_voters, stays && is_reached(view, i));
+        }
+    }
+    return margin_has_majority(staying_voters) && margin_has_majority(staying_members);
+}
+
+/* ---- stepping aside and returning (rule 4) ------------------------------------------------------------ */
+
+void sickness_state_check(const struct sickness_state *state)
+{
+    ASSERT((state->sickness.kind == SICK_NOT) == (!state->is_sick && !standing_is_aside(state->standing)));
+    ASSERT((state->wait_us == 0) == (state->standing == STANDING_SOUND));
+    ASSERT(state->wait_us <= RETURN_WAIT_MAX_US);
+}
+
+/* Whether a member has had a leader since before this node stopped being alone. If none has, the whole cluster was down
+ * or split, and this node was no worse off than the others. */
+static bool others_went_on(const struct sickness_view *view, uint64_t sound_for_us)
+{
+    bool went_on = false;
+    for (size_t i = 0; i < member_count(view); i++) {
+        const struct vitals *v = view->vitals[i];
+        went_on = went_on || (v != NULL && i != view->own && v->led_for_us > sound_for_us + SICK_FOR_US);
+    }
+    return went_on;
+}
+
+static void become_sound(struct sickness_state *state)
+{
+    state->standing = STANDING_SOUND;
+    state->wait_us = 0;
+}
+
+static void consider_returning(struct sickness_state *state, const struct sickness_view *view, uint64_t now_us)
+{
+    uint64_t sound_for_us = state->is_sick ? 0 : now_us - state->changed_us;
+    if (state->sickness.kind == SICK_ALONE && !others_went_on(view, sound_for_us)) {
+        if (sound_for_us >= VITALS_DUE_US) {
+            become_sound(state);
+        }
+    } else if (sound_for_us >= state->wait_us || !may_step_aside(view, state)) {
+        state->standing = STANDING_RETURNED;
+        state->returned_us = now_us;
+    }
+}
+
+static void consider_stepping_aside(struct sickness_state *state, const struct sickness_view *view, uint64_t now_us)
+{
+    if (state->is_sick && now_us - state->changed_us >= SICK_FOR_US && may_step_aside(view, state)) {
+        state->wait_us =
+            state->standing == STANDING_SOUND ? RETURN_WAIT_US : MIN(2 * state->wait_us, RETURN_WAIT_MAX_US);
+        state->standing = STANDING_ASIDE;
+    } else if (state->standing == STANDING_RETURNED && now_us - state->returned_us >= PROBATION_US) {
+        become_sound(state);
+    }
+}
+
+void sickness_step(struct sickness_state *state, const struct sickness_view *view, uint64_t now_us)
+{
+    struct sickness found = sickness_find(view);
+    if ((found.kind != SICK_NOT) != state->is_sick) {
+        state->is_sick = !state->is_sick;
+        state->changed_us = now_us;
+    }
+    if (state->is_sick) {
+        state->sickness = found;
+    }
+    if (standing_is_aside(state->standing)) {
+        consider_returning(state, view, now_us);
+    } else {
+        consider_stepping_aside(state, view, now_us);
+    }
+    /* A node applies entries without waiting for its disk. So a slow disk alone does not harm its clients. */
+    bool harms_clients = state->is_sick && (found.kind != SICK_DISK_SLOW || view->is_behind);
+    if (state->standing == STANDING_ASIDE && harms_clients) {
+        state->standing = STANDING_SENDS_AWAY;
+    }
+    if (!state->is_sick && !standing_is_aside(state->standing)) {
+        state->sickness = (struct sickness){0};
+    }
+    sickness_state_check(state);
+}
+
+struct member_standing standings_find(const struct standings *standings, uint64_t id)
+{
+    for (size_t i = 0; i < standings->count; i++) {
+        if (standings->items[i].id == id) {
+            return standings->items[i];
+        }
+    }
+    return (struct member_standing){.id = id, .standing = STANDING_SOUND};
+}
