@@ -17,8 +17,8 @@
 #define GRPC_PREFIX_BYTES 5
 #define GRPC_MESSAGE_MAX  512 /* bytes of a percent-encoded grpc-message */
 
-/* A setting of HTTP/2 that only holdfast knows. With the value 1 a node tells holdfastctl to prefer other nodes. Other
- * clients ignore it (RFC 9113, section 6.5.2). */
+/* A setting of HTTP/2 that only holdfast knows. holdfastctl sends it with the value 0, to say that it chooses among its
+ * nodes by itself. A node sends it back with the value 1 when other nodes serve better. */
 #define GRPC_SETTING_SENDS_AWAY 0xf0fa
 
 enum grpc_code {

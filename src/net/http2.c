@@ -5,6 +5,7 @@
 #include "http2.h"
 
 #include "block_pool.h"
+#include "grpc.h"
 #include "http2_header.h"
 
 #include <nghttp2/nghttp2.h>
@@ -44,6 +45,7 @@ struct http2 {
     bool goes_away; /* http2_go_away has named the last stream */
     bool broken;
     bool settings_acknowledged;
+    bool takes_advice; /* the client has sent GRPC_SETTING_SENDS_AWAY */
     enum { NOTICE_NONE, NOTICE_QUEUED, NOTICE_SENT, NOTICE_ACKNOWLEDGED } notice;
     char user_agent[HTTP2_USER_AGENT_MAX + 1];
 };
@@ -269,6 +271,9 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
     case NGHTTP2_SETTINGS:
         h->greeted = true;
         h->settings_acknowledged = h->settings_acknowledged || (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0;
+        for (size_t i = 0; i < frame->settings.niv; i++) {
+            h->takes_advice = h->takes_advice || frame->settings.iv[i].settings_id == GRPC_SETTING_SENDS_AWAY;
+        }
         return 0;
     case NGHTTP2_PING:
         if (h->notice == NOTICE_SENT && (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0) {
@@ -629,6 +634,12 @@ void http2_give_notice(struct http2 *h)
         h->notice = NOTICE_QUEUED;
         (void)nghttp2_submit_shutdown_notice(h->session);
     }
+}
+
+bool http2_advise_other_nodes(struct http2 *h)
+{
+    const nghttp2_settings_entry advice = {GRPC_SETTING_SENDS_AWAY, 1};
+    return h->takes_advice && nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, &advice, 1) == 0;
 }
 
 bool http2_notice_is_acknowledged(const struct http2 *h)

@@ -205,6 +205,8 @@ void http2_go_away(struct http2 *h, uint32_t code);
 void http2_set_callbacks(struct http2 *h, const struct http2_callbacks *callbacks);
 /* Report a stream without an owner to the current callbacks: its request, `body`, and its end if that has come. */
 void http2_report_again(struct http2_stream *s, struct view body);
+/* Send GRPC_SETTING_SENDS_AWAY (grpc.h). False: the client has not said that it knows it, and nothing is sent. */
+bool http2_advise_other_nodes(struct http2 *h);
 /* Send a GOAWAY that disowns no stream (RFC 9113 §6.8), and a PING after it. Does nothing after another GOAWAY. */
 void http2_give_notice(struct http2 *h);
 /* The client has answered that PING, so it opens no more streams. */

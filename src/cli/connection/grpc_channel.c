@@ -434,6 +434,7 @@ static void start_session(struct grpc_channel *channel)
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, CHANNEL_WINDOW_BYTES},
         {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
+        {GRPC_SETTING_SENDS_AWAY, 0},
     };
     int submitted = nghttp2_submit_settings(channel->session, NGHTTP2_FLAG_NONE, settings, ARRAY_COUNT(settings));
     ASSERT(submitted == 0);

@@ -145,14 +145,25 @@ static uint64_t dial(struct cli_loop *loop)
     case DIAL_CONNECTED:
         loop->at = news.at;
         loop->channel = news.channel;
+        loop->is_last_resort = grpc_channel_is_sent_away(news.channel);
         loop->user->up(loop->context);
         break;
     }
     return loop->now_ms;
 }
 
+/* Whether the node has stepped aside since the loop chose it, and the command can go on at another one. */
+static bool should_move(const struct cli_loop *loop)
+{
+    return grpc_channel_is_sent_away(loop->channel) && !loop->is_last_resort && loop->has_been_good &&
+           loop->arguments->endpoint_count > 1;
+}
+
 static void after_work(struct cli_loop *loop, enum err error)
 {
+    if (should_move(loop)) {
+        cli_loop_break(loop, "has stepped aside");
+    }
     if (error != OK) {
         drop(loop, grpc_channel_problem(loop->channel));
     } else if (loop->break_asked) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * loop.h: the poll loop of the long-running commands: watch, lease keep-alive, lock, elect. It holds a connection to
- * one endpoint at a time and connects to another when that one breaks (dialler.h). It calls functions of its user for signals,
+ * one endpoint at a time and connects to another when that one breaks or steps aside (dialler.h). It calls functions of its user for signals,
  * timers and the end of a child process.
  *
  * The user makes the gRPC calls: it starts them in `up` and forgets them in `down`.
@@ -49,7 +49,8 @@ struct cli_loop {
 
     /* private to loop.c */
     struct dialler dialler;
-    uint32_t untried; /* the set of endpoints that may be dialled; all, once one has worked */
+    uint32_t untried;    /* the set of endpoints that may be dialled; all, once one has worked */
+    bool is_last_resort; /* the endpoint was chosen although it sends clients away */
     bool has_been_good, paused, stopped, break_asked;
     enum cli_exit code;
     uint32_t failures;                  /* consecutive endpoints that failed */

@@ -49,6 +49,7 @@ static bool connect_to_any(struct cli_session *session, struct cli_policy policy
         case DIAL_CONNECTED:
             session->at = news.at;
             session->channel = news.channel;
+            session->is_last_resort = grpc_channel_is_sent_away(news.channel);
             break;
         }
     }
@@ -217,6 +218,9 @@ static enum cli_exit try_endpoints(struct cli_session *session, enum method_kind
     uint32_t untried = policy.repeat == REPEAT_NEVER ? endpoints_one(session->at) : endpoints_all(session->arguments);
     const char *refused_by = NULL;
     session->answer = (struct cli_answer){0};
+    if (session->channel != NULL && grpc_channel_is_sent_away(session->channel) && !session->is_last_resort) {
+        cli_session_close(session); /* the node has stepped aside since the session chose it */
+    }
     while (untried != 0 && (session->channel != NULL || connect_to_any(session, policy, &untried))) {
         untried &= ~endpoints_one(session->at);
         enum try_result tried = try_once(session, method, request);

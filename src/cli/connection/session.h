@@ -74,6 +74,7 @@ struct cli_session {
     const char *waits_for;
 
     struct grpc_channel *channel; /* to the present endpoint, or NULL */
+    bool is_last_resort;          /* that endpoint was chosen although it sends clients away */
 
     /* Results of the last call. They stay after cli_session_close. */
     enum cli_exit result;

@@ -335,6 +335,10 @@ void trial_take_input(struct client_connection *c)
     if (t->phase == PHASE_DISOWNED) {
         return;
     }
+    if (http2_advise_other_nodes(c->http2)) {
+        trial_serve(c);
+        return;
+    }
     if (trial_holds(c)) {
         if (t->call_count > 0 || t->over_limit || http2_is_over(c->http2)) {
             trial_serve(c); /* this client does not wait for SETTINGS, so a hold would only delay it */
@@ -436,7 +440,10 @@ static void begin(struct connection_shared *shared)
     shared->away = mem_zalloc(sizeof *shared->away);
     shared->away->shared = shared;
     for (struct client_connection *c = LIST_FIRST(&shared->all); c != NULL; c = LIST_NEXT(c, link)) {
-        if (c->http2 != NULL && (c->calls == 0 || grpc_library_of(http2_user_agent(c->http2)) != GRPC_LIBRARY_OTHER)) {
+        if (c->http2 != NULL && http2_advise_other_nodes(c->http2)) {
+            connection_touch(c);
+        } else if (c->http2 != NULL &&
+                   (c->calls == 0 || grpc_library_of(http2_user_agent(c->http2)) != GRPC_LIBRARY_OTHER)) {
             http2_give_notice(c->http2);
             connection_touch(c);
         }

@@ -22,6 +22,7 @@
  * recognized on any new connection of its address, and holds are short at an address from which a call has come back.
  *
  * A connection is served at once if its client might not repeat a call, and whenever a limit is reached.
+ * holdfastctl is served at once too, and gets no notice. A setting tells it to prefer other nodes (net/grpc.h).
  *
  * Invariants
  *  1. A gathered call is either passed to the ordinary callbacks of the engine or disowned, never both.

@@ -2,6 +2,7 @@
 /* test_send_away.c: a client actor that sends clients away, in virtual time. All clients have the same address. */
 #include "../client_harness.h"
 
+#include "net/grpc.h"
 #include "node/client/call/actor_state.h"
 #include "node/client/connection/send_away.h"
 
@@ -140,6 +141,41 @@ static void prove_other_nodes(void)
     nothing_comes_back(300);
     put_is_disowned(1000, KEY_A, 3000);
     nothing_comes_back(300);
+}
+
+/* Whether the bytes that wait for the client have the setting by which the node advises other nodes. */
+static bool is_advised(int fd)
+{
+    static const uint8_t advice[] = {GRPC_SETTING_SENDS_AWAY >> 8, GRPC_SETTING_SENDS_AWAY & 0xff, 0, 0, 0, 1};
+    uint8_t bytes[1024];
+    pass_ms(0);
+    ssize_t size = recv(fd, bytes, sizeof bytes, MSG_PEEK);
+    return size > 0 && memmem(bytes, (size_t)size, advice, sizeof advice) != NULL;
+}
+
+/* A connection that begins as that of holdfastctl does. */
+static int dial_as_holdfastctl(void)
+{
+    static const char greeting[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\6\4\0\0\0\0\0\xf0\xfa\0\0\0\0";
+    int fd = port_connect_as(&port, true);
+    CU_ASSERT_EQUAL(write(fd, greeting, sizeof greeting - 1), (ssize_t)sizeof greeting - 1);
+    return fd;
+}
+
+/* It is not held, even where the node would take it for the successor of a client with other nodes. */
+static void holdfastctl_is_advised_at_once(void)
+{
+    begin(SICK_NOT);
+    int early = dial_as_holdfastctl();
+    CU_ASSERT_FALSE(is_advised(early));
+    set_sickness(SICK_LINK);
+    CU_ASSERT_TRUE(is_advised(early));
+    prove_other_nodes();
+    int late = dial_as_holdfastctl();
+    CU_ASSERT_TRUE(is_advised(late));
+    close(early);
+    close(late);
+    port_end(&port);
 }
 
 static void a_call_that_comes_back_is_served(void)
@@ -447,4 +483,4 @@ SUITE("node client send away", TEST(a_call_that_comes_back_is_served), TEST(anot
       TEST(calls_are_served_if_the_ping_is_not_answered), TEST(calls_are_served_if_no_more_can_be_remembered),
       TEST(open_connections_get_a_notice), TEST(a_connection_that_is_not_placed_by_address_gets_a_notice),
       TEST(all_are_served_when_the_node_is_sound), TEST(all_are_served_when_the_node_stops),
-      TEST(a_client_may_leave_at_any_time))
+      TEST(a_client_may_leave_at_any_time), TEST(holdfastctl_is_advised_at_once))
