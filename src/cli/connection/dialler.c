@@ -28,7 +28,7 @@ bool dialler_is_active(const struct dialler *d)
 static void dial_next(struct dialler *d, uint64_t now_ms)
 {
     const struct cli_arguments *a = d->arguments;
-    ASSERT(d->undialled != 0);
+    ASSERT(d->undialled != 0 && d->first < a->endpoint_count);
     size_t at = d->first;
     while ((d->undialled & endpoints_one(at)) == 0) {
         at = (at + 1) % a->endpoint_count;
