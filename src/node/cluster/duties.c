@@ -119,6 +119,7 @@ void duties_add_status(const struct raft_actor *a, struct node_status *status)
 {
     status->raft.cluster_low_space = status->raft.cluster_low_space || a->duties->stuck.full_count > 0;
     duty_reports_outlook(a, &status->outlook);
+    duty_sickness_report(a, &status->sickness);
     duty_backups_view(a, &status->backup);
     if (a->pilot.leads) {
         status->plan = a->duties->plan;
