@@ -123,6 +123,41 @@ static void clients_in_turn(void)
     tear_down(&rig);
 }
 
+/* Dials, and returns the client actor that gets the socket. */
+static size_t actor_of_next_client(struct rig *rig, bool *placed_by_address)
+{
+    int dialled = raw_dial(rig->client_port);
+    size_t index = 0;
+    struct msg *m = NULL;
+    while ((m = witness_wait(&rig->clients[index], 1)) == NULL) {
+        index = 1 - index;
+    }
+    *placed_by_address = ((struct client_socket *)m)->placed_by_address;
+    msg_free_base(&m);
+    close(dialled);
+    return index;
+}
+
+/* While the node sends clients away, one client actor gets all connections of an address. */
+static void clients_by_address(void)
+{
+    struct rig rig;
+    set_up(&rig, 100);
+    struct client_state *state = MSG_NEW(struct client_state, LISTENER_STATE, NULL);
+    state->sends_away.kind = SICK_LINK;
+    ACTOR_SEND(rig.listener, state);
+    bool placed = false;
+    size_t chosen = 0;
+    for (int i = 0; i < 10 && !placed; i++) { /* a connection may overtake the message */
+        chosen = actor_of_next_client(&rig, &placed);
+    }
+    for (int i = 0; i < 4; i++) {
+        CU_ASSERT_EQUAL(actor_of_next_client(&rig, &placed), chosen);
+        CU_ASSERT_TRUE(placed);
+    }
+    tear_down(&rig);
+}
+
 static bool is_refused(uint16_t port)
 {
     struct socket_address a = raw_address("127.0.0.1", port);
@@ -522,7 +557,7 @@ static void never_started(void)
     close(fd);
 }
 
-SUITE("listener actor", TEST(clients_in_turn), TEST(client_credit), TEST(out_of_descriptors), TEST(removed_node),
-      TEST(log_is_bounded), TEST(peer_is_welcomed), TEST(hello_byte_by_byte), TEST(refusals),
+SUITE("listener actor", TEST(clients_in_turn), TEST(clients_by_address), TEST(client_credit), TEST(out_of_descriptors),
+      TEST(removed_node), TEST(log_is_bounded), TEST(peer_is_welcomed), TEST(hello_byte_by_byte), TEST(refusals),
       TEST(refused_while_writing), TEST(strangers), TEST(foreign_protocols), TEST(mute_connections_end),
       TEST(too_many_half_open), TEST(stop_closes_the_doors), TEST(never_started))

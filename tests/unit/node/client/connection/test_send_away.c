@@ -362,7 +362,7 @@ static void calls_are_served_if_no_more_can_be_remembered(void)
         caller_run(&c);
         CU_ASSERT_EQUAL(carried_out(), i == CONNECTIONS - 1 ? CALLS : 0);
         caller_close(&c);
-        pass_ms(i == 1 ? 1500 : 0); /* the steps begin anew, so that no hold is long */
+        pass_ms(i == 1 ? 1500 : 0); /* the steps begin again, so that no hold is long */
     }
     port_end(&port);
 }
