@@ -293,7 +293,7 @@ class Conditions(Examined):
         n1, n2, _ = self.begin()
         self.machines[n2].add(sync_ms=100)
         self.see("member_aside", r"n2 has stepped aside, because its disk takes \d+ ms", n2, meanwhile=lambda: put(n1))
-        self.assertRegex(self.run_ctl("cluster", "status")[1], r"\nn2 .*, aside .*\n(.*\n)+n2 has stepped aside.*, because its disk")
+        self.assertRegex(self.run_ctl("cluster", "status")[1], r" n2 .*, aside .*\n(.*\n)+n2 has stepped aside.*, because its disk")
         self.machines[n2].add(sync_ms=-100)
 
     def test_the_only_disk_is_full(self) -> None:

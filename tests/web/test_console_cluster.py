@@ -80,6 +80,24 @@ class Changes(ConsoleTest):
         self.load()
         self.wait_lines(STATES, ["disk full"])
 
+    def test_round_trips_and_a_member_that_has_stepped_aside(self):
+        cluster = self.new_cluster(5)
+        cluster["n2"].write_config(extra=f"store = {{ low_space_bytes = {1 << 40}; }};")
+        cluster["n5"].program = str(released.programs(released.V0_3) / "holdfastd")
+        cluster.start()
+        self.load()
+        self.browser.wait_text("n2 has stepped aside, because its disk is full", "#findings")
+        self.wait_lines(".verdict", ["Warning"])
+        self.browser.press("Members")
+        self.browser.wait_text("n2 has stepped aside and sends clients away, because its disk is full", "#members")
+
+        def first_row():
+            return [re.sub(r"^\d.*", "figure", text, flags=re.S) for text in self.browser.texts("#round-trips tbody tr:first-child td")]
+        self.wait_equal(first_row, ["", "figure", "figure", "figure", "–"])
+        cluster["n4"].kill9()
+        self.wait_equal(first_row, ["", "figure", "figure", "silent", "–"])
+        self.check_looks("round-trips")
+
     def test_a_damaged_member_is_named(self):
         cluster = self.new_cluster(3, extra="store = { repairs_per_day = 0; };").start()
         self.node = cluster["n1"]
