@@ -177,8 +177,8 @@ test-apps:
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,$(wildcard tests/apps/test_*.py))
 
-# Kubernetes moves from etcd to holdfast and back. KUBERNETES=FOLDER has its programs; otherwise micromamba installs them from conda-forge.
-# kubeadm's flags need a newer etcd than Debian's, which Go builds.
+# Kubernetes moves from etcd to holdfast and back, and works on a slow disk. KUBERNETES=FOLDER has its programs; otherwise micromamba
+# installs them from conda-forge. kubeadm's flags need a newer etcd than Debian's, which Go builds.
 KUBERNETES ?= $(BUILD)/kubernetes/bin
 .PHONY: test-kubernetes
 test-kubernetes:
@@ -187,7 +187,7 @@ test-kubernetes:
 	    kubernetes-server=1.34 kubernetes-client=1.34
 	@tests/etcd_files/build.sh $(GO_PROGRAMS)
 	@$(MAKE) -j$(CORES) all
-	@tests/run $(call script_items,tests/kubernetes/test_move.py,PROGRAMS=$(abspath $(KUBERNETES)):$(GO_PROGRAMS)/etcd-3.6)
+	@tests/run $(call script_items,$(wildcard tests/kubernetes/test_*.py),PROGRAMS=$(abspath $(KUBERNETES)):$(GO_PROGRAMS)/etcd-3.6)
 
 # Backups in real S3 servers. WEED=PROGRAM names SeaweedFS, and MINIO=FOLDER has minio and mc. Otherwise micromamba installs them from
 # conda-forge.

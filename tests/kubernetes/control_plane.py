@@ -38,6 +38,7 @@ class Host:
         self.root = plane.folder / self.name
         self.etc = self.root / "etc/kubernetes"
         self.pods: dict[str, subprocess.Popen[bytes]] = {}
+        self.store_command: list[str] = []  # if set, it runs in place of the program that the pod for etcd names
         for folder in self.etc / "pki/etcd", self.etc / "manifests", self.root / "var/lib":
             folder.mkdir(parents=True)
 
@@ -78,9 +79,11 @@ class Host:
                                      "--endpoint-reconciler-type=none", "--shutdown-watch-termination-grace-period=1s"],
                   "kube-controller-manager": [*CONTROLLER_FLAGS, f"--flex-volume-plugin-dir={self.root}/plugins"],
                   "kube-scheduler": CONTROLLER_FLAGS}.get(pod, [])
+        command = ["holdfast-etcd" if "holdfast" in container["image"] else program]
+        if pod == "etcd" and self.store_command:
+            command = self.store_command
         with open(self.root / f"{pod}.log", "ab") as log:
-            self.pods[pod] = e2e.start_process(["holdfast-etcd" if "holdfast" in container["image"] else program, *flags, *more],
-                                               stdout=log, stderr=log, cwd=self.root)
+            self.pods[pod] = e2e.start_process([*command, *flags, *more], stdout=log, stderr=log, cwd=self.root)
 
     def run_pods(self) -> None:
         """Stops the pods whose file is gone, and starts new ones. It restarts none."""
