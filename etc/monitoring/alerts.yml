@@ -73,7 +73,8 @@ groups:
       - alert: HoldfastMemberAside
         expr: |
           (holdfast_member_aside == 1
-           unless on (job, instance) (holdfast_disk_low_space == 1 or holdfast_disk_hangs == 1 or instance:holdfast_slow_sync_seconds:median))
+           unless on (job, instance) (holdfast_disk_low_space == 1 or holdfast_disk_hangs == 1)
+           unless on (job, instance) instance:holdfast_slow_sync_seconds:median)
           * on (job, instance) group_left (cluster_name, member) holdfast_member_info
           and on (job, cluster_name) cluster:holdfast_has_leader:max == 1
           unless on (job, cluster_name, member) member:holdfast_silent_seconds:max > 0
@@ -81,12 +82,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.member }} of {{ $labels.cluster_name }} has stepped aside: {{ $labels.reason }}{{ with $labels.peer }},
-            on its link to {{ . }}{{ end }}.
+            {{ $labels.member }} of {{ $labels.cluster_name }} has stepped aside:
+            {{ $labels.reason }}{{ with $labels.peer }}, on its link to {{ . }}{{ end }}.
           description: >-
-            Its disk or its link is much worse than those of the other members, which do its work. `holdfastctl doctor` shows its
-            figure beside theirs, and so do holdfast_disk_write_seconds and holdfast_link_round_trip_seconds. Repair the disk or
-            the network. The member returns by itself.
+            Its disk or its link is much worse than those of the other members, which do its work. `holdfastctl doctor`
+            shows its figure beside theirs, and so do holdfast_disk_write_seconds and holdfast_link_round_trip_seconds.
+            Repair the disk or the network. The member returns by itself.
 
       - alert: HoldfastMemberUnreachable
         expr: |
@@ -156,9 +157,9 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is full, and writes are refused."
           description: >-
-            Less than store.low_space_bytes is free, and too few voters have room. The cluster refuses writes that need space. Free
-            or add disk space, or delete keys and run `holdfastctl compact`. Writes are then accepted again without a further
-            step.
+            Less than store.low_space_bytes is free, and too few voters have room. The cluster refuses writes that need
+            space. Free or add disk space, or delete keys and run `holdfastctl compact`. Writes are then accepted again
+            without a further step.
 
       - alert: HoldfastDiskFull
         expr: |
@@ -169,8 +170,9 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is full."
           description: >-
-            Less than store.low_space_bytes is free. The member steps aside, and writes go on while a majority of the voters has
-            room. Free or add disk space, or delete keys and run `holdfastctl compact`. The member returns by itself.
+            Less than store.low_space_bytes is free. The member steps aside, and writes go on while a majority of the
+            voters has room. Free or add disk space, or delete keys and run `holdfastctl compact`. The member returns by
+            itself.
 
       - alert: HoldfastDiskNearlyFull
         expr: |
