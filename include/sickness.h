@@ -115,6 +115,7 @@ struct sickness_state {
     bool is_sick;
     struct sickness sickness; /* the last one that was found */
     uint64_t changed_us;      /* when is_sick last changed */
+    uint64_t harmed_us;       /* when the sickness last kept the node from serving well */
     uint64_t returned_us;     /* STANDING_RETURNED: since when */
     uint64_t wait_us;         /* for how long the node must be sound before it returns */
 };

@@ -338,6 +338,7 @@ static void consider_stepping_aside(struct sickness_state *state, const struct s
         state->wait_us =
             state->standing == STANDING_SOUND ? RETURN_WAIT_US : MIN(2 * state->wait_us, RETURN_WAIT_MAX_US);
         state->standing = STANDING_ASIDE;
+        state->harmed_us = 0;
     } else if (state->standing == STANDING_RETURNED && now_us - state->returned_us >= PROBATION_US) {
         become_sound(state);
     }
@@ -359,9 +360,12 @@ void sickness_step(struct sickness_state *state, const struct sickness_view *vie
         consider_stepping_aside(state, view, now_us);
     }
     /* A node applies entries without waiting for its disk. So a slow disk alone does not harm its clients. */
-    bool harms_clients = state->is_sick && (found.kind != SICK_DISK_SLOW || view->is_behind);
-    if (state->standing == STANDING_ASIDE && harms_clients) {
-        state->standing = STANDING_SENDS_AWAY;
+    if (state->is_sick && (found.kind != SICK_DISK_SLOW || view->is_behind)) {
+        state->harmed_us = now_us;
+    }
+    if (state->is_sick && standing_is_aside(state->standing)) {
+        bool was_harmed = state->harmed_us != 0 && now_us - state->harmed_us < state->wait_us;
+        state->standing = was_harmed ? STANDING_SENDS_AWAY : STANDING_ASIDE;
     }
     if (!state->is_sick && !standing_is_aside(state->standing)) {
         state->sickness = (struct sickness){0};

@@ -373,6 +373,10 @@ static void schedule_frame(struct net *n, struct frame *f)
 {
     struct net_link *link = &n->links[f->from][f->to];
     uint64_t at_us = runner_exact_us(n->runner) + draw_delay_us(n) + link->delay_us;
+    for (uint64_t wait_us = NET_RETRANSMIT_US; link->lost_packet_parts != 0 && chance(n, link->lost_packet_parts);
+         wait_us *= 2) {
+        at_us += wait_us;
+    }
     if (!n->faults.reorder) {
         if (at_us < link->last_arrival_us) {
             at_us = link->last_arrival_us;
@@ -614,6 +618,11 @@ void net_close(struct net *n)
 void net_set_faults(struct net *n, const struct net_faults *faults)
 {
     n->faults = *faults;
+}
+
+void net_set_link_loss(struct net *n, size_t from, size_t to, uint32_t parts)
+{
+    n->links[from][to].lost_packet_parts = parts;
 }
 
 void net_set_link_delay(struct net *n, size_t from, size_t to, uint64_t delay_us)

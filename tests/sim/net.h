@@ -24,6 +24,7 @@
 #define NET_NODES_MAX        8
 #define NET_FRAMES_MAX       100000 /* in flight; more means that the run is out of control */
 #define NET_DIAL_RETRY_US    50000
+#define NET_RETRANSMIT_US    200000
 #define NET_REFUSED_RETRY_US 1000000
 #define NET_STRANGER_WAITS   2000 /* milliseconds for which messages of an unknown node wait for a peer actor */
 
@@ -44,6 +45,8 @@ void net_destroy(struct net **net);
 void net_set_faults(struct net *n, const struct net_faults *faults);
 /* Additional delay in one direction. */
 void net_set_link_delay(struct net *n, size_t from, size_t to, uint64_t delay_us);
+/* One direction loses so many packets of a million. TCP sends them again, and later messages wait. */
+void net_set_link_loss(struct net *n, size_t from, size_t to, uint32_t parts);
 
 /* Cut one direction. hold: messages wait until the link heals; otherwise they are lost. */
 void net_cut(struct net *n, size_t from, size_t to, bool hold);

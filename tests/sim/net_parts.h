@@ -53,6 +53,7 @@ struct net_link {
     uint64_t cut_number;
     uint64_t last_arrival_us;
     uint64_t delay_us;
+    uint32_t lost_packet_parts;
 };
 
 struct frame {

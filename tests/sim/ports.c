@@ -434,6 +434,7 @@ struct port_facts port_facts(const struct port *port)
     const struct client_actor *a = port->actor;
     struct port_facts facts = port->facts;
     facts.serves = a != NULL && a->auth != NULL && a->state.port == PORT_SERVES && !a->stopping;
+    facts.sends_away = a != NULL && a->state.sends_away.kind != SICK_NOT;
     facts.partitioned = a != NULL && a->routes.partitioned;
     facts.leaderless_us = a != NULL && a->state.leader_id == 0 ? a->now_us - port->leaderless_since_us : 0;
     facts.rights_revision = a != NULL && a->auth != NULL ? a->auth->revision : 0;

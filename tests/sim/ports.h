@@ -48,6 +48,7 @@ struct port_facts {
     struct cluster *cluster;
     size_t node, index;
     bool serves;              /* it accepts calls */
+    bool sends_away;          /* a client that knows other nodes uses those */
     bool partitioned;         /* it has a map */
     uint64_t leaderless_us;   /* by its own clock, it has known no leader for so long */
     uint64_t rights_revision; /* of its copy of the users and roles */

@@ -27,6 +27,7 @@ static const struct {
     {scenarios_fleet, &scenarios_fleet_count},
     {scenarios_repeats, &scenarios_repeats_count},
     {scenarios_clocks, &scenarios_clocks_count},
+    {scenarios_sick, &scenarios_sick_count},
 };
 
 static const struct scenario *scenario_of(size_t number)
@@ -53,8 +54,7 @@ const char *scenario_name(size_t number)
     return scenario_of(number)->name;
 }
 
-/* Only the faults of the scenario happen. */
-static void calm(struct cluster *c)
+void stage_calm(struct cluster *c)
 {
     const struct disk_faults disk = {.sync_us_min = 50, .sync_us_max = 500};
     const struct net_faults links = {.delay_us_min = 100, .delay_us_max = 1500};
@@ -64,6 +64,7 @@ static void calm(struct cluster *c)
         runner_pause_node(c->runner, i + 1, 0);
         for (size_t k = 0; k < c->node_count; k++) {
             net_set_link_delay(c->net, i, k, 0);
+            net_set_link_loss(c->net, i, k, 0);
         }
     }
     net_heal_all(c->net);
@@ -105,7 +106,7 @@ struct cluster *scenario_create(size_t number, uint64_t seed, bool verbose)
         config->compaction.keep_s = 2;
         runner_set_clock(c->runner, i + 1, 1000000 * i, 0);
     }
-    calm(c);
+    stage_calm(c);
     if (s->prepare != NULL) {
         s->prepare(c);
     }
@@ -115,7 +116,7 @@ struct cluster *scenario_create(size_t number, uint64_t seed, bool verbose)
 void scenario_play(struct cluster *c, size_t number)
 {
     scenario_of(number)->play(c);
-    calm(c);
+    stage_calm(c);
     c->restarts = true;
     c->restart_us_max = 1000000;
     for (size_t i = 0; i < c->node_count && !c->failed; i++) {

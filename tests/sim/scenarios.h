@@ -17,6 +17,7 @@
  *     scenarios_revisions.c  late answers about revisions
  *     scenarios_time.c     cluster time, trap 53
  *     scenarios_clocks.c   clocks that are wrong, and the times of revisions, trap 69
+ *     scenarios_sick.c     what clients get while a node is slow, full or half connected, traps 49, 70, 71
  *     scenarios_damage.c   damaged tables, and entries that one member applies wrongly
  *     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
  */
@@ -60,6 +61,8 @@ extern const struct scenario scenarios_time[];
 extern const size_t scenarios_time_count;
 extern const struct scenario scenarios_clocks[];
 extern const size_t scenarios_clocks_count;
+extern const struct scenario scenarios_sick[];
+extern const size_t scenarios_sick_count;
 extern const struct scenario scenarios_members[];
 extern const size_t scenarios_members_count;
 extern const struct scenario scenarios_fleet[];
@@ -79,6 +82,8 @@ extern const size_t scenarios_whole_count;
 extern const struct scenario scenarios_revisions[];
 extern const size_t scenarios_revisions_count;
 
+/* Ends all faults of links and disks. A scenario begins and ends so. */
+void stage_calm(struct cluster *c);
 void stage_start(struct cluster *c, size_t first, size_t count);
 void stage_pass(struct cluster *c, uint64_t ms);
 /* Run until is(c, argument) is true. The scenario fails if that takes longer than the limit. */

@@ -2,7 +2,7 @@
 /* versions.c: see versions.h. */
 #include "cluster.h"
 
-#include "node/consensus/raft_state.h"
+#include "node/cluster/duties_state.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -160,6 +160,10 @@ void versions_ran(struct cluster *c, size_t node)
     const struct raft *core = cluster_core(c, node);
     if (!c->versions.on || core == NULL) {
         return;
+    }
+    if (c->machines[node].runs_old) { /* it never steps aside */
+        const struct raft_actor *raft = runner_private_of(c->machines[node].actors->raft);
+        raft->duties->sickness.tick_us = UINT64_MAX;
     }
     const struct configuration *now = raft_configuration(core);
     if (c->machines[node].runs_old && now->feature_level > c->versions.old_level) { /* Rule 1 */

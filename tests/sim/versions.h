@@ -4,8 +4,8 @@
  * back, while other faults happen. The operator also drains members, which only the new version supports.
  *
  * A machine with the old version runs the same program, but announces the feature level of 0.1, or that of 0.2 in
- * runs with whole nodes (include/feature.h). The simulator adds one difference: the old version refuses to start on files
- * with a higher level. The machine then gets the new version.
+ * runs with whole nodes (include/feature.h). The simulator adds two differences. The old version does not judge whether it is
+ * sick. And it refuses to start on files with a higher level; the machine then gets the new version.
  *
  * Rules that are checked here:
  *  1. A machine with the old version never has a configuration of a level that it cannot read. So it also has no such

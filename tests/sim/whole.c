@@ -132,6 +132,9 @@ void whole_free(struct cluster *c)
     if (w == NULL) {
         return;
     }
+    for (size_t i = 0; i < MEASURES; i++) {
+        mem_free(w->steady.times[i].items);
+    }
     for (size_t i = 0; i < w->watch_count; i++) {
         mem_free(w->watches[i].events);
     }

@@ -9,6 +9,7 @@
  *   whole_watchers.c  streams of watchers, which resume as those of etcd's Go client do
  *   whole_users.c     log-ins, and changes of users and roles; rights_history.h has their rules
  *   whole_health.c    asks /health
+ *   whole_steady.c    how long calls and events take while a node is sick
  *   whole_judge.c     compares all answers with the rows
  *
  * Rules
@@ -27,6 +28,7 @@
  * 12. A call for the keys of partitions that have a majority gets its answer within a bound. Scenarios set the bound.
  * 13. A stream that requires a leader gets "no leader" only after its node has known none for an election timeout. In scenarios
  *     whose majority lives, no stream gets that, or another error after which etcd's Go client gives its watchers up.
+ * 14. While a scenario measures, no call fails, and watchers lack no acknowledged put for long.
  */
 #ifndef HOLDFAST_SIM_WHOLE_H
 #define HOLDFAST_SIM_WHOLE_H
@@ -105,6 +107,7 @@ struct whole_event {
 struct whole_watch {
     uint32_t first, last;
     int64_t from, through; /* 0: not known yet */
+    uint64_t created_us;   /* on its present stream */
     struct whole_event *events;
     size_t count, capacity;
     int64_t compacted; /* it was cancelled for this compaction, although its stream had served it from its start on */
@@ -121,6 +124,24 @@ struct whole_figures {
     uint64_t relayed;        /* calls */
     uint64_t disowned;       /* calls */
     uint64_t unhealthy;      /* answers of /health */
+};
+
+/* Durations in microseconds. */
+struct whole_times {
+    uint64_t *items;
+    size_t count, capacity;
+};
+
+enum whole_measure { MEASURE_WRITES, MEASURE_READS, MEASURE_EVENTS, MEASURES };
+
+struct whole_steady {
+    bool knows_all_nodes; /* clients and watchers leave a node that sends them away */
+    uint64_t from_us;     /* calls count that begin from then on; 0: none count */
+    struct whole_times times[MEASURES];
+};
+
+struct whole_percentiles {
+    uint64_t p90_us[MEASURES], p99_us[MEASURES];
 };
 
 struct whole {
@@ -153,6 +174,7 @@ struct whole {
     uint32_t dead_keys;           /* ... unless their call has one of these keys; bit i is key i */
     uint64_t longest_us;          /* from the first question of such a client to its answer */
     struct whole_figures figures; /* without moves */
+    struct whole_steady steady;
     struct whole_slot slots[CLUSTER_NODES_MAX][CLUSTER_CLIENTS + 1]; /* the last one is for whole_ask */
     struct whole_stream *streams;
     struct rights_history rights;
@@ -205,6 +227,8 @@ void whole_call(struct whole_slot *slot, enum method_kind method, const Protobuf
 void whole_watchers_start(struct cluster *c, size_t node);
 /* Each open watcher has all rows of its keys, and none is open without its right. */
 bool whole_watchers_reached(const struct cluster *c);
+/* Whether an open watcher of the key has not reached this revision, although it was created before that time. */
+bool whole_watchers_lack(const struct cluster *c, uint32_t key, int64_t revision, uint64_t before_us);
 
 /* ---- whole_users.c ----------------------------------------------------------------------------------- */
 
@@ -216,6 +240,16 @@ bool whole_lacks_token(const struct whole *w, uint32_t user);
 void whole_log_in(struct whole_slot *slot, uint32_t user);
 void whole_logged_in(struct whole *w, uint32_t user, const struct port_call *call, struct view answer);
 void whole_change_rights(struct whole *w, struct whole_slot *slot);
+
+/* ---- whole_steady.c ---------------------------------------------------------------------------------- */
+
+/* Whether clients and watchers may use the port now. */
+bool whole_may_use(const struct port_facts *at);
+/* A call has ended, or a watcher has got the event of a write. */
+void whole_steady_ended(struct cluster *c, const struct whole_op *op);
+void whole_steady_event(struct cluster *c, const struct whole_watch *watch, uint64_t value);
+/* Lets so much time pass, and returns how long calls and events took meanwhile. Checks rule 14. */
+struct whole_percentiles whole_steady_measure(struct cluster *c, uint64_t ms);
 
 /* ---- whole_health.c ---------------------------------------------------------------------------------- */
 

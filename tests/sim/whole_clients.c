@@ -288,7 +288,7 @@ static void act(struct port *port)
 {
     const struct port_facts at = port_facts(port);
     struct whole_slot *slot = &slots_at(&at)[at.index];
-    if (!at.serves) {
+    if (!whole_may_use(&at)) {
         port_later(port, CLOSED_US, act);
         return;
     }
@@ -444,6 +444,7 @@ static void ended(struct port_call *call, enum err error)
                      err_text(error));
     }
     judge_rights(slot, op);
+    whole_steady_ended(slot->cluster, op);
     if (slot == &w->slots[port_facts(slot->port).node][CLUSTER_CLIENTS]) {
         slot->since_us = 0;
     } else if (sends_again(slot, op) || insists(slot, op)) {

@@ -75,6 +75,7 @@ static void take_created(struct whole_stream *s, const Etcdserverpb__WatchRespon
     struct whole_watch *watch = watch_of(s, watcher);
     watcher->created = true;
     watcher->id = r->watch_id;
+    watch->created_us = runner_exact_us(s->cluster->runner);
     watcher->from_now = watch->from == 0;
     if (watcher->from_now) {
         watch->from = r->header->revision + 1;
@@ -131,6 +132,7 @@ static void take_events(struct whole_stream *s, const struct watcher *watcher, c
         ARRAY_RESERVE(watch->events, watch->capacity, watch->count + 1);
         watch->events[watch->count++] = e;
         w->events++;
+        whole_steady_event(s->cluster, watch, e.value);
     }
 }
 
@@ -281,12 +283,14 @@ static void act(struct port *port)
     size_t open = 0;
     for (struct whole_stream *s = w->streams; s < w->streams + at.cluster->node_count * CLUSTER_CLIENTS; s++) {
         closed = s->call.port == NULL && (closed == NULL || whole_draw_below(w, 2) == 0) ? s : closed;
-        if (s->call.port == port) {
+        if (s->call.port == port && at.serves && !whole_may_use(&at)) {
+            port_leave(&s->call);
+        } else if (s->call.port == port) {
             open++;
             use_stream(s, &at);
         }
     }
-    if (at.serves && closed != NULL && (open == 0 || (open == 1 && whole_draw_below(w, 8) == 0))) {
+    if (whole_may_use(&at) && closed != NULL && (open == 0 || (open == 1 && whole_draw_below(w, 8) == 0))) {
         resume(closed, port, &at);
     }
     port_later(port, 1 + whole_draw_below(w, w->watch_us_max), act);
@@ -331,4 +335,18 @@ bool whole_watchers_reached(const struct cluster *c)
         }
     }
     return true;
+}
+
+bool whole_watchers_lack(const struct cluster *c, uint32_t key, int64_t revision, uint64_t before_us)
+{
+    for (const struct whole_stream *s = c->whole->streams; s < c->whole->streams + STREAMS_MAX; s++) {
+        for (const struct watcher *w = s->watchers; s->call.port != NULL && w < s->watchers + s->count; w++) {
+            const struct whole_watch *watch = watch_of(s, w);
+            bool is_served = w->created && !w->leaving && !w->must_end && watch->created_us < before_us;
+            if (is_served && key >= watch->first && key <= watch->last && watch->through < revision) {
+                return true;
+            }
+        }
+    }
+    return false;
 }

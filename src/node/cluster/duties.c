@@ -204,7 +204,7 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         duty_alarms_take(a, &((const struct group_told *)m)->actors);
         break;
     case RAFT_BEHIND:
-        d->sickness.behind_us = now_us;
+        duty_sickness_behind(a);
         break;
     case RAFT_STANDINGS:
     case RAFT_SCANNED:

@@ -82,9 +82,9 @@ struct duty_sickness {
     struct recent_peak late_us; /* of the ticks */
     uint64_t tick_us;           /* when the next tick is due */
     uint64_t judged_us, written_us;
-    uint64_t leader_since_us; /* since when this node has known a leader, or has known none */
-    uint64_t behind_us;       /* when the last RAFT_BEHIND came; 0: none has */
-    bool has_news;            /* the standing of another member has changed */
+    uint64_t leader_since_us;            /* since when this node has known a leader, or has known none */
+    uint64_t behind_since_us, behind_us; /* when the first and the last RAFT_BEHIND of a series came; 0: none has */
+    bool has_news;                       /* the standing of another member has changed */
 };
 
 /* duty_clocks.c */
@@ -258,6 +258,8 @@ void duty_sickness_received(struct raft_actor *a, const struct raft_message *mes
 void duty_sickness_peer_up(struct raft_actor *a, uint64_t id);
 /* A write of the log has ended. write_us is that of struct raft_durable. */
 void duty_sickness_written(struct raft_actor *a, uint64_t write_us);
+/* Handles RAFT_BEHIND. */
+void duty_sickness_behind(struct raft_actor *a);
 /* Pings and judges, if sickness.tick_us has come. */
 void duty_sickness_flush(struct raft_actor *a, uint64_t now_us);
 /* The vitals of a member, which may be this node. NULL: there are no recent ones. Borrowed until the next message. */

@@ -22,7 +22,10 @@
 #define JUDGE_EVERY_US       UINT64_C(100000)
 #define PROBE_DISK_EVERY_US  UINT64_C(1000000)
 #define SILENCE_MIN_US       UINT64_C(1000000) /* or an election timeout, if that is longer */
-#define BEHIND_FOR_US        UINT64_C(2000000) /* for so long after RAFT_BEHIND, the node counts as behind */
+/* The node counts as behind when RAFT_BEHIND has kept coming for BEHIND_FOR_US, with no longer gap than BEHIND_GAP_US. A
+ * short lag is normal after a change of the leader, because a slow disk must first write the new term. */
+#define BEHIND_FOR_US UINT64_C(3000000)
+#define BEHIND_GAP_US UINT64_C(1500000)
 /* A disk that has hung for this long is not expected back before the entries that wait for it fill their memory. */
 #define DISK_GIVEN_UP_US UINT64_C(5000000)
 
@@ -177,6 +180,13 @@ static void measure(struct raft_actor *a, const struct raft_status *status)
     }
 }
 
+static bool is_behind(const struct raft_actor *a, const struct raft_status *status)
+{
+    const struct duty_sickness *d = &a->duties->sickness;
+    bool lags = a->now_us - d->behind_us < BEHIND_GAP_US && d->behind_us - d->behind_since_us >= BEHIND_FOR_US;
+    return lags || status->disk_age_us >= DISK_GIVEN_UP_US;
+}
+
 static void make_view(const struct raft_actor *a, const struct raft_status *status, struct sickness_view *view)
 {
     const struct duty_sickness *d = &a->duties->sickness;
@@ -329,6 +339,15 @@ void duty_sickness_written(struct raft_actor *a, uint64_t write_us)
 {
     disk_meter_add(&a->duties->sickness.disk, write_us, a->now_us);
     a->duties->sickness.written_us = a->now_us;
+}
+
+void duty_sickness_behind(struct raft_actor *a)
+{
+    struct duty_sickness *d = &a->duties->sickness;
+    if (d->behind_us == 0 || a->now_us - d->behind_us >= BEHIND_GAP_US) {
+        d->behind_since_us = a->now_us;
+    }
+    d->behind_us = a->now_us;
 }
 
 const struct vitals *duty_sickness_vitals(const struct raft_actor *a, uint64_t id)

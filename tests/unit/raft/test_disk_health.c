@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_disk_health.c: a leader whose disk hangs hands over to a member whose disk works. A node whose disk hangs does
  * not stand for election. Entries that were proposed meanwhile are committed by the disks of the others (Thesis
- * §10.2.1). All members know when a disk is nearly full. Traps 9, 12, 49. */
+ * §10.2.1). All members know when no majority has room. Traps 9, 12, 49. */
 #include "cluster.h"
 #include "raft/raft_internal.h"
 #include "suite.h"
@@ -34,9 +34,9 @@ static void a_leader_whose_disk_hangs_gives_way(void)
     propose(c, 1);
     uint64_t last = cluster_status(c, 1).last_log_index;
     CU_ASSERT_TRUE(cluster_status(c, 1).durable_index < last);
-    /* committed by the disks of the others (Thesis §10.2.1); not applied here, because it is not durable here */
+    /* committed by the disks of the others (Thesis §10.2.1) */
     CU_ASSERT_EQUAL(cluster_status(c, 1).commit_index, last);
-    CU_ASSERT_TRUE(cluster_status(c, 1).last_applied < last);
+    CU_ASSERT_EQUAL(cluster_status(c, 1).last_applied, last);
     CU_ASSERT_EQUAL(cluster_status(c, 2).last_applied, last);
 
     cluster_run(c, STALL_US - CLUSTER_HEARTBEAT_US);
@@ -216,25 +216,42 @@ static bool all_know(struct cluster *c, bool low)
     return true;
 }
 
-static void all_know_when_a_voter_is_short_of_room(void)
+/* A voter that is short of room counts like a dead one. */
+static void all_know_when_no_majority_has_room(void)
 {
     struct cluster *c = with_leader(3);
     CU_ASSERT_TRUE(all_know(c, false));
     say_space(c, 3, true);
+    CU_ASSERT_TRUE(all_know(c, false));
+    say_space(c, 1, true);
     CU_ASSERT_TRUE(all_know(c, true));
     CU_ASSERT_FALSE(cluster_status(c, 2).low_space);
-    say_space(c, 1, true);
     say_space(c, 3, false);
-    CU_ASSERT_TRUE(all_know(c, true));
-    say_space(c, 1, false);
     CU_ASSERT_TRUE(all_know(c, false));
-    /* a node that is gone needs no space */
-    say_space(c, 3, true);
-    CU_ASSERT_TRUE(all_know(c, true));
     cluster_isolate(c, 3, true);
     cluster_run(c, 2 * CLUSTER_ELECTION_US);
-    CU_ASSERT_FALSE(cluster_status(c, 1).cluster_low_space);
+    CU_ASSERT_TRUE(cluster_status(c, 1).cluster_low_space);
+    CU_ASSERT_TRUE(cluster_status(c, 2).cluster_low_space);
+    say_space(c, 1, false);
+    cluster_run(c, 3 * CLUSTER_HEARTBEAT_US);
     CU_ASSERT_FALSE(cluster_status(c, 2).cluster_low_space);
+    cluster_destroy(&c);
+}
+
+/* The followers have just finished a slow write, so none of theirs waits. They are no better than the leader. */
+static void it_does_not_hand_over_to_an_equally_slow_disk(void)
+{
+    struct cluster *c = with_leader(3);
+    cluster_disk_hold(c, 1, true);
+    propose(c, 1);
+    for (uint64_t waited_us = 0; waited_us < 2 * STALL_US; waited_us += 500000) {
+        for (uint64_t id = 2; id <= 3; id++) {
+            cluster_step(c, id, &(struct raft_event){.type = RAFT_EVENT_DURABLE, .write_us = 500000});
+        }
+        cluster_run(c, 500000);
+    }
+    CU_ASSERT_TRUE(cluster_status(c, 1).disk_hangs);
+    CU_ASSERT_EQUAL(cluster_leader(c), 1);
     cluster_destroy(&c);
 }
 
@@ -255,5 +272,5 @@ static void a_learner_that_is_short_of_room_stops_nobody(void)
 SUITE("raft: disk health", TEST(a_leader_whose_disk_hangs_gives_way), TEST(without_a_write_nothing_happens),
       TEST(it_stays_if_nobody_is_better), TEST(a_slow_disk_is_no_target),
       TEST(if_the_transfer_comes_to_nothing_it_steps_down), TEST(it_does_not_stand_while_its_disk_hangs),
-      TEST(sleep_is_not_the_disks), TEST(all_know_when_a_voter_is_short_of_room),
-      TEST(a_learner_that_is_short_of_room_stops_nobody))
+      TEST(sleep_is_not_the_disks), TEST(all_know_when_no_majority_has_room),
+      TEST(it_does_not_hand_over_to_an_equally_slow_disk), TEST(a_learner_that_is_short_of_room_stops_nobody))

@@ -217,17 +217,39 @@ static void a_late_completion_does_not_make_the_new_entry_durable(void)
     cluster_destroy(&c);
 }
 
-/* Entries are handed out for apply only when they are committed and durable here, once and in order. */
-static void entries_are_applied_when_committed_and_durable(void)
+/* A committed entry is applied before this node's disk has it, however many writes wait there. */
+static void committed_entries_do_not_wait_for_the_disk(void)
 {
     struct cluster *c = follower_with(TERMS(1));
     cluster_disk_hold(c, 1, true);
-    receive(c, append(1, 1, 1, 3, TERMS(1, 1)));
-    CU_ASSERT_EQUAL(cluster_status(c, 1).commit_index, 3);
-    CU_ASSERT_EQUAL(cluster_node(c, 1)->applied_index, 1);
+    const uint64_t last = (uint64_t)2 * PERSISTS_OUTSTANDING_MAX;
+    for (uint64_t index = 2; index <= last; index++) {
+        receive(c, append(1, index - 1, 1, index, TERMS(1)));
+        CU_ASSERT_EQUAL(cluster_node(c, 1)->applied_index, index);
+    }
+    CU_ASSERT_EQUAL(cluster_status(c, 1).durable_index, 1);
+    cluster_disk_release(c, 1, PERSISTS_OUTSTANDING_MAX);
+    CU_ASSERT_TRUE(cluster_status(c, 1).durable_index <= 1 + PERSISTS_OUTSTANDING_MAX);
+    cluster_disk_hold(c, 1, false);
+    cluster_settle(c);
+    CU_ASSERT_EQUAL(cluster_status(c, 1).durable_index, last);
+    CU_ASSERT_EQUAL(cluster_status(c, 1).disk_age_us, 0);
+    cluster_destroy(&c);
+}
+
+/* Trap 26: entries that the disk does not have stay in memory, so only apply_bytes_max of them are applied. */
+static void applying_ahead_of_the_disk_is_bounded(void)
+{
+    struct cluster *c = follower_with(TERMS(1));
+    cluster_node(c, 1)->raft->apply_bytes_max = 1;
+    cluster_disk_hold(c, 1, true);
+    receive(c, append(1, 1, 1, 4, TERMS(1, 1, 1)));
+    cluster_settle(c);
+    CU_ASSERT_EQUAL(cluster_status(c, 1).commit_index, 4);
+    CU_ASSERT_EQUAL(cluster_node(c, 1)->applied_index, 2);
     cluster_disk_release(c, 1, 1);
     cluster_settle(c);
-    CU_ASSERT_EQUAL(cluster_node(c, 1)->applied_index, 3);
+    CU_ASSERT_EQUAL(cluster_node(c, 1)->applied_index, 4);
     cluster_destroy(&c);
 }
 
@@ -364,7 +386,8 @@ SUITE("raft: follower", TEST(a_refusal_names_the_place_to_try_next), TEST(a_refu
       TEST(a_conflict_is_cut_and_replaced_in_one_write), TEST(an_old_message_does_not_cut_the_log),
       TEST(an_acknowledgement_does_not_speak_of_the_tail), TEST(commit_stops_at_the_last_new_entry),
       TEST(acknowledgements_wait_for_the_disk), TEST(acknowledgements_of_a_batch_are_one),
-      TEST(a_late_completion_does_not_make_the_new_entry_durable), TEST(entries_are_applied_when_committed_and_durable),
-      TEST(rounds_and_silence_do_not_wait_for_the_disk), TEST(a_new_term_is_told_when_it_is_on_disk),
-      TEST(a_slow_state_machine_closes_the_window), TEST(malformed_appends_are_dropped),
-      TEST(an_append_from_below_the_start_of_the_log), TEST(trimming_needs_everybody_and_the_own_table))
+      TEST(a_late_completion_does_not_make_the_new_entry_durable), TEST(committed_entries_do_not_wait_for_the_disk),
+      TEST(applying_ahead_of_the_disk_is_bounded), TEST(rounds_and_silence_do_not_wait_for_the_disk),
+      TEST(a_new_term_is_told_when_it_is_on_disk), TEST(a_slow_state_machine_closes_the_window),
+      TEST(malformed_appends_are_dropped), TEST(an_append_from_below_the_start_of_the_log),
+      TEST(trimming_needs_everybody_and_the_own_table))

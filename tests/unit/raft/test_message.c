@@ -254,7 +254,7 @@ static bool is_encoded_as(const struct raft_message *m, uint8_t format, size_t s
 static void a_new_field_does_not_change_older_formats(void)
 {
     static const size_t sizes[] = {43, 27, 43, 27, 91, 91, 35, 43, 35, 27, 28, 71, 51,
-                                   27, 27, 59, 59, 35, 51, 31, 55, 31, 39, 51, 31}; /* as in `types` */
+                                   27, 27, 59, 59, 35, 51, 31, 55, 31, 39, 51, 31, 39}; /* as in `types` */
     _Static_assert(ARRAY_COUNT(sizes) == ARRAY_COUNT(types), "each type has its size");
     for (size_t i = 0; i < ARRAY_COUNT(types); i++) {
         CU_ASSERT_TRUE(is_encoded_as(&(struct raft_message){.type = types[i]}, 1, sizes[i]));

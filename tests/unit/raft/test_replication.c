@@ -91,8 +91,7 @@ static void old_terms_are_not_committed_by_counting(void)
     cluster_destroy(&c);
 }
 
-/* Trap 12: the leader counts only what its own disk has. It may send entries and even commit them before, but applies
- * nothing that is not durable here. */
+/* Trap 12: the leader counts only what its own disk has. It may send entries and even commit them before. */
 static void the_leader_counts_itself_when_durable(void)
 {
     struct cluster *c = leader_with(NULL, 3);
@@ -105,9 +104,6 @@ static void the_leader_counts_itself_when_durable(void)
     CU_ASSERT_EQUAL(cluster_status(c, 1).commit_index, 1); /* one of three */
     acknowledge(c, 3, 2);
     CU_ASSERT_EQUAL(cluster_status(c, 1).commit_index, 2); /* two of three, without the leader */
-    CU_ASSERT_EQUAL(cluster_node(c, 1)->applied_index, 1);
-    cluster_disk_hold(c, 1, false);
-    cluster_settle(c);
     CU_ASSERT_EQUAL(cluster_node(c, 1)->applied_index, 2);
     cluster_destroy(&c);
 }
@@ -575,6 +571,22 @@ static void a_member_below_the_trim_point_makes_no_storm(void)
     cluster_destroy(&c);
 }
 
+/* A follower with a slow disk acknowledges late. It still gets each small entry at once, as long as the window allows. */
+static void the_number_of_appends_in_flight_is_no_limit(void)
+{
+    struct cluster *c = leader_with(NULL, 3);
+    cluster_lead_alone(c, 1);
+    acknowledge(c, 2, 1);
+    for (int i = 0; i < 2 * INFLIGHT_MAX; i++) {
+        CU_ASSERT_EQUAL(cluster_propose(c, 1, ""), OK);
+    }
+    CU_ASSERT_EQUAL(progress_of(c, 2).next_index, 2 + 2 * INFLIGHT_MAX);
+    CU_ASSERT_EQUAL(progress_of(c, 2).inflight_bytes, (uint64_t)2 * INFLIGHT_MAX * ENTRY_OVERHEAD);
+    acknowledge(c, 2, 1 + 2 * INFLIGHT_MAX);
+    CU_ASSERT_EQUAL(progress_of(c, 2).inflight_bytes, 0);
+    cluster_destroy(&c);
+}
+
 SUITE("raft: replication", TEST(a_term_begins_with_a_no_op), TEST(old_terms_are_not_committed_by_counting),
       TEST(the_leader_counts_itself_when_durable), TEST(a_single_member_waits_for_its_disk),
       TEST(proposals_are_refused_by_others), TEST(the_uncommitted_tail_is_bounded),
@@ -583,6 +595,7 @@ SUITE("raft: replication", TEST(a_term_begins_with_a_no_op), TEST(old_terms_are_
       TEST(refusals_back_up_by_terms), TEST(late_and_useless_refusals_do_no_harm),
       TEST(impossible_acknowledgements_are_ignored), TEST(the_window_bounds_what_is_in_flight),
       TEST(an_entry_above_the_bounds_gets_through), TEST(a_broken_connection_goes_back_to_probing),
-      TEST(a_commit_is_told_at_once), TEST(a_lagging_follower_is_served_from_disk),
-      TEST(unwanted_answers_of_the_disk_are_dropped), TEST(a_late_answer_of_the_disk_finds_no_leader),
-      TEST(the_log_is_trimmed_when_all_have_it), TEST(a_member_below_the_trim_point_makes_no_storm))
+      TEST(the_number_of_appends_in_flight_is_no_limit), TEST(a_commit_is_told_at_once),
+      TEST(a_lagging_follower_is_served_from_disk), TEST(unwanted_answers_of_the_disk_are_dropped),
+      TEST(a_late_answer_of_the_disk_finds_no_leader), TEST(the_log_is_trimmed_when_all_have_it),
+      TEST(a_member_below_the_trim_point_makes_no_storm))

@@ -291,14 +291,12 @@ static void nothing_is_acknowledged_before_the_switch_is_durable(void)
         CU_ASSERT_TRUE(reply->match_index <= 2);
         (void)cluster_lose(c, 1, 2, RAFT_APPEND_REPLY);
     }
-    /* the entries are on disk, and the switch was written before them: now both count */
+    /* the switch is on disk: now it counts, and the entries after it are applied */
     cluster_disk_release(c, 1, 1);
     reply = cluster_find(c, 1, 2, RAFT_APPEND_REPLY);
     CU_ASSERT_PTR_NOT_NULL_FATAL(reply);
     CU_ASSERT_EQUAL(reply->match_index, 10);
-    CU_ASSERT_EQUAL(cluster_node(c, 1)->applying_count, 0);
-    cluster_disk_release(c, 1, 1);
-    CU_ASSERT_EQUAL(cluster_node(c, 1)->applying_count, 1);
+    CU_ASSERT_EQUAL_FATAL(cluster_node(c, 1)->applying_count, 1);
     CU_ASSERT_EQUAL(cluster_node(c, 1)->applying[0]->first_index, 11);
     cluster_destroy(&c);
 }

@@ -404,10 +404,13 @@ static void a_tick_counts_in_a_busy_actor(void)
     set_up(&f, true);
     peer_up(&f, 0);
     harness_round(f.raft, SECOND_US + 1);
-    struct tick *tick = armed_tick(&f, &at_us); /* this tick is for clients; the next one is for the election */
-    ACTOR_SEND(f.raft, tick);
-    harness_round(f.raft, at_us);
-    tick = armed_tick(&f, &at_us);
+    struct tick *tick = armed_tick(&f, &at_us);
+    const struct raft_actor *raft = f.raft->self;
+    while (at_us < raft->core->election_deadline_us) { /* the earlier ticks are for the duties */
+        ACTOR_SEND(f.raft, tick);
+        harness_round(f.raft, at_us);
+        tick = armed_tick(&f, &at_us);
+    }
 
     for (uint64_t i = 0; i < 5; i++) {
         harness_round(f.raft, at_us + i);
