@@ -40,7 +40,7 @@ enum sickness_kind {
 /* A word for labels and logs, such as "disk_slow". */
 const char *sickness_name(enum sickness_kind kind);
 
-/* What one end has measured of a link during the last seconds. */
+/* The figures of a link, as one end has measured them during the last seconds. */
 struct link_figures {
     uint64_t id;               /* of the member at the other end */
     uint32_t round_trip_us;    /* the shortest; 0: not known */
@@ -74,7 +74,7 @@ static inline bool standing_is_aside(enum standing standing)
     return standing >= STANDING_ASIDE;
 }
 
-/* What a node tells all members about itself. */
+/* The figures and the state that a node tells all members. */
 struct vitals {
     uint64_t id;
     uint64_t leader;        /* of group 0, as this node knows it; 0: none */
@@ -137,7 +137,7 @@ struct standings {
 /* A member that is not in the list gets STANDING_SOUND. */
 struct member_standing standings_find(const struct standings *standings, uint64_t id);
 
-/* What a node knows about the sickness of all members, for operators. Members of 0.3 and silent ones are missing. */
+/* The sickness of all members as a node knows it, for operators. Members of 0.3 and silent ones are missing. */
 struct sickness_report {
     uint64_t disk_write_us; /* of this node; 0: not known */
     size_t link_count;

@@ -11,7 +11,7 @@
 #define WORSE_FACTOR  4
 #define LINK_FLOOR_US UINT64_C(30000)
 #define DISK_FLOOR_US UINT64_C(50000)
-/* What a delayed round trip costs a call. TCP waits 200 ms for a lost packet, and a call needs two round trips. */
+/* The cost of a delayed round trip for a call. TCP waits 200 ms for a lost packet, and a call needs two round trips. */
 #define DELAY_COST_US UINT64_C(400000)
 #define COST_SILENT   (UINT64_MAX / 2 / WORSE_FACTOR)
 
@@ -39,7 +39,7 @@ static const struct member *member_at(const struct sickness_view *view, size_t a
 
 /* ---- links -------------------------------------------------------------------------------------------- */
 
-/* What the member at `from` has measured of its link to the member at `to`; NULL: nothing. */
+/* The figures that the member at `from` has of its link to the member at `to`; NULL: it has none. */
 static const struct link_figures *measured(const struct sickness_view *view, size_t from, size_t to)
 {
     const struct vitals *v = view->vitals[from];

@@ -195,8 +195,7 @@ static void make_view(const struct raft_actor *a, const struct raft_status *stat
         .configuration = c,
         .partitioned = a->revisions.on,
         .is_leaderless = status->leader == 0 && a->now_us - d->leader_since_us >= timeout_us(a),
-        .is_behind =
-            status->disk_age_us >= DISK_GIVEN_UP_US || (d->behind_us != 0 && a->now_us - d->behind_us < BEHIND_FOR_US),
+        .is_behind = is_behind(a, status),
     };
     for (size_t i = 0; i < c->count; i++) {
         const struct pinged_member *m = find(d, c->members[i].id);

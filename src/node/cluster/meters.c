@@ -40,25 +40,42 @@ static uint64_t slice_of(uint64_t now_us)
 
 /* ---- links -------------------------------------------------------------------------------------------- */
 
-/* The sums and the shortest round trip of so many slices up to now. */
-static struct link_slice sum_of(const struct link_meter *m, uint64_t slices, uint64_t now_us)
+/* Whether the slice is among the last so many up to now. */
+static bool is_among(const struct link_slice *s, uint64_t slices, uint64_t now_us)
 {
-    struct link_slice sum = {0};
+    return s->number != 0 && s->number + slices > slice_of(now_us);
+}
+
+/* 0: these slices have no round trip. */
+static uint32_t least_of(const struct link_meter *m, uint64_t slices, uint64_t now_us)
+{
+    uint32_t least_us = 0;
     for (const struct link_slice *s = m->slices; s < m->slices + METER_SLICES; s++) {
-        if (s->number != 0 && s->number + slices > slice_of(now_us)) {
-            sum.least_us = sum.count == 0 ? s->least_us : MIN(sum.least_us, s->least_us);
-            sum.count += s->count;
-            sum.delayed += s->delayed;
+        if (is_among(s, slices, now_us) && (least_us == 0 || s->least_us < least_us)) {
+            least_us = s->least_us;
         }
     }
-    return sum;
+    return least_us;
 }
 
 /* 0: not known. */
 static uint32_t round_trip_us(const struct link_meter *m, uint64_t now_us)
 {
-    struct link_slice recent = sum_of(m, METER_RECENT, now_us);
-    return recent.count > 0 ? recent.least_us : sum_of(m, METER_SLICES, now_us).least_us;
+    uint32_t recent_us = least_of(m, METER_RECENT, now_us);
+    return recent_us != 0 ? recent_us : least_of(m, METER_SLICES, now_us);
+}
+
+/* When a link becomes slow, its first long round trips look delayed. They no longer count once they are the usual ones. */
+static uint32_t delayed_permille(const struct link_meter *m, uint64_t now_us)
+{
+    uint64_t usual_us = round_trip_us(m, now_us), count = 0, delayed = 0;
+    for (const struct link_slice *s = m->slices; s < m->slices + METER_SLICES; s++) {
+        if (is_among(s, METER_SLICES, now_us)) {
+            count += s->count;
+            delayed += s->usual_us + DELAYED_US > usual_us ? s->delayed : 0;
+        }
+    }
+    return (uint32_t)MIN(1000 * delayed / MAX(count, ROUND_TRIPS_MIN), 1000);
 }
 
 bool link_meter_is_due(const struct link_meter *m, uint64_t every_us, uint64_t now_us)
@@ -93,13 +110,13 @@ void link_meter_answered(struct link_meter *m, uint64_t asked_us, uint64_t own_l
     if (m->waits_since_us == 0 || asked_us < m->waits_since_us || asked_us > m->asked_us) {
         return; /* a ping that was sent again, or one of an earlier process */
     }
-    uint64_t usual_us = round_trip_us(m, now_us);
+    uint32_t usual_us = round_trip_us(m, now_us);
     uint64_t waited_us = now_us - m->waits_since_us;
     uint64_t delay_us = waited_us - MIN(waited_us, usual_us + excused_us(m, own_late_us, now_us));
     uint32_t took_us = (uint32_t)MAX(MIN(now_us - asked_us, UINT32_MAX), 1);
     struct link_slice *slice = &m->slices[slice_of(now_us) % METER_SLICES];
     if (slice->number != slice_of(now_us)) {
-        *slice = (struct link_slice){.number = slice_of(now_us), .least_us = took_us};
+        *slice = (struct link_slice){.number = slice_of(now_us), .least_us = took_us, .usual_us = usual_us};
     }
     slice->count++;
     slice->least_us = MIN(slice->least_us, took_us);
@@ -126,13 +143,11 @@ void link_meter_count_bytes(struct link_meter *m, uint64_t sent_bytes, uint64_t 
 struct link_figures link_meter_read(const struct link_meter *m, uint64_t own_late_us, uint64_t silence_us,
                                     uint64_t now_us)
 {
-    struct link_slice all = sum_of(m, METER_SLICES, now_us);
     uint64_t excuse_us = excused_us(m, own_late_us, now_us);
-    uint64_t permille = UINT64_C(1000) * all.delayed / MAX(all.count, ROUND_TRIPS_MIN);
     struct link_figures figures = {.round_trip_us = round_trip_us(m, now_us),
-                                   .delayed_permille = (uint32_t)MIN(permille, 1000),
+                                   .delayed_permille = delayed_permille(m, now_us),
                                    .excused_us = (uint32_t)MIN(excuse_us, UINT32_MAX)};
-    /* What the other end has said about its load is old by now, and would excuse its silence for too long. */
+    /* The other end's last word about its load is old by now, and would excuse its silence for too long. */
     uint64_t patience_us = silence_us + figures.round_trip_us + link_meter_own_excuse_us(m, own_late_us, now_us);
     figures.silent = m->waits_since_us != 0 && now_us - m->waits_since_us >= patience_us;
     return figures;

@@ -30,6 +30,7 @@ struct link_meter {
     struct link_slice {
         uint64_t number; /* of the slice of time; 0: unused */
         uint32_t count, delayed, least_us;
+        uint32_t usual_us; /* the round trip that the delays were measured against */
     } slices[METER_SLICES];
 
     uint64_t other_excused_us; /* what the other end has last said about its load */

@@ -225,6 +225,18 @@ static void a_target_is_steady_and_has_room(void)
     CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a node is draining");
 }
 
+static void replicas_leave_a_sick_member_if_the_sound_ones_are_enough(void)
+{
+    members("-----");
+    partition_on("abc");
+    view.members[0].standing = view.members[3].standing = STANDING_ASIDE;
+    CU_ASSERT_STRING_EQUAL(decide(true), "");
+    view.members[0].aside_us = 99 * SECOND;
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a node has stepped aside");
+    view.members[4].standing = STANDING_RETURNED;
+    CU_ASSERT_STRING_EQUAL(decide(true), "");
+}
+
 static void zones_count_more_than_load(void)
 {
     members("xxyyz");
@@ -300,5 +312,6 @@ static void the_next_machine_waits_for_all_voters(void)
 SUITE("balance", TEST(new_members_get_their_share_by_the_fewest_moves), TEST(large_and_busy_partitions_weigh_more),
       TEST(noise_moves_nothing), TEST(a_move_waits_for_the_one_before_but_not_for_ever),
       TEST(repairs_come_first_and_wait_only_for_repairs), TEST(a_partition_gets_its_number_of_replicas),
-      TEST(a_target_is_steady_and_has_room), TEST(zones_count_more_than_load), TEST(a_long_plan_is_cut),
-      TEST(the_loss_of_each_zone_is_judged), TEST(the_next_machine_waits_for_all_voters))
+      TEST(a_target_is_steady_and_has_room), TEST(replicas_leave_a_sick_member_if_the_sound_ones_are_enough),
+      TEST(zones_count_more_than_load), TEST(a_long_plan_is_cut), TEST(the_loss_of_each_zone_is_judged),
+      TEST(the_next_machine_waits_for_all_voters))

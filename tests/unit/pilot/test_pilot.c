@@ -319,6 +319,65 @@ static void a_leader_hands_over_to_a_higher_priority(void)
     CU_ASSERT_EQUAL(pilot_successor(&w.view), 0); /* no other can lead yet */
 }
 
+static void step_aside(struct world *w, size_t node, uint64_t seconds)
+{
+    w->view.members[node - 1].standing = STANDING_ASIDE;
+    w->view.members[node - 1].aside_us = seconds * SECOND;
+}
+
+static void a_sick_voter_gives_its_vote_only_to_a_sound_standby(void)
+{
+    struct world w;
+    struct pilot_decision d;
+    char text[64];
+    world_make(&w, 3, 2);
+    step_aside(&w, 2, 9);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST);
+    step_aside(&w, 2, 10);
+    w.view.members[3].standing = STANDING_RETURNED;
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
+    CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 3 5");
+    CU_ASSERT_STRING_EQUAL(d.reason, "replace n2 (has stepped aside) by n5");
+    w.policy.heal_after_us = UINT64_MAX;
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST);
+    w.policy.heal_after_us = 30 * SECOND;
+    step_aside(&w, 5, 1);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST);
+}
+
+/* A cluster with one far member must still grow, and a sick voter is better than a dead one. */
+static void a_sick_standby_votes_if_no_other_can(void)
+{
+    struct world w;
+    struct pilot_decision d;
+    char text[64];
+    world_make(&w, 1, 2);
+    step_aside(&w, 3, 99);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
+    CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 2 3");
+    world_make(&w, 3, 1);
+    step_aside(&w, 4, 99);
+    silence(&w, 2, 40);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
+    CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 3 4");
+}
+
+static void a_sick_leader_hands_over_to_the_soundest(void)
+{
+    struct world w;
+    world_make(&w, 3, 0);
+    w.configuration.members[1].preference = 5;
+    w.view.members[1].standing = STANDING_RETURNED;
+    CU_ASSERT_EQUAL(pilot_successor(&w.view), 0); /* the priority counts again when n2 has been sound for a while */
+    step_aside(&w, 1, 0);
+    CU_ASSERT_EQUAL(pilot_successor(&w.view), 102);
+    step_aside(&w, 3, 0);
+    CU_ASSERT_EQUAL(pilot_successor(&w.view), 101);
+    step_aside(&w, 2, 0);
+    CU_ASSERT_EQUAL(pilot_successor(&w.view), 0);
+}
+
 SUITE("pilot: decisions", TEST(voters_spread_over_the_zones), TEST(a_leader_hands_over_to_a_higher_priority),
-      TEST(rests), TEST(replaces_a_silent_voter), TEST(waits), TEST(never_without_a_majority), TEST(scales_in_one_step),
-      TEST(retires_on_request), TEST(random_views))
+      TEST(a_sick_voter_gives_its_vote_only_to_a_sound_standby), TEST(a_sick_standby_votes_if_no_other_can),
+      TEST(a_sick_leader_hands_over_to_the_soundest), TEST(rests), TEST(replaces_a_silent_voter), TEST(waits),
+      TEST(never_without_a_majority), TEST(scales_in_one_step), TEST(retires_on_request), TEST(random_views))

@@ -36,17 +36,41 @@ static void place(const char *members, uint32_t voters, const char *nodes)
     }
 }
 
-/* The decision of the leader n1. */
-static const char *next(const char *roles)
+/* The decision of the leader n1. The members with the numbers in `aside` have stepped aside for a minute. */
+static const char *next_with(const char *roles, const char *aside)
 {
     static char text[6];
     fill(&group, roles);
+    for (struct pilot_member *m = view.members; m < view.members + view.member_count; m++) {
+        if (strchr(aside, (int)('0' + m->id)) != NULL) {
+            m->standing = STANDING_ASIDE;
+            m->aside_us = 60000000;
+        }
+    }
     placement_decide(&view, &partition, &cluster, &decision);
     for (uint64_t id = 1; id <= 5; id++) {
         int at = configuration_find(&decision.target, id);
         text[id - 1] = "-lv"[at < 0 ? 0 : 1 + decision.target.members[at].voter_incoming];
     }
     return text;
+}
+
+static const char *next(const char *roles)
+{
+    return next_with(roles, "");
+}
+
+static void a_sick_member_leaves_the_lead_and_the_vote_to_sound_ones(void)
+{
+    place("vvvvv", 3, "1234");
+    CU_ASSERT_STRING_EQUAL(next_with("vvvl-", "2"), "vlvv-");
+    CU_ASSERT_STRING_EQUAL(next_with("vvvl-", "24"), "vvvl-");
+    CU_ASSERT_STRING_EQUAL(next_with("vVvl-", "4"), "vlvv-");
+    place("vvvvv", 3, "123");
+    CU_ASSERT_STRING_EQUAL(next_with("vvv--", "12"), "vvv--");
+    CU_ASSERT_EQUAL(decision.successor, 3);
+    CU_ASSERT_STRING_EQUAL(next_with("vvv--", "123"), "vvv--");
+    CU_ASSERT_EQUAL(decision.successor, 0);
 }
 
 static void a_move_adds_then_exchanges_then_removes(void)
@@ -219,7 +243,8 @@ static void a_first_map_is_even(void)
 }
 
 SUITE("placement", TEST(votes_go_to_other_zones), TEST(a_first_map_is_even),
-      TEST(a_move_adds_then_exchanges_then_removes), TEST(the_leader_hands_over_before_it_loses_its_vote),
-      TEST(silence_never_shrinks_the_quorum), TEST(a_change_needs_a_sound_majority), TEST(a_group_follows_the_cluster),
+      TEST(a_sick_member_leaves_the_lead_and_the_vote_to_sound_ones), TEST(a_move_adds_then_exchanges_then_removes),
+      TEST(the_leader_hands_over_before_it_loses_its_vote), TEST(silence_never_shrinks_the_quorum),
+      TEST(a_change_needs_a_sound_majority), TEST(a_group_follows_the_cluster),
       TEST(the_next_one_or_two_voters_are_needed), TEST(leaders_spread_and_then_stay),
       TEST(groups_of_all_members_follow_group_0))

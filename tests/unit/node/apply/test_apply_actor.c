@@ -52,6 +52,7 @@ static void set_up_with(struct fixture *f, const struct config *config)
     CU_ASSERT_EQUAL_FATAL(kv_reader_open(f->folder, 0, 0, &reader, &problem), OK);
     f->actors.raft = harness_receiver();
     f->actors.flush = harness_receiver();
+    f->actors.log = harness_receiver();
     f->actors.snapshot = harness_receiver();
     f->actors.client_count = 1;
     f->actors.clients[0] = harness_receiver();
@@ -70,6 +71,7 @@ static void tear_down(struct fixture *f)
     actor_destroy(f->apply);
     actor_destroy(f->actors.raft);
     actor_destroy(f->actors.flush);
+    actor_destroy(f->actors.log);
     actor_destroy(f->actors.snapshot);
     actor_destroy(f->actors.clients[0]);
     kv_writer_close(&f->writer);
@@ -95,7 +97,7 @@ static void ask(struct fixture *f, uint64_t number, uint64_t read_index, uint64_
 }
 
 /* Entries first..last, each a put of a key of its own. */
-static void apply_puts(struct fixture *f, uint64_t first, uint64_t last)
+static struct apply_entries *puts_of(uint64_t first, uint64_t last)
 {
     struct apply_entries *m = MSG_NEW(struct apply_entries, APPLY_ENTRIES, release_apply_entries);
     m->entries = entries_create(last - first + 1, (last - first + 1) * 64);
@@ -108,6 +110,12 @@ static void apply_puts(struct fixture *f, uint64_t first, uint64_t last)
         struct entry e = {.index = i, .term = 1, .type = ENTRY_COMMAND, .data = view_of(bytes, command_size(&c))};
         entries_add(m->entries, &e);
     }
+    return m;
+}
+
+static void apply_puts(struct fixture *f, uint64_t first, uint64_t last)
+{
+    struct apply_entries *m = puts_of(first, last);
     ACTOR_SEND(f->apply, m);
 }
 
@@ -767,6 +775,55 @@ static void only_a_stall_that_lasts_ends_the_wait_of_a_stop(void)
     tear_down(&f);
 }
 
+/* A batch is due, but raft.db has its entries only with persist 7. */
+static void set_up_ahead_of_the_log(struct fixture *f)
+{
+    set_up(f);
+    struct apply_entries *m = puts_of(1, 3);
+    m->sequence = 7;
+    ACTOR_SEND(f->apply, m);
+    ask_snapshot(f, 1);
+    harness_round(f->apply, 2 * SECOND_US);
+    CU_ASSERT_EQUAL(kv_applied_index(f->kv), 3);
+    struct msg *await = harness_find(f->actors.log, LOG_AWAIT);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(await);
+    CU_ASSERT_EQUAL(((struct log_sequence *)await)->sequence, 7);
+    msg_free_base(&await);
+}
+
+/* Returns whether a batch goes to flush when the log has written up to this persist. */
+static bool flushes_when_logged(struct fixture *f, uint64_t sequence)
+{
+    struct log_sequence *logged = MSG_NEW(struct log_sequence, APPLY_LOGGED, NULL);
+    logged->sequence = sequence;
+    ACTOR_SEND(f->apply, logged);
+    harness_round(f->apply, 2 * SECOND_US);
+    struct msg *batch = harness_find(f->actors.flush, FLUSH_BATCH);
+    bool flushes = batch != NULL;
+    msg_free_base(&batch);
+    return flushes;
+}
+
+/* Trap 70 */
+static void a_batch_waits_for_the_log(void)
+{
+    struct fixture f;
+    set_up_ahead_of_the_log(&f);
+    CU_ASSERT_FALSE(flushes_when_logged(&f, 6));
+    CU_ASSERT_TRUE(flushes_when_logged(&f, 7));
+    tear_down(&f);
+}
+
+static void a_stop_does_not_wait_for_a_stalled_log(void)
+{
+    struct fixture f;
+    set_up_ahead_of_the_log(&f);
+    ask_to_stop(&f);
+    CU_ASSERT_TRUE(f.apply->stopped);
+    CU_ASSERT_PTR_NULL(harness_find(f.actors.flush, FLUSH_BATCH));
+    tear_down(&f);
+}
+
 SUITE("node: apply actor", TEST(a_deletion_that_a_later_entry_completes_is_answered),
       TEST(age_and_size_of_a_batch_follow_the_last_write), TEST(a_status_is_added_up),
       TEST(a_later_revision_is_asked_of_the_cluster), TEST(an_answer_in_parts),
@@ -774,5 +831,6 @@ SUITE("node: apply actor", TEST(a_deletion_that_a_later_entry_completes_is_answe
       TEST(copies_are_cancelled_where_they_are), TEST(physical_compactions_wait),
       TEST(the_sequencer_hears_what_is_applied), TEST(waits_for_its_index_or_its_time), TEST(large_answers_need_credit),
       TEST(gathered_reads_are_answered_in_their_round), TEST(late_reads_are_not_worked_on),
+      TEST(a_batch_waits_for_the_log), TEST(a_stop_does_not_wait_for_a_stalled_log),
       TEST(a_stop_waits_until_all_is_written), TEST(a_stop_does_not_wait_for_a_stalled_batch),
       TEST(only_a_stall_that_lasts_ends_the_wait_of_a_stop))

@@ -4,6 +4,8 @@
  * elected again. Ticks count however busy the actor was. A leader stamps what it appends, and proposals for the leader
  * go to no other node. Traps 51, 52, 53. */
 #include "../harness_runner.h"
+#include "node/consensus/raft_state.h"
+#include "raft/raft_internal.h"
 #include "node/cluster/bootstrap.h"
 #include "node/node.h"
 

@@ -41,7 +41,7 @@ static void begin(struct fixture *f, struct log_recovered *found)
     CU_ASSERT_EQUAL_FATAL(log_db_recover(f->db, 0, kv, found), OK);
     mem_free(found->term_runs);
     found->term_runs = NULL;
-    f->actors = (struct node_actors){.raft = harness_receiver()};
+    f->actors = (struct node_actors){.raft = harness_receiver(), .apply = harness_receiver()};
     f->log = log_actor_create(f->db, &f->actors);
     f->now_us = 1000 * MS;
     harness_started(f->log, f->now_us);
@@ -58,6 +58,7 @@ static void end(struct fixture *f)
 {
     actor_destroy(f->log);
     actor_destroy(f->actors.raft);
+    actor_destroy(f->actors.apply);
 }
 
 static void tear_down(struct fixture *f)
@@ -96,6 +97,15 @@ static uint64_t durable(struct fixture *f)
     if (m != NULL) {
         msg_free_base(&m);
     }
+    return sequence;
+}
+
+/* The next "logged up to"; 0: none was said. */
+static uint64_t logged(struct fixture *f)
+{
+    struct msg *m = harness_find(f->actors.apply, APPLY_LOGGED);
+    uint64_t sequence = m == NULL ? 0 : ((struct log_sequence *)m)->sequence;
+    msg_free_base(&m);
     return sequence;
 }
 
@@ -219,6 +229,7 @@ static void what_waits_is_written_at_the_stop(void)
     harness_running = NULL;
     CU_ASSERT_TRUE(f.log->stopped);
     CU_ASSERT_EQUAL(durable(&f), 1);
+    CU_ASSERT_EQUAL(logged(&f), 1); /* apply stops later, and cannot ask */
     end(&f);
     begin(&f, &found);
     CU_ASSERT_EQUAL(found.last_log_index, 3);
@@ -476,9 +487,37 @@ static void the_received_table_counts_with_the_new_start(void)
     CU_ASSERT_TRUE(whole);
 }
 
+static void await(struct fixture *f, uint64_t sequence)
+{
+    struct log_sequence *m = MSG_NEW(struct log_sequence, LOG_AWAIT, NULL);
+    m->sequence = sequence;
+    ACTOR_SEND(f->log, m);
+    turn(f);
+}
+
+/* Trap 70. The question may come before its persist, or after it. */
+static void apply_hears_when_its_entries_are_written(void)
+{
+    struct fixture f;
+    set_up(&f);
+    await(&f, 2);
+    persist(&f, 1, 1, 1);
+    turn(&f);
+    CU_ASSERT_EQUAL(logged(&f), 0);
+    persist(&f, 2, 2, 2);
+    turn(&f);
+    CU_ASSERT_EQUAL(logged(&f), 2);
+    persist(&f, 3, 3, 3);
+    turn(&f);
+    CU_ASSERT_EQUAL(logged(&f), 0);
+    await(&f, 3);
+    CU_ASSERT_EQUAL(logged(&f), 3);
+    tear_down(&f);
+}
+
 SUITE("node: log actor", TEST(what_waits_is_one_commit), TEST(in_the_order_they_came),
       TEST(a_renewed_node_says_nothing_more), TEST(the_cluster_id_goes_with_a_persist),
-      TEST(what_waits_is_written_at_the_stop), TEST(old_entries_go_in_slices),
-      TEST(who_asks_for_what_is_not_there_is_told), TEST(without_room_it_waits),
+      TEST(apply_hears_when_its_entries_are_written), TEST(what_waits_is_written_at_the_stop),
+      TEST(old_entries_go_in_slices), TEST(who_asks_for_what_is_not_there_is_told), TEST(without_room_it_waits),
       TEST(without_room_the_wal_begins_again), TEST(an_error_of_the_disk_is_the_end),
       TEST(the_received_table_counts_with_the_new_start))

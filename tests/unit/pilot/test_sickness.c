@@ -1,0 +1,254 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* test_sickness.c: the rules of sickness.h, in a cluster whose members n1, n2, ... have their numbers as ids. n1 leads.
+ * Trap 71: only a node that is worse off than the others steps aside, never a majority, and nothing flaps. */
+#include "suite.h"
+
+#include "sickness.h"
+
+#define NODES_MAX 5
+#define MS        UINT64_C(1000)
+#define SECOND    UINT64_C(1000000)
+#define CUT       UINT32_MAX
+
+static struct configuration cluster;
+static struct vitals all[NODES_MAX];
+static struct sickness_state states[NODES_MAX];
+static bool partitioned, behind;
+static uint64_t now_us;
+
+static struct link_figures *link_of(size_t from, size_t to)
+{
+    return &all[from - 1].links[to < from ? to - 1 : to - 2];
+}
+
+static void set_link(size_t a, size_t b, uint32_t round_trip_ms, uint32_t delayed_permille)
+{
+    struct link_figures link = {.silent = true};
+    if (round_trip_ms != CUT) {
+        link = (struct link_figures){.round_trip_us = round_trip_ms * 1000, .delayed_permille = delayed_permille};
+    }
+    *link_of(a, b) = *link_of(b, a) = link;
+    link_of(a, b)->id = b;
+    link_of(b, a)->id = a;
+}
+
+static void set_links(size_t node, uint32_t round_trip_ms, uint32_t delayed_permille)
+{
+    for (size_t other = 1; other <= cluster.count; other++) {
+        if (other != node) {
+            set_link(node, other, round_trip_ms, delayed_permille);
+        }
+    }
+}
+
+static void begin(size_t count)
+{
+    cluster = (struct configuration){.count = count};
+    partitioned = behind = false;
+    now_us = 1000 * SECOND;
+    for (size_t i = 0; i < count; i++) {
+        cluster.members[i] = (struct member){.id = i + 1, .name = {'n', (char)('1' + i)}, .voter_incoming = true};
+        all[i] = (struct vitals){.id = i + 1,
+                                 .leader = 1,
+                                 .led_for_us = 3600 * SECOND,
+                                 .disk_write_us = MS,
+                                 .free_bytes = 5 << 20,
+                                 .link_count = count - 1};
+        states[i] = (struct sickness_state){0};
+    }
+    for (size_t node = 1; node <= count; node++) {
+        set_links(node, 1, 0);
+    }
+}
+
+/* No vitals come through a link that is cut. */
+static struct sickness_view view_at(size_t node)
+{
+    struct sickness_view view = {
+        .configuration = &cluster, .own = node - 1, .partitioned = partitioned, .is_behind = behind};
+    view.is_leaderless = all[node - 1].leader == 0;
+    for (size_t other = 1; other <= cluster.count; other++) {
+        view.vitals[other - 1] = other == node || !link_of(node, other)->silent ? &all[other - 1] : NULL;
+    }
+    return view;
+}
+
+static const char *text_at(size_t node)
+{
+    static char text[SICKNESS_TEXT_MAX];
+    const struct sickness_view view = view_at(node);
+    const struct sickness found = sickness_find(&view);
+    sickness_text(&found, &cluster, text);
+    return text;
+}
+
+/* Lets time pass, and returns a letter for each node: - sound, r returned, a aside, A sends clients away. */
+static const char *after(uint64_t ms)
+{
+    static char text[NODES_MAX + 1];
+    memset(text, 0, sizeof(text));
+    for (uint64_t end_us = now_us + ms * MS; now_us < end_us; now_us += 100 * MS) {
+        for (size_t i = 0; i < cluster.count; i++) {
+            const struct sickness_view view = view_at(i + 1);
+            sickness_step(&states[i], &view, now_us);
+            all[i].standing = states[i].standing;
+            all[i].is_sick = states[i].is_sick;
+            all[i].sickness = states[i].sickness;
+            text[i] = "-raA"[states[i].standing];
+        }
+    }
+    return text;
+}
+
+static void the_node_with_the_bad_links_steps_aside(void)
+{
+    begin(3);
+    set_links(1, 200, 0);
+    CU_ASSERT_STRING_EQUAL(after(1000), "---");
+    CU_ASSERT_STRING_EQUAL(after(1000), "A--");
+    CU_ASSERT_STRING_EQUAL(text_at(1), "its round trips to a majority take 200 ms, those of the others 1.0 ms");
+    begin(5);
+    set_links(4, 1, 190);
+    CU_ASSERT_STRING_EQUAL(after(2000), "---A-");
+    CU_ASSERT_STRING_EQUAL(text_at(4),
+                           "its round trips to a majority take 1.0 ms with 19 % delayed, those of the others 1.0 ms");
+}
+
+static void of_one_bad_link_the_follower_steps_aside(void)
+{
+    begin(3);
+    set_link(1, 3, CUT, 0);
+    CU_ASSERT_STRING_EQUAL(after(2000), "--A");
+    CU_ASSERT_STRING_EQUAL(text_at(3), "its link to n1 is cut, which other members still reach");
+    begin(3);
+    set_link(1, 2, 80, 0);
+    CU_ASSERT_STRING_EQUAL(after(2000), "-A-");
+    begin(3);
+    set_link(2, 3, CUT, 0);
+    CU_ASSERT_STRING_EQUAL(after(2000), "---");
+    partitioned = true;
+    CU_ASSERT_STRING_EQUAL(after(2000), "--A");
+}
+
+static void nothing_changes_if_all_are_slow(void)
+{
+    begin(3);
+    for (size_t node = 1; node <= 3; node++) {
+        set_links(node, (uint32_t)(100 * node), 50);
+        all[node - 1].disk_write_us = 300 * MS * node;
+    }
+    CU_ASSERT_STRING_EQUAL(after(5000), "---");
+    begin(3);
+    all[0].disk_write_us = all[1].disk_write_us = 300 * MS;
+    CU_ASSERT_STRING_EQUAL(after(5000), "---");
+    all[0].disk_full = all[2].disk_full = true;
+    CU_ASSERT_STRING_EQUAL(after(5000), "---");
+}
+
+static void small_differences_and_load_do_not_count(void)
+{
+    begin(3);
+    set_links(2, 30, 0);
+    all[2].disk_write_us = 50 * MS;
+    CU_ASSERT_STRING_EQUAL(after(5000), "---");
+    set_links(2, 200, 0);
+    link_of(1, 2)->excused_us = link_of(2, 3)->excused_us = 180 * MS;
+    CU_ASSERT_STRING_EQUAL(after(5000), "---");
+}
+
+static void a_dead_member_makes_no_other_look_sick(void)
+{
+    begin(3);
+    partitioned = true;
+    set_links(2, CUT, 0);
+    all[1].leader = 0;
+    CU_ASSERT_STRING_EQUAL(after(5000), "-A-"); /* n2 is alone, or dead */
+    set_link(1, 3, 200, 0);
+    all[2].disk_full = true;
+    CU_ASSERT_STRING_EQUAL(after(5000), "-A-");
+}
+
+static void a_slow_disk_keeps_its_clients_until_the_node_is_behind(void)
+{
+    begin(3);
+    all[1].disk_write_us = 301 * MS;
+    CU_ASSERT_STRING_EQUAL(after(2000), "-a-");
+    CU_ASSERT_STRING_EQUAL(text_at(2), "its disk takes 301 ms for a write, the others 1.0 ms");
+    behind = true;
+    CU_ASSERT_STRING_EQUAL(after(100), "-A-");
+    behind = false;
+    CU_ASSERT_STRING_EQUAL(after(9000), "-A-");
+    CU_ASSERT_STRING_EQUAL(after(2000), "-a-");
+}
+
+static void of_too_many_the_sickest_steps_aside(void)
+{
+    begin(3);
+    all[0].disk_write_us = 300 * MS;
+    CU_ASSERT_STRING_EQUAL(after(2000), "a--");
+    all[1].disk_full = true;
+    all[1].free_bytes = 1 << 20;
+    CU_ASSERT_STRING_EQUAL(after(500), "r--");
+    CU_ASSERT_STRING_EQUAL(after(1500), "rA-");
+    CU_ASSERT_STRING_EQUAL(text_at(2), "its disk is full: 1 MiB are free, on the others 5 MiB");
+    begin(5);
+    cluster.members[3].voter_incoming = cluster.members[4].voter_incoming = false;
+    all[1].disk_full = all[3].disk_full = true;
+    set_links(5, 200, 0);
+    CU_ASSERT_STRING_EQUAL(after(2000), "---AA");
+}
+
+static void each_relapse_doubles_the_wait(void)
+{
+    begin(3);
+    for (uint64_t wait_ms = 10000; wait_ms <= 40000; wait_ms *= 2) {
+        set_links(3, 200, 0);
+        CU_ASSERT_STRING_EQUAL(after(2000), "--A");
+        set_links(3, 1, 0);
+        CU_ASSERT_STRING_EQUAL(after(wait_ms), "--A");
+        CU_ASSERT_STRING_EQUAL(after(100), "--r");
+    }
+    CU_ASSERT_STRING_EQUAL(after(59000), "--r");
+    CU_ASSERT_STRING_EQUAL(after(1000), "---");
+}
+
+static void after_an_outage_of_all_no_node_waits(void)
+{
+    begin(3);
+    for (size_t node = 1; node <= 3; node++) {
+        set_links(node, CUT, 0);
+        all[node - 1].leader = all[node - 1].led_for_us = 0;
+    }
+    CU_ASSERT_STRING_EQUAL(after(2000), "AAA");
+    set_links(1, 1, 0);
+    CU_ASSERT_STRING_EQUAL(after(600), "---");
+}
+
+static void a_node_that_was_alone_while_the_others_went_on_waits(void)
+{
+    begin(3);
+    set_links(3, CUT, 0);
+    all[2].leader = 0;
+    CU_ASSERT_STRING_EQUAL(after(2000), "--A");
+    set_links(3, 1, 0);
+    all[2].leader = 1;
+    CU_ASSERT_STRING_EQUAL(after(9000), "--A");
+    CU_ASSERT_STRING_EQUAL(after(2000), "--r");
+}
+
+static void priority_0_may_be_far_but_not_cut_off(void)
+{
+    begin(3);
+    cluster.members[2].preference = -LEADER_PRIORITY_DEFAULT;
+    set_links(3, 200, 0);
+    CU_ASSERT_STRING_EQUAL(after(5000), "---");
+    set_link(1, 3, CUT, 0);
+    CU_ASSERT_STRING_EQUAL(after(2000), "--A");
+}
+
+SUITE("pilot: sickness", TEST(the_node_with_the_bad_links_steps_aside), TEST(of_one_bad_link_the_follower_steps_aside),
+      TEST(nothing_changes_if_all_are_slow), TEST(small_differences_and_load_do_not_count),
+      TEST(a_dead_member_makes_no_other_look_sick), TEST(a_slow_disk_keeps_its_clients_until_the_node_is_behind),
+      TEST(of_too_many_the_sickest_steps_aside), TEST(each_relapse_doubles_the_wait),
+      TEST(after_an_outage_of_all_no_node_waits), TEST(a_node_that_was_alone_while_the_others_went_on_waits),
+      TEST(priority_0_may_be_far_but_not_cut_off))
