@@ -49,7 +49,7 @@ void raft_status_note_lag(struct raft_actor *a, const struct raft_status *status
         a->lag.since_us = now_us;
     } else if (now_us - a->lag.since_us >= BEHIND_AFTER_US) {
         struct msg *behind = MSG_NEW(struct msg, RAFT_BEHIND, NULL);
-        actor_send_base(a->to.first_raft != NULL ? a->to.first_raft : a->to.raft, &behind);
+        actor_send_base(a->to.first_raft != NULL ? a->to.first_raft : actor_self(), &behind);
         a->lag.since_us = now_us;
     }
 }
