@@ -97,6 +97,7 @@ struct sickness_view {
     bool is_old[MEMBERS_MAX];                 /* it is connected, but its version sends no vitals */
     bool partitioned;                         /* so this node may need any member, and not only the leader */
     bool is_leaderless;                       /* this node has known no leader for an election timeout */
+    bool bears_slow_disk;                     /* the operator has set raft.disk_stall_ms to 0 */
     bool is_behind; /* this node cannot apply entries as fast as they are committed, or soon cannot */
 };
 

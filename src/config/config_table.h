@@ -191,7 +191,7 @@
     X("store", "reserve_bytes", RESTART, CONFIG_U64, struct config, store.reserve_bytes, "bytes", 0, 1024 * GIB,       \
       32 * MIB, "space reserved for a full disk by a file in data_dir; 0: none")                                       \
     X("store", "low_space_bytes", RESTART, CONFIG_U64, struct config, store.low_space_bytes, "bytes", 0, 1024 * GIB,   \
-      128 * MIB, "free space below which writes that need space are refused; 0: never")                                \
+      128 * MIB, "free space below which a node counts as full and steps aside; 0: never")                             \
     X("store", "scan_bytes_per_second", RELOAD, CONFIG_U64, struct config, store.scan_bytes_per_second, "bytes", 0,    \
       1024 * GIB, 4 * MIB,                                                                                             \
       "rate at which the node reads its kv.db files to find damage; 0: only for holdfastctl check")                    \

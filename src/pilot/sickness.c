@@ -219,7 +219,7 @@ static struct sickness find_slow_disk(const struct sickness_view *view)
             others_us[count++] = v->disk_write_us;
         }
     }
-    if (count < majority) {
+    if (count < majority || view->bears_slow_disk) {
         return (struct sickness){0};
     }
     qsort(others_us, count, sizeof(others_us[0]), compare_figures);

@@ -110,7 +110,8 @@ class Forwarding(conditions.Examined):
         e2e.wait_until(lambda: '"MoveLeader"' in log.read_text(), "the audit log has the line")
 
     def test_an_entry_that_lags_gets_nothing_for_a_former_root(self):
-        self.start(extra="auth = { bcrypt_cost = 4; };", election_timeout_ms=3000, heartbeat_ms=100)
+        self.start(extra="auth = { bcrypt_cost = 4; };", election_timeout_ms=3000, heartbeat_ms=100,
+                   raft="window_bytes = 65536; append_bytes_max = 65536;")
         leader, (entry, _), ann = self.cluster.leader(), self.cluster.followers(), users.basic("ann")
         ask = {"member_id": self.ids()[leader.name], "config": {}}
         with users.User(leader.client_address) as root:
@@ -118,7 +119,8 @@ class Forwarding(conditions.Examined):
             root.enable()
             root.auth("UserGrantRole", user="ann", role="root")
             e2e.wait_until(lambda: all(self.post("ask", ask, ann, entry.name).status == 200 for _ in range(4)), "ann is root")
-            self.machines[entry].add(sync_ms=2000)  # it applies only what is on its disk
+            self.machines[entry].add(sync_ms=2000)
+            root.put("large", "v" * 100000)  # the entry gets nothing more until its disk has this
             root.auth("UserRevokeRole", name="ann", role="root")
             self.assertEqual(self.post("ask", ask, ann, entry.name).status, 403)
             self.machines[entry].add(sync_ms=-2000)

@@ -174,6 +174,9 @@ static void a_slow_disk_keeps_its_clients_until_the_node_is_behind(void)
     all[1].disk_write_us = 301 * MS;
     CU_ASSERT_STRING_EQUAL(after(2000), "-a-");
     CU_ASSERT_STRING_EQUAL(text_at(2), "its disk takes 301 ms for a write, the others 1.0 ms");
+    struct sickness_view view = view_at(2);
+    view.bears_slow_disk = true;
+    CU_ASSERT_EQUAL(sickness_find(&view).kind, SICK_NOT);
     behind = true;
     CU_ASSERT_STRING_EQUAL(after(100), "-A-");
     behind = false;

@@ -79,6 +79,7 @@ static void one_stall_counts_once(void)
     CU_ASSERT_EQUAL(figures().delayed_permille, 50);
 }
 
+/* Trap 71 */
 static void load_excuses_delays(void)
 {
     begin();
