@@ -71,7 +71,8 @@ class Disk:
         os.mkdir(place)
         self.guard = subprocess.Popen(["setsid", "sh", "-c", GUARD, "guard", place, self.image], stdin=subprocess.PIPE,
                                       stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        problem = problem_of("mkfs.ext4", "-q", "-O", "has_journal" if journal else "^has_journal", self.image) or self.mount()
+        # With "-m 0" no blocks are kept for root, so a full disk is also full for nodes that run as root.
+        problem = problem_of("mkfs.ext4", "-q", "-m", "0", "-O", "has_journal" if journal else "^has_journal", self.image) or self.mount()
         if problem:
             self.close()
             raise unittest.SkipTest(f"no file system can be mounted from a file here: {problem.splitlines()[0]}")
