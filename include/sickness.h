@@ -79,7 +79,8 @@ struct vitals {
     uint64_t id;
     uint64_t leader;        /* of group 0, as this node knows it; 0: none */
     uint64_t led_for_us;    /* for how long it has known a leader without a break */
-    uint64_t disk_write_us; /* the fastest write of the last seconds, or the age of one that hangs; 0: not known */
+    uint64_t disk_write_us; /* the fastest write of the last seconds; 0: not known */
+    uint64_t disk_wait_us;  /* the age of the oldest write that is not durable, or the last write if that took longer */
     uint64_t free_bytes;
     bool disk_full, disk_hangs;
     enum standing standing;

@@ -13,7 +13,9 @@
 #define DISK_FLOOR_US UINT64_C(50000)
 /* The cost of a delayed round trip for a call. TCP waits 200 ms for a lost packet, and a call needs two round trips. */
 #define DELAY_COST_US UINT64_C(400000)
-#define COST_SILENT   (UINT64_MAX / 2 / WORSE_FACTOR)
+/* The oldest write of a disk that hangs may have waited for so many others. */
+#define WRITES_IN_A_WAIT 4
+#define COST_SILENT      (UINT64_MAX / 2 / WORSE_FACTOR)
 
 /* Rule 4. SICK_FOR_US is longer than the vitals of other nodes take to show a fault that has hit all of them. */
 #define SICK_FOR_US        UINT64_C(1500000)
@@ -186,11 +188,6 @@ static struct sickness find_bad_link(const struct sickness_view *view)
     return worst;
 }
 
-static int compare_figures(const void *left, const void *right)
-{
-    return (*(const uint64_t *)left > *(const uint64_t *)right) - (*(const uint64_t *)left < *(const uint64_t *)right);
-}
-
 /* A full disk is a sickness as long as most members have room. Members of 0.3 count as having room. */
 static struct sickness find_full_disk(const struct sickness_view *view)
 {
@@ -208,24 +205,41 @@ static struct sickness find_full_disk(const struct sickness_view *view)
     return view->vitals[view->own]->disk_full && margin_has_majority(room) ? found : (struct sickness){0};
 }
 
-/* Compares this node's disk with the slowest one that the other voters would need for a majority. */
+static uint64_t disk_worst_us(const struct vitals *v)
+{
+    return MAX(v->disk_write_us, v->disk_wait_us);
+}
+
+static int compare_disks(const void *left, const void *right)
+{
+    uint64_t left_us = disk_worst_us(*(const struct vitals *const *)left);
+    uint64_t right_us = disk_worst_us(*(const struct vitals *const *)right);
+    return (left_us > right_us) - (left_us < right_us);
+}
+
+/* Compares this node's disk with the slowest one that the other voters would need for a majority. Its best figure meets
+ * their worst, so that disks which become slow together do not accuse each other. */
 static struct sickness find_slow_disk(const struct sickness_view *view)
 {
-    uint64_t others_us[MEMBERS_MAX];
+    const struct vitals *own = view->vitals[view->own], *others[MEMBERS_MAX];
     size_t count = 0, majority = configuration_voter_count(view->configuration) / 2 + 1;
     for (size_t i = 0; i < member_count(view); i++) {
         const struct vitals *v = view->vitals[i];
         if (i != view->own && member_at(view, i)->voter_incoming && v != NULL && v->disk_write_us != 0) {
-            others_us[count++] = v->disk_write_us;
+            others[count++] = v;
         }
     }
     if (count < majority || view->bears_slow_disk) {
         return (struct sickness){0};
     }
-    qsort(others_us, count, sizeof(others_us[0]), compare_figures);
-    const struct sickness found = {
-        .kind = SICK_DISK_SLOW, .own = view->vitals[view->own]->disk_write_us, .usual = others_us[majority - 1]};
-    return is_much_worse(found.own, found.usual, DISK_FLOOR_US) ? found : (struct sickness){0};
+    qsort(others, count, sizeof(const struct vitals *), compare_disks);
+    const struct vitals *usual = others[majority - 1];
+    uint64_t hang_us = own->disk_hangs ? own->disk_wait_us : 0;
+    if (!is_much_worse(MAX(own->disk_write_us, hang_us / WRITES_IN_A_WAIT), disk_worst_us(usual), DISK_FLOOR_US)) {
+        return (struct sickness){0};
+    }
+    return (struct sickness){
+        .kind = SICK_DISK_SLOW, .own = MAX(own->disk_write_us, hang_us), .usual = usual->disk_write_us};
 }
 
 struct sickness sickness_find(const struct sickness_view *view)

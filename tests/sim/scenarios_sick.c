@@ -233,7 +233,8 @@ static void users(struct cluster *c)
 {
     prepare(c, PARTITIONS);
     c->whole->weights[WHOLE_PUT] = c->whole->weights[WHOLE_READ] = 40;
-    c->whole->disables_of_100 = 0;
+    c->whole->disables_of_100 = c->whole->anonymous_one_in = 0;
+    c->whole->steady.only_root = true;
     whole_use_users(c);
 }
 
@@ -271,6 +272,12 @@ static bool groups_rest(const struct cluster *c, size_t unused)
     return c->machines[0].config.partitions == NULL || (c->whole->map.count == PARTITIONS && placements_reached(c));
 }
 
+static bool has_users(const struct cluster *c, size_t unused)
+{
+    UNUSED(unused);
+    return rights_now(&c->whole->rights)->enabled;
+}
+
 /* Starts the cluster, and returns its leader. */
 static size_t begin(struct cluster *c)
 {
@@ -278,6 +285,9 @@ static size_t begin(struct cluster *c)
     stage_settle(c, c->node_count);
     stage_wait(c, groups_rest, 0, 60000, "all groups run");
     heal(c);
+    if (c->whole->steady.only_root) {
+        stage_wait(c, has_users, 0, 60000, "authentication is on");
+    }
     c->whole->weights[WHOLE_RIGHTS] = 0;
     stage_pass(c, 4000); /* the leaders of the partitions find their places */
     size_t leader = cluster_leader(c);

@@ -136,6 +136,7 @@ enum whole_measure { MEASURE_WRITES, MEASURE_READS, MEASURE_EVENTS, MEASURES };
 
 struct whole_steady {
     bool knows_all_nodes; /* clients and watchers leave a node that sends them away */
+    bool only_root;       /* they use no user whose calls may be refused */
     uint64_t from_us;     /* calls count that begin from then on; 0: none count */
     struct whole_times times[MEASURES];
 };

@@ -206,7 +206,8 @@ static bool is_read(enum whole_kind kind)
 static struct rights_call draw_user(struct whole *w, const struct whole_op *op)
 {
     struct rights_call call = {.needs_root = op->kind > WHOLE_DELETE ? !is_read(op->kind) : op->lease != 0};
-    call.user = call.needs_root && op->kind != WHOLE_LOG_IN ? 0 : whole_draw_below(w, RIGHTS_USERS);
+    bool as_root = w->steady.only_root || (call.needs_root && op->kind != WHOLE_LOG_IN);
+    call.user = as_root ? 0 : whole_draw_below(w, RIGHTS_USERS);
     rights_need(&call, op->first, op->last, is_read(op->kind) ? AUTH_READ : AUTH_WRITE);
     if (op->kind == WHOLE_TXN) {
         rights_need(&call, op->last, op->last, AUTH_READ);

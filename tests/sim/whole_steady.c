@@ -80,7 +80,9 @@ struct whole_percentiles whole_steady_measure(struct cluster *c, uint64_t ms)
     steady->from_us = 0;
     for (size_t i = 0; i < MEASURES; i++) {
         struct whole_times *times = &steady->times[i];
-        stage_expect(c, times->count >= TIMES_MIN, "the clients write, read and get events");
+        if (times->count < TIMES_MIN && !c->failed) {
+            cluster_fail(c, "measure %zu has only %zu calls or events", i, times->count);
+        }
         if (!c->failed) {
             qsort(times->items, times->count, sizeof(times->items[0]), compare_times);
             out.p90_us[i] = times->items[(times->count - 1) * 90 / 100];

@@ -244,7 +244,7 @@ static void ask(struct whole_stream *s, struct watcher *watcher)
 static void resume(struct whole_stream *s, struct port *port, const struct port_facts *at)
 {
     struct whole *w = s->cluster->whole;
-    s->user = (struct rights_call){.user = whole_draw_below(w, RIGHTS_USERS)};
+    s->user = (struct rights_call){.user = w->steady.only_root ? 0 : whole_draw_below(w, RIGHTS_USERS)};
     for (size_t i = 0; i < s->count; i++) {
         s->watchers[i].created = false;
     }

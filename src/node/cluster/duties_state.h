@@ -81,7 +81,8 @@ struct duty_sickness {
     struct disk_meter disk;
     struct recent_peak late_us; /* of the ticks */
     uint64_t tick_us;           /* when the next tick is due */
-    uint64_t judged_us, written_us;
+    uint64_t judged_us;
+    uint64_t write_us, written_us;       /* how long the last write of the log took, and when it ended */
     uint64_t leader_since_us;            /* since when this node has known a leader, or has known none */
     uint64_t behind_since_us, behind_us; /* when the first and the last RAFT_BEHIND of a series came; 0: none has */
     bool has_news;                       /* the standing of another member has changed */

@@ -166,7 +166,8 @@ static void measure(struct raft_actor *a, const struct raft_status *status)
     own->leader = status->leader;
     own->led_for_us = status->leader != 0 ? a->now_us - d->leader_since_us : 0;
     own->disk_hangs = status->disk_hangs;
-    own->disk_write_us = MAX(disk_meter_read(&d->disk), status->disk_hangs ? status->disk_age_us : 0);
+    own->disk_write_us = disk_meter_read(&d->disk);
+    own->disk_wait_us = MAX(status->disk_age_us, d->write_us);
     own->disk_full = a->duties->space.low;
     own->free_bytes = a->duties->space.free_bytes;
     own->link_count = 0;
@@ -338,6 +339,7 @@ void duty_sickness_flush(struct raft_actor *a, uint64_t now_us)
 void duty_sickness_written(struct raft_actor *a, uint64_t write_us)
 {
     disk_meter_add(&a->duties->sickness.disk, write_us, a->now_us);
+    a->duties->sickness.write_us = write_us;
     a->duties->sickness.written_us = a->now_us;
 }
 
@@ -362,7 +364,7 @@ const struct vitals *duty_sickness_vitals(const struct raft_actor *a, uint64_t i
 void duty_sickness_report(const struct raft_actor *a, struct sickness_report *out)
 {
     const struct duty_sickness *d = &a->duties->sickness;
-    out->disk_write_us = d->own.disk_write_us;
+    out->disk_write_us = d->own.disk_hangs ? d->own.disk_wait_us : d->own.disk_write_us;
     out->link_count = d->own.link_count;
     memcpy(out->links, d->own.links, sizeof(out->links));
     out->aside_count = 0;

@@ -21,6 +21,7 @@ void ping_encode(const struct ping *ping, const struct vitals *vitals, struct bu
     buffer_u64(out, vitals->leader);
     buffer_u64(out, vitals->led_for_us);
     buffer_u64(out, vitals->disk_write_us);
+    buffer_u64(out, vitals->disk_wait_us);
     buffer_u64(out, vitals->free_bytes);
     buffer_u8(out, (uint8_t)vitals->standing);
     buffer_u8(out, (uint8_t)vitals->sickness.kind);
@@ -52,6 +53,7 @@ bool ping_decode(struct view chunk, struct ping *ping, struct vitals *vitals)
     vitals->leader = reader_u64(&in);
     vitals->led_for_us = reader_u64(&in);
     vitals->disk_write_us = reader_u64(&in);
+    vitals->disk_wait_us = reader_u64(&in);
     vitals->free_bytes = reader_u64(&in);
     uint8_t standing = reader_u8(&in);
     uint8_t kind = reader_u8(&in);
@@ -62,7 +64,7 @@ bool ping_decode(struct view chunk, struct ping *ping, struct vitals *vitals)
     vitals->sickness.usual_delayed_permille = reader_u32(&in);
     vitals->link_count = reader_u8(&in);
     if (standing > STANDING_SENDS_AWAY || kind >= SICKNESS_KINDS || vitals->link_count > MEMBERS_MAX ||
-        vitals->disk_write_us > TIME_MAX_US) {
+        MAX(vitals->disk_write_us, vitals->disk_wait_us) > TIME_MAX_US) {
         return false;
     }
     vitals->standing = (enum standing)standing;

@@ -143,6 +143,11 @@ static void nothing_changes_if_all_are_slow(void)
     CU_ASSERT_STRING_EQUAL(after(5000), "---");
     all[0].disk_full = all[2].disk_full = true;
     CU_ASSERT_STRING_EQUAL(after(5000), "---");
+    begin(3); /* all disks have just become slow, and one is in a checkpoint */
+    all[0].disk_wait_us = all[1].disk_wait_us = 500 * MS;
+    all[2].disk_wait_us = 4 * SECOND;
+    all[2].disk_hangs = true;
+    CU_ASSERT_STRING_EQUAL(after(5000), "---");
 }
 
 static void small_differences_and_load_do_not_count(void)

@@ -9,6 +9,7 @@ static const struct vitals sent = {
     .leader = 1,
     .led_for_us = 2,
     .disk_write_us = 3,
+    .disk_wait_us = 18,
     .free_bytes = 4,
     .disk_full = true,
     .standing = STANDING_SENDS_AWAY,
@@ -37,7 +38,7 @@ static void all_fields_travel(void)
     struct vitals got = {0};
     ping_encode(&question, &sent, &wire);
     size_t size = wire.size;
-    CU_ASSERT_EQUAL(size, 122); /* nodes of this version read exactly that */
+    CU_ASSERT_EQUAL(size, 130); /* nodes of this version read exactly that */
     for (size_t cut = 0; cut < size; cut++) {
         CU_ASSERT_FALSE(ping_decode(view_of(wire.data, cut), &ping, &got));
     }
