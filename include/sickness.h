@@ -115,11 +115,11 @@ struct sickness sickness_find(const struct sickness_view *view);
 struct sickness_state {
     enum standing standing;
     bool is_sick;
-    struct sickness sickness; /* the last one that was found */
-    uint64_t changed_us;      /* when is_sick last changed */
-    uint64_t harmed_us;       /* when the sickness last kept the node from serving well */
-    uint64_t returned_us;     /* STANDING_RETURNED: since when */
-    uint64_t wait_us;         /* for how long the node must be sound before it returns */
+    struct sickness sickness;         /* the last one that was found */
+    uint64_t sick_since_us, found_us; /* when the present or last sickness was first and last found */
+    uint64_t harmed_us;               /* when the sickness last kept the node from serving well */
+    uint64_t returned_us;             /* STANDING_RETURNED: since when */
+    uint64_t wait_us;                 /* for how long the node must be sound before it returns */
 };
 
 /* Judges this node again. Call it a few times a second. */

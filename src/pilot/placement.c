@@ -240,13 +240,19 @@ static bool has_sound_majority(const struct pilot_view *view, const struct confi
     return margin_has_majority(sound);
 }
 
+static bool leader_is_sick(const struct pilot_view *view)
+{
+    return standing_is_aside(pilot_seen(view, view->leader_id)->standing);
+}
+
 /* Of the present voters that stay and may lead, the first of the best successors; NULL: there is none. */
 static const struct member *find_successor(const struct pilot_view *view, const struct partition *p,
                                            const struct configuration *cluster, const bool *votes)
 {
     const struct member *best = NULL;
     for (size_t step = 0; step < cluster->count; step++) {
-        size_t i = member_at_step(p, cluster, step);
+        /* A sick leader chooses as that of group 0 does. Otherwise a group that follows group 0 would move twice. */
+        size_t i = leader_is_sick(view) ? step : member_at_step(p, cluster, step);
         const struct member *m = &cluster->members[i];
         if (votes[i] && configuration_is_voter(view->configuration, m->id) && is_sound(view, m->id) &&
             placement_may_lead(p, cluster, m->id) && pilot_is_better_successor(view, m, best)) {
@@ -269,8 +275,7 @@ void placement_decide(const struct pilot_view *view, const struct partition *p, 
     choose(view, p, cluster, votes);
     const struct member *next = find_successor(view, p, cluster, votes);
     bool goes = !votes[own] || !placement_may_lead(p, cluster, view->leader_id);
-    bool is_sick = standing_is_aside(pilot_seen(view, view->leader_id)->standing);
-    bool is_relieved = is_sick && next != NULL && !standing_is_aside(pilot_seen(view, next->id)->standing);
+    bool is_relieved = leader_is_sick(view) && next != NULL && !standing_is_aside(pilot_seen(view, next->id)->standing);
     if (next != NULL && (goes || is_relieved || pilot_prefers(view, next, cluster->members[own].preference))) {
         out->successor = next->id;
     }

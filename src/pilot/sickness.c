@@ -19,10 +19,13 @@
 
 /* Rule 4. SICK_FOR_US is longer than the vitals of other nodes take to show a fault that has hit all of them. */
 #define SICK_FOR_US        UINT64_C(1500000)
+#define SICK_GAP_US        UINT64_C(400000) /* the figures of a lossy link waver, so a shorter gap does not end a sickness */
 #define RETURN_WAIT_US     UINT64_C(10000000)
 #define RETURN_WAIT_MAX_US (16 * RETURN_WAIT_US)
 #define PROBATION_US       UINT64_C(60000000)
 #define VITALS_DUE_US      UINT64_C(500000) /* after a link has returned, vitals have come through it by then */
+
+_Static_assert(SICK_GAP_US <= VITALS_DUE_US, "a node that returns is not sick");
 
 static bool is_much_worse(uint64_t own_us, uint64_t usual_us, uint64_t floor_us)
 {
@@ -178,7 +181,7 @@ static struct sickness find_bad_link(const struct sickness_view *view)
         struct sickness found = {0};
         if (!may_be_far && is_much_slower(own_usual, usual)) {
             found = link_sickness(own_usual, usual, 0);
-        } else if (is_much_slower(link, usual) && yields_to(view, i)) {
+        } else if (is_much_slower(link, usual) && !is_much_slower(usual, own_usual) && yields_to(view, i)) {
             found = link_sickness(link, usual, member_at(view, i)->id);
         }
         if (found.kind > worst.kind) {
@@ -262,10 +265,12 @@ struct sickness sickness_find(const struct sickness_view *view)
 
 /* ---- whether the others can do without this node (rule 3) --------------------------------------------- */
 
-/* Of two nodes that cannot both step aside, the one with the higher rank does. 0: the node does not want to. */
-static unsigned rank_of(bool is_sick, enum sickness_kind kind, enum standing standing)
+/* Of two nodes that cannot both step aside, the one with the higher rank does. 0: the node does not want to. A node whose
+ * links are all bad comes first, because it may be the reason why another one is cut off. */
+static unsigned rank_of(bool is_sick, const struct sickness *sickness, enum standing standing)
 {
-    return 2 * (is_sick ? (unsigned)kind : 0) + (standing_is_aside(standing) ? 1 : 0);
+    unsigned weight = sickness->kind == SICK_LINK && sickness->other == 0 ? SICK_ALONE : sickness->kind;
+    return 2 * (is_sick ? weight : 0) + (standing_is_aside(standing) ? 1 : 0);
 }
 
 static bool goes_first(const struct sickness_view *view, size_t at, const struct sickness_state *own)
@@ -274,25 +279,27 @@ static bool goes_first(const struct sickness_view *view, size_t at, const struct
     if (v == NULL || at == view->own) {
         return false;
     }
-    unsigned rank = rank_of(v->is_sick, v->sickness.kind, v->standing);
-    unsigned own_rank = rank_of(own->is_sick, own->sickness.kind, own->standing);
+    unsigned rank = rank_of(v->is_sick, &v->sickness, v->standing);
+    unsigned own_rank = rank_of(own->is_sick, &own->sickness, own->standing);
     return rank > own_rank || (rank == own_rank && v->id > member_at(view, view->own)->id);
 }
 
-/* Whether this node, or a member that it hears, reaches the member. */
-static bool is_reached(const struct sickness_view *view, size_t at)
+/* Whether the member seems dead: no node reaches it, and another one than this says so. This node's own word is not
+ * enough, because its links may be the bad ones. */
+static bool is_gone(const struct sickness_view *view, size_t at)
 {
-    bool reached = view->is_old[at] || view->vitals[at] != NULL;
-    for (size_t i = 0; i < member_count(view) && !reached; i++) {
-        reached = link_works(link_between(view, i, at));
+    bool is_reached = view->is_old[at] || view->vitals[at] != NULL, has_witness = false;
+    for (size_t i = 0; i < member_count(view) && !is_reached; i++) {
+        const struct link_figures *link = measured(view, i, at);
+        is_reached = link != NULL && !link->silent;
+        has_witness = has_witness || (link != NULL && i != view->own);
     }
-    return reached;
+    return !is_reached && has_witness;
 }
 
 static bool may_step_aside(const struct sickness_view *view, const struct sickness_state *own)
 {
-    /* With a leader of 0.3, no vitals show that it works. But some member follows it. */
-    if (!hears_majority(view) || (own->is_sick && view->is_leaderless && own->sickness.kind == SICK_CUT_OFF)) {
+    if (!hears_majority(view)) {
         return true;
     }
     struct margin staying_voters = {0}, staying_members = {0};
@@ -300,7 +307,7 @@ static bool may_step_aside(const struct sickness_view *view, const struct sickne
         bool stays = i != view->own && !goes_first(view, i, own);
         margin_add_voter(&staying_members, stays);
         if (member_at(view, i)->voter_incoming) {
-            margin_add_voter(&staying_voters, stays && is_reached(view, i));
+            margin_add_voter(&staying_voters, stays && !is_gone(view, i));
         }
     }
     return margin_has_majority(staying_voters) && margin_has_majority(staying_members);
@@ -335,7 +342,7 @@ static void become_sound(struct sickness_state *state)
 
 static void consider_returning(struct sickness_state *state, const struct sickness_view *view, uint64_t now_us)
 {
-    uint64_t sound_for_us = state->is_sick ? 0 : now_us - state->changed_us;
+    uint64_t sound_for_us = now_us - state->found_us;
     if (state->sickness.kind == SICK_ALONE && !others_went_on(view, sound_for_us)) {
         if (sound_for_us >= VITALS_DUE_US) {
             become_sound(state);
@@ -348,7 +355,7 @@ static void consider_returning(struct sickness_state *state, const struct sickne
 
 static void consider_stepping_aside(struct sickness_state *state, const struct sickness_view *view, uint64_t now_us)
 {
-    if (state->is_sick && now_us - state->changed_us >= SICK_FOR_US && may_step_aside(view, state)) {
+    if (state->is_sick && state->found_us - state->sick_since_us >= SICK_FOR_US && may_step_aside(view, state)) {
         state->wait_us =
             state->standing == STANDING_SOUND ? RETURN_WAIT_US : MIN(2 * state->wait_us, RETURN_WAIT_MAX_US);
         state->standing = STANDING_ASIDE;
@@ -361,20 +368,19 @@ static void consider_stepping_aside(struct sickness_state *state, const struct s
 void sickness_step(struct sickness_state *state, const struct sickness_view *view, uint64_t now_us)
 {
     struct sickness found = sickness_find(view);
-    if ((found.kind != SICK_NOT) != state->is_sick) {
-        state->is_sick = !state->is_sick;
-        state->changed_us = now_us;
-    }
-    if (state->is_sick) {
+    if (found.kind != SICK_NOT) {
         state->sickness = found;
+        state->sick_since_us = state->is_sick ? state->sick_since_us : now_us;
+        state->found_us = now_us;
     }
+    state->is_sick = found.kind != SICK_NOT || (state->is_sick && now_us - state->found_us < SICK_GAP_US);
     if (standing_is_aside(state->standing)) {
         consider_returning(state, view, now_us);
     } else {
         consider_stepping_aside(state, view, now_us);
     }
     /* A node applies entries without waiting for its disk. So a slow disk alone does not harm its clients. */
-    if (state->is_sick && (found.kind != SICK_DISK_SLOW || view->is_behind)) {
+    if (state->is_sick && (state->sickness.kind != SICK_DISK_SLOW || view->is_behind)) {
         state->harmed_us = now_us;
     }
     if (state->is_sick && standing_is_aside(state->standing)) {

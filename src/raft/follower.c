@@ -10,6 +10,10 @@
  * there was no answer for half a heartbeat interval, one is sent anyway, so that a slow disk does not look like a dead
  * node.
  *
+ * An answer waits until the disk has the leader's term. If that takes long, the follower sends an answer that *promises
+ * nothing*: no entry, no round and no time. It only tells the leader where to go on sending. So the node can apply
+ * entries, and serve its clients, although its disk is slow or hangs.
+ *
  * Committed entries that are not applied yet stay in memory. When they exceed uncommitted_bytes_max, nothing more is
  * acknowledged, and the leader's window closes (trap 26).
  *
@@ -29,6 +33,8 @@ void follower_forget_leader(struct raft *r)
     r->acked_match_index = 0;
     r->acked_round = 0;
     r->last_reply_us = 0;
+    r->conflict_index = r->conflict_term = 0;
+    r->early_reply_due = false;
 }
 
 /* A leader of an old term must learn the current one, even if this node cannot win an election (trap 4). */
@@ -63,6 +69,8 @@ static void refuse(struct raft *r, const struct raft_message *m, uint64_t confli
     disk_health_fill(r, &answer);
     raft_outbox_push(r, &answer);
     r->last_reply_us = r->now_us;
+    r->conflict_index = conflict_index;
+    r->conflict_term = conflict_term;
 }
 
 /* False for messages that no correct leader sends. Configurations are decoded here, before anything changes. */
@@ -161,6 +169,8 @@ void follower_on_append(struct raft *r, const struct raft_message *m)
     disk_health_note_leader(r, m);
     r->leader_commit_index = raft_max(r->leader_commit_index, m->leader_commit);
     r->older_files = r->older_files || (m->voting_suspended && !r->voting_suspended);
+    r->early_reply_due = true;
+    r->conflict_index = r->conflict_term = 0;
     if (!prev_matches(r, m)) {
         refuse_conflict(r, m);
         return;
@@ -206,9 +216,34 @@ static uint64_t acknowledgeable_index(const struct raft *r)
     return wait ? raft_min(match, r->acked_match_index) : match;
 }
 
+/* Answers the last append without a promise. A disk that works has written the term before that is needed. */
+static void reply_early(struct raft *r, struct raft_effects *out)
+{
+    if (!r->early_reply_due || disk_health_age_us(r) < r->heartbeat_us / 2) {
+        return;
+    }
+    struct raft_message answer = {
+        .type = RAFT_APPEND_REPLY,
+        .to = r->leader,
+        .term = r->current_term,
+        .granted = r->conflict_index == 0,
+        .conflict_index = r->conflict_index,
+        .conflict_term = r->conflict_term,
+        .kv_durable_index = r->kv_durable_index,
+        .voting_suspended = r->voting_suspended,
+    };
+    disk_health_fill(r, &answer);
+    raft_effects_send(r, out, &answer);
+    r->early_reply_due = false;
+}
+
 void follower_flush(struct raft *r, struct raft_effects *out)
 {
-    if (r->role != RAFT_FOLLOWER || r->leader == 0 || !raft_hard_state_durable(r)) {
+    if (r->role != RAFT_FOLLOWER || r->leader == 0) {
+        return;
+    }
+    if (!raft_hard_state_durable(r)) {
+        reply_early(r, out);
         return;
     }
     uint64_t match = acknowledgeable_index(r);

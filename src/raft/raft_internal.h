@@ -6,8 +6,8 @@
  * Every event except FLUSH only changes the state. FLUSH turns the state into effects, in the order of flush() in
  * raft.c. So all events of one batch share one disk write, one append for each follower, and one round of reads.
  *
- * A node's term and vote must be on disk before a message reveals them. Therefore every message that is not an
- * append of an established leader waits in the outbox. Its gate is the sequence number of the persist that carries the
+ * A node's term and vote must be on disk before a message promises anything by them. Therefore such a message waits in
+ * the outbox, unless it is an append of an established leader. Its gate is the sequence number of the persist that carries the
  * hard state (term, vote, voting_suspended) as it was when the message was written. The message leaves when DURABLE has
  * reached the gate. Acknowledgements of appends are not queued. They are computed when they leave: min(durable,
  * matched).
@@ -353,8 +353,10 @@ struct raft {
     /* follower.c: what this node owes to the leader of the current term */
     uint64_t matched_index; /* our log equals the leader's up to here */
     bool reply_due;
-    uint64_t reply_round;   /* greatest read round received */
-    uint64_t reply_sent_us; /* greatest stamp of the leader's clock received */
+    bool early_reply_due;                   /* an append has come since the last answer that promised nothing */
+    uint64_t conflict_index, conflict_term; /* why the last append was refused; index 0: it was not */
+    uint64_t reply_round;                   /* greatest read round received */
+    uint64_t reply_sent_us;                 /* greatest stamp of the leader's clock received */
     uint64_t acked_match_index, acked_round, last_reply_us;
 
     /* replication.c */

@@ -224,7 +224,8 @@ void read_index_on_request(struct raft *r, const struct raft_message *m)
 
 /* ---- as follower ------------------------------------------------------------------------------------ */
 
-static void ask(struct raft *r, uint64_t *read_id, uint64_t *asked_us)
+/* The question does not wait for the disk. It says only that this node is in no later term, and that needs no write. */
+static void ask(struct raft *r, uint64_t *read_id, uint64_t *asked_us, struct raft_effects *out)
 {
     if (*read_id == 0) {
         *read_id = r->read_id_next++;
@@ -237,7 +238,7 @@ static void ask(struct raft *r, uint64_t *read_id, uint64_t *asked_us)
         .read_id = *read_id,
         .voting_suspended = r->voting_suspended,
     };
-    raft_outbox_push(r, &m);
+    raft_effects_send(r, out, &m);
 }
 
 static bool is_due(const struct raft *r, uint64_t read_id, uint64_t asked_us)
@@ -250,7 +251,7 @@ static bool wants_heal_index(const struct raft *r)
     return r->voting_suspended && r->heal_index == UINT64_MAX;
 }
 
-static void ask_leader(struct raft *r)
+static void ask_leader(struct raft *r, struct raft_effects *out)
 {
     if (r->leader == 0) {
         return;
@@ -262,11 +263,11 @@ static void ask_leader(struct raft *r)
         struct read_index_request *q = &r->reads[i];
         if (is_due(r, q->read_id, q->asked_us)) {
             q->first_asked_us = q->read_id == 0 ? r->now_us : q->first_asked_us;
-            ask(r, &q->read_id, &q->asked_us);
+            ask(r, &q->read_id, &q->asked_us, out);
         }
     }
     if (wants_heal_index(r) && is_due(r, r->heal_read_id, r->heal_asked_us)) {
-        ask(r, &r->heal_read_id, &r->heal_asked_us);
+        ask(r, &r->heal_read_id, &r->heal_asked_us, out);
     }
 }
 
@@ -312,7 +313,7 @@ void read_index_flush(struct raft *r, struct raft_effects *out)
         begin_round(r);
         answer_confirmed(r, out); /* for a leader that is the only voter */
     } else {
-        ask_leader(r);
+        ask_leader(r, out);
     }
 }
 

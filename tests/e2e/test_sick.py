@@ -96,18 +96,17 @@ class Sick(unittest.TestCase):
         self.wait_other_leader(sick)
         e2e.wait_until(lambda: sick.client.status().isLearner and not standby.client.status().isLearner, "the standby gets the vote")
         wait_put(sick)
+        self.assertEqual(readiness(sick)[0], 200)
         self.check_stepped_aside(sick)
 
     def test_a_node_whose_syncs_never_end_serves_its_clients(self):
-        """It is a follower. A leader would hand over, and could then not write the new term, without which it may not answer."""
-        _, sick, _ = self.start(weather.Cluster(3))
+        """It leads at first, so it cannot even write the term of the next leader."""
+        sick, *_ = self.start(weather.Cluster(3))
         stream = watching.Stream(sick.client)
         stream.prefix("k/")
-        sick.syncs.take(300)
-        write_until_aside(sick, sick)
-        self.assertEqual(readiness(sick)[0], 200)
-
         sick.syncs.take(weather.BLOCKED_MS)
+        write_until_aside(sick, sick)
+        self.wait_other_leader(sick)
         keys = [b"k/%03d" % i for i in range(100)]
         for key in keys:
             sick.client.put(key, key)

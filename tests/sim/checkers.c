@@ -542,8 +542,9 @@ static void on_flush(struct checks *c, size_t node, uint64_t index)
 static void on_peer_send(struct checks *c, size_t node, const struct raft_message *m)
 {
     struct checks_node *n = &c->nodes[node];
+    bool acknowledges = m->match_index != 0 || m->read_round != 0 || m->sent_us != 0 || m->vote_promise_us != 0;
     bool binds = m->type == RAFT_REQUEST_VOTE || m->type == RAFT_VOTE_REPLY || m->type == RAFT_APPEND_ENTRIES ||
-                 m->type == RAFT_APPEND_REPLY;
+                 (m->type == RAFT_APPEND_REPLY && acknowledges);
     if (binds && m->term > n->durable_term) {
         checks_fail(c, node, RULE_PROMISE_ON_DISK,
                     "sends term %" PRIu64 " (in a message of type %d), but its disk has term %" PRIu64, m->term,

@@ -28,8 +28,8 @@ enum checks_rule {
     RULE_LEADER_COMPLETENESS = 3,
     /* All nodes apply the same entry at an index, and have the same state after it (model.h). Raft Figure 3 */
     RULE_STATE_MACHINE_SAFETY = 4,
-    /* One vote in a term, also across crashes. No vote, campaign, acknowledgement or new term is sent before the disk
-     * has it. Traps 1, 2, 12, 13 */
+    /* One vote in a term, also across crashes. No vote, campaign or acknowledgement is sent before the disk has it
+     * and its term. Traps 1, 2, 12, 13 */
     RULE_PROMISE_ON_DISK = 5,
     /* An entry that is handed out for apply was committed by a leader. Traps 11, 12, 13 */
     RULE_APPLY_COMMITTED = 6,

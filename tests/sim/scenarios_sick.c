@@ -135,6 +135,7 @@ static void heal(struct cluster *c)
 enum fault {
     DISK_LEADER,
     DISK_FOLLOWER,
+    HANG_LEADER,
     HANG_FOLLOWER,
     FULL_LEADER,
     FULL_FOLLOWER,
@@ -150,13 +151,15 @@ enum fault {
 /* Begins the fault, and returns the node that is sick. */
 static size_t begin_fault(struct cluster *c, enum fault fault, size_t leader, size_t follower)
 {
-    bool hits_leader = fault == DISK_LEADER || fault == FULL_LEADER || fault == LINK_LEADER || fault == LOSS_LEADER;
+    bool hits_leader = fault == DISK_LEADER || fault == HANG_LEADER || fault == FULL_LEADER || fault == LINK_LEADER ||
+                       fault == LOSS_LEADER;
     size_t sick = hits_leader ? leader : follower;
     switch (fault) {
     case DISK_LEADER:
     case DISK_FOLLOWER:
         slow_disk(c, sick, SLOW_SYNC_US);
         break;
+    case HANG_LEADER:
     case HANG_FOLLOWER:
         slow_disk(c, sick, (NOTICE_MS + MEASURE_MS + 1000) * UINT64_C(1000));
         break;
@@ -341,6 +344,9 @@ static void play_fault(struct cluster *c, enum fault fault)
     size_t leader = begin(c);
     const struct whole_percentiles calm = whole_steady_measure(c, MEASURE_MS);
     size_t sick = begin_fault(c, fault, leader, follower_of(c, leader));
+    if (fault == HANG_LEADER || fault == HANG_FOLLOWER) {
+        c->whole->steady.knows_all_nodes = false; /* the clients of this node are served, too */
+    }
     stage_pass(c, NOTICE_MS);
     expect_as_calm(c, &calm);
     /* Two disks of the new version cannot outvote the third, so with 0.3 a slow one goes unnoticed. */
@@ -363,6 +369,7 @@ static void play_fault(struct cluster *c, enum fault fault)
     }
 PLAY(DISK_LEADER)
 PLAY(DISK_FOLLOWER)
+PLAY(HANG_LEADER)
 PLAY(HANG_FOLLOWER)
 PLAY(FULL_LEADER)
 PLAY(FULL_FOLLOWER)
@@ -595,6 +602,7 @@ static void election_with_slow_disks(struct cluster *c, uint64_t first_sync_us)
     size_t leader = begin(c);
     c->whole->weights[WHOLE_PUT] = 0;
     stage_pass(c, 2000);
+    c->scenario_state.forbidden = "no leader can be elected";
     slow_disk(c, (leader + 1) % 3, first_sync_us);
     slow_disk(c, (leader + 2) % 3, 5000000);
     stage_crash(c, leader);
@@ -622,6 +630,7 @@ static void election_with_one_slow_voter(struct cluster *c)
 const struct scenario scenarios_sick[] = {
     SICK("leader_disk", 3, one_group, DISK_LEADER),
     SICK("follower_disk", 3, one_group, DISK_FOLLOWER),
+    SICK("leader_hangs", 3, one_group, HANG_LEADER),
     SICK("follower_hangs", 3, one_group, HANG_FOLLOWER),
     SICK("follower_full", 3, one_group, FULL_FOLLOWER),
     SICK("leader_link", 3, one_group, LINK_LEADER),

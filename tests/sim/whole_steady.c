@@ -10,7 +10,8 @@
 #include <stdlib.h>
 
 #define EVENT_DUE_US 300000
-#define TIMES_MIN    50 /* fewer would make the percentiles meaningless */
+#define CATCH_UP_US  3000000 /* a new watcher may have to wait until kv.db has the revisions before it */
+#define TIMES_MIN    50      /* fewer would make the percentiles meaningless */
 
 bool whole_may_use(const struct port_facts *at)
 {
@@ -43,7 +44,7 @@ void whole_steady_ended(struct cluster *c, const struct whole_op *op)
 void whole_steady_event(struct cluster *c, const struct whole_watch *watch, uint64_t value)
 {
     const struct whole *w = c->whole;
-    if (value >= 1 && value <= w->op_count && w->ops[value - 1].asked_us > watch->created_us) {
+    if (value >= 1 && value <= w->op_count && w->ops[value - 1].asked_us > watch->created_us + CATCH_UP_US) {
         add_time(c, MEASURE_EVENTS, w->ops[value - 1].asked_us);
     }
 }
@@ -59,7 +60,7 @@ static void expect_nothing_overdue(struct cluster *c)
         }
         if (op->error == ERR_TIMEOUT) {
             cluster_fail(c, "rule 14 of whole.h: a call has no answer");
-        } else if (op->error == OK && whole_watchers_lack(c, op->first, op->revision, op->asked_us)) {
+        } else if (op->error == OK && whole_watchers_lack(c, op->first, op->revision, op->asked_us - CATCH_UP_US)) {
             cluster_fail(c, "rule 14 of whole.h: a watcher lacks revision %" PRId64, op->revision);
         }
     }

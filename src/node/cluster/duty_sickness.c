@@ -23,7 +23,7 @@
 #define PROBE_DISK_EVERY_US  UINT64_C(1000000)
 #define SILENCE_MIN_US       UINT64_C(1000000) /* or an election timeout, if that is longer */
 /* The node counts as behind when RAFT_BEHIND has kept coming for BEHIND_FOR_US, with no longer gap than BEHIND_GAP_US. A
- * short lag is normal after a change of the leader, because a slow disk must first write the new term. */
+ * short lag may be due to a change of the leader, or to a burst of writes. */
 #define BEHIND_FOR_US UINT64_C(3000000)
 #define BEHIND_GAP_US UINT64_C(1500000)
 /* A disk that has hung for this long is not expected back before the entries that wait for it fill their memory. */

@@ -11,7 +11,7 @@
 #define DELAYED_US         UINT64_C(150000)
 #define DELAYED_WEIGHT_MAX 4
 /* The share of delayed round trips is taken of at least so many, so that a few of them prove nothing. */
-#define ROUND_TRIPS_MIN 80
+#define ROUND_TRIPS_MIN 60
 #define ASK_AGAIN_US    UINT64_C(250000)
 /* A ping waits behind the other messages of its link. For each megabyte a second, it may take so much longer. */
 #define EXCUSED_US_PER_MEGABYTE UINT64_C(25000)

@@ -130,6 +130,16 @@ static void of_one_bad_link_the_follower_steps_aside(void)
     CU_ASSERT_STRING_EQUAL(after(2000), "--A");
 }
 
+/* TCP stalls for seconds on a lossy link, so one of the leader's links may look cut. */
+static void a_follower_does_not_yield_to_a_lossy_leader(void)
+{
+    begin(3);
+    set_link(1, 2, CUT, 0);
+    set_link(1, 3, 1, 150);
+    CU_ASSERT_STRING_EQUAL(after(2000), "A--");
+    CU_ASSERT_STRING_EQUAL(text_at(2), "it is sound");
+}
+
 static void nothing_changes_if_all_are_slow(void)
 {
     begin(3);
@@ -213,7 +223,7 @@ static void each_relapse_doubles_the_wait(void)
         set_links(3, 200, 0);
         CU_ASSERT_STRING_EQUAL(after(2000), "--A");
         set_links(3, 1, 0);
-        CU_ASSERT_STRING_EQUAL(after(wait_ms), "--A");
+        CU_ASSERT_STRING_EQUAL(after(wait_ms - 100), "--A");
         CU_ASSERT_STRING_EQUAL(after(100), "--r");
     }
     CU_ASSERT_STRING_EQUAL(after(59000), "--r");
@@ -255,8 +265,8 @@ static void priority_0_may_be_far_but_not_cut_off(void)
 }
 
 SUITE("pilot: sickness", TEST(the_node_with_the_bad_links_steps_aside), TEST(of_one_bad_link_the_follower_steps_aside),
-      TEST(nothing_changes_if_all_are_slow), TEST(small_differences_and_load_do_not_count),
-      TEST(a_dead_member_makes_no_other_look_sick), TEST(a_slow_disk_keeps_its_clients_until_the_node_is_behind),
-      TEST(of_too_many_the_sickest_steps_aside), TEST(each_relapse_doubles_the_wait),
-      TEST(after_an_outage_of_all_no_node_waits), TEST(a_node_that_was_alone_while_the_others_went_on_waits),
-      TEST(priority_0_may_be_far_but_not_cut_off))
+      TEST(a_follower_does_not_yield_to_a_lossy_leader), TEST(nothing_changes_if_all_are_slow),
+      TEST(small_differences_and_load_do_not_count), TEST(a_dead_member_makes_no_other_look_sick),
+      TEST(a_slow_disk_keeps_its_clients_until_the_node_is_behind), TEST(of_too_many_the_sickest_steps_aside),
+      TEST(each_relapse_doubles_the_wait), TEST(after_an_outage_of_all_no_node_waits),
+      TEST(a_node_that_was_alone_while_the_others_went_on_waits), TEST(priority_0_may_be_far_but_not_cut_off))

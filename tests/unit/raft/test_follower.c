@@ -237,6 +237,28 @@ static void committed_entries_do_not_wait_for_the_disk(void)
     cluster_destroy(&c);
 }
 
+/* Trap 1: while the disk lacks the leader's term, an answer acknowledges no entry, no round and no time. */
+static void before_the_term_is_written_an_answer_promises_nothing(void)
+{
+    struct cluster *c = follower_with(TERMS(1));
+    cluster_disk_hold(c, 1, true);
+    struct raft_message m = append(7, 5, 1, 1, NULL);
+    m.read_round = m.sent_us = 3;
+    receive(c, m);
+    CU_ASSERT_PTR_NULL(cluster_find(c, 1, 2, RAFT_APPEND_REPLY));
+    c->now_us += CLUSTER_HEARTBEAT_US;
+    receive(c, m);
+    struct raft_message reply = last_reply(c);
+    CU_ASSERT_TRUE(!reply.granted && reply.conflict_index == 2 && reply.read_round == 0 && reply.sent_us == 0);
+    m = append(7, 1, 1, 2, TERMS(7));
+    m.read_round = m.sent_us = 4;
+    receive(c, m);
+    reply = last_reply(c);
+    CU_ASSERT_TRUE(reply.granted && reply.match_index == 0 && reply.read_round == 0 && reply.sent_us == 0);
+    CU_ASSERT_EQUAL(cluster_node(c, 1)->applied_index, 2);
+    cluster_destroy(&c);
+}
+
 /* Trap 26: entries that the disk does not have stay in memory, so only apply_bytes_max of them are applied. */
 static void applying_ahead_of_the_disk_is_bounded(void)
 {
@@ -387,7 +409,7 @@ SUITE("raft: follower", TEST(a_refusal_names_the_place_to_try_next), TEST(a_refu
       TEST(an_acknowledgement_does_not_speak_of_the_tail), TEST(commit_stops_at_the_last_new_entry),
       TEST(acknowledgements_wait_for_the_disk), TEST(acknowledgements_of_a_batch_are_one),
       TEST(a_late_completion_does_not_make_the_new_entry_durable), TEST(committed_entries_do_not_wait_for_the_disk),
-      TEST(applying_ahead_of_the_disk_is_bounded), TEST(rounds_and_silence_do_not_wait_for_the_disk),
-      TEST(a_new_term_is_told_when_it_is_on_disk), TEST(a_slow_state_machine_closes_the_window),
-      TEST(malformed_appends_are_dropped), TEST(an_append_from_below_the_start_of_the_log),
-      TEST(trimming_needs_everybody_and_the_own_table))
+      TEST(before_the_term_is_written_an_answer_promises_nothing), TEST(applying_ahead_of_the_disk_is_bounded),
+      TEST(rounds_and_silence_do_not_wait_for_the_disk), TEST(a_new_term_is_told_when_it_is_on_disk),
+      TEST(a_slow_state_machine_closes_the_window), TEST(malformed_appends_are_dropped),
+      TEST(an_append_from_below_the_start_of_the_log), TEST(trimming_needs_everybody_and_the_own_table))

@@ -76,7 +76,7 @@ static void one_stall_counts_once(void)
     }
     CU_ASSERT_FALSE(figures().silent);
     round_trips(1, 1);
-    CU_ASSERT_EQUAL(figures().delayed_permille, 50);
+    CU_ASSERT_EQUAL(figures().delayed_permille, 66);
 }
 
 /* Trap 71 */
