@@ -102,6 +102,8 @@ struct sickness_view {
     bool is_behind; /* this node cannot apply entries as fast as they are committed, or soon cannot */
 };
 
+/* Rule 1, for the times of two writes. */
+bool sickness_disk_is_much_slower(uint64_t write_us, uint64_t usual_us);
 /* Returns what is wrong with this node now (rules 1 and 2). */
 struct sickness sickness_find(const struct sickness_view *view);
 
@@ -114,6 +116,7 @@ struct sickness sickness_find(const struct sickness_view *view);
  */
 struct sickness_state {
     enum standing standing;
+    bool has_had_leader; /* since its start, at a time when it had not stepped aside */
     bool is_sick;
     struct sickness sickness;         /* the last one that was found */
     uint64_t sick_since_us, found_us; /* when the present or last sickness was first and last found */

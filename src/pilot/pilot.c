@@ -9,7 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A silent voter keeps its vote for heal_after_s, because it may only be restarting. A sick one has no such excuse. */
+/* A silent voter keeps its vote for heal_after_s, because it may only be restarting. A voter that has stepped aside is
+ * running, so it waits no longer than this. */
 #define ASIDE_KEEPS_VOTE_US UINT64_C(10000000)
 
 /* A member: what the configuration says, and what the leader sees. */
@@ -177,8 +178,8 @@ static const struct candidate *sick_voter(const struct table *t, const struct pi
     return NULL;
 }
 
-/* Chooses the voter of the target that should lose its vote first. That is one that is silent, unfit, sick or draining, or
- * else one in the zone with the most voters. Among equals it is the last by name, and the leader only if no other is
+/* Chooses the voter of the target that should lose its vote first. That is one that is silent, unfit, sick or draining,
+ * or else one in the zone with the most voters. Among equals it is the last by name, and the leader only if no other is
  * left.
  *
  * Only voters that share their zone with at least `crowded` other voters are considered. NULL: there is none. */
@@ -264,7 +265,8 @@ static void say_replace(struct pilot_decision *out, const struct candidate *fail
     }
 }
 
-/* Gives the vote of a silent, sick or draining voter to a standby. Without a ready standby, the voter keeps it (rule 3). */
+/* Gives the vote of a silent, sick or draining voter to a standby. Without a ready standby, the voter keeps it (rule
+ * 3). */
 static void heal(const struct table *t, const struct pilot_view *view, const struct candidate *failed,
                  struct pilot_decision *out)
 {

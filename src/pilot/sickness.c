@@ -7,7 +7,8 @@
 
 #include <stdlib.h>
 
-/* A figure is much worse than the usual one if it exceeds so many times that, plus a floor that clients would notice. */
+/* A figure is much worse than the usual one if it exceeds so many times that, plus a floor that clients would
+ * notice. */
 #define WORSE_FACTOR  4
 #define LINK_FLOOR_US UINT64_C(30000)
 #define DISK_FLOOR_US UINT64_C(50000)
@@ -18,8 +19,9 @@
 #define COST_SILENT      (UINT64_MAX / 2 / WORSE_FACTOR)
 
 /* Rule 4. SICK_FOR_US is longer than the vitals of other nodes take to show a fault that has hit all of them. */
-#define SICK_FOR_US        UINT64_C(1500000)
-#define SICK_GAP_US        UINT64_C(400000) /* the figures of a lossy link waver, so a shorter gap does not end a sickness */
+#define SICK_FOR_US UINT64_C(1500000)
+/* the figures of a lossy link waver, so a shorter gap does not end a sickness */
+#define SICK_GAP_US        UINT64_C(400000)
 #define RETURN_WAIT_US     UINT64_C(10000000)
 #define RETURN_WAIT_MAX_US (16 * RETURN_WAIT_US)
 #define PROBATION_US       UINT64_C(60000000)
@@ -97,7 +99,7 @@ static int compare_links(const void *left, const void *right)
     return (left_us > right_us) - (left_us < right_us);
 }
 
-/* The link within which a member reaches half of the others, and so a majority with itself. Members that it does not
+/* The link within which a member reaches half of the other voters, and so a majority. Voters that it does not
  * reach are left out, so that a dead one changes nothing. The id is 0 if it reaches none. */
 static struct link_figures usual_link(const struct sickness_view *view, size_t at)
 {
@@ -105,7 +107,7 @@ static struct link_figures usual_link(const struct sickness_view *view, size_t a
     size_t count = 0;
     for (size_t i = 0; i < member_count(view); i++) {
         links[count] = link_between(view, at, i);
-        count += link_works(links[count]);
+        count += link_works(links[count]) && member_at(view, i)->voter_incoming;
     }
     if (count == 0) {
         return (struct link_figures){0};
@@ -164,22 +166,27 @@ static struct sickness link_sickness(struct link_figures link, struct link_figur
                              .usual_delayed_permille = usual.delayed_permille};
 }
 
+/* A leader priority of 0 is how an operator marks a member that is far away on purpose. */
+static bool may_be_far(const struct sickness_view *view, size_t at)
+{
+    return member_at(view, at)->preference == -LEADER_PRIORITY_DEFAULT;
+}
+
 /* Compares the link to each member with the links that this member has to the rest. So a member that is itself slow, or
  * dead, does not make this node look sick. */
 static struct sickness find_bad_link(const struct sickness_view *view)
 {
-    /* A leader priority of 0 is how an operator marks a member that is far away on purpose. */
-    bool may_be_far = member_at(view, view->own)->preference == -LEADER_PRIORITY_DEFAULT;
     struct link_figures own_usual = usual_link(view, view->own);
     struct sickness worst = {0};
     for (size_t i = 0; i < member_count(view); i++) {
         struct link_figures link = link_between(view, view->own, i);
-        if (cost_us(link) <= LINK_FLOOR_US || (may_be_far && !link.silent)) {
+        bool may_be_slow = may_be_far(view, view->own) || may_be_far(view, i);
+        if (cost_us(link) <= LINK_FLOOR_US || (may_be_slow && !link.silent)) {
             continue; /* the usual case, which needs no comparison */
         }
         struct link_figures usual = usual_link(view, i);
         struct sickness found = {0};
-        if (!may_be_far && is_much_slower(own_usual, usual)) {
+        if (!may_be_slow && is_much_slower(own_usual, usual)) {
             found = link_sickness(own_usual, usual, 0);
         } else if (is_much_slower(link, usual) && !is_much_slower(usual, own_usual) && yields_to(view, i)) {
             found = link_sickness(link, usual, member_at(view, i)->id);
@@ -206,6 +213,11 @@ static struct sickness find_full_disk(const struct sickness_view *view)
         }
     }
     return view->vitals[view->own]->disk_full && margin_has_majority(room) ? found : (struct sickness){0};
+}
+
+bool sickness_disk_is_much_slower(uint64_t write_us, uint64_t usual_us)
+{
+    return is_much_worse(write_us, usual_us, DISK_FLOOR_US);
 }
 
 static uint64_t disk_worst_us(const struct vitals *v)
@@ -238,7 +250,7 @@ static struct sickness find_slow_disk(const struct sickness_view *view)
     qsort(others, count, sizeof(const struct vitals *), compare_disks);
     const struct vitals *usual = others[majority - 1];
     uint64_t hang_us = own->disk_hangs ? own->disk_wait_us : 0;
-    if (!is_much_worse(MAX(own->disk_write_us, hang_us / WRITES_IN_A_WAIT), disk_worst_us(usual), DISK_FLOOR_US)) {
+    if (!sickness_disk_is_much_slower(MAX(own->disk_write_us, hang_us / WRITES_IN_A_WAIT), disk_worst_us(usual))) {
         return (struct sickness){0};
     }
     return (struct sickness){
@@ -265,12 +277,13 @@ struct sickness sickness_find(const struct sickness_view *view)
 
 /* ---- whether the others can do without this node (rule 3) --------------------------------------------- */
 
-/* Of two nodes that cannot both step aside, the one with the higher rank does. 0: the node does not want to. A node whose
- * links are all bad comes first, because it may be the reason why another one is cut off. */
+/* Of two nodes that cannot both step aside, the one with the higher rank does. 0: the node does not want to. A node
+ * whose links are all bad comes first, because it may be the reason why another one is cut off. A node that only waits
+ * to return keeps its place against a bad disk, so that the two do not alternate, but not against a bad link. */
 static unsigned rank_of(bool is_sick, const struct sickness *sickness, enum standing standing)
 {
     unsigned weight = sickness->kind == SICK_LINK && sickness->other == 0 ? SICK_ALONE : sickness->kind;
-    return 2 * (is_sick ? weight : 0) + (standing_is_aside(standing) ? 1 : 0);
+    return 2 * (is_sick ? weight : MIN(weight, SICK_DISK_FULL)) + (standing_is_aside(standing) ? 1 : 0);
 }
 
 static bool goes_first(const struct sickness_view *view, size_t at, const struct sickness_state *own)
@@ -343,7 +356,8 @@ static void become_sound(struct sickness_state *state)
 static void consider_returning(struct sickness_state *state, const struct sickness_view *view, uint64_t now_us)
 {
     uint64_t sound_for_us = now_us - state->found_us;
-    if (state->sickness.kind == SICK_ALONE && !others_went_on(view, sound_for_us)) {
+    /* A node that has just started was alone only because it had not connected yet. */
+    if (state->sickness.kind == SICK_ALONE && (!state->has_had_leader || !others_went_on(view, sound_for_us))) {
         if (sound_for_us >= VITALS_DUE_US) {
             become_sound(state);
         }
@@ -355,7 +369,10 @@ static void consider_returning(struct sickness_state *state, const struct sickne
 
 static void consider_stepping_aside(struct sickness_state *state, const struct sickness_view *view, uint64_t now_us)
 {
-    if (state->is_sick && state->found_us - state->sick_since_us >= SICK_FOR_US && may_step_aside(view, state)) {
+    /* A node that had to return while it was sick waits too, because the reason for that may come and go. */
+    bool had_to_return = state->standing == STANDING_RETURNED && state->sick_since_us < state->returned_us;
+    uint64_t from_us = had_to_return ? state->returned_us + state->wait_us : state->sick_since_us + SICK_FOR_US;
+    if (state->is_sick && state->found_us >= from_us && may_step_aside(view, state)) {
         state->wait_us =
             state->standing == STANDING_SOUND ? RETURN_WAIT_US : MIN(2 * state->wait_us, RETURN_WAIT_MAX_US);
         state->standing = STANDING_ASIDE;
@@ -389,6 +406,9 @@ void sickness_step(struct sickness_state *state, const struct sickness_view *vie
     }
     if (!state->is_sick && !standing_is_aside(state->standing)) {
         state->sickness = (struct sickness){0};
+    }
+    if (!standing_is_aside(state->standing) && view->vitals[view->own]->leader != 0) {
+        state->has_had_leader = true;
     }
     sickness_state_check(state);
 }

@@ -173,6 +173,5 @@ bool disk_health_flush(struct raft *r)
     struct raft_event event = {.type = RAFT_EVENT_TRANSFER, .now_us = r->now_us};
     transfer_request(r, &event);
     r->disk.transfer_tried = true;
-    return event.transfer.error !=
-           OK; /* their disks are faster, but none is known to be ready: let them elect a leader */
+    return event.transfer.error != OK; /* none is known to be ready, so let them elect a leader */
 }

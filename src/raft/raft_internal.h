@@ -7,10 +7,10 @@
  * raft.c. So all events of one batch share one disk write, one append for each follower, and one round of reads.
  *
  * A node's term and vote must be on disk before a message promises anything by them. Therefore such a message waits in
- * the outbox, unless it is an append of an established leader. Its gate is the sequence number of the persist that carries the
- * hard state (term, vote, voting_suspended) as it was when the message was written. The message leaves when DURABLE has
- * reached the gate. Acknowledgements of appends are not queued. They are computed when they leave: min(durable,
- * matched).
+ * the outbox, unless it is an append of an established leader. Its gate is the sequence number of the persist that
+ * carries the hard state (term, vote, voting_suspended) as it was when the message was written. The message leaves when
+ * DURABLE has reached the gate. Acknowledgements of appends are not queued. They are computed when they leave:
+ * min(durable, matched).
  */
 #ifndef HOLDFAST_RAFT_INTERNAL_H
 #define HOLDFAST_RAFT_INTERNAL_H

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * loop.h: the poll loop of the long-running commands: watch, lease keep-alive, lock, elect. It holds a connection to
- * one endpoint at a time and connects to another when that one breaks or steps aside (dialler.h). It calls functions of its user for signals,
- * timers and the end of a child process.
+ * one endpoint at a time and connects to another when that one breaks or steps aside (dialler.h). It calls functions of
+ * its user for signals, timers and the end of a child process.
  *
  * The user makes the gRPC calls: it starts them in `up` and forgets them in `down`.
  *

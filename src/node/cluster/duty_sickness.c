@@ -3,9 +3,9 @@
  * duty_sickness.c: measures this node's links and disk, lets the rule of sickness.h judge the node, and tells the rest
  * of the node which members have stepped aside.
  *
- * At each *tick* the node pings all members that understand FEATURE_LEVEL_0_4. Pings and their answers carry the vitals.
- * Ticks are rare, so that an idle node sleeps. They are frequent while a link delays round trips, because only many
- * round trips show a share of loss. How late a tick comes shows how busy this node is.
+ * At each *tick* the node pings all members that understand FEATURE_LEVEL_0_4. Pings and their answers carry the
+ * vitals. Ticks are rare, so that an idle node sleeps. They are frequent while a link delays round trips, because only
+ * many round trips show a share of loss. How late a tick comes shows how busy this node is.
  *
  * The writes of the log measure the disk. While a disk is thought to be slow, idle nodes write once a second for that.
  */
@@ -22,8 +22,8 @@
 #define JUDGE_EVERY_US       UINT64_C(100000)
 #define PROBE_DISK_EVERY_US  UINT64_C(1000000)
 #define SILENCE_MIN_US       UINT64_C(1000000) /* or an election timeout, if that is longer */
-/* The node counts as behind when RAFT_BEHIND has kept coming for BEHIND_FOR_US, with no longer gap than BEHIND_GAP_US. A
- * short lag may be due to a change of the leader, or to a burst of writes. */
+/* The node counts as behind when RAFT_BEHIND has kept coming for BEHIND_FOR_US, with no longer gap than BEHIND_GAP_US.
+ * A short lag may be due to a change of the leader, or to a burst of writes. */
 #define BEHIND_FOR_US UINT64_C(3000000)
 #define BEHIND_GAP_US UINT64_C(1500000)
 /* A disk that has hung for this long is not expected back before the entries that wait for it fill their memory. */
@@ -278,17 +278,20 @@ static void tell_standings(struct raft_actor *a)
     }
 }
 
-/* All nodes measure their disks while one of them seems slow, because the figures of an idle cluster may be old. */
+/* All nodes measure their disks while one of them seems slow, because the figures of an idle cluster may be old. A node
+ * whose last write was much slower than usual measures at once whether that lasts. */
 static void probe_disk(struct raft_actor *a, const struct raft_status *status)
 {
     struct duty_sickness *d = &a->duties->sickness;
-    bool is_wanted = false;
+    bool is_watched = false;
     for (size_t i = 0; i <= d->count; i++) {
         const struct vitals *v = vitals_at(a, i);
-        is_wanted = is_wanted || (v != NULL && v->sickness.kind == SICK_DISK_SLOW);
+        is_watched = is_watched || (v != NULL && v->sickness.kind == SICK_DISK_SLOW);
     }
+    bool is_due = (is_watched && a->now_us - d->written_us >= PROBE_DISK_EVERY_US) ||
+                  sickness_disk_is_much_slower(d->write_us, d->own.disk_write_us);
     /* Without a leader, a write would delay this node's vote. */
-    if (is_wanted && status->leader != 0 && a->now_us - d->written_us >= PROBE_DISK_EVERY_US) {
+    if (is_due && status->leader != 0) {
         raft_actor_step(a, &(struct raft_event){.type = RAFT_EVENT_PROBE_DISK, .now_us = a->now_us});
     }
 }

@@ -65,7 +65,8 @@ static uint32_t round_trip_us(const struct link_meter *m, uint64_t now_us)
     return recent_us != 0 ? recent_us : least_of(m, METER_SLICES, now_us);
 }
 
-/* When a link becomes slow, its first long round trips look delayed. They no longer count once they are the usual ones. */
+/* When a link becomes slow, its first long round trips look delayed. They no longer count once they are the usual
+ * ones. */
 static uint32_t delayed_permille(const struct link_meter *m, uint64_t now_us)
 {
     uint64_t usual_us = round_trip_us(m, now_us), count = 0, delayed = 0;

@@ -18,7 +18,9 @@
  *     the WAL has reached its hard limit.
  *  5. Pages that trimming has freed are returned to the file system in slices: when the log is quiet, or between
  *     commits while the disk is short of space.
- *  6. Damage in the file starts the process again. A start reads the whole file, and repairs or replaces it.
+ *  6. A group is dropped only when the persists that came before are on disk. One of them may hold the entry that ended
+ *     the group, or the keys that it has given to another one (trap 70).
+ *  7. Damage in the file starts the process again. A start reads the whole file, and repairs or replaces it.
  */
 #include "log_actor.h"
 
@@ -65,6 +67,7 @@ struct log_actor {
     struct log_read **reads;
     size_t read_count, read_capacity;
     uint64_t cluster_id;       /* to write with the next persist; 0: none */
+    struct group_find *drop;   /* waits for the persists; NULL: none */
     struct log_renew *renewal; /* from now on nothing else is written; NULL: none */
 
     uint64_t started_us;
@@ -239,11 +242,6 @@ static void forget_group(struct log_actor *a, uint32_t group)
 
 static void find_group(struct log_actor *a, struct group_find *m)
 {
-    if (m->base.kind == LOG_DROP_GROUP) {
-        forget_group(a, m->group);
-        m->error = log_db_drop_group(a->db, m->group);
-        a->give_back_at_us = 0; /* return the freed pages at once */
-    }
     if (m->error != OK) {
         return;
     }
@@ -256,6 +254,27 @@ static void find_group(struct log_actor *a, struct group_find *m)
         return;
     }
     m->error = log_db_generation(a->db, m->group, &m->generation);
+}
+
+/* The message moves. */
+static void answer_found(struct log_actor *a, struct group_find *m)
+{
+    find_group(a, m);
+    leave_if_damaged(a);
+    m->base.kind = GROUPS_FOUND;
+    ACTOR_SEND(a->links->groups, m);
+}
+
+/* Invariant 6. */
+static void drop_if_due(struct log_actor *a)
+{
+    struct group_find *m = a->drop;
+    if (m != NULL && a->persist_count == 0) {
+        a->drop = NULL;
+        m->error = log_db_drop_group(a->db, m->group);
+        a->give_back_at_us = 0; /* return the freed pages at once */
+        answer_found(a, m);
+    }
 }
 
 /* The group whose log the message is about; GROUP_DEFAULT for all other messages. */
@@ -323,11 +342,12 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     }
     case LOG_FIND_GROUP:
+        answer_found(a, (struct group_find *)m);
+        return;
     case LOG_DROP_GROUP:
-        find_group(a, (struct group_find *)m);
-        leave_if_damaged(a);
-        m->kind = GROUPS_FOUND;
-        actor_send_base(a->links->groups, &m);
+        ASSERT(a->drop == NULL); /* the groups actor asks about one group at a time */
+        a->drop = (struct group_find *)m;
+        forget_group(a, a->drop->group);
         return;
     case LOG_OPEN_GROUP:
         open_group(a, (struct group_open *)m);
@@ -614,6 +634,7 @@ static void flush(void *self, uint64_t now_us)
             }
         }
     }
+    drop_if_due(a);
     if (a->read_count > 0) {
         answer_reads(a);
     }
@@ -677,6 +698,7 @@ static void destroy(void *self)
         MSG_FREE(a->reads[i]);
     }
     MSG_FREE(a->renewal);
+    MSG_FREE(a->drop);
     mem_free(a->persists);
     mem_free(a->reads);
     log_db_close(&a->db);

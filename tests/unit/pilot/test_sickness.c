@@ -5,7 +5,7 @@
 
 #include "sickness.h"
 
-#define NODES_MAX 5
+#define NODES_MAX 7
 #define MS        UINT64_C(1000)
 #define SECOND    UINT64_C(1000000)
 #define CUT       UINT32_MAX
@@ -245,6 +245,7 @@ static void after_an_outage_of_all_no_node_waits(void)
 static void a_node_that_was_alone_while_the_others_went_on_waits(void)
 {
     begin(3);
+    CU_ASSERT_STRING_EQUAL(after(100), "---");
     set_links(3, CUT, 0);
     all[2].leader = 0;
     CU_ASSERT_STRING_EQUAL(after(2000), "--A");
@@ -264,9 +265,67 @@ static void priority_0_may_be_far_but_not_cut_off(void)
     CU_ASSERT_STRING_EQUAL(after(2000), "--A");
 }
 
+static void a_node_that_connects_late_after_its_start_does_not_wait(void)
+{
+    begin(3);
+    set_links(3, CUT, 0);
+    all[2].leader = 0;
+    CU_ASSERT_STRING_EQUAL(after(2000), "--A");
+    set_links(3, 1, 0);
+    all[2].leader = 1;
+    CU_ASSERT_STRING_EQUAL(after(600), "---");
+}
+
+/* Members up to `near` are in one site, and the others 80 ms away in another, with the leader priority 0. */
+static void two_sites(size_t count, size_t near, bool far_ones_vote)
+{
+    begin(count);
+    partitioned = true;
+    for (size_t far = near + 1; far <= count; far++) {
+        cluster.members[far - 1].preference = -LEADER_PRIORITY_DEFAULT;
+        cluster.members[far - 1].voter_incoming = far_ones_vote;
+        for (size_t node = 1; node <= near; node++) {
+            set_link(node, far, 80, 0);
+        }
+    }
+}
+
+static void many_far_members_do_not_make_the_near_ones_look_sick(void)
+{
+    two_sites(5, 2, true);
+    CU_ASSERT_STRING_EQUAL(after(5000), "-----");
+    two_sites(7, 3, false);
+    CU_ASSERT_STRING_EQUAL(after(5000), "-------");
+    for (size_t i = 3; i < 7; i++) {
+        cluster.members[i].preference = 0;
+    }
+    CU_ASSERT_STRING_EQUAL(after(5000), "----AAA");
+}
+
+static void a_flapping_link_and_a_full_disk_do_not_alternate(void)
+{
+    begin(3);
+    all[1].disk_full = true;
+    CU_ASSERT_STRING_EQUAL(after(2000), "-A-");
+    set_link(1, 3, CUT, 0);
+    CU_ASSERT_STRING_EQUAL(after(500), "-r-");
+    set_link(1, 3, 1, 0);
+    CU_ASSERT_STRING_EQUAL(after(2000), "-r-");
+    for (size_t round = 0; round < 5; round++) {
+        set_link(1, 3, CUT, 0);
+        CU_ASSERT_STRING_EQUAL(after(3000), "-rA");
+        set_link(1, 3, 1, 0);
+        CU_ASSERT_STRING_EQUAL(after(3000), "-rA");
+    }
+    CU_ASSERT_STRING_EQUAL(after(12000), "-Ar");
+}
+
 SUITE("pilot: sickness", TEST(the_node_with_the_bad_links_steps_aside), TEST(of_one_bad_link_the_follower_steps_aside),
       TEST(a_follower_does_not_yield_to_a_lossy_leader), TEST(nothing_changes_if_all_are_slow),
       TEST(small_differences_and_load_do_not_count), TEST(a_dead_member_makes_no_other_look_sick),
       TEST(a_slow_disk_keeps_its_clients_until_the_node_is_behind), TEST(of_too_many_the_sickest_steps_aside),
       TEST(each_relapse_doubles_the_wait), TEST(after_an_outage_of_all_no_node_waits),
-      TEST(a_node_that_was_alone_while_the_others_went_on_waits), TEST(priority_0_may_be_far_but_not_cut_off))
+      TEST(a_node_that_was_alone_while_the_others_went_on_waits),
+      TEST(a_node_that_connects_late_after_its_start_does_not_wait),
+      TEST(many_far_members_do_not_make_the_near_ones_look_sick),
+      TEST(a_flapping_link_and_a_full_disk_do_not_alternate), TEST(priority_0_may_be_far_but_not_cut_off))

@@ -515,9 +515,37 @@ static void apply_hears_when_its_entries_are_written(void)
     tear_down(&f);
 }
 
+/* Trap 70: the persist may hold the entry that has ended the group. */
+static void a_group_is_dropped_after_the_persists_before(void)
+{
+    struct fixture f;
+    fault_vfs_install();
+    set_up(&f);
+    f.actors.groups = harness_receiver();
+    fault_vfs_arm(FAULT_WRITE, "raft.db-wal", 1, SQLITE_FULL, FAULT_STAY);
+    persist(&f, 1, 1, 20);
+    turn(&f);
+    fault_vfs_disarm();
+    struct group_find *drop = MSG_NEW(struct group_find, LOG_DROP_GROUP, NULL);
+    drop->group = 3;
+    ACTOR_SEND(f.log, drop);
+    turn(&f);
+    CU_ASSERT_PTR_NULL(harness_find(f.actors.groups, GROUPS_FOUND));
+    f.now_us = f.log->deadline_us;
+    harness_round(f.log, f.now_us);
+    CU_ASSERT_EQUAL(durable(&f), 1);
+    struct msg *found = harness_find(f.actors.groups, GROUPS_FOUND);
+    CU_ASSERT_TRUE(found != NULL && ((struct group_find *)found)->error == OK);
+    msg_free_base(&found);
+    actor_destroy(f.actors.groups);
+    tear_down(&f);
+    fault_vfs_remove();
+}
+
 SUITE("node: log actor", TEST(what_waits_is_one_commit), TEST(in_the_order_they_came),
       TEST(a_renewed_node_says_nothing_more), TEST(the_cluster_id_goes_with_a_persist),
       TEST(apply_hears_when_its_entries_are_written), TEST(what_waits_is_written_at_the_stop),
-      TEST(old_entries_go_in_slices), TEST(who_asks_for_what_is_not_there_is_told), TEST(without_room_it_waits),
+      TEST(old_entries_go_in_slices), TEST(who_asks_for_what_is_not_there_is_told),
+      TEST(a_group_is_dropped_after_the_persists_before), TEST(without_room_it_waits),
       TEST(without_room_the_wal_begins_again), TEST(an_error_of_the_disk_is_the_end),
       TEST(the_received_table_counts_with_the_new_start))
