@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 A disk that fills up: the data directory of one node of three is a small tmpfs, and a file beside its databases takes the
-room away. Every node refuses requests that need room and accepts those that free it. The alarm clears by itself. A node
-that was stopped on a full disk starts and serves, and one without any room waits for it. Needs root to mount.
+room away. A second node is always short of space. So every node then refuses requests that need room, and accepts those
+that free it. The alarm clears by itself. A node that was stopped on a full disk starts and serves, and one without any
+room waits for it. Needs root to mount.
 """
 import contextlib
 import os
@@ -39,8 +40,11 @@ def mount(place):
 @unittest.skipUnless(os.geteuid() == 0, "mounting a small file system needs root")
 class FullDisk(unittest.TestCase):
     def setUp(self):
-        self.cluster = e2e.Cluster(3, extra=f"store = {{ reserve_bytes = {RESERVE}; low_space_bytes = {LOW}; }};")
+        self.cluster = e2e.Cluster(3)
         self.addCleanup(self.cluster.close)
+        for node in self.cluster:
+            low = 1 << 40 if node.name == "n2" else LOW
+            node.write_config(extra=f"store = {{ reserve_bytes = {RESERVE}; low_space_bytes = {low}L; }};")
         self.small = self.cluster["n3"]
         mount(self.small.data_dir)
         self.addCleanup(self.unmount)
@@ -102,9 +106,13 @@ class FullDisk(unittest.TestCase):
         self.cluster["n1"].client.put("a", "1")
         lease = self.cluster["n1"].client.call("/etcdserverpb.Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=60),
                                                pb.LeaseGrantResponse).ID
+        self.wait_taken()  # although n2 is short of space
         disks.fill(self.small.data_dir, LOW - MIB)
         self.wait_refused()
         for node in self.cluster:
+            status, text, _ = e2e.http_get(node.client_address, "/health")
+            self.assertEqual((status, "NOSPACE" in text), (503, True))
+            self.assertEqual(e2e.http_get(node.client_address, "/health?exclude=NOSPACE")[0], 200)
             op = pb.RequestOp(request_put=pb.PutRequest(key=b"k", value=b"v"))
             for path, request, answer in (
                     ("/etcdserverpb.KV/Txn", pb.TxnRequest(failure=[op]), pb.TxnResponse),
@@ -116,7 +124,7 @@ class FullDisk(unittest.TestCase):
             self.assertIn(EXCEEDED, node.client.status().errors)
             _, metrics, _ = e2e.http_get(node.client_address, "/metrics")
             self.assertIn("holdfast_cluster_low_space 1", metrics)
-            self.assertIn(f"holdfast_disk_low_space {1 if node is self.small else 0}", metrics)
+            self.assertIn(f"holdfast_disk_low_space {0 if node.name == 'n1' else 1}", metrics)
         self.cluster["n2"].client.call("/etcdserverpb.Lease/LeaseRevoke", pb.LeaseRevokeRequest(ID=lease),
                                        pb.LeaseRevokeResponse)
         disks.empty(self.small.data_dir)
@@ -167,7 +175,7 @@ class FullDisk(unittest.TestCase):
         self.assertEqual(self.small.terminate(), 0)
         disks.fill(self.small.data_dir, 0)
         self.small.start()
-        self.small.wait_healthy()  # a linearizable read through it works
+        e2e.wait_until(lambda: self.small.client.range("a"), "a linearizable read through it works")
         self.assertEqual(self.small.client.range("a", serializable=True).kvs[0].value, b"1")
         self.wait_refused()
         self.assertEqual(self.small.terminate(), 0)

@@ -13,7 +13,7 @@ PROBLEM = weather.why_not()
 
 
 def readiness(node):
-    return e2e.http_get(node.client_address, "/readyz", e2e.LIMIT_S, node.tls and node.tls.context())[:2]
+    return e2e.http_get(node.client_address, "/readyz?exclude=non_learner", e2e.LIMIT_S, node.tls and node.tls.context())[:2]
 
 
 def member_id(node):

@@ -448,7 +448,10 @@ class Health(HttpTest):
                 names = metrics_of(ask(address, "GET", "/metrics"))
                 return names if names.keys() >= {"etcd_network_known_peers", "holdfast_disk_free_bytes"} else None
             names = e2e.wait_until(known, "everything is known")
-            self.assertEqual(set(names) - {"holdfast_member_silent_seconds"}, etcds | ours)  # only the leader has that one
+            # Only the leader has the first one, and the others come with the first measurement.
+            some = {"holdfast_member_silent_seconds", "holdfast_disk_write_seconds", "holdfast_link_round_trip_seconds",
+                    "holdfast_link_delayed_ratio"}
+            self.assertEqual(set(names) - some, etcds | ours)
             self.assertFalse(absent & set(names))
             for name, count in (("etcd_network_known_peers", 3), ("etcd_network_active_peers", 2),
                                 ("etcd_network_disconnected_peers_total", 2)):
