@@ -222,3 +222,13 @@ void reload_tell_group(const struct group_actors *group, const struct config *co
     reload_tell(group->watch, WATCH_RELOAD, config);
     reload_tell(group->snapshot, SNAPSHOT_RELOAD, config);
 }
+
+bool stuck_writes_is_full(const struct stuck_writes *stuck, uint32_t group)
+{
+    for (size_t i = 0; i < stuck->full_count; i++) {
+        if (stuck->full_groups[i] == group) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -1085,6 +1085,8 @@ struct stuck_writes {
     uint32_t full_groups[GROUPS_MAX]; /* the data groups in which no majority of the voters has room */
 };
 
+bool stuck_writes_is_full(const struct stuck_writes *stuck, uint32_t group);
+
 /* raft -> every client actor, when one of these fields has changed. Used for response headers and /health. */
 struct client_state {
     struct msg base;

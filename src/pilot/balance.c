@@ -29,9 +29,9 @@ struct model {
     const struct pilot_view *view;
     const struct configuration *cluster;
     const struct rooms *rooms;
-    /* Sets of members. A failed member is draining, or has been silent or sick for heal_after_s. A ready one may get a
-     * replica. */
-    uint64_t alive, failed, sick, ready;
+    /* Sets of members. A failed member is draining or has been silent for heal_after_s. A sick one has stepped aside
+     * for that long. A ready one may get a replica, but only for a repair unless its standing is sound. */
+    uint64_t alive, failed, sick, sound, ready;
     double loads[MEMBERS_MAX];
     double margin, lightest;
     size_t count;
@@ -67,41 +67,21 @@ static size_t count_of(uint64_t set)
 
 /* ---- the model --------------------------------------------------------------------------------------- */
 
-/* Fills the sets `alive`, `failed` and `ready`. */
+/* Fills the sets of members. */
 static void add_members(struct model *m)
 {
-    uint32_t heal_after_s = m->cluster->policy.heal_after_s;
+    uint64_t heal_after_us = pilot_policy_of(m->cluster).heal_after_us;
     for (size_t i = 0; i < m->cluster->count; i++) {
         const struct member *member = &m->cluster->members[i];
         const struct pilot_member *seen = pilot_seen(m->view, member->id);
         ASSERT(seen != NULL);
-        bool silent = heal_after_s != POLICY_HEAL_NEVER && seen->silent_us >= (uint64_t)heal_after_s * 1000000;
-        bool failed = silent || member->draining;
+        bool failed = seen->silent_us >= heal_after_us || member->draining;
         m->alive |= seen->alive ? only(i) : 0;
         m->failed |= failed ? only(i) : 0;
+        m->sound |= seen->standing == STANDING_SOUND ? only(i) : 0;
+        m->sick |= seen->aside_us >= heal_after_us ? only(i) : 0;
         m->ready |= !failed && pilot_is_sound(seen) && seen->steady_us >= m->view->stable_us ? only(i) : 0;
     }
-}
-
-/* A member that has stepped aside gets no replica, and loses its own after heal_after_s. That holds only if the sound
- * members are enough for every partition, because a sick replica is better than none. */
-static void add_sick_members(struct model *m, const struct partition_map *map)
-{
-    uint64_t heal_after_us = pilot_policy_of(m->cluster).heal_after_us;
-    uint64_t unsound = 0, sick = 0;
-    for (size_t i = 0; i < m->cluster->count; i++) {
-        const struct pilot_member *seen = pilot_seen(m->view, m->cluster->members[i].id);
-        unsound |= seen->standing != STANDING_SOUND ? only(i) : 0;
-        sick |= seen->aside_us >= heal_after_us ? only(i) : 0;
-    }
-    for (size_t i = 0; i < map->count; i++) {
-        if (map->items[i].automatic && map->items[i].voters > count_of(m->ready & ~unsound)) {
-            return;
-        }
-    }
-    m->ready &= ~unsound;
-    m->sick = sick;
-    m->failed |= sick;
 }
 
 static void add_load(struct model *m, uint64_t hosts, double weight)
@@ -174,16 +154,18 @@ static bool may_take(const struct model *m, const struct item *item, size_t at, 
 /* ---- repairs ----------------------------------------------------------------------------------------- */
 
 /* Ranks a member as the next host of a partition that is being repaired; the lowest rank is chosen. Present hosts come
- * first, but a failed host stays only if no other member can take its place. Among equals, the member whose zone has
- * the fewest chosen hosts comes first, and then one that votes already. */
+ * first, but a failed host stays only if no other member can take its place, and a sick one only if no sound member
+ * can. Among equals, the member whose zone has the fewest chosen hosts comes first, and then one that votes already. */
 static size_t rank_of(const struct model *m, const struct item *item, uint64_t chosen, size_t at)
 {
-    enum { KEEPS, KEEPS_SILENT, TAKES, FAILED };
+    enum { KEEPS, KEEPS_SILENT, TAKES, KEEPS_SICK, TAKES_SICK, FAILED };
     size_t claim = has(m->alive, at) ? KEEPS : KEEPS_SILENT;
     if (!has(item->hosts, at)) {
-        claim = TAKES;
+        claim = has(m->sound, at) ? TAKES : TAKES_SICK;
     } else if (has(m->failed, at)) {
         claim = FAILED;
+    } else if (has(m->sick, at)) {
+        claim = KEEPS_SICK;
     }
     return (claim * MEMBERS_MAX + in_zone(m, chosen, at)) * 2 + !has(item->voters, at);
 }
@@ -214,7 +196,8 @@ static uint64_t repaired(const struct model *m, const struct item *item)
 static bool find_repair(struct model *m, struct move *out)
 {
     for (struct item *item = m->items; item < m->items + m->count; item++) {
-        bool whole = !item->has_stray && (item->hosts & m->failed) == 0 && count_of(item->hosts) == item->p->voters;
+        bool whole =
+            !item->has_stray && (item->hosts & (m->failed | m->sick)) == 0 && count_of(item->hosts) == item->p->voters;
         uint64_t hosts = item->report == NULL || whole ? 0 : repaired(m, item);
         if (hosts != 0 && (hosts != item->hosts || item->has_stray)) {
             *out = (struct move){.reason = REASON_REPAIR, .item = item, .hosts = hosts};
@@ -232,6 +215,12 @@ static bool is_movable(const struct model *m, const struct item *item)
     return item->report != NULL && (item->hosts & ~m->alive) == 0;
 }
 
+/* Whether the member may get a replica that is not needed for a repair. */
+static bool is_target(const struct model *m, const struct item *item, size_t at)
+{
+    return has(m->sound, at) && may_take(m, item, at, 2);
+}
+
 /* Whether moving a replica of this weight is worth it (rule 3). `difference` is the load of the source minus that of
  * the target. */
 static bool evens_out(const struct model *m, double difference, double weight)
@@ -246,7 +235,7 @@ static bool has_move(const struct model *m, size_t from, size_t to, double diffe
          item++) {
         uint64_t others = item->hosts & ~only(from);
         if (has(item->hosts, from) && is_movable(m, item) && evens_out(m, difference, item->weight) &&
-            in_zone(m, others, to) <= in_zone(m, others, from) && may_take(m, item, to, 2)) {
+            in_zone(m, others, to) <= in_zone(m, others, from) && is_target(m, item, to)) {
             return true;
         }
     }
@@ -265,7 +254,7 @@ static void consider(const struct model *m, struct item *item, size_t from, size
                               .gain = surplus * item->weight};
     bool better = best->reason == REASON_NONE || move.reason < best->reason ||
                   (move.reason == best->reason && move.gain > best->gain);
-    if (!better || after > before || !may_take(m, item, to, 2)) {
+    if (!better || after > before || !is_target(m, item, to)) {
         return;
     }
     /* The move spreads the zones, or evens out the load alone, or does so together with a move the other way. */
@@ -342,10 +331,8 @@ static const char *reason_text(const struct model *m, const struct move *move, u
         return move->reason == REASON_ZONES ? "to spread it over the zones" : "to even out the load";
     }
     if ((gone & m->failed) == 0) {
-        return "for its number of replicas, as far as there are members";
-    }
-    if ((gone & m->sick) != 0) {
-        return "because a node has stepped aside";
+        return (gone & m->sick) != 0 ? "because a node has stepped aside"
+                                     : "for its number of replicas, as far as there are members";
     }
     return (gone & m->failed & m->alive) != 0 ? "because a node is draining" : "because a node is silent";
 }
@@ -391,7 +378,6 @@ void balance_decide(const struct pilot_view *cluster, const struct groups_view *
     struct move move;
     *m = (struct model){.view = cluster, .cluster = cluster->configuration, .rooms = groups->rooms};
     add_members(m);
-    add_sick_members(m, groups->map);
     add_partitions(m, groups);
     out->due = false;
     plan->count = 0;

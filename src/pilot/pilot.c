@@ -378,8 +378,14 @@ bool pilot_is_better_successor(const struct pilot_view *view, const struct membe
     if (best == NULL) {
         return true;
     }
-    enum standing standing = pilot_seen(view, voter->id)->standing, to_beat = pilot_seen(view, best->id)->standing;
-    return standing != to_beat ? standing < to_beat : voter->preference > best->preference;
+    const struct pilot_member *seen = pilot_seen(view, voter->id), *to_beat = pilot_seen(view, best->id);
+    if (seen->standing != to_beat->standing) {
+        return seen->standing < to_beat->standing;
+    }
+    if (voter->preference != best->preference) {
+        return voter->preference > best->preference;
+    }
+    return to_beat->is_old && !seen->is_old;
 }
 
 /* Whether the leader should hand over to this voter. */

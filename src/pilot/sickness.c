@@ -85,10 +85,12 @@ static uint64_t cost_us(struct link_figures link)
     return link.silent ? COST_SILENT : link.round_trip_us + DELAY_COST_US * link.delayed_permille / 1000;
 }
 
-/* Rules 1 and 2. */
-static bool is_much_slower(struct link_figures link, struct link_figures usual)
+/* Rules 1 and 2. Load is no excuse for a node that has stepped aside, or it would return whenever it is busy. */
+static bool is_much_slower(const struct sickness_view *view, struct link_figures link, struct link_figures usual)
 {
-    link.round_trip_us -= MIN(link.round_trip_us, link.excused_us);
+    if (!standing_is_aside(view->vitals[view->own]->standing)) {
+        link.round_trip_us -= MIN(link.round_trip_us, link.excused_us);
+    }
     return link.id != 0 && usual.id != 0 && is_much_worse(cost_us(link), cost_us(usual), LINK_FLOOR_US);
 }
 
@@ -186,9 +188,9 @@ static struct sickness find_bad_link(const struct sickness_view *view)
         }
         struct link_figures usual = usual_link(view, i);
         struct sickness found = {0};
-        if (!may_be_slow && is_much_slower(own_usual, usual)) {
+        if (!may_be_slow && is_much_slower(view, own_usual, usual)) {
             found = link_sickness(own_usual, usual, 0);
-        } else if (is_much_slower(link, usual) && !is_much_slower(usual, own_usual) && yields_to(view, i)) {
+        } else if (is_much_slower(view, link, usual) && !is_much_slower(view, usual, own_usual) && yields_to(view, i)) {
             found = link_sickness(link, usual, member_at(view, i)->id);
         }
         if (found.kind > worst.kind) {

@@ -134,12 +134,12 @@ static bool has_room(void *context, uint64_t id)
 
 bool disk_health_cluster_is_low(struct raft *r)
 {
-    if (r->role != RAFT_LEADER) {
-        /* After a start on a full disk, a node that is the only voter cannot even elect itself. */
-        return r->last_leader_contact_us == 0 ? r->disk.low_space : r->disk.leader_low_space;
-    }
     const struct configuration *c = membership_current(r);
     bool some_low = r->disk.low_space && configuration_is_voter(c, r->id);
+    if (r->role != RAFT_LEADER) {
+        /* Every majority needs one of at most two voters. On a full disk that one may be unable to elect a leader. */
+        return r->disk.leader_low_space || (some_low && configuration_voter_count(c) <= 2);
+    }
     for (size_t i = 0; i < r->progress_count; i++) {
         const struct progress *p = &r->progress[i];
         some_low = some_low || (p->low_space && is_heard(r, p) && configuration_is_voter(c, p->id));

@@ -107,6 +107,8 @@ class FullDisk(unittest.TestCase):
         lease = self.cluster["n1"].client.call("/etcdserverpb.Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=60),
                                                pb.LeaseGrantResponse).ID
         self.wait_taken()  # although n2 is short of space
+        e2e.wait_until(lambda: "disk of a voter is full" in e2e.http_get(self.small.client_address, "/readyz/settled?verbose")[1],
+                       "no further member may be taken away")
         disks.fill(self.small.data_dir, LOW - MIB)
         self.wait_refused()
         for node in self.cluster:

@@ -394,6 +394,41 @@ static void followers_are_cut(struct cluster *c)
     end(c);
 }
 
+static void a_long_cut_is_no_loss_of_files(struct cluster *c)
+{
+    size_t leader = begin(c);
+    c->whole->think_us_max = IDLE_THINK_US;
+    c->scenario_state.forbidden = "no leader can be elected";
+    stage_cut(c, leader, follower_of(c, leader));
+    stage_pass(c, 30000);
+    end(c);
+}
+
+/* The first leader gives way to a node of the new version, because one of 0.3 would refuse all writes. No node refuses
+ * one meanwhile. */
+static void full_leader_beside_0_3(struct cluster *c)
+{
+    size_t first = begin(c);
+    size_t leader = first == 0 ? 1 : first;
+    cluster_move_leader(c, first, leader);
+    stage_wait(c, stage_leads, leader, 5000, "a node of the new version leads");
+    stage_pass(c, 3000);
+    set_full(c, leader, true);
+    (void)whole_steady_measure(c, NOTICE_MS);
+    stage_expect(c, stage_leads(c, 3 - leader), "the other node of the new version leads");
+    end(c);
+}
+
+static void full_leader_refuses_nothing(struct cluster *c)
+{
+    size_t leader = begin(c);
+    c->scenario_state.forbidden = "writes that need space are refused";
+    set_full(c, leader, true);
+    stage_wait(c, stage_leads_another, leader, NOTICE_MS, "the full node hands over");
+    stage_pass(c, 1000);
+    end(c);
+}
+
 static void standby_gets_the_vote(struct cluster *c)
 {
     size_t sick = begin(c);
@@ -659,6 +694,9 @@ const struct scenario scenarios_sick[] = {
     SCENARIO("followers_are_cut_in_one_group", 3, 3, one_group, followers_are_cut),
     NAMED(followers_are_cut, 5, 5, replicas),
     NAMED(standby_gets_the_vote, 4, 3, replicas),
+    NAMED(a_long_cut_is_no_loss_of_files, 3, 3, one_group),
+    NAMED(full_leader_beside_0_3, 3, 3, beside_0_3),
+    NAMED(full_leader_refuses_nothing, 3, 3, one_group),
     NAMED(idle_node_returns, 3, 3, one_group),
     NAMED(disk_does_not_keep_up, 3, 3, small_window),
     NAMED(power_cuts_behind_a_disk, 3, 3, partitions),

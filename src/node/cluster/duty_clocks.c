@@ -73,8 +73,7 @@ static void decide(struct raft_actor *a)
                               .marked_ms = a->duties->times.applied_ms,
                               .now_us = a->now_us};
     for (size_t i = 0; i < view.configuration->count; i++) {
-        const struct peer_hello *hello = raft_peers_hello(&a->peers, view.configuration->members[i].id);
-        view.is_old[i] = hello != NULL && hello->feature_level < FEATURE_LEVEL_0_4;
+        view.is_old[i] = raft_peers_is_before(&a->peers, view.configuration->members[i].id, FEATURE_LEVEL_0_4);
     }
     bool was_settled = d->clock.settled;
     int64_t jump_ms = cluster_clock_decide(&d->clock, &view) / 1000;

@@ -38,16 +38,17 @@ static bool is_itself(void *context, uint64_t id)
     return raft_actor_hello(context, id) != NULL;
 }
 
-/* An election may take long because the votes wait for slow disks. */
-static bool some_disk_is_slow(const struct raft_actor *a, const struct configuration *c)
+/* Whether the vitals of the members show another reason why this node has no leader: it is cut off from one that others
+ * follow, or the votes wait for slow disks. */
+static bool has_other_reason(const struct raft_actor *a, const struct configuration *c)
 {
     uint64_t slow_us = UINT64_C(1000) * a->config.raft.election_timeout_ms / 2;
-    bool is_slow = false;
+    bool has_one = false;
     for (size_t i = 0; i < c->count; i++) {
         const struct vitals *v = duty_sickness_vitals(a, c->members[i].id);
-        is_slow = is_slow || (v != NULL && v->disk_wait_us >= slow_us);
+        has_one = has_one || (v != NULL && (v->leader != 0 || v->disk_wait_us >= slow_us));
     }
-    return is_slow;
+    return has_one;
 }
 
 /* Whether a majority is connected but cannot elect a leader. A node that is no member hears of no leader, even if the
@@ -57,7 +58,7 @@ static bool is_stuck(struct raft_actor *a, const struct configuration *c)
     bool member = configuration_find(c, a->own.member_id) >= 0;
     /* raft_repair.c logs what to do about a damaged table. */
     bool has_own_advice = condition_lacks_table(a->checks.own.condition);
-    return !has_own_advice && !some_disk_is_slow(a, c) && configuration_has_quorum(c, is_there_by_id, a) &&
+    return !has_own_advice && !has_other_reason(a, c) && configuration_has_quorum(c, is_there_by_id, a) &&
            (member || !configuration_has_quorum(c, is_itself, a));
 }
 

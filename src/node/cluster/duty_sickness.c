@@ -84,8 +84,7 @@ static void follow_members(struct raft_actor *a, const struct configuration *c)
 
 static bool is_old(const struct raft_actor *a, uint64_t id)
 {
-    const struct peer_hello *hello = raft_peers_hello(&a->peers, id);
-    return hello != NULL && hello->feature_level < FEATURE_LEVEL_0_4;
+    return raft_peers_is_before(&a->peers, id, FEATURE_LEVEL_0_4);
 }
 
 /* The member's vitals, unless they are too old to judge by. */
@@ -215,12 +214,15 @@ static void log_standing(const struct raft_actor *a, enum standing before)
     if (standing_is_aside(state->standing)) {
         char text[SICKNESS_TEXT_MAX];
         sickness_text(&state->sickness, raft_configuration(a->core), text);
-        log_event(LOG_WARNING, "node steps aside", "sickness=%s reason=\"%s\" consequence=\"it does not lead%s\"",
+        log_event(LOG_WARNING, "node steps aside",
+                  "sickness=%s reason=\"%s\" consequence=\"it does not lead%s\" "
+                  "next=\"mend the disk or the network; the node returns by itself\"",
                   sickness_name(state->sickness.kind), text,
                   state->standing == STANDING_SENDS_AWAY ? ", fails /readyz, and sends clients to other nodes" : "");
     } else if (standing_is_aside(before)) {
         log_event(LOG_NOTICE, "node returns", "reason=\"%s\"",
-                  state->is_sick ? "the others cannot do without it" : "it is no worse off than the others");
+                  state->is_sick || a->duties->space.low ? "the others cannot do without it"
+                                                         : "it is no worse off than the others");
     }
 }
 

@@ -58,7 +58,7 @@ static void log_disk(const struct raft_status *before, const struct raft_status 
     }
     if (status->cluster_low_space && !before->cluster_low_space) {
         log_event(LOG_WARNING, "writes that need space are refused",
-                  "disk_nearly_full=\"%s\" reason=\"no majority of the voters has room\"",
+                  "disk_nearly_full=\"%s\" reason=\"the leader finds too few voters with room\"",
                   status->low_space ? "this node" : "another voter");
     } else if (!status->cluster_low_space && before->cluster_low_space) {
         log_event(LOG_NOTICE, "writes that need space are accepted again", "disk_nearly_full=\"%s\"",

@@ -52,6 +52,18 @@ static void report_group_0(const struct raft_actor *a, struct group_report *out)
     }
 }
 
+/* Logs the partitions that are full in `with`, but not in `without`. */
+static void log_full_groups(const struct raft_actor *a, const struct stuck_writes *without,
+                            const struct stuck_writes *with, enum log_level level, const char *event)
+{
+    for (size_t i = 0; i < with->full_count; i++) {
+        const struct partition *p = partition_map_running(&a->duties->map, with->full_groups[i]);
+        if (p != NULL && !stuck_writes_is_full(without, p->group)) {
+            log_event(level, event, "partition=%s group=%" PRIu32, p->name, p->group);
+        }
+    }
+}
+
 void duty_writes_look(struct raft_actor *a)
 {
     const struct groups_view groups = duty_reports_view(a);
@@ -74,12 +86,8 @@ void duty_writes_look(struct raft_actor *a)
     if (memcmp(&next, known, sizeof(next)) == 0) {
         return;
     }
-    if (next.full_count > known->full_count) {
-        log_event(LOG_WARNING, "writes that need space are refused",
-                  "partitions=%zu reason=\"no majority of their voters has room\"", next.full_count);
-    } else if (next.full_count == 0 && known->full_count > 0) {
-        log_event(LOG_NOTICE, "writes that need space are accepted again", "partitions=all");
-    }
+    log_full_groups(a, known, &next, LOG_WARNING, "writes that need space are refused");
+    log_full_groups(a, &next, known, LOG_NOTICE, "writes that need space are accepted again");
     memcpy(known, &next, sizeof(next));
     a->effects.state_changed = true;
 }

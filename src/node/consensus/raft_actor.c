@@ -425,10 +425,17 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     msg_free_base(&m);
 }
 
+/* The time that a handler gets may be a little before that of the last flush. The actor's own time never goes back. */
+static uint64_t advance_time(struct raft_actor *a, uint64_t now_us)
+{
+    a->now_us = MAX(a->now_us, now_us);
+    return a->now_us;
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct raft_actor *a = self;
-    a->now_us = now_us;
+    now_us = advance_time(a, now_us);
     if (a->duties != NULL) {
         duties_handle(a, m, now_us);
     } else {
@@ -439,8 +446,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
 static void expired(void *self, uint64_t now_us)
 {
     struct raft_actor *a = self;
-    a->now_us = now_us;
-    take_tick(a, a->timer_generation, now_us);
+    take_tick(a, a->timer_generation, advance_time(a, now_us));
 }
 
 static void duties_step(struct raft_actor *a, enum round_point point, const struct raft_status *status, uint64_t now_us)
@@ -483,7 +489,7 @@ static void round_once(struct raft_actor *a, uint64_t now_us)
 
 static void step_and_carry_out(struct raft_actor *a, uint64_t now_us)
 {
-    a->now_us = now_us;
+    now_us = advance_time(a, now_us);
     do {
         round_once(a, now_us);
     } while (duties_need_round(a->duties));

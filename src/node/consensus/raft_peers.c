@@ -55,6 +55,12 @@ const struct peer_hello *raft_peers_hello(const struct raft_peers *p, uint64_t m
     return at != SIZE_MAX && p->heard[at].heard ? &p->heard[at].hello : NULL;
 }
 
+bool raft_peers_is_before(const struct raft_peers *p, uint64_t member_id, unsigned level)
+{
+    const struct peer_hello *hello = raft_peers_hello(p, member_id);
+    return hello != NULL && hello->feature_level < level;
+}
+
 bool raft_peers_any(const struct raft_peers *p)
 {
     bool any = false;

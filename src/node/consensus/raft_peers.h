@@ -34,6 +34,8 @@ bool raft_peers_down(struct raft_peers *p, const struct raft_peer_down *down);
 bool raft_peers_any(const struct raft_peers *p);
 /* The handshake of another member; NULL: it is not connected. */
 const struct peer_hello *raft_peers_hello(const struct raft_peers *p, uint64_t member_id);
+/* Whether the member is connected, and does not understand this feature level. */
+bool raft_peers_is_before(const struct raft_peers *p, uint64_t member_id, unsigned level);
 /* Takes what the message owns. Without a connection the message is dropped, because Raft sends again what is not
  * answered. */
 void raft_peers_send(struct raft_peers *p, struct raft_message *message);

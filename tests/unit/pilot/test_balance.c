@@ -225,7 +225,7 @@ static void a_target_is_steady_and_has_room(void)
     CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a node is draining");
 }
 
-static void replicas_leave_a_sick_member_if_the_sound_ones_are_enough(void)
+static void replicas_leave_a_sick_member_only_for_a_sound_one(void)
 {
     members("-----");
     partition_on("abc");
@@ -235,6 +235,9 @@ static void replicas_leave_a_sick_member_if_the_sound_ones_are_enough(void)
     CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a node has stepped aside");
     view.members[4].standing = STANDING_RETURNED;
     CU_ASSERT_STRING_EQUAL(decide(true), "");
+    partition_on("a");
+    partitions[1].voters = 1;
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p1 from a to b, because a node has stepped aside");
 }
 
 static void zones_count_more_than_load(void)
@@ -312,6 +315,6 @@ static void the_next_machine_waits_for_all_voters(void)
 SUITE("balance", TEST(new_members_get_their_share_by_the_fewest_moves), TEST(large_and_busy_partitions_weigh_more),
       TEST(noise_moves_nothing), TEST(a_move_waits_for_the_one_before_but_not_for_ever),
       TEST(repairs_come_first_and_wait_only_for_repairs), TEST(a_partition_gets_its_number_of_replicas),
-      TEST(a_target_is_steady_and_has_room), TEST(replicas_leave_a_sick_member_if_the_sound_ones_are_enough),
+      TEST(a_target_is_steady_and_has_room), TEST(replicas_leave_a_sick_member_only_for_a_sound_one),
       TEST(zones_count_more_than_load), TEST(a_long_plan_is_cut), TEST(the_loss_of_each_zone_is_judged),
       TEST(the_next_machine_waits_for_all_voters))

@@ -169,6 +169,10 @@ static void small_differences_and_load_do_not_count(void)
     set_links(2, 200, 0);
     link_of(1, 2)->excused_us = link_of(2, 3)->excused_us = 180 * MS;
     CU_ASSERT_STRING_EQUAL(after(5000), "---");
+    set_links(2, 200, 0);
+    CU_ASSERT_STRING_EQUAL(after(2000), "-A-");
+    link_of(1, 2)->excused_us = link_of(2, 3)->excused_us = 180 * MS;
+    CU_ASSERT_STRING_EQUAL(after(20000), "-A-");
 }
 
 static void a_dead_member_makes_no_other_look_sick(void)

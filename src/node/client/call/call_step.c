@@ -199,11 +199,7 @@ static bool meets_full_group(struct client_actor *a, const struct client_call *c
         return a->state.low_space;
     }
     const struct group_actors *to = routes_for_command(&a->routes, bytes_view(&call->step.command));
-    bool meets = to != NULL && to->group == ROUTE_MULTI;
-    for (size_t i = 0; to != NULL && i < stuck->full_count; i++) {
-        meets = meets || stuck->full_groups[i] == to->group;
-    }
-    return meets;
+    return to != NULL && (to->group == ROUTE_MULTI || stuck_writes_is_full(stuck, to->group));
 }
 
 static void send_write(struct client_actor *a, struct client_call *call)

@@ -282,11 +282,26 @@ static void checks_reply(struct client_actor *a, struct client_call *call, const
     checks_go_on(a, call);
 }
 
+/* Why no further member should be taken away now; "": one may. */
+static const char *unsettled_reason(const struct client_actor *a, const struct node_status *status)
+{
+    if (a->state.alarms.count > 0) {
+        return "a replica of a member is damaged";
+    }
+    for (size_t i = 0; i < status->sickness.aside_count; i++) {
+        const struct member_aside *aside = &status->sickness.aside[i];
+        if (aside->sickness.kind == SICK_DISK_FULL && configuration_is_voter(&status->configuration, aside->id)) {
+            return "the disk of a voter is full";
+        }
+    }
+    return status->outlook.unsettled;
+}
+
 static void checks_status(struct client_actor *a, struct client_call *call, const struct node_status *status)
 {
     struct checks_carrier *carrier = call->carrier;
     text_copy(carrier->checks.failure[WEB_CHECK_SETTLED], sizeof carrier->checks.failure[0],
-              a->state.alarms.count > 0 ? "a replica of a member is damaged" : status->outlook.unsettled);
+              unsettled_reason(a, status));
     checks_reply(a, call, NULL);
 }
 
