@@ -64,12 +64,17 @@ static void log_full_groups(const struct raft_actor *a, const struct stuck_write
     }
 }
 
+static bool are_same(const struct stuck_writes *a, const struct stuck_writes *b)
+{
+    return a->disks_hang == b->disks_hang && a->full_count == b->full_count &&
+           memcmp(a->full_groups, b->full_groups, a->full_count * sizeof(a->full_groups[0])) == 0;
+}
+
 void duty_writes_look(struct raft_actor *a)
 {
     const struct groups_view groups = duty_reports_view(a);
     struct group_report first;
-    struct stuck_writes next;
-    memset(&next, 0, sizeof(next)); /* also the padding, for memcmp */
+    struct stuck_writes next = {0};
     report_group_0(a, &first);
     next.disks_hang = is_stuck(a, &first, hangs);
     for (const struct group_report *r = groups.reports; r < groups.reports + groups.report_count; r++) {
@@ -83,11 +88,11 @@ void duty_writes_look(struct raft_actor *a)
         }
     }
     struct stuck_writes *known = &a->duties->stuck;
-    if (memcmp(&next, known, sizeof(next)) == 0) {
+    if (are_same(&next, known)) {
         return;
     }
     log_full_groups(a, known, &next, LOG_WARNING, "writes that need space are refused");
     log_full_groups(a, &next, known, LOG_NOTICE, "writes that need space are accepted again");
-    memcpy(known, &next, sizeof(next));
+    *known = next;
     a->effects.state_changed = true;
 }

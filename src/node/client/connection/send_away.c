@@ -81,7 +81,7 @@ struct trial {
     enum step step, next;
     uint64_t address;                                 /* a hash */
     uint64_t greeted_us, acknowledged_us, noticed_us; /* SETTINGS, their acknowledgement, the notice; 0: not yet */
-    TAILQ_HEAD(, gathered) calls;
+    TAILQ_HEAD(gathered_calls, gathered) calls;
     size_t call_count;
     bool over_limit;
 };
@@ -89,7 +89,7 @@ struct trial {
 struct send_away {
     struct connection_shared *shared;
     enum sickness_kind kind;
-    LIST_HEAD(, trial) trials;
+    LIST_HEAD(trials, trial) trials;
     size_t trial_count;
     struct disowned_calls disowned;
     /* When a call last came back, by the hash of its address. A collision only makes holds shorter. */
