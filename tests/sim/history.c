@@ -253,7 +253,7 @@ void history_answer(struct history *h, size_t at, const struct result *result, i
     ASSERT(op->outcome == HISTORY_PENDING);
     op->return_us = now_us;
     /* ERR_MOVED: the write has followed the first map into the log, before its node knew that it needs a revision. */
-    if (result->error == ERR_PREPARED || (result->error == ERR_MOVED && is_write(op) && op->kind != HISTORY_WRITE)) {
+    if (result->error == ERR_PREPARED || (result->error == ERR_MOVED && is_write(op))) {
         judge_taken(h, op, result->error);
         return;
     }

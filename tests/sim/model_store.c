@@ -282,6 +282,7 @@ static bool is_refused(const struct model *m, const struct command *c, bool at)
     case COMMAND_TXN:
         return !at || !serves_txn(m, c->body);
     case COMMAND_COMPACT:
+    case COMMAND_LEASE_GRANT:
     case COMMAND_LEASE_REVOKE:
     case COMMAND_LEASE_EXPIRE:
         return !at;
