@@ -275,6 +275,15 @@ def sickness_table(run: Comparison, lone: str) -> str:
                  rows) if rows else ""
 
 
+def headline_table(run: Comparison) -> str:
+    """The README repeats this row."""
+    figure = f"{CASES['disk-leader'].title}, put p90"
+    if not all(run.values[kind.name, figure] for kind in (OneGroup, Etcd)):
+        return ""
+    return table(("in short, ms", OneGroup.name, Etcd.name),
+                 [[figure, *(number(run.median(kind.name, figure)) for kind in (OneGroup, Etcd))]])
+
+
 def changes_table(run: Comparison, titles: list[str]) -> str:
     rows = []
     for title in titles:
@@ -316,7 +325,8 @@ def main() -> None:
             titles.append(f"{part}, every {period_s} s")
             run.run(part, functools.partial(flapping, titles[-1], CASES[name], period_s), chosen(OneGroup, Partition, Priority))
     wire.close()  # only then does its processor time count as ours
-    run.report(*filter(None, (sickness_table(run, ""), sickness_table(run, LONE), changes_table(run, titles))))
+    tables = (headline_table(run), sickness_table(run, ""), sickness_table(run, LONE), changes_table(run, titles))
+    run.report(*filter(None, tables))
 
 
 if __name__ == "__main__":
