@@ -84,6 +84,7 @@ struct trial {
     TAILQ_HEAD(gathered_calls, gathered) calls;
     size_t call_count;
     bool over_limit;
+    bool is_undecided; /* its calls are carried out, but its successor goes on with the next step */
 };
 
 struct send_away {
@@ -215,18 +216,28 @@ static void trial_free(struct trial *t, enum step next)
     mem_free(t);
 }
 
+/* The trial leaves its connection. Its successor, when that has come, goes on with the next step. */
+static void trial_go_on(struct trial *t)
+{
+    if (t->after != NULL) {
+        trial_free(t, t->next);
+        return;
+    }
+    t->connection->trial = NULL;
+    t->connection = NULL;
+    enter(t, PHASE_OVER, now_of(t->away) + SUCCESSOR_US);
+}
+
 void trial_closed(struct client_connection *c)
 {
     struct trial *t = c->trial;
     /* A client that has no call on a connection may close it at the notice. */
     bool as_told = t->phase == PHASE_DISOWNED || (t->phase == PHASE_NOTICED && steps[t->step].notice != AFTER_A_CALL);
-    if (!as_told || t->after != NULL) {
-        trial_free(t, as_told ? t->next : STEP_FIRST);
-        return;
+    if (as_told) {
+        trial_go_on(t);
+    } else {
+        trial_free(t, STEP_FIRST);
     }
-    c->trial = NULL;
-    t->connection = NULL;
-    enter(t, PHASE_OVER, now_of(t->away) + SUCCESSOR_US);
 }
 
 /* The trial whose successor the connection may be; of several, the one that leads to the shortest hold. */
@@ -257,7 +268,12 @@ void trial_serve(struct client_connection *c)
         http2_report_again(s, view_of(body.data, body.size));
         buffer_free(&body);
     }
-    trial_free(t, STEP_FIRST);
+    if (t->is_undecided) {
+        ASSERT(t->phase == PHASE_NOTICED);
+        trial_go_on(t);
+    } else {
+        trial_free(t, STEP_FIRST);
+    }
     connection_touch(c);
 }
 
@@ -321,7 +337,12 @@ static bool must_serve(struct trial *t, bool last_look)
         }
         call->compared = print.body != 0 || last_look;
         if (call->compared && disowned_calls_match(&t->away->disowned, &print, &arrival)) {
-            t->away->came_back_us[t->address % ADDRESS_BUCKETS] = now_of(t->away);
+            /* A stream without a message looks like any other, and etcd's Go client opens one twice a second while
+             * its keepalives move. So the first such match decides nothing: the client is asked again. */
+            t->is_undecided = print.body == 0 && t->step == STEP_ASK && t->phase == PHASE_NOTICED;
+            if (!t->is_undecided) {
+                t->away->came_back_us[t->address % ADDRESS_BUCKETS] = now_of(t->away);
+            }
             return true;
         }
     }

@@ -213,6 +213,40 @@ static void an_equal_call_without_deadline_is_new_if_it_comes_late(void)
     port_end(&port);
 }
 
+/* A new connection opens a stream of keepalives and sends nothing on it. Returns whether the stream is disowned. */
+static bool empty_stream_is_disowned(uint64_t hold_ms)
+{
+    const struct http2_client_header headers[] = {{"user-agent", GO}, {NULL, NULL}};
+    struct caller c = dial_and_wait(hold_ms);
+    int32_t id = http2_client_request(c.client, PATH_KEEPALIVE, headers, false, false);
+    caller_send(&c);
+    pass_ms(50);
+    bool is_disowned = caller_answer(&c, id)->code == REFUSED_STREAM;
+    caller_close(&c);
+    return is_disowned;
+}
+
+/* One match may be chance, and does not shorten the holds. After the second the trials begin again. */
+static void an_empty_stream_has_to_come_back_twice(void)
+{
+    begin(SICK_LINK);
+    CU_ASSERT_TRUE(empty_stream_is_disowned(50));
+    CU_ASSERT_FALSE(empty_stream_is_disowned(300));
+    put_is_disowned(1000, KEY_A, 3000);
+    nothing_comes_back(300);
+    struct caller c = dial_and_wait(15000);
+    caller_close(&c);
+    port_end(&port);
+
+    begin(SICK_LINK);
+    CU_ASSERT_TRUE(empty_stream_is_disowned(50));
+    CU_ASSERT_FALSE(empty_stream_is_disowned(300));
+    put_is_disowned(1000, KEY_A, 3000);
+    CU_ASSERT_FALSE(empty_stream_is_disowned(300));
+    put_is_disowned(50, KEY_B, 3000);
+    port_end(&port);
+}
+
 static void a_client_with_other_nodes_is_held_for_a_minute(void)
 {
     begin(SICK_DISK_FULL);
@@ -475,7 +509,7 @@ static void a_client_may_leave_at_any_time(void)
 }
 
 SUITE("node client send away", TEST(a_call_that_comes_back_is_served), TEST(another_call_has_not_come_back),
-      TEST(an_equal_call_without_deadline_is_new_if_it_comes_late),
+      TEST(an_equal_call_without_deadline_is_new_if_it_comes_late), TEST(an_empty_stream_has_to_come_back_twice),
       TEST(a_client_with_other_nodes_is_held_for_a_minute), TEST(a_node_that_is_alone_holds_for_three_seconds),
       TEST(a_slow_link_loses_no_call), TEST(two_sorts_of_clients_share_an_address),
       TEST(a_late_connection_is_no_successor), TEST(a_cancelled_call_proves_nothing),
