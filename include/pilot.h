@@ -19,7 +19,8 @@
  *  6. The voters spread over the zones. A vote goes to the zone with the fewest voters, and leaves the one with the
  *     most.
  *  7. A member that has stepped aside (sickness.h) hands over the lead. It gives its vote only to a sound standby. It
- *     gets a vote only if no sound standby can take that.
+ *     gets a vote only if no sound standby can take that. A member that has just returned counts as sound here, because
+ *     the cluster may need its zone. It comes last among the standbys of equal zones.
  *  8. The same view gives the same decision. Ties are broken by name.
  */
 #ifndef HOLDFAST_PILOT_H

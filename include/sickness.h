@@ -64,7 +64,7 @@ void sickness_text(const struct sickness *s, const struct configuration *members
 /* The numbers travel between nodes. */
 enum standing {
     STANDING_SOUND = 0,
-    STANDING_RETURNED = 1,   /* it serves again, but is not asked to lead or to vote yet */
+    STANDING_RETURNED = 1,   /* it serves again and may vote, but is not asked to lead yet */
     STANDING_ASIDE = 2,      /* it has stepped aside, and still serves its clients well */
     STANDING_SENDS_AWAY = 3, /* it has stepped aside, and sends clients away */
 };

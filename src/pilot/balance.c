@@ -30,8 +30,9 @@ struct model {
     const struct configuration *cluster;
     const struct rooms *rooms;
     /* Sets of members. A failed member is draining or has been silent for heal_after_s. A sick one has stepped aside
-     * for that long. A ready one may get a replica, but only for a repair unless its standing is sound. */
-    uint64_t alive, failed, sick, sound, ready;
+     * for that long. A ready one may get a replica for a repair. It may also get one for the zones if it is not aside,
+     * and for the load if its standing is sound. */
+    uint64_t alive, failed, sick, aside, sound, ready;
     double loads[MEMBERS_MAX];
     double margin, lightest;
     size_t count;
@@ -79,6 +80,7 @@ static void add_members(struct model *m)
         m->alive |= seen->alive ? only(i) : 0;
         m->failed |= failed ? only(i) : 0;
         m->sound |= seen->standing == STANDING_SOUND ? only(i) : 0;
+        m->aside |= standing_is_aside(seen->standing) ? only(i) : 0;
         m->sick |= seen->aside_us >= heal_after_us ? only(i) : 0;
         m->ready |= !failed && pilot_is_sound(seen) && seen->steady_us >= m->view->stable_us ? only(i) : 0;
     }
@@ -215,10 +217,12 @@ static bool is_movable(const struct model *m, const struct item *item)
     return item->report != NULL && (item->hosts & ~m->alive) == 0;
 }
 
-/* Whether the member may get a replica that is not needed for a repair. */
-static bool is_target(const struct model *m, const struct item *item, size_t at)
+/* Whether the member may get a replica for the zones or for the load. */
+static bool is_target(const struct model *m, const struct item *item, size_t at, enum reason reason)
 {
-    return has(m->sound, at) && may_take(m, item, at, 2);
+    ASSERT(reason == REASON_ZONES || reason == REASON_LOAD);
+    bool is_well = reason == REASON_ZONES ? !has(m->aside, at) : has(m->sound, at);
+    return is_well && may_take(m, item, at, 2);
 }
 
 /* Whether moving a replica of this weight is worth it (rule 3). `difference` is the load of the source minus that of
@@ -235,7 +239,7 @@ static bool has_move(const struct model *m, size_t from, size_t to, double diffe
          item++) {
         uint64_t others = item->hosts & ~only(from);
         if (has(item->hosts, from) && is_movable(m, item) && evens_out(m, difference, item->weight) &&
-            in_zone(m, others, to) <= in_zone(m, others, from) && is_target(m, item, to)) {
+            in_zone(m, others, to) <= in_zone(m, others, from) && is_target(m, item, to, REASON_LOAD)) {
             return true;
         }
     }
@@ -254,7 +258,7 @@ static void consider(const struct model *m, struct item *item, size_t from, size
                               .gain = surplus * item->weight};
     bool better = best->reason == REASON_NONE || move.reason < best->reason ||
                   (move.reason == best->reason && move.gain > best->gain);
-    if (!better || after > before || !is_target(m, item, to)) {
+    if (!better || after > before || !is_target(m, item, to, move.reason)) {
         return;
     }
     /* The move spreads the zones, or evens out the load alone, or does so together with a move the other way. */

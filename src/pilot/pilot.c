@@ -130,10 +130,16 @@ static bool target_is_sound(const struct table *t, const struct configuration *t
 static bool is_better_standby(const struct configuration *target, const struct candidate *c,
                               const struct candidate *best)
 {
-    if (c->seen->standing != best->seen->standing) {
-        return c->seen->standing < best->seen->standing;
+    bool is_aside = standing_is_aside(c->seen->standing);
+    if (is_aside != standing_is_aside(best->seen->standing)) {
+        return !is_aside;
     }
-    return configuration_zone_voters(target, c->member) < configuration_zone_voters(target, best->member);
+    size_t in_zone = configuration_zone_voters(target, c->member);
+    size_t in_best_zone = configuration_zone_voters(target, best->member);
+    if (in_zone != in_best_zone) {
+        return in_zone < in_best_zone;
+    }
+    return c->seen->standing < best->seen->standing;
 }
 
 /* The standby that should be the next voter of the target; NULL: none is ready. */
@@ -337,7 +343,7 @@ void pilot_decide(const struct pilot_view *view, const struct pilot_policy *poli
     bool too_many = voters > wanted && policy->voters != PILOT_VOTERS_AUTO && voters > policy->voters;
     bool too_few = voters < wanted;
     const struct candidate *standby = ready_standby(&t, view, view->configuration), *crowded = NULL;
-    if (standby != NULL && standby->seen->standing == STANDING_SOUND) {
+    if (standby != NULL && !standing_is_aside(standby->seen->standing)) {
         failed = failed != NULL ? failed : sick_voter(&t, view, policy);
         size_t there = configuration_zone_voters(view->configuration, standby->member);
         crowded = spare_voter(&t, view, view->configuration, there + 1);

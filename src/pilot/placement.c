@@ -11,8 +11,9 @@
 enum claim {
     CLAIM_KEEPS,      /* a voter that should stay one */
     CLAIM_READY,      /* a learner that can vote at once */
+    CLAIM_RETURNED,   /* the same, but it has only just returned (sickness.h) */
     CLAIM_SICK_KEEPS, /* a voter that has stepped aside */
-    CLAIM_SICK_READY, /* a learner that could vote at once, but has stepped aside or only just returned */
+    CLAIM_SICK_READY, /* a learner that could vote at once, but has stepped aside */
     CLAIM_FAILED,     /* a voter that is silent or draining */
     CLAIM_FOREIGN,    /* a voter that the partition does not ask for */
     CLAIM_NONE,
@@ -188,7 +189,10 @@ static enum claim claim_of(const struct pilot_view *view, const struct partition
         if (!may_vote(p, m) || m->draining || !pilot_is_sound(seen)) {
             return CLAIM_NONE;
         }
-        return seen->standing == STANDING_SOUND ? CLAIM_READY : CLAIM_SICK_READY;
+        if (standing_is_aside(seen->standing)) {
+            return CLAIM_SICK_READY;
+        }
+        return seen->standing == STANDING_RETURNED ? CLAIM_RETURNED : CLAIM_READY;
     }
     if (!may_vote(p, m)) {
         return CLAIM_FOREIGN;
@@ -213,16 +217,16 @@ static void choose(const struct pilot_view *view, const struct partition *p, con
     }
     size_t wanted = placement_voters(p, cluster);
     size_t voting_hosts = counts[CLAIM_KEEPS] + counts[CLAIM_SICK_KEEPS] + counts[CLAIM_FAILED];
-    size_t able = voting_hosts + counts[CLAIM_READY] + counts[CLAIM_SICK_READY];
+    size_t able = voting_hosts + counts[CLAIM_READY] + counts[CLAIM_RETURNED] + counts[CLAIM_SICK_READY];
     if (wanted == 0 || able < wanted) { /* the number stays until enough hosts are ready */
         wanted = voting_hosts + counts[CLAIM_FOREIGN];
     }
-    /* An even spread over the zones matters more than the difference between CLAIM_KEEPS and CLAIM_READY, and less than
+    /* An even spread over the zones matters more than the differences up to CLAIM_RETURNED, and less than
      * the later claims. Among equals, sound members come first. */
-    enum { ZONE_WEIGHT = 2 * (CLAIM_READY + 1) };
+    enum { ZONE_WEIGHT = 2 * (CLAIM_RETURNED + 1) };
     size_t rank[MEMBERS_MAX];
     for (size_t i = 0; i < cluster->count; i++) {
-        size_t step = claims[i] > CLAIM_READY ? ZONE_WEIGHT * MEMBERS_MAX : 2;
+        size_t step = claims[i] > CLAIM_RETURNED ? ZONE_WEIGHT * MEMBERS_MAX : 2;
         rank[i] = claims[i] == CLAIM_NONE ? SIZE_MAX : claims[i] * step + !is_sound(view, cluster->members[i].id);
     }
     pick(p, cluster, rank, cluster->policy.paused ? 0 : ZONE_WEIGHT, wanted, votes);

@@ -234,11 +234,11 @@ static bool is_spread(const struct cluster *c, size_t group)
     return count_of(voters & 0x03) == 1 && count_of(voters & 0x0c) == 1 && count_of(voters & 0x30) == 1;
 }
 
-static void wait_spread(struct cluster *c)
+static void wait_spread(struct cluster *c, uint64_t ms)
 {
-    stage_wait(c, is_spread, 0, WAIT_MS, "the cluster has a voter in each zone");
-    stage_wait(c, is_spread, 1, WAIT_MS, "the automatic partition has a voter in each zone");
-    stage_wait(c, is_spread, 2, WAIT_MS, "the other partition has a voter in each zone");
+    stage_wait(c, is_spread, 0, ms, "the cluster has a voter in each zone");
+    stage_wait(c, is_spread, 1, ms, "the automatic partition has a voter in each zone");
+    stage_wait(c, is_spread, 2, ms, "the other partition has a voter in each zone");
 }
 
 static bool none_votes(const struct cluster *c, size_t machines)
@@ -251,14 +251,31 @@ static void each_zone_fails_and_returns(struct cluster *c)
     stage_start(c, 0, 6);
     stage_settle(c, 6);
     for (size_t zone = 0; zone < 3; zone++) {
-        wait_spread(c);
+        wait_spread(c, WAIT_MS);
         stage_wait(c, are_placed, 0, WAIT_MS, "no replica is moving");
         stage_crash(c, 2 * zone);
         stage_crash(c, 2 * zone + 1);
         stage_wait(c, none_votes, (size_t)3 << 2 * zone, WAIT_MS, "the other zones have all votes");
         stage_start(c, 2 * zone, 2);
     }
-    wait_spread(c);
+    wait_spread(c, WAIT_MS);
+}
+
+/* The nodes of a zone that is cut off step aside. They return 10 s after the cut has ended, and are not asked to lead for
+ * another minute. The votes must not wait for that minute, because the cluster cannot lose another zone without them. */
+static void a_zone_is_cut_off_and_returns(struct cluster *c)
+{
+    stage_start(c, 0, 6);
+    stage_settle(c, 6);
+    wait_spread(c, WAIT_MS);
+    stage_wait(c, are_placed, 0, WAIT_MS, "no replica is moving");
+    for (size_t other = 2; other < 6; other++) {
+        stage_cut(c, 0, other);
+        stage_cut(c, 1, other);
+    }
+    stage_wait(c, none_votes, 0x03, WAIT_MS, "the other zones have all votes");
+    stage_calm(c);
+    wait_spread(c, 20000);
 }
 
 static void move_leader(struct cluster *c, size_t group, size_t to)
@@ -490,6 +507,7 @@ const struct scenario scenarios_fleet[] = {
     NAMED(an_announced_node_is_slow_to_take_its_id, 4, 3, 3, declare_and_remove_at_once),
     NAMED(needed_members_stay, 5, 3, POLICY_HEAL_NEVER, remove_soon_with_a_group),
     NAMED(each_zone_fails_and_returns, 6, 3, 3, three_zones),
+    NAMED(a_zone_is_cut_off_and_returns, 6, 3, 3, three_zones),
     NAMED(priority_0_hands_over, 3, 3, 3, modest_third),
     NAMED(replicas_follow_the_machines, 7, 3, 3, four_automatic),
     NAMED(the_target_of_a_move_dies, 5, 3, POLICY_HEAL_NEVER, four_automatic),

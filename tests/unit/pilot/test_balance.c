@@ -240,6 +240,24 @@ static void replicas_leave_a_sick_member_only_for_a_sound_one(void)
     CU_ASSERT_STRING_EQUAL(decide(true), "move p1 from a to b, because a node has stepped aside");
 }
 
+static void a_returned_member_gets_a_replica_for_its_zone_but_not_for_the_load(void)
+{
+    members("xxyz");
+    partition_on("abc");
+    view.members[3].standing = STANDING_ASIDE;
+    CU_ASSERT_STRING_EQUAL(decide(true), "");
+    view.members[3].standing = STANDING_RETURNED;
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to d, to spread it over the zones");
+
+    members("----");
+    for (size_t i = 0; i < 4; i++) {
+        partition_on("abc");
+    }
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to d, to even out the load");
+    view.members[3].standing = STANDING_RETURNED;
+    CU_ASSERT_STRING_EQUAL(decide(true), "");
+}
+
 static void zones_count_more_than_load(void)
 {
     members("xxyyz");
@@ -316,5 +334,5 @@ SUITE("balance", TEST(new_members_get_their_share_by_the_fewest_moves), TEST(lar
       TEST(noise_moves_nothing), TEST(a_move_waits_for_the_one_before_but_not_for_ever),
       TEST(repairs_come_first_and_wait_only_for_repairs), TEST(a_partition_gets_its_number_of_replicas),
       TEST(a_target_is_steady_and_has_room), TEST(replicas_leave_a_sick_member_only_for_a_sound_one),
-      TEST(zones_count_more_than_load), TEST(a_long_plan_is_cut), TEST(the_loss_of_each_zone_is_judged),
-      TEST(the_next_machine_waits_for_all_voters))
+      TEST(zones_count_more_than_load), TEST(a_returned_member_gets_a_replica_for_its_zone_but_not_for_the_load),
+      TEST(a_long_plan_is_cut), TEST(the_loss_of_each_zone_is_judged), TEST(the_next_machine_waits_for_all_voters))

@@ -345,6 +345,21 @@ static void a_sick_voter_gives_its_vote_only_to_a_sound_standby(void)
     CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST);
 }
 
+static void a_returned_standby_gets_the_vote_that_its_zone_lacks(void)
+{
+    struct world w;
+    struct pilot_decision d;
+    char text[64];
+    world_make(&w, 3, 3);
+    in_zones(&w, "aababc");
+    step_aside(&w, 6, 99);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST);
+    w.view.members[5].standing = STANDING_RETURNED;
+    w.view.members[5].aside_us = 0;
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
+    CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 3 6");
+}
+
 /* A cluster with one far member must still grow, and a sick voter is better than a dead one. */
 static void a_sick_standby_votes_if_no_other_can(void)
 {
@@ -379,5 +394,6 @@ static void a_sick_leader_hands_over_to_the_soundest(void)
 
 SUITE("pilot: decisions", TEST(voters_spread_over_the_zones), TEST(a_leader_hands_over_to_a_higher_priority),
       TEST(a_sick_voter_gives_its_vote_only_to_a_sound_standby), TEST(a_sick_standby_votes_if_no_other_can),
-      TEST(a_sick_leader_hands_over_to_the_soundest), TEST(rests), TEST(replaces_a_silent_voter), TEST(waits),
-      TEST(never_without_a_majority), TEST(scales_in_one_step), TEST(retires_on_request), TEST(random_views))
+      TEST(a_returned_standby_gets_the_vote_that_its_zone_lacks), TEST(a_sick_leader_hands_over_to_the_soundest),
+      TEST(rests), TEST(replaces_a_silent_voter), TEST(waits), TEST(never_without_a_majority), TEST(scales_in_one_step),
+      TEST(retires_on_request), TEST(random_views))
