@@ -258,12 +258,14 @@ static void removals_by_an_old_report(struct cluster *c)
 
 /*
  *  1. The cluster shrinks from three voters to one, A. Group 1 still has its three voters, and could do without A.
- *  2. An operator removes A. Before the group hears of that, it follows step 1, and keeps only A.
+ *  2. An operator removes A. Before the group hears of that, it follows step 1, and keeps only A. Its report of that
+ *     change comes late.
  */
 static void a_removal_meets_a_shrinking_group(struct cluster *c)
 {
     begin(c, 3);
     stage_pass(c, 2000);
+    stage_hold_up(c, BATCHER_REPORT, 1, 50);
     stage_policy(c, 0, 1);
     stage_wait(c, stage_voters_are, 1, 30000, "the cluster has one voter");
     size_t voter = first_of(voters_of(c, 0));

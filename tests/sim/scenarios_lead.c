@@ -140,6 +140,26 @@ static void transfer_to_nobody(struct cluster *c)
     stage_expect(c, stage_leads(c, leader), "the leader still leads");
 }
 
+static void prepare_small_window(struct cluster *c)
+{
+    for (size_t i = 0; i < c->node_count; i++) {
+        c->machines[i].config.raft.window_bytes = c->machines[i].config.raft.append_bytes_max = 2000;
+    }
+}
+
+/* The target's answers are slow, so the leader's window is full and it holds entries back. The target would ignore a
+ * timeout_now that comes before them. */
+static void transfer_to_one_that_lacks_entries(struct cluster *c)
+{
+    stage_start(c, 0, 3);
+    size_t leader = stage_settle(c, 3);
+    size_t target = next_to(c, leader);
+    net_set_link_delay(c->net, target, leader, 100000);
+    stage_pass(c, 200);
+    cluster_move_leader(c, leader, target);
+    stage_wait(c, stage_leads, target, 3000, "the chosen target leads");
+}
+
 static void prepare_short_log(struct cluster *c)
 {
     c->load.think_us_max = 20000;
@@ -278,6 +298,8 @@ const struct scenario scenarios_lead[] = {
     {"promise_of_a_restarted_voter", 3, 3, 3, POLICY_HEAL_NEVER, 1000, 30000, true, prepare_readers,
      promise_of_a_restarted_voter},
     {"transfer_to_nobody", 3, 3, 3, POLICY_HEAL_NEVER, 500, 30000, false, NULL, transfer_to_nobody},
+    {"transfer_to_one_that_lacks_entries", 3, 3, 3, POLICY_HEAL_NEVER, 1000, 30000, false, prepare_small_window,
+     transfer_to_one_that_lacks_entries},
     {"transfer_to_one_far_behind", 3, 3, 3, POLICY_HEAL_NEVER, 500, 5000, false, prepare_short_log,
      transfer_to_one_far_behind},
     {"install_cut_short", 3, 3, 3, POLICY_HEAL_NEVER, 500, 3000, false, prepare_short_log, install_cut_short},

@@ -132,7 +132,15 @@ static void trap_6_requests_after_the_question(struct cluster *c)
 
 /* ---- turns ------------------------------------------------------------------------------------------- */
 
-/* Two followers commit without their leader's disk, so a turn must not wait long for that disk. */
+static void write_at_leader(struct cluster *c, size_t leader)
+{
+    propose_as_leader(c->machines[leader].running.items[1].raft, 1,
+                      &(struct command){.op = COMMAND_DELETE_RANGE, .key = view_of_text("x")});
+    stage_pass(c, 70);
+}
+
+/* Two followers commit without their leader's disk, so a turn must not wait for that disk. If the followers are slow
+ * too, the turn ends at its deadline. */
 static void turns_pass_a_slow_disk(struct cluster *c)
 {
     c->whole->think_us_max = 20000000; /* the question for a read would take the writes along */
@@ -144,12 +152,19 @@ static void turns_pass_a_slow_disk(struct cluster *c)
     disk_set_faults(c->disk, leader + 1, &(struct disk_faults){.sync_us_min = 900000, .sync_us_max = 900000});
     for (size_t i = 0; i < 8 && !c->failed; i++) {
         uint64_t before = group->model.count;
-        propose_as_leader(c->machines[leader].running.items[1].raft, 1,
-                          &(struct command){.op = COMMAND_DELETE_RANGE, .key = view_of_text("x")});
-        stage_pass(c, 70);
+        write_at_leader(c, leader);
         stage_expect(c, group->model.count > before, "a write is committed while the leader syncs");
     }
-    disk_set_faults(c->disk, leader + 1, &(struct disk_faults){0});
+    for (size_t i = 0; i < c->node_count; i++) {
+        net_set_link_delay(c->net, i, leader, i == stage_leader_of(c, 0) % c->node_count ? 0 : 300000);
+    }
+    for (size_t i = 0; i < 3 && !c->failed; i++) {
+        uint64_t before = group->nodes[leader].seen.last_log_index;
+        write_at_leader(c, leader);
+        stage_expect(c, group->nodes[leader].seen.last_log_index > before,
+                     "a write is appended while the one before it is neither durable nor committed");
+    }
+    stage_calm(c);
     c->whole->think_us_max = 100000;
 }
 
