@@ -108,7 +108,8 @@ static void send_ping(struct raft_actor *a, const struct pinged_member *m, bool 
     raft_actor_send(a, &message);
 }
 
-/* A member that is not connected counts as asked too, so that it becomes silent. */
+/* A member that is not connected counts as asked too, so that it becomes silent. It must not be silent at once. The
+ * other nodes may need seconds to notice that it has failed, and until then this node would seem to be cut off. */
 static void ask(struct raft_actor *a, struct pinged_member *m)
 {
     if (is_old(a, m->id)) {
@@ -175,7 +176,6 @@ static void measure(struct raft_actor *a, const struct raft_status *status)
             struct link_figures *link = &own->links[own->link_count++];
             *link = link_meter_read(&m->meter, late_us(a), silence_us(a), a->now_us);
             link->id = m->id;
-            link->silent = link->silent || raft_peers_hello(&a->peers, m->id) == NULL;
         }
     }
 }
