@@ -16,8 +16,10 @@
  *  4. A member that is no host first loses its vote, and its replica in a later change.
  *  5. The leader hands over before it loses its vote, so that clients do not wait for an election. It also hands over
  *     to a voter with a higher leader priority.
- *  6. Votes go to the zones that have the fewest, also if that takes the vote from a sound member.
- *  7. A leader that has stepped aside (sickness.h) hands over. Such a member gives its vote only to a sound one.
+ *  6. Votes go to the zones that have the fewest, also if that takes the vote from a sound member. Among three or
+ *     more voters, the leader is the last of its zone to lose it.
+ *  7. A leader that has stepped aside (sickness.h) hands over. Such a member gives its vote only to one that has not
+ *     stepped aside, or has returned.
  */
 #ifndef HOLDFAST_PLACEMENT_H
 #define HOLDFAST_PLACEMENT_H

@@ -48,6 +48,7 @@ struct move {
     struct item *item;
     uint64_t hosts;
     double gain;
+    bool moves_leader; /* the replica that moves leads its group */
 };
 
 static uint64_t only(size_t at)
@@ -156,20 +157,23 @@ static bool may_take(const struct model *m, const struct item *item, size_t at, 
 /* ---- repairs ----------------------------------------------------------------------------------------- */
 
 /* Ranks a member as the next host of a partition that is being repaired; the lowest rank is chosen. Present hosts come
- * first, but a failed host stays only if no other member can take its place, and a sick one only if no sound member
- * can. Among equals, the member whose zone has the fewest chosen hosts comes first, and then one that votes already. */
+ * first, but a failed host stays only if no other member can take its place, and a sick one only if all that can have
+ * stepped aside too. Among equals, the member whose zone has the fewest chosen hosts comes first, then one that votes
+ * already, and then one that has not just returned. */
 static size_t rank_of(const struct model *m, const struct item *item, uint64_t chosen, size_t at)
 {
     enum { KEEPS, KEEPS_SILENT, TAKES, KEEPS_SICK, TAKES_SICK, FAILED };
     size_t claim = has(m->alive, at) ? KEEPS : KEEPS_SILENT;
     if (!has(item->hosts, at)) {
-        claim = has(m->sound, at) ? TAKES : TAKES_SICK;
+        claim = has(m->aside, at) ? TAKES_SICK : TAKES;
     } else if (has(m->failed, at)) {
         claim = FAILED;
     } else if (has(m->sick, at)) {
         claim = KEEPS_SICK;
     }
-    return (claim * MEMBERS_MAX + in_zone(m, chosen, at)) * 2 + !has(item->voters, at);
+    size_t rank = claim * MEMBERS_MAX + in_zone(m, chosen, at);
+    rank = 2 * rank + !has(item->voters, at);
+    return 2 * rank + !has(m->sound, at);
 }
 
 /* Returns the hosts that the partition should have. They are fewer than it asks for if too few members can take a
@@ -246,6 +250,20 @@ static bool has_move(const struct model *m, size_t from, size_t to, double diffe
     return false;
 }
 
+static bool is_better_move(const struct move *move, const struct move *best)
+{
+    if (best->reason == REASON_NONE) {
+        return true;
+    }
+    if (move->reason != best->reason) {
+        return move->reason < best->reason;
+    }
+    if (move->reason == REASON_ZONES && move->moves_leader != best->moves_leader) {
+        return !move->moves_leader;
+    }
+    return move->gain > best->gain;
+}
+
 /* Replaces *best if this move of a replica is allowed and better. */
 static void consider(const struct model *m, struct item *item, size_t from, size_t to, struct move *best)
 {
@@ -255,10 +273,9 @@ static void consider(const struct model *m, struct item *item, size_t from, size
     const struct move move = {.reason = after < before ? REASON_ZONES : REASON_LOAD,
                               .item = item,
                               .hosts = others | only(to),
-                              .gain = surplus * item->weight};
-    bool better = best->reason == REASON_NONE || move.reason < best->reason ||
-                  (move.reason == best->reason && move.gain > best->gain);
-    if (!better || after > before || !is_target(m, item, to, move.reason)) {
+                              .gain = surplus * item->weight,
+                              .moves_leader = item->report->leader == m->cluster->members[from].id};
+    if (!is_better_move(&move, best) || after > before || !is_target(m, item, to, move.reason)) {
         return;
     }
     /* The move spreads the zones, or evens out the load alone, or does so together with a move the other way. */

@@ -204,6 +204,24 @@ static enum claim claim_of(const struct pilot_view *view, const struct partition
     return pilot_is_long_aside(seen, heal_after_us) ? CLAIM_SICK_KEEPS : CLAIM_KEEPS;
 }
 
+/* If the leader would lose its vote while another voter of its zone keeps one, the two change places. So spreading the
+ * votes over the zones costs no change of the leader. */
+static void spare_leader(const struct pilot_view *view, const struct configuration *cluster, const enum claim *claims,
+                         bool *votes)
+{
+    int own = configuration_find(cluster, view->leader_id);
+    if (own < 0 || claims[own] != CLAIM_KEEPS || !is_sound(view, view->leader_id)) {
+        return;
+    }
+    for (size_t i = 0; i < cluster->count && !votes[own]; i++) {
+        bool shares_zone = configuration_zone_count(cluster, UINT64_C(1) << i, &cluster->members[own]) > 0;
+        if (votes[i] && claims[i] == CLAIM_KEEPS && shares_zone) {
+            votes[i] = false;
+            votes[own] = true;
+        }
+    }
+}
+
 /* Sets votes[i] for each member i of the cluster that should vote next. */
 static void choose(const struct pilot_view *view, const struct partition *p, const struct configuration *cluster,
                    bool votes[MEMBERS_MAX])
@@ -230,6 +248,10 @@ static void choose(const struct pilot_view *view, const struct partition *p, con
         rank[i] = claims[i] == CLAIM_NONE ? SIZE_MAX : claims[i] * step + !is_sound(view, cluster->members[i].id);
     }
     pick(p, cluster, rank, cluster->policy.paused ? 0 : ZONE_WEIGHT, wanted, votes);
+    /* The choice of one or two voters must not depend on the leader, because placement_may_need foresees it. */
+    if (wanted > 2) {
+        spare_leader(view, cluster, claims, votes);
+    }
 }
 
 /* Whether a majority of the chosen voters is alive and caught up (rule 3). */

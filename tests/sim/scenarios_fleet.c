@@ -261,21 +261,38 @@ static void each_zone_fails_and_returns(struct cluster *c)
     wait_spread(c, WAIT_MS);
 }
 
-/* The nodes of a zone that is cut off step aside. They return 10 s after the cut has ended, and are not asked to lead for
- * another minute. The votes must not wait for that minute, because the cluster cannot lose another zone without them. */
+/* Cuts z0 off until the other zones have all votes. */
+static void cut_first_zone_for_a_while(struct cluster *c)
+{
+    for (size_t other = 2; other < 6; other++) {
+        stage_cut(c, 0, other);
+        stage_cut(c, 1, other);
+    }
+    stage_wait(c, none_votes, 0x03, WAIT_MS, "the other zones have all votes");
+    stage_pass(c, 8000); /* the leaders spread over the nodes that are left */
+    stage_calm(c);
+}
+
+/* The nodes of a zone that is cut off step aside. They return 10 s after the cut has ended, and are not asked to lead
+ * for another minute. The votes must not wait for that minute, because the cluster cannot lose another zone without
+ * them. When the link flaps, the votes come and go, but the leaders stay. */
 static void a_zone_is_cut_off_and_returns(struct cluster *c)
 {
     stage_start(c, 0, 6);
     stage_settle(c, 6);
     wait_spread(c, WAIT_MS);
     stage_wait(c, are_placed, 0, WAIT_MS, "no replica is moving");
-    for (size_t other = 2; other < 6; other++) {
-        stage_cut(c, 0, other);
-        stage_cut(c, 1, other);
+    cut_first_zone_for_a_while(c);
+    size_t leaders[3];
+    for (size_t group = 0; group < ARRAY_COUNT(leaders); group++) {
+        leaders[group] = stage_leader_of(c, group);
     }
-    stage_wait(c, none_votes, 0x03, WAIT_MS, "the other zones have all votes");
-    stage_calm(c);
-    wait_spread(c, 20000);
+    wait_spread(c, 15000);
+    cut_first_zone_for_a_while(c);
+    wait_spread(c, 30000);
+    for (size_t group = 0; group < ARRAY_COUNT(leaders); group++) {
+        stage_expect(c, stage_leader_of(c, group) == leaders[group], "no leader changes for a zone that flaps");
+    }
 }
 
 static void move_leader(struct cluster *c, size_t group, size_t to)

@@ -234,6 +234,8 @@ static void replicas_leave_a_sick_member_only_for_a_sound_one(void)
     view.members[0].aside_us = 99 * SECOND;
     CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a node has stepped aside");
     view.members[4].standing = STANDING_RETURNED;
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a node has stepped aside");
+    view.members[4].standing = STANDING_ASIDE;
     CU_ASSERT_STRING_EQUAL(decide(true), "");
     partition_on("a");
     partitions[1].voters = 1;
@@ -256,6 +258,31 @@ static void a_returned_member_gets_a_replica_for_its_zone_but_not_for_the_load(v
     CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to d, to even out the load");
     view.members[3].standing = STANDING_RETURNED;
     CU_ASSERT_STRING_EQUAL(decide(true), "");
+}
+
+static void a_repair_takes_a_returned_member_after_a_sound_one_and_before_a_sick_one(void)
+{
+    members("-----");
+    partition_on("abc");
+    cluster.members[2].draining = true;
+    view.members[3].standing = STANDING_RETURNED;
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from c to e, because a node is draining");
+    view.members[3].standing = STANDING_SENDS_AWAY;
+    view.members[4].standing = STANDING_RETURNED;
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from c to e, because a node is draining");
+
+    members("xyzzx");
+    partition_on("abc");
+    cluster.members[2].draining = true;
+    view.members[3].standing = STANDING_RETURNED;
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from c to d, because a node is draining");
+}
+
+static void a_move_for_the_zones_spares_the_leader(void)
+{
+    members("xxyz");
+    partition_on("abc")->leader = cluster.members[0].id;
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from b to d, to spread it over the zones");
 }
 
 static void zones_count_more_than_load(void)
@@ -334,5 +361,7 @@ SUITE("balance", TEST(new_members_get_their_share_by_the_fewest_moves), TEST(lar
       TEST(noise_moves_nothing), TEST(a_move_waits_for_the_one_before_but_not_for_ever),
       TEST(repairs_come_first_and_wait_only_for_repairs), TEST(a_partition_gets_its_number_of_replicas),
       TEST(a_target_is_steady_and_has_room), TEST(replicas_leave_a_sick_member_only_for_a_sound_one),
-      TEST(zones_count_more_than_load), TEST(a_returned_member_gets_a_replica_for_its_zone_but_not_for_the_load),
-      TEST(a_long_plan_is_cut), TEST(the_loss_of_each_zone_is_judged), TEST(the_next_machine_waits_for_all_voters))
+      TEST(zones_count_more_than_load), TEST(a_move_for_the_zones_spares_the_leader),
+      TEST(a_repair_takes_a_returned_member_after_a_sound_one_and_before_a_sick_one),
+      TEST(a_returned_member_gets_a_replica_for_its_zone_but_not_for_the_load), TEST(a_long_plan_is_cut),
+      TEST(the_loss_of_each_zone_is_judged), TEST(the_next_machine_waits_for_all_voters))

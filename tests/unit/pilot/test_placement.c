@@ -221,6 +221,22 @@ static void votes_go_to_other_zones(void)
     CU_ASSERT_STRING_EQUAL(next("vvvll"), "vvvll");
 }
 
+/* The group would begin its choice with n2, which shares its zone with the leader. */
+static void a_returned_member_votes_for_its_zone_and_the_leader_stays(void)
+{
+    place("vvvvv", 3, "");
+    partition.group = 1;
+    for (size_t i = 0; i < 5; i++) {
+        cluster.members[i].zone[0] = "aabbc"[i];
+    }
+    fill(&group, "vvvll");
+    view.members[4].standing = STANDING_RETURNED;
+    placement_decide(&view, &partition, &cluster, &decision);
+    CU_ASSERT_EQUAL(decision.successor, 0);
+    CU_ASSERT(configuration_is_voter(&decision.target, 5) && !configuration_is_voter(&decision.target, 2));
+    CU_ASSERT_STRING_EQUAL(next_with("vvvll", "5"), "vvvll");
+}
+
 static void a_first_map_is_even(void)
 {
     struct partition_map map = {0};
@@ -243,6 +259,7 @@ static void a_first_map_is_even(void)
 }
 
 SUITE("placement", TEST(votes_go_to_other_zones), TEST(a_first_map_is_even),
+      TEST(a_returned_member_votes_for_its_zone_and_the_leader_stays),
       TEST(a_sick_member_leaves_the_lead_and_the_vote_to_sound_ones), TEST(a_move_adds_then_exchanges_then_removes),
       TEST(the_leader_hands_over_before_it_loses_its_vote), TEST(silence_never_shrinks_the_quorum),
       TEST(a_change_needs_a_sound_majority), TEST(a_group_follows_the_cluster),
