@@ -597,11 +597,9 @@ static enum err read_and_repair(struct recovery *r, struct log_recovered *found)
     if (error != OK) {
         return error;
     }
-    if (group != 0) { /* group 0 needs no reserving: its slots share a disk block with the mark's first sector */
-        error = raft_mark_reserve(db->mark, group);
-        if (error != OK) {
-            return error;
-        }
+    error = raft_mark_reserve(db->mark, group);
+    if (error != OK) {
+        return error;
     }
     error = read_all(r);
     if (error != OK) {

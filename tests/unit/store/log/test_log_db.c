@@ -742,6 +742,9 @@ static void a_group_begins_and_ends_on_a_full_disk(void)
     test_folder_make(folder);
     fault_vfs_install();
     struct log_db *db = open_ready(folder);
+    (void)snprintf(path, sizeof(path), "%s/raft.mark", folder);
+    CU_ASSERT_EQUAL(stat(path, &mark), 0);
+    CU_ASSERT_EQUAL(mark.st_size, 4 * 512); /* group 0 has both slots, too */
     fault_vfs_arm(FAULT_WRITE, "raft.db-wal", 1, SQLITE_FULL, FAULT_ONCE);
     CU_ASSERT_EQUAL(log_db_begin_group(db, 3, &kv), ERR_DISK_FULL);
     CU_ASSERT_EQUAL(log_db_begin_group(db, 3, &kv), OK);
@@ -750,7 +753,6 @@ static void a_group_begins_and_ends_on_a_full_disk(void)
     CU_ASSERT_EQUAL(log_db_recover(db, 3, &kv, &found), OK);
     expect_begun(&found);
     log_recovered_free(&found);
-    (void)snprintf(path, sizeof(path), "%s/raft.mark", folder);
     CU_ASSERT_EQUAL(stat(path, &mark), 0);
     CU_ASSERT_EQUAL(mark.st_size, 10 * 512); /* with both slots, so that no commit must extend it */
     fault_vfs_arm(FAULT_WRITE, "raft.db-wal", 1, SQLITE_FULL, FAULT_ONCE);
