@@ -597,9 +597,11 @@ static enum err read_and_repair(struct recovery *r, struct log_recovered *found)
     if (error != OK) {
         return error;
     }
-    error = raft_mark_reserve(db->mark, group);
-    if (error != OK) {
-        return error;
+    if (group != 0) { /* the slots of group 0 were reserved when the mark was created */
+        error = raft_mark_reserve(db->mark, group);
+        if (error != OK) {
+            return error;
+        }
     }
     error = read_all(r);
     if (error != OK) {

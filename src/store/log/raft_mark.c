@@ -99,6 +99,10 @@ static enum err mark_begin(struct raft_mark *mark, bool missed)
     if (error != OK) {
         return error;
     }
+    error = raft_mark_reserve(mark, 0);
+    if (error != OK) {
+        return error;
+    }
     word_put(sector, 0, MARK_MAGIC);
     word_put(sector, 1, RAFT_MARK_FORMAT);
     sector_seal(sector, MARK_HEAD_WORDS);
