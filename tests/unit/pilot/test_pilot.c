@@ -342,6 +342,9 @@ static void a_sick_voter_gives_its_vote_only_to_a_sound_standby(void)
     CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST);
     w.policy.heal_after_us = 30 * SECOND;
     step_aside(&w, 5, 1);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
+    CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 3 4");
+    step_aside(&w, 4, 1);
     CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST);
 }
 

@@ -233,7 +233,9 @@ static void a_returned_member_votes_for_its_zone_and_the_leader_stays(void)
     view.members[4].standing = STANDING_RETURNED;
     placement_decide(&view, &partition, &cluster, &decision);
     CU_ASSERT_EQUAL(decision.successor, 0);
-    CU_ASSERT(configuration_is_voter(&decision.target, 5) && !configuration_is_voter(&decision.target, 2));
+    for (size_t i = 0; i < 5; i++) {
+        CU_ASSERT_EQUAL(decision.target.members[i].voter_incoming, "vlvlv"[i] == 'v');
+    }
     CU_ASSERT_STRING_EQUAL(next_with("vvvll", "5"), "vvvll");
 }
 
