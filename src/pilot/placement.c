@@ -214,8 +214,7 @@ static void spare_leader(const struct pilot_view *view, const struct configurati
         return;
     }
     for (size_t i = 0; i < cluster->count && !votes[own]; i++) {
-        bool shares_zone = configuration_zone_count(cluster, UINT64_C(1) << i, &cluster->members[own]) > 0;
-        if (votes[i] && claims[i] == CLAIM_KEEPS && shares_zone) {
+        if (votes[i] && claims[i] == CLAIM_KEEPS && member_shares_zone(&cluster->members[i], &cluster->members[own])) {
             votes[i] = false;
             votes[own] = true;
         }
