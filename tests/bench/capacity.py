@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 capacity.py [--write | --quick]: what more machines gain, if each has a tenth of a processor. Needs root, for the control groups.
-docs/benchmarks.md has the method.
+docs/benchmarks.md has the method. Other scripts call curve() for the first table, or rates() for one of its rows.
 """
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ import threading
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
 
 import bench
 from bench import e2e
@@ -27,7 +28,15 @@ KEYS = 18000
 STREAMS = 400  # puts at a time for each node; with 100 the nodes do not use up their processor time
 PERIOD_US, QUOTA_US = 20000, 2000
 TURNS, TURN_S = (1, 1) if "--quick" in sys.argv else (3, 8)
-CLUSTERS = ((3, 0), (3, 1), (3, 3), (6, 2), (9, 3))  # machines and partitions; the second one is the base of the ratios
+NO_PARTITIONS, ONE_PARTITION = (3, 0), (3, 1)  # machines and partitions; the bases of the ratios
+LARGER = ((3, 3), (6, 2), (9, 3))
+
+
+class Rates(NamedTuple):
+    """Puts a second."""
+
+    at_replicas: float
+    at_any_node: float
 
 
 class Fleet(e2e.Cluster):
@@ -67,7 +76,7 @@ class Fleet(e2e.Cluster):
             return len(held) == 3 * self.count and len(set(held)) == len(self.running()) and "no replica" in self.ctl("cluster", "plan")
         e2e.wait_until(lambda: not self.extra or even(), "the replicas are even", 600, 1)
 
-    def rate(self, at_replicas: bool, nodes: Sequence[e2e.Node] = ()) -> tuple[float, int]:
+    def rate(self, at_replicas: bool, seconds: int, nodes: Sequence[e2e.Node] = ()) -> tuple[float, int]:
         """Puts a second, and failed ones. There is one load for each partition."""
         replicas = [p.replicas for p in groups.ask(self.first[0]).partitions] if at_replicas and self.later else []
         loads = []
@@ -76,7 +85,7 @@ class Fleet(e2e.Cluster):
             streams = STREAMS if replicas else STREAMS // self.count
             loads.append(e2e.start_process(
                 [e2e.HOLDFASTCTL, "-e", ",".join(node.client_address for node in called), "-o", "json", "bench", "put",
-                 "--connections", str(len(called)), "--streams", str(streams), "--warm-up", "500ms", "--duration", f"{TURN_S}s",
+                 "--connections", str(len(called)), "--streams", str(streams), "--warm-up", "500ms", "--duration", f"{seconds}s",
                  "--first-key", str(KEYS * i // self.count), "--key-count", str(KEYS // self.count)], stdout=subprocess.PIPE))
         results = [json.loads(load.communicate()[0]) for load in loads]
         return sum(result["per_second"] for result in results), sum(result["failed"] for result in results)
@@ -87,22 +96,29 @@ class Fleet(e2e.Cluster):
             self.folders.pop().rmdir()
 
 
-def curve() -> list[str]:
-    rates = []
-    for machines, partitions in CLUSTERS:
-        fleet = Fleet(machines, partitions)
-        try:
-            fleet.launch(list(fleet))
-            fleet.wait_even()
-            turns = [[fleet.rate(at_replicas) for at_replicas in (True, False)[:2 if fleet.later else 1]] for _ in range(TURNS)]
-        finally:
-            fleet.close()
-        assert not any(failed for turn in turns for _, failed in turn), turns
-        rates.append([statistics.median(turn[kind][0] for turn in turns) for kind in (0, -1)])
-        e2e.say(f"{machines} machines, {partitions} partitions: {turns}")
-    return ["| machines | partitions | puts/s at replicas | ratio | puts/s at any node | ratio |", "|---|--:|--:|--:|--:|--:|",
-            *(f"| {machines} | {partitions or 'none'} | {near:,.0f} | {near / rates[1][0]:.2f} | {far:,.0f} | {far / rates[1][1]:.2f} |"
-              for (machines, partitions), (near, far) in zip(CLUSTERS, rates))]
+def rates(machines: int, partitions: int, rounds: int = TURNS, seconds: int = TURN_S) -> Rates:
+    """Starts a cluster, and gives the medians of so many rounds."""
+    fleet = Fleet(machines, partitions)
+    try:
+        fleet.launch(list(fleet))
+        fleet.wait_even()
+        kinds = (True, False) if fleet.later else (True,)  # each of three machines has all replicas
+        measured = [[fleet.rate(at_replicas, seconds) for at_replicas in kinds] for _ in range(rounds)]
+    finally:
+        fleet.close()
+    assert not any(failed for one in measured for _, failed in one), measured
+    e2e.say(f"{machines} machines, {partitions} partitions: {measured}")
+    return Rates(*(statistics.median(one[kind][0] for one in measured) for kind in (0, -1)))
+
+
+def curve(larger: Sequence[tuple[int, int]] = LARGER, rounds: int = TURNS, seconds: int = TURN_S) -> list[str]:
+    """The lines of the first table. larger: machines and partitions of the rows after the two bases."""
+    rows = {cluster: rates(*cluster, rounds, seconds) for cluster in (NO_PARTITIONS, ONE_PARTITION, *larger)}
+    none, one = rows[NO_PARTITIONS].at_any_node, rows[ONE_PARTITION].at_any_node
+    return ["| machines | partitions | puts/s at replicas | to one partition | puts/s at any node | to one partition | to none |",
+            "|---|--:|--:|--:|--:|--:|--:|",
+            *(f"| {machines} | {partitions or 'none'} | {near:,.0f} | {near / one:.2f} | {far:,.0f} | {far / one:.2f} | {far / none:.2f} |"
+              for (machines, partitions), (near, far) in rows.items())]
 
 
 def growth() -> list[str]:
@@ -134,7 +150,7 @@ def growth() -> list[str]:
                 began, work = time.monotonic(), pool.submit(change or (lambda: None))
                 turns: list[tuple[float, int]] = []
                 while not work.done() or len(turns) < (1 if change else TURNS):
-                    turns.append(fleet.rate(False, list(serving)))
+                    turns.append(fleet.rate(False, TURN_S, list(serving)))
                     turned.set()
                 work.result()
                 rates = [rate for rate, _ in turns]
