@@ -8,14 +8,12 @@ docs/benchmarks.md describes the method.
 from __future__ import annotations
 
 import argparse
-import collections
 import contextlib
 import dataclasses
 import datetime
 import json
 import os
 import pathlib
-import random
 import signal
 import subprocess
 import tempfile
@@ -32,19 +30,9 @@ e2e = bench.e2e
 LOOK_S = 0.2
 RATIO_MOST = 1.5
 UNDO_S_MOST, UNDO_MIB_MOST = 120, 200
-PREFIX = "stored/"
+PREFIX = drive.STORED.decode()
 CONTROL_RATIO_MOST = 1.2  # if the clusters differ more without any service, the run shows nothing
 WARM_UP, CONTROL, CHANGES, COPY, VERIFY, RESTORE = "warm-up", "no service", "only changes", "full copy", "verification", "restore"
-
-
-def fill(address: str, keys: int, value_bytes: int) -> None:
-    """Writes the keys in random order. A restore is faster if the order of keys is that of their revisions."""
-    types, draw = bench.rpc.proto("rpc"), random.Random(1)
-    numbers = draw.sample(range(keys), keys)
-    requests = (types.TxnRequest(success=[
-        {"request_put": {"key": drive.key(n, PREFIX.encode()), "value": draw.randbytes(draw.randrange(2 * value_bytes))}}
-        for n in numbers[at:at + drive.TXN_PUTS]]).SerializeToString() for at in range(0, keys, drive.TXN_PUTS))
-    collections.deque(drive.call_all(address, drive.TXN, requests, 4), maxlen=0)
 
 
 def children(pid: int) -> list[int]:
@@ -197,7 +185,7 @@ def measure_undo(options: argparse.Namespace) -> None:
         archive = stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))
         system = bench.Holdfast()
         stack.callback(system.stop)
-        fill(bench.leader_first(system)[0], options.keys, options.undo_value_bytes)
+        drive.fill_at_random(bench.leader_first(system)[0], options.keys, options.undo_value_bytes)
         revision = system.cluster.wait_equal_revision()
         for node in system.cluster:
             node.write_config(extra=f'backup = {{ to = "{archive}"; verify_every_s = 0; bytes_per_second = {1 << 30}; }};')
@@ -223,7 +211,7 @@ def measure_service(options: argparse.Namespace) -> None:
         for _ in range(2):
             systems.append(bench.Holdfast())
             stack.callback(systems[-1].stop)
-            fill(bench.leader_first(systems[-1])[0], options.keys, options.value_bytes)
+            drive.fill_at_random(bench.leader_first(systems[-1])[0], options.keys, options.value_bytes)
             os.sync()
             drive.settle(systems[-1], bench.Holdfast.behind_s)
         run = Run(systems[0], systems[1], options)

@@ -7,6 +7,7 @@ make bench [NAME=requests] [ETCD=PROGRAM] [BENCH="OPTION..."]
 ETCD compares with another etcd than Debian's. BENCH passes options to the benchmark. NAME is one of these:
 
   requests    writes of all sizes, keepalives, lists, partitions and TLS handshakes
+  rented      round trips, capped disks and values of all sizes; needs root
   tail        the slowest puts, also during a snapshot, a large deletion and a compaction
   start       the start of a node with many keys, and the cost of an idle one
   growth      reads and puts in a large store
@@ -24,7 +25,7 @@ ETCD compares with another etcd than Debian's. BENCH passes options to the bench
   backup      full copies, trial restores, restores and undo
   etcd-files  a million keys from etcd and back
 endef
-BENCH_BESIDE_ETCD := requests tail start growth curves scale sick pages tls
+BENCH_BESIDE_ETCD := requests rented tail start growth curves scale sick pages tls
 BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads rights partitions capacity snapshot scan backup etcd-files
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)

@@ -17,7 +17,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "e2e"))
@@ -39,6 +39,10 @@ CLOCK_TICK = os.sysconf("SC_CLK_TCK")
 
 
 # ---- the two systems -----------------------------------------------------------------------------
+
+
+# It gets the data directory of a node that is about to start for the first time, and returns the words before the node's command.
+Launcher = Callable[[str], Sequence[str]]
 
 
 class System:
@@ -70,11 +74,14 @@ class Holdfast(System):
     name = "holdfast"
     database = "group-0/kv.db"
     behind_s = 3.5
+    program = e2e.HOLDFASTD
 
-    def __init__(self, file: str = "", bounds: Sequence[str] = ()) -> None:
+    def __init__(self, file: str = "", bounds: Sequence[str] = (), launcher: Launcher = lambda _: ()) -> None:
         """file: a database of etcd with the first keys. bounds: the keys between the partitions."""
         self.cluster = e2e.Cluster(3, "bench", election_timeout_ms=1000, heartbeat_ms=100, extra=groups.listed(bounds) if bounds else "")
         atexit.register(self.cluster.close)
+        for node in self.cluster:
+            node.program, node.launcher = self.program, launcher(node.data_dir)
         if file:
             restore(self.cluster["n1"], file)
         self.cluster.start()
@@ -108,7 +115,7 @@ class Etcd(System):
     database = "member/snap/db"
     behind_s = 0.5
 
-    def __init__(self, file: str = "") -> None:
+    def __init__(self, file: str = "", launcher: Launcher = lambda _: ()) -> None:
         self.directory = tempfile.mkdtemp(prefix="holdfast-bench-etcd-")
         atexit.register(shutil.rmtree, self.directory, ignore_errors=True)
         for i in range(3 if file else 0):
@@ -117,8 +124,9 @@ class Etcd(System):
             shutil.copy(file, copy)
         ports = [(e2e.free_port(), e2e.free_port()) for _ in range(3)]
         cluster = ",".join(f"n{i + 1}=http://127.0.0.1:{peer}" for i, (_, peer) in enumerate(ports))
-        self.commands = [[self.program, "--name", f"n{i + 1}", "--logger", "zap", "--log-level", "error",
-                          "--data-dir", os.path.join(self.directory, f"n{i + 1}.data"),
+        folders = [os.path.join(self.directory, f"n{i + 1}.data") for i in range(3)]
+        self.commands = [[*launcher(folders[i]), self.program, "--name", f"n{i + 1}", "--logger", "zap", "--log-level", "error",
+                          "--data-dir", folders[i],
                           "--listen-client-urls", f"http://127.0.0.1:{client}",
                           "--advertise-client-urls", f"http://127.0.0.1:{client}",
                           "--listen-peer-urls", f"http://127.0.0.1:{peer}",

@@ -7,6 +7,7 @@ import contextlib
 import itertools
 import json
 import os
+import random
 import re
 import select
 import subprocess
@@ -19,6 +20,7 @@ import bench
 
 TXN = "/etcdserverpb.KV/Txn"
 TXN_PUTS = 125  # etcd allows 128
+STORED = b"stored/"  # the prefix of keys that only make the store large
 LIMIT_S = 600
 QUIET_SHARE = 0.1  # of a processor, for all nodes together
 QUIET_LOOKS_MAX = 60
@@ -125,6 +127,16 @@ def fill(address: str, first: int, end: int, prefix: bytes = b"bench/") -> None:
     requests = (b"".join(one.replace(sample, key(n, prefix)) for n in range(at, min(at + TXN_PUTS, end)))
                 for at in range(first, end, TXN_PUTS))
     collections.deque(call_all(address, TXN, requests, 16), maxlen=0)
+
+
+def fill_at_random(address: str, keys: int, value_bytes: int) -> None:
+    """Puts keys below STORED in random order, with values of this size on average."""
+    types, draw = bench.rpc.proto("rpc"), random.Random(1)
+    numbers = draw.sample(range(keys), keys)
+    requests = (types.TxnRequest(success=[
+        {"request_put": {"key": key(n, STORED), "value": draw.randbytes(draw.randrange(2 * value_bytes))}}
+        for n in numbers[at:at + TXN_PUTS]]).SerializeToString() for at in range(0, keys, TXN_PUTS))
+    collections.deque(call_all(address, TXN, requests, 4), maxlen=0)
 
 
 def settle(system: bench.System, quiet_s: float = LOOK_S) -> None:

@@ -37,7 +37,7 @@ def measure(setting: str, options: argparse.Namespace, seconds: int) -> list[flo
     """seconds: 0 lasts until the scans have ended. The puts make the store larger, so each measurement has its own cluster."""
     system = bench.Holdfast()
     try:
-        drive.fill(bench.leader_first(system)[0], 0, options.keys, b"stored/")
+        drive.fill(bench.leader_first(system)[0], 0, options.keys, drive.STORED)
         drive.settle(system)
         restart(system, setting)
         return tail.latencies_ms(system, bench.leader_first(system)[0], options.rate, seconds,

@@ -50,6 +50,12 @@ def latencies_ms(system: bench.System, address: str, rate: int, seconds: int, ev
         return sorted(int(took) / 1000 for due, took in map(str.split, file) if begin <= int(due) / 1e6 < end)
 
 
+def snapshot(address: str, least_bytes: int) -> None:
+    with bench.rpc.Client(address) as client:
+        parts = client.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", timeout=drive.LIMIT_S)
+        drive.expect(sum(map(len, parts)) > least_bytes, "the snapshot is too small")
+
+
 def times_out(call: Callable[[], object]) -> bool:
     """Both systems answer a long request with an error after 7 s, and go on with it."""
     try:
@@ -76,10 +82,6 @@ def measure(rate: int, system: bench.System, options: argparse.Namespace) -> Fig
     address = bench.leader_first(system)[0]
     drive.fill(address, 0, options.keys, PREFIX)
     with bench.rpc.Client(address, timeout_s=drive.LIMIT_S) as client:
-        def snapshot() -> None:
-            parts = client.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", timeout=drive.LIMIT_S)
-            drive.expect(sum(map(len, parts)) > options.keys * len(bench.VALUE), "the snapshot is too small")
-
         def deletion() -> None:
             times_out(lambda: client.delete(PREFIX, bench.rpc.prefix_end(PREFIX)))
             bench.e2e.wait_until(lambda: client.range(drive.key(options.keys - 1, PREFIX)).count == 0, "the keys are gone", drive.LIMIT_S)
@@ -90,7 +92,7 @@ def measure(rate: int, system: bench.System, options: argparse.Namespace) -> Fig
             if times_out(lambda: client.call("/etcdserverpb.KV/Compact", request, client.rpc.CompactionResponse)):
                 wait_until_shrunk(client, size)
 
-        for name, event in zip(EVENTS, (lambda: None, snapshot, deletion, compaction)):
+        for name, event in zip(EVENTS, (lambda: None, lambda: snapshot(address, options.keys * len(bench.VALUE)), deletion, compaction)):
             drive.settle(system)
             took = latencies_ms(system, address, rate, options.seconds, event)
             for label, share in QUANTILES.items():

@@ -186,6 +186,7 @@ class Node:
         self.log_path = os.path.join(cluster.directory, name + ".log")
         self.process: subprocess.Popen[Any] | None = None
         self.program = HOLDFASTD  # a test may give a node another version
+        self.launcher: Sequence[str] = ()  # a command that sets something up, and then becomes the program
         self.paused = False
         self.tls: Any = None  # secured.Files with which `client` and `healthy` connect
         self._client: Any = None  # rpc.Client
@@ -235,7 +236,7 @@ class Node:
         with open(self.log_path, "ab") as log:
             log.write(b"---- start\n")
             log.flush()
-            self.process = start_process([self.program, "-c", self.config_path, *args],
+            self.process = start_process([*self.launcher, self.program, "-c", self.config_path, *args],
                                          stdin=subprocess.DEVNULL, stdout=log,
                                          stderr=stderr if stderr is not None else log,
                                          cwd=self.cluster.directory)

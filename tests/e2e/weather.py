@@ -63,10 +63,11 @@ def address_of(host: int) -> str:
 class Syncs:
     """The time that the syncs of one program take. The program must be started with `words` before its name."""
 
-    def __init__(self, path: str | pathlib.Path) -> None:
+    def __init__(self, path: str | pathlib.Path, real: bool = False) -> None:
+        """real: after that time the sync also goes to the disk."""
         self.path = pathlib.Path(path)
         self.path.touch()
-        self.words = [compiled("weather_syncs"), str(path)]
+        self.words = [compiled("weather_syncs"), *(["--real"] if real else []), str(path)]
         self.take(CALM_SYNC_MS)
 
     def take(self, ms: int) -> None:

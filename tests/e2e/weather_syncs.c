@@ -2,11 +2,12 @@
 /*
  * weather_syncs.c: runs a program whose syncs take a given time.
  *
- *     weather_syncs FILE PROGRAM [ARGUMENT...]
+ *     weather_syncs [--real] FILE PROGRAM [ARGUMENT...]
  *
  * FILE has the milliseconds as an int64_t. weather.py changes them while the program runs, and that also applies to
  * syncs that are waiting. This process becomes PROGRAM. A seccomp filter hands each fsync and fdatasync to a child, so
  * it also works for Go, which calls no C library. Nothing is synced, so other work on the real disk has no effect.
+ * With --real, each sync is carried out after its wait.
  */
 #define _GNU_SOURCE
 #include <err.h>
@@ -15,8 +16,10 @@
 #include <linux/seccomp.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -62,14 +65,14 @@ static int divert_syncs(void)
 }
 
 /* All syncs take the same time, so they end in the order of their arrival. */
-static _Noreturn void answer_syncs(int listener, const volatile int64_t *sync_ms)
+static _Noreturn void answer_syncs(int listener, const volatile int64_t *sync_ms, uint32_t flags)
 {
     static struct sync waiting[WAITING_MAX];
     for (size_t arrived = 0, answered = 0;;) {
         const struct sync *oldest = &waiting[answered % WAITING_MAX];
         int64_t wait_us = answered < arrived ? oldest->began_us + *sync_ms * 1000 - now_us() : LOOK_US;
         if (wait_us <= 0) {
-            ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &(struct seccomp_notif_resp){.id = oldest->id});
+            ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &(struct seccomp_notif_resp){.id = oldest->id, .flags = flags});
             answered++;
             continue;
         }
@@ -84,8 +87,13 @@ static _Noreturn void answer_syncs(int listener, const volatile int64_t *sync_ms
 
 int main(int argc, char **argv)
 {
+    bool real = argc > 1 && strcmp(argv[1], "--real") == 0;
+    if (real) {
+        argc--;
+        argv++;
+    }
     if (argc < 3) {
-        errx(1, "usage: weather_syncs FILE PROGRAM [ARGUMENT...]");
+        errx(1, "usage: weather_syncs [--real] FILE PROGRAM [ARGUMENT...]");
     }
     const int64_t *sync_ms =
         mmap(NULL, sizeof(*sync_ms), PROT_READ, MAP_SHARED, open(argv[1], O_RDONLY | O_CLOEXEC), 0);
@@ -106,5 +114,5 @@ int main(int argc, char **argv)
         return 0;
     }
     setpriority(PRIO_PROCESS, 0, HIGHEST_PRIORITY); /* a real disk does not wait for a processor */
-    answer_syncs(listener, sync_ms);
+    answer_syncs(listener, sync_ms, real ? SECCOMP_USER_NOTIF_FLAG_CONTINUE : 0);
 }

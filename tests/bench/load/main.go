@@ -91,7 +91,8 @@ func turn(workers []*worker, length time.Duration) map[string]float64 {
 	sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
 	count := float64(len(all))
 	return map[string]float64{"requests": count, "per_second": count / seconds,
-		"p50_us": all[len(all)/2].Seconds() * 1e6, "p999_us": all[len(all)*999/1000].Seconds() * 1e6}
+		"p50_us": all[len(all)/2].Seconds() * 1e6, "p99_us": all[len(all)*99/100].Seconds() * 1e6,
+		"p999_us": all[len(all)*999/1000].Seconds() * 1e6}
 }
 
 func main() {
