@@ -6,8 +6,8 @@ make bench [NAME=requests] [ETCD=PROGRAM] [BENCH="OPTION..."]
 
 ETCD compares with another etcd than Debian's. BENCH passes options to the benchmark. NAME is one of these:
 
-  requests    writes of all sizes, keepalives, lists, partitions and TLS handshakes
-  rented      round trips, capped disks and values of all sizes; needs root
+  requests    transactions, keepalives, lists, partitions and TLS handshakes
+  rented      round trips, capped disks, values of all sizes, small reads and more machines; needs root
   tail        the slowest puts, also during a snapshot, a large deletion and a compaction
   start       the start of a node with many keys, and the cost of an idle one
   growth      reads and puts in a large store
@@ -24,8 +24,10 @@ ETCD compares with another etcd than Debian's. BENCH passes options to the bench
   scan        puts while all nodes scan for damage
   backup      full copies, trial restores, restores and undo
   etcd-files  a million keys from etcd and back
+  all         all that have tables in docs/benchmarks.md, which they replace; takes hours
 endef
 BENCH_BESIDE_ETCD := requests rented tail start growth curves scale sick pages tls
+BENCH_ON_PAGE     := requests rented tail start growth scale sick partitions capacity backup
 BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads rights partitions capacity snapshot scan backup etcd-files
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)
@@ -36,6 +38,9 @@ BENCH_ETCD   := $(and $(ETCD),$(filter $(BENCH_NAME),$(BENCH_BESIDE_ETCD)),--etc
 bench:
 ifeq ($(BENCH_NAME),list)
 	@: $(info $(BENCHMARKS))
+else ifeq ($(BENCH_NAME),all)
+	@failed=; for name in $(BENCH_ON_PAGE); do $(MAKE) bench NAME=$$name BENCH=--write || failed="$$failed $$name"; done; \
+		[ -z "$$failed" ] || { echo "bench: failed:$$failed" >&2; exit 1; }
 else ifneq ($(words $(filter $(BENCH_NAME),$(BENCH_NAMES))),1)
 	$(error there is no benchmark "$(BENCH_NAME)"; make bench NAME=list shows them)
 else

@@ -360,9 +360,9 @@ def has_block(script: str) -> bool:
     return f"<!-- {script}.py begins -->" in pathlib.Path(PAGE).read_text(encoding="utf-8")
 
 
-def write(script: str, text: str, foreign_share: float) -> None:
+def write(script: str, text: str, foreign_share: float, page: str = PAGE) -> None:
     """Replaces the block of this script in the page. SystemExit: the machine was busy."""
     if foreign_share > FOREIGN_SHARE_MAX:
         raise SystemExit(f"bench: not written: other work took {foreign_share * 100:.0f} % of the processors; repeat on a quiet machine")
-    document.replace_section(PAGE, f"<!-- {script}.py begins -->", f"<!-- {script}.py ends -->", "\n" + for_page(text))
-    print(f"written: {os.path.relpath(PAGE)}", flush=True)
+    document.replace_section(page, f"<!-- {script}.py begins -->", f"<!-- {script}.py ends -->", "\n" + for_page(text))
+    print(f"written: {os.path.relpath(page)}", flush=True)

@@ -139,8 +139,11 @@ class Comparison:
     def both(self, what: str) -> tuple[float, float]:
         return self.median("holdfast", what), self.median("etcd", what)
 
-    def report(self, *sections: str, unasked: bool = False) -> None:
-        """Prints the tables. unasked: a run that is fit for the page is written also without --write."""
+    def report(self, *sections: str, notes: Sequence[str] = (), unasked: bool = False) -> bool:
+        """
+        Prints the tables, and returns whether it wrote them to the page. notes are only printed.
+        unasked: a run that is fit for the page is written also without --write.
+        """
         foreign, folder = self.foreign.share(), os.path.realpath(tempfile.gettempdir())
         head = (f"Three nodes of holdfast {self.version} and three of etcd {self.etcd} in turn, {datetime.date.today()}. "
                 f"Nodes and load share {os.cpu_count()} processors ({bench.file_system(folder)}, fdatasync of 4 KiB: median "
@@ -151,11 +154,13 @@ class Comparison:
             head += " **Some parts ended early; the medians lack those rounds.**"
         failures = ["Parts that ended early:", "\n".join(self.failures)] if self.failures else []
         text = "\n\n".join([textwrap.fill(head, 140), f"Options: `{self.sizes}`", *sections, *failures])
-        print("\n" + text, flush=True)
+        print("\n" + text, *notes, sep="\n\n", flush=True)
         unfit = self.unfit or ("the sizes are below the defaults" if not self.is_full else "parts ended early" if self.failures else
                                "the machine was busy" if foreign > bench.FOREIGN_SHARE_MAX else "")
         if self.options.write or (unasked and not unfit):
             bench.write(self.name, text, foreign)
             write_losses()
-        elif unasked:
+            return True
+        if unasked:
             print(f"\n{os.path.relpath(bench.PAGE)} is not written: {unfit}", flush=True)
+        return False

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 rented.py: holdfast on the machines that people rent: round trips, slow syncs, capped disks and large values. It needs root.
-A full run beside etcd 3.7 on a quiet machine writes its tables into docs/benchmarks.md, which also has the method.
+A full run beside etcd 3.7 on a quiet machine writes its tables into docs/benchmarks.md, which also has the method, and the
+table of sizes into docs/install.md.
 """
 from __future__ import annotations
 
@@ -15,23 +16,38 @@ import pathlib
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
 
 import bench
+import capacity
 import drive
 import sick
 import tail
+import targets
 from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
 
 import disks
 import weather
 
+sys.path.insert(0, os.path.join(bench.e2e.ROOT, "tests", "upgrade"))
+
+import released  # noqa: E402
+
 e2e = bench.e2e
 MIB = 1 << 20
 WARM_UP_S = 1
+
+
+class Tables(NamedTuple):
+    """What a part reports."""
+
+    page: Sequence[str] = ()
+    targets: Sequence[list[str]] = ()  # rows for TARGET_COLUMNS that only repeat figures of the page, so they are not written
 
 
 # ---- links and syncs -----------------------------------------------------------------------------
@@ -67,19 +83,18 @@ def links(system: Any, options: argparse.Namespace) -> Figures:
         yield from ((f"{case}, {call} {share}", said[f"{call} {share}"]) for call in CALLS for share in ("p50", "p90"))
 
 
-def link_tables(run: Comparison) -> list[str]:
+def link_tables(run: Comparison) -> Tables:
     def label(kind: type[bench.System]) -> str:
         return "one group" if kind is sick.OneGroup else kind.name
 
     def cell(kind: type[bench.System], what: str) -> str:
         return " / ".join(number(run.median(kind.name, f"{what} {share}")) for share in ("p50", "p90"))
 
-    return [table(("ms, median / p90", *(f"{label(kind)}: {call}" for kind in LINKED for call in CALLS)),
-                  [[str(case), *(cell(kind, f"{case}, {call}") for kind in LINKED for call in CALLS)] for case in WEATHERS]),
-            table(("median ms", *TARGET_COLUMNS),
-                  [target(f"{case}, {call}: {label(ours)} beside {label(other)}",
+    return Tables([table(("ms, median / p90", *(f"{label(kind)}: {call}" for kind in LINKED for call in CALLS)),
+                         [[str(case), *(cell(kind, f"{case}, {call}") for kind in LINKED for call in CALLS)] for case in WEATHERS])],
+                  [target(f"{case}, median {call}: {label(ours)} beside {label(other)}",
                           run.median(ours.name, f"{case}, {call} p50"), run.median(other.name, f"{case}, {call} p50"), most=most)
-                   for case, call, ours, other, most in LINK_TARGETS])]
+                   for case, call, ours, other, most in LINK_TARGETS])
 
 
 # ---- capped disks --------------------------------------------------------------------------------
@@ -171,14 +186,14 @@ def highest_rate(size: Size, kind: type[bench.System], options: argparse.Namespa
     yield from ((f"capped, {size.name}, {what}", value) for what, value in best.items())
 
 
-def capped_tables(run: Comparison) -> list[str]:
+def capped_tables(run: Comparison) -> Tables:
     sizes = [size for part, size in CAPPED_SIZES.items() if part in run.parts]
-    return [table((f"puts per second with p99 under {P99_MOST_MS} ms, beside etcd", *TARGET_COLUMNS),
-                  [target(f"capped disk, {size.name}", *run.both(f"capped, {size.name}, rate"),
-                          least=1 if size.value_bytes <= AHEAD_UP_TO_BYTES else 0) for size in sizes]),
-            table(("one put at that rate, on each disk", "operations", "etcd", "bytes", "etcd"),
-                  [[size.name, *(number(n) for what in ("operations", "bytes") for n in run.both(f"capped, {size.name}, {what}"))]
-                   for size in sizes])]
+    rates = [target(f"capped disk, {size.name}", *run.both(f"capped, {size.name}, rate"),
+                    least=1 if size.value_bytes <= AHEAD_UP_TO_BYTES else 0) for size in sizes]
+    costs = [[size.name, *(number(n) for what in ("operations", "bytes") for n in run.both(f"capped, {size.name}, {what}"))]
+             for size in sizes]
+    return Tables([table((f"puts per second with p99 under {P99_MOST_MS} ms, beside etcd", *TARGET_COLUMNS), rates),
+                   table(("one put at that rate, on each disk", "operations", "etcd", "bytes", "etcd"), costs)])
 
 
 # ---- other work on a capped disk -----------------------------------------------------------------
@@ -241,20 +256,207 @@ def chores(kind: type[bench.System], options: argparse.Namespace) -> Figures:
             yield f"{name}, p99", bench.percentile(took, 0.99)
 
 
-def chore_tables(run: Comparison) -> list[str]:
+def chore_tables(run: Comparison) -> Tables:
     def row(name: str) -> list[str]:
         ours, etcd = run.both(f"{name}, p99")
         seconds = [number(n) if name in (SNAPSHOT, CHECK) and not math.isnan(n) else "" for n in run.both(f"{name}, seconds")]
         return [name, number(ours), "" if math.isnan(etcd) else number(etcd), *seconds, f"under {P99_MOST_MS} ms",
                 "met" if ours < P99_MOST_MS else "missed"]
 
-    return [table((f"capped disk, {CHORE_RATE} puts a second", "p99 ms", "etcd", "takes s", "etcd", "target", ""), map(row, CHORES))]
+    head = (f"capped disk, {CHORE_RATE} puts a second", "p99 ms", "etcd", "takes s", "etcd", "target", "")
+    return Tables([table(head, map(row, CHORES))])
+
+
+# ---- the table of sizes --------------------------------------------------------------------------
+
+INSTALL = os.path.join(e2e.ROOT, "docs", "install.md")
+CLUSTER_RATES = {"small": 100, "medium": 1000, "large": 5000}
+OBJECT = CAPPED_SIZES["capped-2k"]
+RESERVE = 2
+HISTORY_S = 3600  # the default of compaction.keep_s
+GIB, MEGABIT_BYTES = 1 << 30, 10**6 / 8
+
+
+def loopback_bytes() -> int:
+    """Only this run has the namespace. The load goes to the leader, so all these bytes pass the leader's network."""
+    lines = pathlib.Path("/proc/thread-self/net/dev").read_text(encoding="ascii").splitlines()
+    return next(int(line.split()[1]) for line in lines if line.split()[0] == "lo:")
+
+
+def sizing(kind: type[bench.System], options: argparse.Namespace) -> Figures:
+    """Bytes and processor time include what the nodes write after the load."""
+    with contextlib.ExitStack() as stack:
+        nodes = Capped(kind, stack)
+        system, client = nodes.system, stack.enter_context(bench.rpc.Client(nodes.address))
+        leader = [system.pids[system.addresses.index(nodes.address)]]
+        nodes.cap()
+        for name, rate in CLUSTER_RATES.items():
+            spent_s, sent, stored = bench.processor_s(leader), loopback_bytes(), client.status().dbSizeInUse
+            with nodes.counting() as so_far:
+                said = nodes.puts(OBJECT, options.seconds, "--streams", 100, "--rate", rate)
+                yield f"{name}, MiB", bench.resident_mib(system.pids)
+                drive.drain(system)
+                yield f"{name}, disk MiB/s", so_far().bytes / MIB / options.seconds
+            yield f"{name}, p99", said["p99_us"] / 1000
+            yield f"{name}, processors", (bench.processor_s(leader) - spent_s) / options.seconds
+            yield f"{name}, Mbit/s", (loopback_bytes() - sent) / MEGABIT_BYTES / options.seconds
+            yield f"{name}, history GiB", (client.status().dbSizeInUse - stored) / GIB / options.seconds * HISTORY_S
+
+
+def sizing_text(run: Comparison) -> str:
+    def row(title: str, what: str, show: Callable[[float], str] = number) -> list[str]:
+        figures = (run.median("holdfast", f"{name}, {what}") for name in CLUSTER_RATES)
+        return [title, *(number(n) if math.isnan(n) else show(n) for n in figures)]
+
+    def with_reserve(step: int) -> Callable[[float], str]:
+        return lambda n: f"**{math.ceil(n * RESERVE / step) * step:,}**"
+
+    def medians(kind: type[bench.System], case: Weather) -> list[str]:
+        return [number(run.median(kind.name, f"{case}, {call} p50")) for call in CALLS]
+
+    sizes = table(("for each of three nodes", *CLUSTER_RATES), [
+        [f"puts of {OBJECT.name} a second", *(f"{rate:,}" for rate in CLUSTER_RATES.values())],
+        row("p99 of a put, ms", "p99"),
+        row("busy processors", "processors"), row("**processors to rent**", "processors", with_reserve(2)),
+        row("memory of the process, MiB", "MiB"),
+        row("written to the disk, MiB/s", "disk MiB/s"), row("**disk to rent, MiB/s**", "disk MiB/s", with_reserve(CAP.bytes // MIB)),
+        row("an hour of history, GiB", "history GiB"), row("**disk to rent for that, GiB**", "history GiB", with_reserve(10)),
+        row("network, in and out, Mbit/s", "Mbit/s"), row("**network to rent, Mbit/s**", "Mbit/s", with_reserve(100))])
+    regions = table(("median ms", "put", "linearizable read", "put with a partition", "read with a partition"),
+                    [[f"{where}, {case.round_trip_ms} ms apart", *medians(sick.OneGroup, case), *medians(sick.Partition, case)]
+                     for where, case in (("three zones", ZONES), ("three regions", REGIONS))])
+    return f"{sizes}\n\n{regions}"
+
+
+# ---- beside earlier releases, on loopback --------------------------------------------------------
+
+
+class Release02(bench.Holdfast):
+    release = released.V0_2
+    name = release.version
+
+    def __init__(self) -> None:
+        self.program = str(released.programs(self.release, optimized=True) / "holdfastd")
+        super().__init__()
+
+
+class Release03(Release02):
+    release = released.V0_3
+    name = release.version
+
+
+RELEASES = (Release02, Release03)
+WITH_RELEASES = (bench.Holdfast, bench.Etcd, *RELEASES)
+VALUES = {"put-256": targets.Write("put, 256 B", "put", 256, targets.FEW_KEYS, 100, 3, 0.2, 1.2),
+          "put-8k": targets.Write("put, 8 KiB", "put", 8 << 10, targets.FEW_KEYS, 100, 0, 0.5, math.inf),
+          "put-64k": targets.Write("put, 64 KiB", "put", 64 << 10, 1000, 16, 1.5, 0.6, 1.5),
+          "put-512k": targets.Write("put, 512 KiB", "put", 512 << 10, 100, 8, 1.5, 0.6, math.inf)}
+SMALLEST, LARGEST = VALUES["put-256"], VALUES["put-512k"]
+READS = {"one key, linearizable read, 10x10": False, "one key, serializable read, 10x10": True}
+READ_ROUNDS, READ_SHAPE, READ_RATE_LEAST = 3, (10, 10), 3.7
+STOP_S, SLOWEST_RATIO_MOST = 0.6, 2
+CALM, STOPPED = "calm", f"a follower stops for {STOP_S} s"
+
+
+def reads(_: type[bench.System], options: argparse.Namespace) -> Figures:
+    """The clusters of all systems run at once, and get the load one after another."""
+    types = bench.rpc.proto("rpc")
+    put = types.PutRequest(key=bench.KEY, value=bench.VALUE).SerializeToString()
+    gets = {name: types.RangeRequest(key=bench.KEY, serializable=is_local).SerializeToString() for name, is_local in READS.items()}
+    with contextlib.ExitStack() as stack:
+        systems = []
+        for kind in (kind for kind in WITH_RELEASES if kind is not bench.Etcd or not options.alone):
+            systems.append(kind())
+            stack.callback(systems[-1].stop)
+            bench.check_real_answers(bench.leader_first(systems[-1]), put, next(iter(gets.values())))
+        for _round in range(READ_ROUNDS):
+            systems.reverse()
+            for name, get in gets.items():
+                for system in systems:
+                    got = drive.repeat(system, bench.leader_first(system)[0], bench.RANGE, get, READ_SHAPE, max(1, options.seconds // 3))
+                    yield f"{name}, {targets.RATE}, {system.name}", got.per_second
+                    yield f"{name}, {targets.PROCESSOR}, {system.name}", got.servers_us
+
+
+def loopback_tables(run: Comparison) -> Tables:
+    def figure(kind: type[bench.System], what: str, unit: str) -> float:
+        return run.median("holdfast", f"{what}, {unit}, {kind.name}") if what in READS else run.median(kind.name, f"{what}, {unit}")
+
+    def row(what: str, unit: str, **bound: float) -> list[str]:
+        ours, etcd, *earlier = (figure(kind, what, unit) for kind in WITH_RELEASES)
+        return [*target(what, ours, etcd, **bound), *map(number, earlier)]
+
+    def beside(kind: type[bench.System], what: str, unit: str, **bound: float) -> list[str]:
+        return target(f"{what}, {unit}: beside {kind.name}", figure(bench.Holdfast, what, unit), figure(kind, what, unit), **bound)
+
+    puts, gets = [one for part, one in VALUES.items() if part in run.parts], list(READS) if "reads" in run.parts else []
+    sections = {
+        "requests per second": [*(row(one.name, targets.RATE, least=one.rate_least) for one in puts),
+                                *(row(name, targets.RATE, least=0 if READS[name] else READ_RATE_LEAST) for name in gets)],
+        targets.PROCESSOR: [*(row(one.name, targets.PROCESSOR, most=one.processor_most) for one in puts),
+                            *(row(name, targets.PROCESSOR) for name in gets)],
+        targets.BYTES: [row(one.name, targets.BYTES, most=one.bytes_most) for one in puts],
+        targets.P99: [row(one.name, targets.P99, most=1 if one is LARGEST else math.inf) for one in puts]}
+    return Tables([table((f"{title}, beside etcd", *TARGET_COLUMNS, *(kind.name for kind in RELEASES)), rows)
+                   for title, rows in sections.items() if rows],
+                  [*(beside(Release03, one.name, targets.PROCESSOR, most=1) for one in puts if one is SMALLEST),
+                   *(beside(Release02, name, targets.RATE, least=1) for name in gets)])
+
+
+def stopped_follower(system: bench.System, options: argparse.Namespace) -> Figures:
+    leader, follower, _ = bench.leader_first(system)
+    pid = system.pids[system.addresses.index(follower)]
+    words = ("put", "--value-size", LARGEST.value_bytes, "--key-count", LARGEST.keys, "--connections", 1, "--streams", LARGEST.at_once,
+             "--warm-up", f"{WARM_UP_S}s", "--duration", f"{options.seconds}s")
+
+    def stop_for_a_while() -> None:
+        time.sleep(WARM_UP_S + options.seconds / 10)
+        os.kill(pid, signal.SIGSTOP)
+        time.sleep(STOP_S)
+        os.kill(pid, signal.SIGCONT)
+
+    for name, event in ((CALM, lambda: None), (STOPPED, stop_for_a_while)):
+        with ThreadPoolExecutor(1) as pool:
+            happening, said = pool.submit(event), drive.ctl(leader, *words)
+            happening.result()
+        yield from ((f"{name}, {what}", said[f"{what}_us"] / 1000) for what in ("p99", "max"))
+
+
+def stopped_tables(run: Comparison) -> Tables:
+    rows = [[*target(f"{LARGEST.name}, {name}, {title}", *run.both(f"{name}, {what}")),
+             number(run.median(Release03.name, f"{name}, {what}"))]
+            for name in (CALM, STOPPED) for what, title in (("p99", "p99"), ("max", "slowest"))]
+    return Tables([table(("ms, beside etcd", *TARGET_COLUMNS, Release03.name), rows)],
+                  [target(f"{STOPPED}, slowest put: beside calm", run.median("holdfast", f"{STOPPED}, max"),
+                          run.median("holdfast", f"{CALM}, max"), most=SLOWEST_RATIO_MOST)])
+
+
+# ---- more machines -------------------------------------------------------------------------------
+
+THREE, AT_ANY_NODE, AT_REPLICAS = "3 machines", "9 machines, a client calls any node", "9 machines, a client calls the replicas"
+MACHINES_RATIO_LEAST, MACHINES_ROUNDS = 2.5, 3
+
+
+def machines(_: type[bench.System], options: argparse.Namespace) -> Figures:
+    seconds = max(1, options.seconds * 3 // 4)
+    yield THREE, capacity.rates(3, 0, MACHINES_ROUNDS, seconds).at_any_node
+    yield from zip((AT_REPLICAS, AT_ANY_NODE), capacity.rates(9, 3, MACHINES_ROUNDS, seconds))
+
+
+def machine_tables(run: Comparison) -> Tables:
+    rows = [target(name, run.median("holdfast", name), run.median("holdfast", THREE), least=least)
+            for name, least in ((AT_ANY_NODE, MACHINES_RATIO_LEAST), (AT_REPLICAS, 0))]
+    return Tables([table(("puts per second", "with 3 partitions", f"{THREE} without", *TARGET_COLUMNS[2:]), rows)])
+
+
+# The functions that report, each with its parts.
+REPORTS: dict[Callable[[Comparison], Tables], Sequence[str]] = {
+    link_tables: ["links"], capped_tables: list(CAPPED_SIZES), chore_tables: ["chores"], loopback_tables: [*VALUES, "reads"],
+    stopped_tables: ["stopped"], machine_tables: ["machines"]}
 
 
 def main() -> None:
-    parts: dict[Callable[[Comparison], list[str]], Sequence[str]] = {
-        link_tables: ["links"], capped_tables: list(CAPPED_SIZES), chore_tables: ["chores"]}
-    run = Comparison("rented", __doc__, [part for names in parts.values() for part in names],
+    run = Comparison("rented", __doc__, [*(part for parts in REPORTS.values() for part in parts), "sizes"],
                      rounds=(1, 1, "figures are medians over the rounds"), seconds=(4, 1, "of each load"),
                      mib=(200, 20, "of values in the store of the part chores"))
     if problem := weather.why_not():
@@ -265,7 +467,18 @@ def main() -> None:
     for part, size in CAPPED_SIZES.items():
         run.take_turns(part, functools.partial(highest_rate, size))
     run.take_turns("chores", chores)
-    run.report(*(text for tables, names in parts.items() if set(names) & set(run.parts) for text in tables(run)), unasked=True)
+    run.take_turns("sizes", sizing, [bench.Holdfast])
+    for part, row in VALUES.items():
+        run.run(part, row.measure, WITH_RELEASES)
+    run.take_turns("reads", reads, [bench.Holdfast])
+    run.run("stopped", stopped_follower, (bench.Holdfast, bench.Etcd, Release03))
+    run.take_turns("machines", machines, [bench.Holdfast])
+    reports = [report(run) for report, parts in REPORTS.items() if set(parts) & set(run.parts)]
+    more = [row for report in reports for row in report.targets]
+    notes = [table(("more targets", *TARGET_COLUMNS), more)] if more else []
+    notes += [sizing_text(run)] if "sizes" in run.parts else []
+    if run.report(*(text for report in reports for text in report.page), notes=notes, unasked=True):
+        bench.write(run.name, sizing_text(run), 0, INSTALL)
 
 
 if __name__ == "__main__":

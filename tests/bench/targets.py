@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """
-targets.py: writes of all sizes, keepalives, a large store, lists, partitions and TLS handshakes, with a target for each.
+targets.py: transactions, keepalives, a large store, lists, partitions and TLS handshakes, with a target for each.
 A full run beside etcd 3.7 on a quiet machine writes its tables into docs/benchmarks.md, which also has the method.
 """
 from __future__ import annotations
@@ -30,6 +30,9 @@ class Write(NamedTuple):
     processor_most: float
     bytes_most: float
 
+    def measure(self, system: bench.System, options: argparse.Namespace) -> Figures:
+        return steady(self.name, self.work, system, options, value_bytes=self.value_bytes, keys=self.keys, at_once=self.at_once)
+
 
 class Partitioned(NamedTuple):
     name: str
@@ -39,18 +42,15 @@ class Partitioned(NamedTuple):
 
 
 FEW_KEYS = 10000
-WRITES = {"put-256": Write("put, 256 B", "put", 256, FEW_KEYS, 100, 3, 0.2, 1.2),
-          "swap-2k": Write("compare and put, 2 KiB", "swap", 2 << 10, FEW_KEYS, 100, 3, 0.3, 1.2),
-          "swap-8k": Write("compare and put, 8 KiB", "swap", 8 << 10, FEW_KEYS, 100, 3, 0.3, 1.3),
-          "put-64k": Write("put, 64 KiB", "put", 64 << 10, 1000, 16, 1.5, 0.5, 1.5),
-          "put-512k": Write("put, 512 KiB", "put", 512 << 10, 100, 8, 1.5, 0.5, math.inf)}
+WRITES = {"swap-2k": Write("compare and put, 2 KiB", "swap", 2 << 10, FEW_KEYS, 100, 3, 0.3, 1.2),
+          "swap-8k": Write("compare and put, 8 KiB", "swap", 8 << 10, FEW_KEYS, 100, 3, 0.3, 1.3)}
 PARTITIONED = {"groups": Partitioned("put", "put", {"keys": FEW_KEYS, "at_once": 300},
                                      [drive.key(FEW_KEYS * i // 8).decode() for i in range(1, 8)]),
                "kubernetes": Partitioned("Kubernetes", "kubernetes", {"keys": 3000, "value_bytes": 3072, "at_once": 48, "rate": 1000},
                                          [f"/registry/{name}" for name in "deployments events leases minions pods secrets".split()])}
-# request, (connections, streams on each), least ratio of the rates
-ONE_KEY = (("linearizable read", (10, 10), 3.7), ("put", (1, 1), 2), ("put", (10, 10), 3.6))
-RATE, PROCESSOR, BYTES, MEDIAN, TAIL = "per second", "processor us", "bytes to the disk", "median us", "p99.9 in ms"
+# (connections, streams on each), and the least ratio of the rates
+ONE_KEY = {(1, 1): 2, (10, 10): 3.6}
+RATE, PROCESSOR, BYTES, MEDIAN, P99, TAIL = "per second", "processor us", "bytes to the disk", "median us", "p99 in ms", "p99.9 in ms"
 KEEPALIVE_RATE, KEEPALIVE_BYTES_MOST = 2000, 1000
 HANDSHAKES = {f"{how} TLS handshake, {name}": (how, curve)
               for name, curve in (("P-256", "prime256v1"), ("P-384", "secp384r1")) for how in ("full", "resumed")}
@@ -67,6 +67,7 @@ def costs(name: str, system: bench.System, load: Callable[[], dict[str, float]],
     before, said, after = counters(), load(), counters()
     yield f"{name}, {RATE}", said["per_second"]
     yield f"{name}, {MEDIAN}", said["p50_us"]
+    yield f"{name}, {P99}", said["p99_us"] / 1000
     yield f"{name}, {TAIL}", said["p999_us"] / 1000
     for unit, first, last in zip((PROCESSOR, BYTES, "dirtied bytes"), before, after):
         yield f"{name}, {unit}", (last - first) / said["requests"]
@@ -85,19 +86,18 @@ def keepalives(system: bench.System, options: argparse.Namespace) -> Figures:
         yield from costs("keepalive", system, lambda: turn(options.seconds), drains=False)
 
 
-def one_key_name(request: str, shape: tuple[int, int]) -> str:
-    return f"one key, {request}, {shape[0]}x{shape[1]}"
+def one_key_name(shape: tuple[int, int]) -> str:
+    return f"one key, put, {shape[0]}x{shape[1]}"
 
 
 def one_key(system: bench.System, options: argparse.Namespace) -> Figures:
     types, addresses = bench.rpc.proto("rpc"), bench.leader_first(system)
     put, get = types.PutRequest(key=bench.KEY, value=bench.VALUE).SerializeToString(), types.RangeRequest(key=bench.KEY).SerializeToString()
     bench.check_real_answers(addresses, put, get)
-    for request, shape, _ in ONE_KEY:
-        path, body = (bench.PUT, put) if request == "put" else (bench.RANGE, get)
-        got = drive.repeat(system, addresses[0], path, body, shape, math.ceil(options.seconds / 2))
-        yield f"{one_key_name(request, shape)}, {RATE}", got.per_second
-        yield f"{one_key_name(request, shape)}, {PROCESSOR}", got.servers_us
+    for shape in ONE_KEY:
+        got = drive.repeat(system, addresses[0], bench.PUT, put, shape, math.ceil(options.seconds / 2))
+        yield f"{one_key_name(shape)}, {RATE}", got.per_second
+        yield f"{one_key_name(shape)}, {PROCESSOR}", got.servers_us
 
 
 def lists(system: bench.System, _: argparse.Namespace) -> Figures:
@@ -135,7 +135,7 @@ def tables(run: Comparison) -> list[str]:
 
     ours = functools.partial(run.median, "holdfast")
     few, many = (growth.name_of("reads", keys) for keys in (FEW_KEYS, run.options.keys))
-    small = [(one_key_name(request, shape), least) for request, shape, least in ONE_KEY]
+    small = [(one_key_name(shape), least) for shape, least in ONE_KEY.items()]
     renewal = run.both(f"keepalive, {BYTES}")
     sections = {
         "requests per second, beside etcd": [
@@ -166,7 +166,7 @@ def main() -> None:
                      rounds=(1, 1, "figures are medians over the rounds"), seconds=(6, 1, "of each load"),
                      keys=(10**6, 10**5, "in the large store"))
     for part, row in WRITES.items():
-        run.run(part, functools.partial(steady, row.name, row.work, value_bytes=row.value_bytes, keys=row.keys, at_once=row.at_once))
+        run.run(part, row.measure)
     run.run("one-key", one_key)
     run.run("keepalives", keepalives)
     run.run("objects", lists)

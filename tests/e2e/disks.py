@@ -135,6 +135,7 @@ class CappedDisk(Disk):
     """
 
     SIZE = 16 << 30
+    READ_AHEAD_KIB = 128  # the kernel's default for a disk; a loop device may have much more
 
     def __init__(self, place: str) -> None:
         descriptor, image = tempfile.mkstemp(prefix="holdfast-disk-", dir="/dev/shm")
@@ -147,6 +148,9 @@ class CappedDisk(Disk):
         self.words: list[str] = []
         for file, rule in self._rules(0, 0).items():
             self._at_end(f"echo {rule} >{file}")
+        read_ahead = pathlib.Path(f"/sys/dev/block/{self.device}/queue/read_ahead_kb")
+        self._at_end(f"echo {int(read_ahead.read_text(encoding='ascii'))} >{read_ahead}")
+        read_ahead.write_text(str(self.READ_AHEAD_KIB), encoding="ascii")
         if not self.is_version_1:
             self._at_end(f"rmdir {self.group}")
             self.group.mkdir()
