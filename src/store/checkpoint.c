@@ -92,7 +92,9 @@ static int copy_wal(struct db *db, int mode, int *frames, int *copied)
     errno = 0;
     writeback_suspend(db->settings.urgent);
     write_gather_checkpoint_begin(&db->gather, db->handle);
+    read_ahead_begin(&db->ahead, db_wal(db));
     int rc = sqlite3_wal_checkpoint_v2(db->handle, NULL, mode, frames, copied);
+    read_ahead_end(&db->ahead);
     write_gather_checkpoint_end(&db->gather, rc);
     writeback_suspend(false);
     return rc;
@@ -196,18 +198,10 @@ static enum err vacuum_slice(struct db *db)
     return db_end(db, db_execute(db, sql));
 }
 
-/* NULL: SQLite has not opened the WAL. */
-static sqlite3_file *open_wal(struct db *db)
-{
-    sqlite3_file *wal = NULL;
-    int rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal);
-    return rc == SQLITE_OK && wal != NULL && wal->pMethods != NULL ? wal : NULL;
-}
-
 /* After a restart of the WAL, SQLite keeps the file at up to journal_size_limit bytes. */
 enum err db_shorten_wal(struct db *db)
 {
-    sqlite3_file *wal = open_wal(db);
+    sqlite3_file *wal = db_wal(db);
     sqlite3_int64 size = 0;
     if (wal == NULL || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK || size <= DB_WAL_SCARCE_BYTES) {
         return OK;
@@ -261,7 +255,7 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
  */
 static int sync_emptied_wal(struct db *db)
 {
-    sqlite3_file *wal = open_wal(db);
+    sqlite3_file *wal = db_wal(db);
     return wal != NULL ? wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL) : SQLITE_OK;
 }
 

@@ -514,9 +514,17 @@ enum err db_set_cache(struct db *db, uint64_t kib)
     return db_execute(db, pragma);
 }
 
+sqlite3_file *db_wal(struct db *db)
+{
+    sqlite3_file *wal = NULL;
+    int rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal);
+    return rc == SQLITE_OK && wal != NULL && wal->pMethods != NULL ? wal : NULL;
+}
+
 void db_release_idle(struct db *db)
 {
     (void)sqlite3_db_release_memory(db->handle);
+    read_ahead_free(&db->ahead);
     write_gather_free(&db->gather);
 }
 
@@ -527,6 +535,7 @@ void db_keep_wal(struct db *db)
 
 void db_close(struct db *db)
 {
+    read_ahead_end(&db->ahead);
     for (size_t i = 0; i < db->statement_count; i++) {
         (void)sqlite3_finalize(db->statements[i]);
     }
@@ -541,6 +550,7 @@ void db_close(struct db *db)
         int rc = sqlite3_close(db->handle);
         ASSERT(rc != SQLITE_BUSY); /* a statement was not finalized */
     }
+    read_ahead_free(&db->ahead);
     write_gather_free(&db->gather);
     mem_free(db->path);
     char damage[sizeof(db->damage)];
@@ -563,6 +573,7 @@ enum err db_begin(struct db *db)
     }
     db->in_transaction = true;
     db->format_before = db->format;
+    read_ahead_begin(&db->ahead, db_wal(db));
 
     bool row = false;
     error = db_step(db, db->version, &row);
@@ -589,6 +600,7 @@ enum err db_commit(struct db *db)
         return db_failure(db);
     }
     uint64_t start_us = stopwatch_us();
+    read_ahead_end(&db->ahead);
     write_gather_commit_begin(&db->gather, db->handle);
     writeback_suspend(db->settings.urgent);
     enum err error = db_run(db, db->commit);
@@ -637,6 +649,7 @@ void db_rollback(struct db *db)
     if (!db->in_transaction) {
         return;
     }
+    read_ahead_end(&db->ahead);
     (void)sqlite3_step(db->rollback);
     (void)sqlite3_reset(db->rollback);
     db->in_transaction = false;

@@ -27,6 +27,7 @@
 #define HOLDFAST_STORE_DB_H
 
 #include "base.h"
+#include "read_ahead.h"
 #include "store.h"
 #include "write_gather.h"
 
@@ -102,6 +103,7 @@ struct db {
     sqlite3_stmt *begin, *commit, *rollback, *version, *page_count, *free_count;
 
     struct write_gather gather;
+    struct read_ahead ahead;
     uint64_t commit_pages; /* written by the newest commit */
     uint64_t wal_frames;
     uint64_t wal_frames_before; /* at the last checkpoint */
@@ -132,6 +134,8 @@ void db_keep_wal(struct db *db);
 void db_close(struct db *db);
 /* Sets the limit of the cache, and frees the unchanged pages beyond it. ERR_IO, ERR_CORRUPT. */
 MUST_USE enum err db_set_cache(struct db *db, uint64_t kib);
+/* The file of the WAL. NULL: SQLite has not opened it. */
+sqlite3_file *db_wal(struct db *db);
 /* Frees cached pages. */
 void db_release_idle(struct db *db);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_write_gather.c: commits and checkpoints take few writes, and each of them may find the disk full. */
+/* test_write_gather.c: commits and checkpoints take few reads and writes. Each write may find the disk full. */
 #include "fault_vfs.h"
 #include "store_test.h"
 
@@ -105,6 +105,44 @@ static void a_checkpoint_joins_adjacent_pages(void)
     tear_down(&db);
 }
 
+static void a_checkpoint_reads_adjacent_frames_together(void)
+{
+    const int pages = 500;
+    struct db db;
+    set_up(&db);
+    CU_ASSERT_EQUAL(insert(&db, pages * DB_PAGE_BYTES), OK);
+    fault_vfs_arm(FAULT_READ, "t.db-wal", 0, SQLITE_OK, FAULT_ONCE);
+    CU_ASSERT_EQUAL(db_checkpoint_all(&db), OK);
+    CU_ASSERT(fault_vfs_matched() < (uint64_t)pages / 8);
+    CU_ASSERT_EQUAL(rows_in_files(), 1);
+    tear_down(&db);
+}
+
+/* Each round reads the same offsets of the WAL, which has restarted meanwhile. The table is larger than the cache. */
+static void a_transaction_reads_ahead_and_gets_no_older_frames(void)
+{
+    const int pages = 200;
+    struct db db;
+    set_up(&db);
+    for (int round = 1; round <= 3; round++) {
+        char sql[128];
+        int64_t same = 0;
+        (void)snprintf(sql, sizeof(sql), "REPLACE INTO t(rowid, v) VALUES(1, printf('%%.*c', %d, '%d'))",
+                       pages * DB_PAGE_BYTES, round);
+        CU_ASSERT_EQUAL(db_checkpoint(&db), OK);
+        CU_ASSERT_EQUAL(db_begin(&db), OK);
+        CU_ASSERT_EQUAL(db_end(&db, db_execute(&db, sql)), OK);
+        db_release_idle(&db);
+        fault_vfs_arm(FAULT_READ, "t.db-wal", 0, SQLITE_OK, FAULT_ONCE);
+        (void)snprintf(sql, sizeof(sql), "SELECT length(v) - length(replace(v, '%d', '')) FROM t", round);
+        CU_ASSERT_EQUAL(db_begin(&db), OK);
+        CU_ASSERT_EQUAL(db_end(&db, db_number(&db, sql, &same)), OK);
+        CU_ASSERT_EQUAL(same, pages * DB_PAGE_BYTES);
+        CU_ASSERT(fault_vfs_matched() < (uint64_t)pages / 4);
+    }
+    tear_down(&db);
+}
+
 /* Returns whether the checkpoint had so many writes. */
 static bool checkpoint_fails_at(uint64_t nth, bool with_reader)
 {
@@ -156,5 +194,6 @@ static void beside_another_writer_nothing_is_joined(void)
 }
 
 SUITE("gathered writes", TEST(beside_another_writer_nothing_is_joined), TEST(a_checkpoint_joins_adjacent_pages),
+      TEST(a_checkpoint_reads_adjacent_frames_together), TEST(a_transaction_reads_ahead_and_gets_no_older_frames),
       TEST(no_failed_write_of_a_checkpoint_loses_pages), TEST(a_commit_is_one_write_with_or_without_sync),
       TEST(each_write_may_find_the_disk_full))
