@@ -2,11 +2,15 @@
 /* write_gather.c: see write_gather.h. */
 #include "write_gather.h"
 
+#include "writeback.h"
+
 #include <errno.h>
 #include <string.h>
 
 #define FRAME_HEADER_BYTES 24
 #define FRAME_COMMIT_AT    4 /* four bytes: the pages of the database in a commit frame, 0 in all others */
+
+#define VFS_WRITE_BYTES_MAX ((size_t)124 << 10) /* SQLite's unix VFS uses only the low 17 bits of a count */
 
 static struct write_gather *gather_of(const sqlite3_file *file)
 {
@@ -23,9 +27,16 @@ static int write_held(struct write_gather *g)
         errno = g->unreported_errno; /* for vfs_no_room */
         return g->unreported;
     }
-    size_t size = g->held.size;
+    int rc = SQLITE_OK;
+    writeback_join(view_of(g->held.data, g->held.size));
+    for (size_t at = 0; rc == SQLITE_OK && at < g->held.size; at += VFS_WRITE_BYTES_MAX) {
+        size_t size = MIN(g->held.size - at, VFS_WRITE_BYTES_MAX);
+        rc = g->original->xWrite(g->file, g->held.data + at, (int)size, g->offset + (sqlite3_int64)at);
+    }
+    writeback_join(view_of(NULL, 0));
+    g->offset += (sqlite3_int64)g->held.size;
     g->held.size = 0;
-    return size == 0 ? SQLITE_OK : g->original->xWrite(g->file, g->held.data, (int)size, g->offset);
+    return rc;
 }
 
 static void detach(struct write_gather *g)
@@ -39,15 +50,25 @@ static void detach(struct write_gather *g)
 static int gather_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
 {
     struct write_gather *g = gather_of(file);
-    if (offset != g->offset + (sqlite3_int64)g->held.size || g->held.size + (size_t)size > WRITE_GATHER_BYTES_MAX) {
+    if (offset != g->offset + (sqlite3_int64)g->held.size) {
         int rc = write_held(g);
         if (rc != SQLITE_OK) {
             return rc;
         }
         g->offset = offset;
     }
-    buffer_append(&g->held, data, (size_t)size);
-    return SQLITE_OK;
+    size_t room = (size_t)(WRITEBACK_BYTES - g->offset % WRITEBACK_BYTES) - g->held.size;
+    size_t fitting = MIN((size_t)size, room);
+    buffer_append(&g->held, data, fitting);
+    if (fitting == (size_t)size) {
+        return SQLITE_OK;
+    }
+    int rc = write_held(g);
+    if (rc == SQLITE_OK) {
+        ASSERT((size_t)size - fitting <= WRITEBACK_BYTES); /* SQLite writes at most a page */
+        buffer_append(&g->held, (const uint8_t *)data + fitting, (size_t)size - fitting);
+    }
+    return rc;
 }
 
 static int frame_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)

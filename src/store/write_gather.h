@@ -5,7 +5,8 @@
  *
  * SQLite writes each page with a call of its own, and the header of its frame with another. For the time of a commit or
  * checkpoint this module replaces the methods of the file, and passes adjacent bytes on in large writes. It works with
- * any VFS.
+ * any VFS. The writes end at multiples of WRITEBACK_BYTES in the file. The kernel then caches each of them as one large
+ * page, which takes much less of its time than many small ones.
  *
  * Invariants
  *  1. The write of the commit frame's page returns only when all frames are in the file. So SQLite learns of a full
@@ -22,9 +23,6 @@
 #include "base.h"
 
 #include <sqlite3.h>
-
-/* The limit of one write. SQLite's unix VFS uses only the low 17 bits of a count. */
-#define WRITE_GATHER_BYTES_MAX ((size_t)(128 * 1024 - 1))
 
 /* A zeroed struct is ready for use. */
 struct write_gather {

@@ -12,7 +12,7 @@
 #ifndef HOLDFAST_STORE_WRITEBACK_H
 #define HOLDFAST_STORE_WRITEBACK_H
 
-#include <stdbool.h>
+#include "base.h"
 
 #define WRITEBACK_BYTES (256 << 10)
 
@@ -22,5 +22,9 @@ void writeback_install(void);
 /* While it is suspended, the calling thread's writes are left to the next sync. For writes that clients wait for:
  * each piece would add a round trip to the disk. */
 void writeback_suspend(bool suspend);
+/* Announces that the calling thread's next writes are the parts of these bytes, in order and adjacent in one file. The
+ * first part then writes them all with one system call, which SQLite's unix VFS cannot do beyond 128 KiB. The bytes are
+ * borrowed until the next call. An empty view ends the joining. */
+void writeback_join(struct view bytes);
 
 #endif
