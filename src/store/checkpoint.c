@@ -7,7 +7,8 @@
  * connection reads from it. Under back-to-back commits a checkpoint on another connection never achieves that
  * (trap 25). So the writer itself runs a checkpoint between COMMIT and BEGIN, once the WAL has reached its
  * limit, or earlier when idle. The limit also bounds how much one checkpoint has to copy. kv_writer.c and
- * log_upkeep.c postpone the checkpoint while commits change the same pages again.
+ * log_upkeep.c postpone the checkpoint while commits change the same pages again. Clients wait for raft.db, so its
+ * checkpoints run in slices, one after each commit (checkpoint_slices.h).
  *
  * A reader that stays, for example an operator's open transaction, makes the WAL grow. That is logged once, with the
  * reader's process if it can be found, and once more when it is over (trap 24).
@@ -20,6 +21,8 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+
+#define SLICES_WAL_PART 16 /* during its slices, a postponed checkpoint lets the WAL grow by less than this part */
 
 static uint64_t wal_bytes(const struct db *db)
 {
@@ -87,14 +90,23 @@ void db_count_commit(struct db *db, uint64_t took_us)
 }
 
 /* Returns SQLite's result, and leaves errno as db_error needs it. */
-static int copy_wal(struct db *db, int mode, int *frames, int *copied)
+static int copy_wal(struct db *db, int mode, uint64_t pages_max, int *frames, int *copied)
 {
     errno = 0;
     writeback_suspend(db->settings.urgent);
     write_gather_checkpoint_begin(&db->gather, db->handle);
     read_ahead_begin(&db->ahead, db_wal(db));
+    checkpoint_slices_begin(&db->slices, db_wal(db), &db->gather, pages_max);
     int rc = sqlite3_wal_checkpoint_v2(db->handle, NULL, mode, frames, copied);
+    checkpoint_slices_end(&db->slices);
     read_ahead_end(&db->ahead);
+    if (rc == CHECKPOINT_SLICE_FULL) {
+        int synced = write_gather_sync(&db->gather); /* or else the last slice would wait for the pages of all */
+        rc = synced == SQLITE_OK ? rc : synced;
+    }
+    if (rc != CHECKPOINT_SLICE_FULL) {
+        checkpoint_slices_forget(&db->slices);
+    }
     write_gather_checkpoint_end(&db->gather, rc);
     writeback_suspend(false);
     return rc;
@@ -102,13 +114,16 @@ static int copy_wal(struct db *db, int mode, int *frames, int *copied)
 
 /* Copies as much of the WAL as the readers allow, and waits for no lock. The mode FULL, unlike PASSIVE, keeps other
  * writers out meanwhile, which write_gather.h needs. */
-enum err db_checkpoint(struct db *db)
+static enum err checkpoint(struct db *db, uint64_t pages_max)
 {
     int frames = 0;
     int copied = 0;
     (void)sqlite3_busy_timeout(db->handle, 0);
-    int rc = copy_wal(db, SQLITE_CHECKPOINT_FULL, &frames, &copied);
+    int rc = copy_wal(db, SQLITE_CHECKPOINT_FULL, pages_max, &frames, &copied);
     (void)sqlite3_busy_timeout(db->handle, db->settings.busy_timeout_ms);
+    if (rc == CHECKPOINT_SLICE_FULL) {
+        return OK;
+    }
     bool busy = (rc & 0xff) == SQLITE_BUSY;
     if (busy && frames < 0) { /* another connection runs a checkpoint */
         count_blocked(db);
@@ -131,12 +146,26 @@ enum err db_checkpoint(struct db *db)
     return OK;
 }
 
+enum err db_checkpoint(struct db *db)
+{
+    return checkpoint(db, UINT64_MAX);
+}
+
+/* A slice copies more than the commit before it has added, so the checkpoint ends under any load. On a full disk
+ * the WAL must not grow meanwhile. */
+static enum err checkpoint_slice(struct db *db)
+{
+    bool whole = db->slice_pages == 0 || db->checkpoint_full;
+    return checkpoint(db, whole ? UINT64_MAX : db->slice_pages + DB_SLICE_PER_COMMIT * db->commit_pages);
+}
+
 /* Commits are slower while the WAL file grows, and a large truncation stalls them. So the file keeps the size that a
  * postponed checkpoint needs, and shrinks in steps. */
 static enum err keep_wal_file(struct db *db)
 {
     char pragma[64];
-    uint64_t bytes = MAX(db->postponed_bytes, db->wal_extra_bytes - MIN(db->wal_extra_bytes, DB_WAL_SHRINK_BYTES));
+    uint64_t step = db->wal_stays ? 0 : MIN(db->wal_extra_bytes, DB_WAL_SHRINK_BYTES);
+    uint64_t bytes = MAX(db->postponed_bytes + db->postponed_bytes / SLICES_WAL_PART, db->wal_extra_bytes - step);
     if (bytes == db->wal_extra_bytes) {
         return OK;
     }
@@ -152,19 +181,19 @@ enum err db_maintain(struct db *db, bool idle)
     if (db->failed) {
         return db_failure(db);
     }
-    if (!db->wal_copied) {
-        uint64_t bytes = wal_bytes(db);
-        bool wanted = bytes > MAX(idle ? db->settings.idle_bytes : db->settings.limit_bytes, db->postponed_bytes);
-        bool blocked = db->figures.checkpoint_blocked_count > 0;
-        if (wanted && blocked && !idle && db->wal_frames < db->wal_frames_before + DB_WAL_RETRY_FRAMES) {
-            wanted = false;
-        }
-        if (wanted) {
-            enum err error = keep_wal_file(db);
-            return error == OK ? db_checkpoint(db) : error;
-        }
+    if (checkpoint_slices_begun(&db->slices)) {
+        return checkpoint_slice(db);
     }
-    return OK;
+    uint64_t limit_bytes = MAX(idle ? db->settings.idle_bytes : db->settings.limit_bytes, db->postponed_bytes);
+    if (db->wal_copied || wal_bytes(db) <= limit_bytes) {
+        return OK;
+    }
+    bool blocked = db->figures.checkpoint_blocked_count > 0;
+    if (blocked && !idle && db->wal_frames < db->wal_frames_before + DB_WAL_RETRY_FRAMES) {
+        return OK;
+    }
+    enum err error = keep_wal_file(db);
+    return error == OK ? checkpoint_slice(db) : error;
 }
 
 /* ---- giving pages back ------------------------------------------------------------------------ */
@@ -262,7 +291,7 @@ static int sync_emptied_wal(struct db *db)
 enum err db_checkpoint_all(struct db *db)
 {
     ASSERT(!db->in_transaction);
-    int rc = copy_wal(db, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+    int rc = copy_wal(db, SQLITE_CHECKPOINT_TRUNCATE, UINT64_MAX, NULL, NULL);
     if ((rc & 0xff) == SQLITE_BUSY) {
         return OK;
     }

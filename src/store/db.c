@@ -550,6 +550,7 @@ void db_close(struct db *db)
         int rc = sqlite3_close(db->handle);
         ASSERT(rc != SQLITE_BUSY); /* a statement was not finalized */
     }
+    checkpoint_slices_forget(&db->slices);
     read_ahead_free(&db->ahead);
     write_gather_free(&db->gather);
     mem_free(db->path);

@@ -27,6 +27,7 @@
 #define HOLDFAST_STORE_DB_H
 
 #include "base.h"
+#include "checkpoint_slices.h"
 #include "read_ahead.h"
 #include "store.h"
 #include "write_gather.h"
@@ -34,10 +35,10 @@
 #include <sqlite3.h>
 
 #define DB_PAGE_BYTES       4096
-#define DB_WAL_HEADER_BYTES 32
 #define DB_WAL_FRAME_BYTES  (DB_PAGE_BYTES + 24)
 #define DB_WAL_SCARCE_BYTES (8 << 20) /* db_shorten_wal truncates a longer WAL file */
 #define DB_WAL_SHRINK_BYTES (2 << 20) /* the WAL file shrinks by so much at each checkpoint */
+#define DB_SLICE_PER_COMMIT 4         /* a slice of a checkpoint also copies so many times the last commit */
 #define DB_WAL_RETRY_FRAMES 256       /* frames between two attempts while a reader pins the WAL */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define DB_VACUUM_FREE_MIN   2048 /* when idle, give free pages back from this number on ... */
@@ -104,11 +105,14 @@ struct db {
 
     struct write_gather gather;
     struct read_ahead ahead;
+    struct checkpoint_slices slices;
     uint64_t commit_pages; /* written by the newest commit */
     uint64_t wal_frames;
     uint64_t wal_frames_before; /* at the last checkpoint */
     bool wal_copied;
     uint64_t postponed_bytes; /* set by the owner: db_maintain runs no checkpoint until the WAL is longer */
+    uint64_t slice_pages;     /* set by the owner: db_maintain copies about so many pages at once; 0: all */
+    bool wal_stays;           /* set by the owner: the WAL file does not shrink */
     uint64_t wal_extra_bytes; /* the WAL file keeps so many bytes beyond settings.keep_bytes */
     uint64_t wal_inode, file_inode;
     bool pin_reported;
@@ -204,7 +208,7 @@ MUST_USE enum err db_set_sync(struct db *db, bool synced);
 /* Rolls the open transaction back. Does nothing if there is none. */
 void db_rollback(struct db *db);
 
-/* Call between transactions: runs at most one checkpoint (checkpoint.c). */
+/* Call between transactions: runs at most one checkpoint, or one slice of it (checkpoint.c). */
 MUST_USE enum err db_maintain(struct db *db, bool idle);
 /*
  * Call between transactions: gives a slice of the file's free pages back to the file system, if there are enough.

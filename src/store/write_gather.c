@@ -118,6 +118,17 @@ static int gather_size(sqlite3_file *file, sqlite3_int64 *out)
     return rc != SQLITE_OK ? rc : g->original->xFileSize(file, out);
 }
 
+static int checkpoint_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
+{
+    struct write_gather *g = gather_of(file);
+    if (g->dropped == NULL) {
+        return gather_write(file, data, size, offset);
+    }
+    ASSERT(data == g->dropped);
+    g->dropped = NULL;
+    return SQLITE_OK;
+}
+
 static int checkpoint_lock(sqlite3_file *file, int first, int count, int flags)
 {
     struct write_gather *g = gather_of(file);
@@ -180,13 +191,32 @@ void write_gather_commit_end(struct write_gather *g, bool committed)
 void write_gather_checkpoint_begin(struct write_gather *g, sqlite3 *handle)
 {
     attach(g, handle, SQLITE_FCNTL_FILE_POINTER);
+    g->methods.xWrite = checkpoint_write;
     g->methods.xShmLock = checkpoint_lock;
     g->methods.xFileControl = checkpoint_control;
+}
+
+bool write_gather_is_joining(const struct write_gather *g)
+{
+    return g->file != NULL;
+}
+
+void write_gather_drop(struct write_gather *g, const void *page)
+{
+    ASSERT(g->file != NULL && g->dropped == NULL);
+    g->dropped = page;
+}
+
+int write_gather_sync(struct write_gather *g)
+{
+    ASSERT(g->file != NULL);
+    return gather_sync(g->file, SQLITE_SYNC_NORMAL);
 }
 
 void write_gather_checkpoint_end(struct write_gather *g, int rc)
 {
     ASSERT(g->held.size == 0);
+    ASSERT(g->dropped == NULL);
     ASSERT(g->unreported == SQLITE_OK || (rc != SQLITE_OK && (rc & 0xff) != SQLITE_BUSY)); /* invariant 3 */
     g->unreported = SQLITE_OK;
     detach(g);

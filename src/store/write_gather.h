@@ -32,6 +32,7 @@ struct write_gather {
     struct buffer held;
     sqlite3_int64 offset;             /* where the bytes of `held` belong in the file */
     bool last_frame;                  /* the header of the commit frame has come */
+    const void *dropped;              /* as in write_gather_drop; NULL: none */
     int unreported, unreported_errno; /* the last write of a checkpoint failed, and SQLite does not know yet */
 };
 
@@ -42,6 +43,12 @@ void write_gather_commit_end(struct write_gather *g, bool committed);
 
 /* Call before a checkpoint that is not PASSIVE. The struct must stay in its place until write_gather_checkpoint_end. */
 void write_gather_checkpoint_begin(struct write_gather *g, sqlite3 *handle);
+/* False after a lock has failed (invariant 3). The next two functions need true. */
+bool write_gather_is_joining(const struct write_gather *g);
+/* The next write of the checkpoint, which must be that of this page, does not reach the file. */
+void write_gather_drop(struct write_gather *g, const void *page);
+/* Syncs what an incomplete checkpoint has written. Returns SQLite's result, also that of a failed last write. */
+int write_gather_sync(struct write_gather *g);
 /* rc: the checkpoint's result. */
 void write_gather_checkpoint_end(struct write_gather *g, int rc);
 

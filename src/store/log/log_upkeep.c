@@ -10,9 +10,10 @@
 
 #define WAL_TIMES 8
 #ifndef HOLDFAST_SMALL_BOUNDS
-#define WAL_BYTES_MAX (UINT64_C(256) << 20)
-/* Clients wait for a checkpoint, so it is not postponed while more blocks than these are in use. The same number of
- * free blocks stays for the next writes. */
+#define WAL_BYTES_MAX (UINT64_C(240) << 20)
+#define SLICE_PAGES   ((4 << 20) / DB_PAGE_BYTES) /* of a checkpoint; clients wait for each slice */
+/* With more blocks in use than these, a member lags, and the checkpoint is not postponed. The same number of free
+ * blocks stays for the next writes. */
 #define REUSED_BLOCKS_MAX ((48 << 20) / DB_PAGE_BYTES)
 /*
  * The checkpoint is not postponed either after more new blocks than these. It needs disk space for them, and the
@@ -21,6 +22,7 @@
 #define NEW_BLOCKS_MAX ((16 << 20) / DB_PAGE_BYTES)
 #else /* the simulator: small files */
 #define WAL_BYTES_MAX     (UINT64_C(512) << 10)
+#define SLICE_PAGES       1
 #define REUSED_BLOCKS_MAX 24
 #define NEW_BLOCKS_MAX    8
 #endif
@@ -40,6 +42,9 @@ enum err log_db_maintain(struct log_db *db, bool idle, bool tight)
                      b->greatest_slot - db->checkpointed_slot <= NEW_BLOCKS_MAX;
     uint64_t to_copy_bytes = MIN(db->blocks_in_use_max * DB_PAGE_BYTES, b->committed_end - db->checkpointed_end);
     db->db.postponed_bytes = postpones ? MIN(WAL_TIMES * to_copy_bytes, WAL_BYTES_MAX) : 0;
+    db->db.slice_pages = tight ? 0 : SLICE_PAGES;
+    /* The WAL needs its room again when the member has caught up, and shrinking it would slow that down. */
+    db->db.wal_stays = !tight && db->blocks_in_use_max > REUSED_BLOCKS_MAX;
     enum err error = db_maintain(&db->db, idle);
     if (db->db.wal_copied || db->db.wal_frames == 0) {
         db->blocks_in_use_max = b->slot_count;

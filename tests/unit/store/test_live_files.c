@@ -130,7 +130,7 @@ static void reader_who_stays(void)
     CU_ASSERT_PTR_NOT_NULL(strstr(log_text, pid_text));
     CU_ASSERT_TRUE(test_person_say(&person, "SELECT count(*) FROM log; COMMIT;"));
 
-    commit_many(db, &sequence, &last, 10, NULL);
+    commit_many(db, &sequence, &last, 30, NULL);
     log_db_figures(db, &figures);
     CU_ASSERT_TRUE(figures.wal_bytes < WAL_HARD_BYTES);
     CU_ASSERT_EQUAL(figures.checkpoint_blocked_count, 0);

@@ -77,12 +77,12 @@ static void a_commit_is_one_write_with_or_without_sync(void)
     tear_down(&db);
 }
 
-/* After a checkpoint, 300,000 bytes take four writes: the header of the WAL, and three with frames. */
+/* After a checkpoint, 300,000 bytes take five writes: the header of the WAL, and four with frames. */
 static void each_write_may_find_the_disk_full(void)
 {
     struct db db;
     set_up(&db);
-    for (uint64_t nth = 1; nth <= 4; nth++) {
+    for (uint64_t nth = 1; nth <= 5; nth++) {
         CU_ASSERT_EQUAL(db_checkpoint_all(&db), OK);
         fault_vfs_arm(FAULT_WRITE, "t.db-wal", nth, SQLITE_FULL, FAULT_ONCE);
         CU_ASSERT_EQUAL(insert(&db, 300000), ERR_DISK_FULL);
@@ -100,7 +100,7 @@ static void a_checkpoint_joins_adjacent_pages(void)
     CU_ASSERT_EQUAL(insert(&db, 300000), OK);
     fault_vfs_arm(FAULT_WRITE, "t.db", 0, SQLITE_OK, FAULT_ONCE);
     CU_ASSERT_EQUAL(db_checkpoint_all(&db), OK);
-    CU_ASSERT_EQUAL(fault_vfs_matched(), 3 + 1); /* the truncation counts, too */
+    CU_ASSERT_EQUAL(fault_vfs_matched(), 4 + 1); /* the truncation counts, too */
     CU_ASSERT_EQUAL(rows_in_files(), 1);
     tear_down(&db);
 }

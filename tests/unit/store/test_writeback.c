@@ -28,6 +28,17 @@ int sync_file_range(int fd, off64_t offset, off64_t count, unsigned int flags)
     return -1;
 }
 
+static int writes, unaligned_writes;
+static size_t written_max = SIZE_MAX; /* by one call */
+
+/* Takes the place of glibc's function in this program. */
+ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset)
+{
+    writes++;
+    unaligned_writes += size != WRITEBACK_BYTES || offset % WRITEBACK_BYTES != 0;
+    return syscall(SYS_pwrite64, fd, data, MIN(size, written_max), offset);
+}
+
 static void set_up(struct db *db, bool urgent)
 {
     char path[TEST_PATH_MAX + 8];
@@ -79,6 +90,41 @@ static void commits_and_checkpoints_go_in_pieces_unless_urgent(void)
     }
 }
 
+static void a_piece_is_one_aligned_write(void)
+{
+    struct db db;
+    set_up(&db, true);
+    writes = unaligned_writes = 0;
+    CU_ASSERT_EQUAL(insert(&db), OK);
+    CU_ASSERT_EQUAL(writes, PIECES + 1);
+    CU_ASSERT_EQUAL(unaligned_writes, 2); /* the first and the last one */
+    writes = unaligned_writes = 0;
+    CU_ASSERT_EQUAL(db_maintain(&db, true), OK);
+    CU_ASSERT_EQUAL(writes, PIECES + 1);
+    CU_ASSERT_EQUAL(unaligned_writes, 1);
+    tear_down(&db);
+}
+
+static void the_kernel_may_take_a_part_of_a_write(void)
+{
+    static const size_t parts[] = {1000, 130000, 200000};
+    for (size_t i = 0; i < ARRAY_COUNT(parts); i++) {
+        struct db db;
+        int64_t same = 0;
+        set_up(&db, true);
+        written_max = parts[i];
+        CU_ASSERT_EQUAL(db_execute(&db, "CREATE TEMP TABLE sent AS SELECT randomblob(1000000) AS v"), OK);
+        CU_ASSERT_EQUAL(db_begin(&db), OK);
+        CU_ASSERT_EQUAL(db_end(&db, db_execute(&db, "INSERT INTO t SELECT v FROM sent")), OK);
+        CU_ASSERT_EQUAL(db_checkpoint_all(&db), OK);
+        db_release_idle(&db);
+        CU_ASSERT_EQUAL(db_number(&db, "SELECT count(*) FROM t JOIN sent USING(v)", &same), OK);
+        CU_ASSERT_EQUAL(same, 1);
+        written_max = SIZE_MAX;
+        tear_down(&db);
+    }
+}
+
 /* Trap 20: the sync that follows would succeed. A full disk must not look like a refused write, which is tried again. */
 static void a_failed_writeback_is_final(void)
 {
@@ -112,4 +158,5 @@ static void a_sandbox_may_forbid_or_lack_the_call(void)
 }
 
 SUITE("store: writeback in pieces", TEST(commits_and_checkpoints_go_in_pieces_unless_urgent),
+      TEST(a_piece_is_one_aligned_write), TEST(the_kernel_may_take_a_part_of_a_write),
       TEST(a_failed_writeback_is_final), TEST(a_sandbox_may_forbid_or_lack_the_call))
