@@ -160,12 +160,14 @@ static enum err checkpoint_slice(struct db *db)
 }
 
 /* Commits are slower while the WAL file grows, and a large truncation stalls them. So the file keeps the size that a
- * postponed checkpoint needs, and shrinks in steps. */
+ * postponed checkpoint needs, also if the postponement has ended early. It shrinks in steps. */
 static enum err keep_wal_file(struct db *db)
 {
     char pragma[64];
     uint64_t step = db->wal_stays ? 0 : MIN(db->wal_extra_bytes, DB_WAL_SHRINK_BYTES);
-    uint64_t bytes = MAX(db->postponed_bytes + db->postponed_bytes / SLICES_WAL_PART, db->wal_extra_bytes - step);
+    uint64_t needed = db->postponed_bytes_max + db->postponed_bytes_max / SLICES_WAL_PART;
+    uint64_t bytes = MAX(needed, db->wal_extra_bytes - step);
+    db->postponed_bytes_max = 0;
     if (bytes == db->wal_extra_bytes) {
         return OK;
     }
@@ -181,6 +183,7 @@ enum err db_maintain(struct db *db, bool idle)
     if (db->failed) {
         return db_failure(db);
     }
+    db->postponed_bytes_max = MAX(db->postponed_bytes_max, db->postponed_bytes);
     if (checkpoint_slices_begun(&db->slices)) {
         return checkpoint_slice(db);
     }

@@ -110,10 +110,11 @@ struct db {
     uint64_t wal_frames;
     uint64_t wal_frames_before; /* at the last checkpoint */
     bool wal_copied;
-    uint64_t postponed_bytes; /* set by the owner: db_maintain runs no checkpoint until the WAL is longer */
-    uint64_t slice_pages;     /* set by the owner: db_maintain copies about so many pages at once; 0: all */
-    bool wal_stays;           /* set by the owner: the WAL file does not shrink */
-    uint64_t wal_extra_bytes; /* the WAL file keeps so many bytes beyond settings.keep_bytes */
+    uint64_t postponed_bytes;     /* set by the owner: db_maintain runs no checkpoint until the WAL is longer */
+    uint64_t postponed_bytes_max; /* since the last checkpoint began */
+    uint64_t slice_pages;         /* set by the owner: db_maintain copies about so many pages at once; 0: all */
+    bool wal_stays;               /* set by the owner: the WAL file does not shrink */
+    uint64_t wal_extra_bytes;     /* the WAL file keeps so many bytes beyond settings.keep_bytes */
     uint64_t wal_inode, file_inode;
     bool pin_reported;
     uint64_t pinned_since_us;

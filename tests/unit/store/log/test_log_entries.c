@@ -384,6 +384,31 @@ static void small_commits_keep_a_short_wal(void)
     end();
 }
 
+static uint64_t wal_file_bytes(void)
+{
+    char path[sizeof(t.path) + 4];
+    struct stat file;
+    (void)snprintf(path, sizeof(path), "%s-wal", t.path);
+    CU_ASSERT_EQUAL_FATAL(stat(path, &file), 0);
+    return (uint64_t)file.st_size;
+}
+
+/* Clients would wait for each truncation, and later for the file to grow again. */
+static void the_wal_keeps_its_size_when_a_member_falls_behind(void)
+{
+    begin_with_blocks();
+    for (int mib = 1; mib <= 40; mib++) {
+        append(0, 1, 1 << 20, 8);
+    }
+    uint64_t bytes = wal_file_bytes();
+    CU_ASSERT(bytes > 32 << 20);
+    for (int mib = 1; mib <= 70; mib++) {
+        append(0, 1, 1 << 20, 0);
+        CU_ASSERT(wal_file_bytes() >= bytes);
+    }
+    end();
+}
+
 /* A member is away, so nothing is trimmed. No checkpoint has much to copy, and the room comes back afterwards. */
 static void a_long_log_is_copied_in_small_steps(void)
 {
@@ -558,7 +583,7 @@ static void a_damaged_start_loses_all_blocks(void)
 SUITE("store: entries in blocks", TEST(the_log_has_what_the_model_has), TEST(records_of_every_length),
       TEST(a_start_takes_the_format_from_the_table), TEST(killed_during_the_upgrade),
       TEST(a_steady_load_writes_little_more_than_its_entries), TEST(small_commits_keep_a_short_wal),
-      TEST(a_long_log_is_copied_in_small_steps), TEST(scarce_room_comes_back_through_a_short_wal),
-      TEST(a_damaged_block_cuts_the_log), TEST(erased_entries_that_return_are_noticed),
-      TEST(a_damaged_start_loses_all_blocks), TEST(the_newest_entries_come_without_reading_the_others),
-      TEST(the_readable_view_has_each_entry))
+      TEST(a_long_log_is_copied_in_small_steps), TEST(the_wal_keeps_its_size_when_a_member_falls_behind),
+      TEST(scarce_room_comes_back_through_a_short_wal), TEST(a_damaged_block_cuts_the_log),
+      TEST(erased_entries_that_return_are_noticed), TEST(a_damaged_start_loses_all_blocks),
+      TEST(the_newest_entries_come_without_reading_the_others), TEST(the_readable_view_has_each_entry))
