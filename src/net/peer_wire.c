@@ -11,7 +11,7 @@
 #include <string.h>
 
 /* Most that an idle decoder keeps, so that one large append does not cost memory forever. */
-#define DECODER_KEEP_BYTES ((size_t)1 << 20)
+#define DECODER_KEEP_BYTES ((size_t)2 << 20)
 
 _Static_assert(PEER_FRAME_BYTES_MAX <= UINT32_MAX, "a frame's length is a u32");
 _Static_assert(PEER_HELLO_FRAME_BYTES_MAX > PEER_FRAME_HEADER_BYTES + 64 + 3 * (4 + (size_t)MEMBER_NAME_MAX),

@@ -48,7 +48,7 @@
 #define PEER_FRAME_BYTES_MAX ((size_t)8 << 20)
 /* Limit for the first frame, before the other side is known. */
 #define PEER_HELLO_FRAME_BYTES_MAX ((size_t)2048)
-#define PEER_READ_BYTES            ((size_t)64 << 10)
+#define PEER_READ_BYTES            ((size_t)256 << 10)
 #define PEER_SENTENCE_MAX          399
 
 enum peer_frame_type {

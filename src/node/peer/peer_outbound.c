@@ -22,7 +22,7 @@
 #define RESOLVE_TRIES         2
 #define PEER_WRITE_BYTES      ((size_t)1 << 20) /* in one write */
 #define PEER_WRITES_PER_FLUSH 8
-#define OUT_KEEP_BYTES        ((size_t)1 << 20) /* capacity kept by an empty output buffer */
+#define OUT_KEEP_BYTES        ((size_t)4 << 20) /* capacity kept by an empty output buffer */
 #define REASON_MAX            (PEER_SENTENCE_MAX + 64)
 
 static const bool legal_moves[OUT_STATES][OUT_STATES] = {
