@@ -76,12 +76,12 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
     add_for_replica(out, "raft", "applied entries kept for followers", "raft.cache_bytes_max", 0,
                     c->raft.cache_bytes_max);
 
-    /* The log actor holds copies of uncommitted entries that are not on the disk yet, and one answer to a read for a
-     * lagging follower. */
+    /* The log actor holds copies of uncommitted entries that are not on the disk yet, and one answer to a read for
+     * each lagging follower. */
     add_for_replica(out, "log", "entries to be written", "raft.uncommitted_bytes_max", 0,
                     c->raft.uncommitted_bytes_max);
-    add_for_replica(out, "log", "entries read for a lagging follower", "one read outstanding", 1,
-                    c->raft.append_bytes_max + c->request_bytes_max + ENTRY_OVERHEAD);
+    add_for_replica(out, "log", "entries read for lagging followers", "one read for each of the others", peers,
+                    peers * (MAX(c->raft.window_bytes, c->raft.append_bytes_max) + c->request_bytes_max));
 
     add_for_replica(out, "peers", "appends in flight", "raft.window_bytes for each of the others", 0,
                     peers * (c->raft.window_bytes + c->raft.append_bytes_max));

@@ -11,7 +11,9 @@
  *
  * A heartbeat is an append_entries without entries at next_index - 1. If a message was lost the follower refuses it,
  * and the leader goes back to where the follower's log ends. Entries that are no longer in memory are read from disk,
- * one read at a time, with the followers taking turns.
+ * one read at a time, with the followers taking turns. A read waits for the commit that the disk is busy with, and that
+ * commit may add a whole window to the log. So a read fetches a window too, and begins while the last one is in flight.
+ * With less, a follower that has fallen behind under full load would never catch up.
  *
  * A former member still gets appends for a while, so that it learns of its removal (trap 7). It does not count for
  * anything.
@@ -523,6 +525,24 @@ static struct entries *next_block(const struct raft *r, const struct progress *p
     return raft_log_slice(&r->log, p->next_index, last);
 }
 
+/* Whether the entry that the member needs next has been read from disk. */
+static bool has_disk_entries(const struct progress *p)
+{
+    return p->disk_entries != NULL && p->disk_entries->first_index <= p->next_index &&
+           p->next_index <= entries_last_index(p->disk_entries);
+}
+
+static struct entries *next_disk_block(const struct raft *r, const struct progress *p)
+{
+    const struct entries *read = p->disk_entries;
+    size_t at = (size_t)(p->next_index - read->first_index);
+    uint64_t bytes = read->items[at].data.size + ENTRY_OVERHEAD;
+    while (at + 1 < read->count && bytes + read->items[at + 1].data.size + ENTRY_OVERHEAD <= r->append_bytes_max) {
+        bytes += read->items[++at].data.size + ENTRY_OVERHEAD;
+    }
+    return entries_slice(read, p->next_index, read->items[at].index);
+}
+
 static bool send_entries(struct raft *r, struct progress *p, struct raft_effects *out)
 {
     bool sent = false;
@@ -548,19 +568,20 @@ static bool send_entries(struct raft *r, struct progress *p, struct raft_effects
     }
     while (p->next_index <= r->log.last_index && p->inflight_bytes < r->window_bytes) {
         struct entries *block = NULL;
-        if (p->disk_entries != NULL && p->disk_entries->first_index == p->next_index) {
-            block = p->disk_entries;
-            p->disk_entries = NULL;
+        if (has_disk_entries(p)) {
+            block = next_disk_block(r, p);
         } else if (p->next_index >= r->log.memory_first) {
             block = next_block(r, p);
         } else {
-            p->wants_disk = r->now_us >= p->disk_retry_us;
             break;
         }
         send_append(r, p, block, out);
         sent = true;
     }
-    entries_free(&p->disk_entries); /* no longer needed */
+    if (!has_disk_entries(p)) {
+        entries_free(&p->disk_entries);
+        p->wants_disk = p->next_index < r->log.memory_first && r->now_us >= p->disk_retry_us;
+    }
     return sent;
 }
 
@@ -596,7 +617,7 @@ static void read_from_disk(struct raft *r, struct raft_effects *out)
             r->log_read_from = p->next_index;
             out->log_read_from = p->next_index;
             out->log_read_to = raft_min(r->log.memory_first - 1, r->log.last_index);
-            out->log_read_bytes_max = r->append_bytes_max;
+            out->log_read_bytes_max = raft_max(r->window_bytes, r->append_bytes_max);
             return;
         }
     }

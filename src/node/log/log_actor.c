@@ -545,6 +545,8 @@ static void answer_durable(struct log_actor *a)
     a->persist_count = 0;
 }
 
+/* The core asks only for entries that are on disk. So a read need not wait for the next commit, and the core can ask
+ * for more during that commit. */
 static void answer_reads(struct log_actor *a)
 {
     for (size_t i = 0; i < a->read_count; i++) {
@@ -615,6 +617,10 @@ static void flush(void *self, uint64_t now_us)
         set_deadline(a);
         return;
     }
+    if (a->read_count > 0) {
+        answer_reads(a);
+        actor_wake_receivers();
+    }
     bool trimming = trims(a);
     if ((a->persist_count > 0 || trim_at_us(a) <= now_us) && !stalled) {
         if (commit_waiting(a, now_us)) {
@@ -635,9 +641,6 @@ static void flush(void *self, uint64_t now_us)
         }
     }
     drop_if_due(a);
-    if (a->read_count > 0) {
-        answer_reads(a);
-    }
     set_deadline(a);
 }
 

@@ -410,7 +410,7 @@ static void a_lagging_follower_is_served_from_disk(void)
 {
     struct cluster *c = cluster_create(3, 1);
     c->cache_bytes_max = (uint64_t)8 * ENTRY_OVERHEAD;
-    c->append_bytes_max = (uint64_t)100 * ENTRY_OVERHEAD;
+    c->append_bytes_max = c->window_bytes = (uint64_t)100 * ENTRY_OVERHEAD;
     cluster_start(c, 1);
     cluster_start(c, 2);
     cluster_elect(c, 1);
@@ -425,6 +425,44 @@ static void a_lagging_follower_is_served_from_disk(void)
     CU_ASSERT_TRUE(cluster_is_converged(c));
     CU_ASSERT_EQUAL(cluster_status(c, 3).last_log_index, 3001);
     CU_ASSERT_TRUE(cluster_node(c, 1)->disk.read_count >= 27);
+    cluster_check_logs(c);
+    cluster_destroy(&c);
+}
+
+/* The disk of a busy leader answers one read between two commits. Each commit here adds half a window to the log, which
+ * is five appends. The follower must gain the other half. Its own clients wait until it has caught up. */
+static void a_lagging_follower_gains_on_a_busy_leader(void)
+{
+    const uint64_t append_entries = 10, window_entries = 100, behind = 1000;
+    struct cluster *c = cluster_create(3, 1);
+    c->cache_bytes_max = 0;
+    c->append_bytes_max = append_entries * (ENTRY_OVERHEAD + 1);
+    c->window_bytes = window_entries * (ENTRY_OVERHEAD + 1);
+    cluster_start(c, 1);
+    cluster_start(c, 2);
+    cluster_elect(c, 1);
+    for (uint64_t i = 0; i < behind; i++) {
+        (void)cluster_propose(c, 1, "x");
+        cluster_settle(c);
+    }
+    c->network_held = true;
+    cluster_start(c, 3);
+    for (uint64_t commit = 0; commit < 3 * behind / window_entries; commit++) {
+        for (uint64_t i = 0; i < window_entries / 2; i++) {
+            CU_ASSERT_EQUAL(cluster_propose(c, 1, "x"), OK);
+        }
+        cluster_settle(c);
+        for (uint64_t id = 2; id <= 3; id++) {
+            const struct raft_message *m = NULL;
+            while ((m = cluster_find(c, 1, id, 0)) != NULL) {
+                CU_ASSERT(m->entries == NULL || m->entries->bytes <= c->append_bytes_max);
+                (void)cluster_deliver(c, 1, id, 0);
+            }
+            cluster_disk_release(c, id, cluster_node(c, id)->disk.pending_count);
+            while (cluster_deliver(c, id, 1, 0)) {}
+        }
+    }
+    CU_ASSERT(cluster_status(c, 1).last_log_index - cluster_status(c, 3).last_log_index <= window_entries);
     cluster_check_logs(c);
     cluster_destroy(&c);
 }
@@ -596,6 +634,6 @@ SUITE("raft: replication", TEST(a_term_begins_with_a_no_op), TEST(old_terms_are_
       TEST(impossible_acknowledgements_are_ignored), TEST(the_window_bounds_what_is_in_flight),
       TEST(an_entry_above_the_bounds_gets_through), TEST(a_broken_connection_goes_back_to_probing),
       TEST(the_number_of_appends_in_flight_is_no_limit), TEST(a_commit_is_told_at_once),
-      TEST(a_lagging_follower_is_served_from_disk), TEST(unwanted_answers_of_the_disk_are_dropped),
-      TEST(a_late_answer_of_the_disk_finds_no_leader), TEST(the_log_is_trimmed_when_all_have_it),
-      TEST(a_member_below_the_trim_point_makes_no_storm))
+      TEST(a_lagging_follower_is_served_from_disk), TEST(a_lagging_follower_gains_on_a_busy_leader),
+      TEST(unwanted_answers_of_the_disk_are_dropped), TEST(a_late_answer_of_the_disk_finds_no_leader),
+      TEST(the_log_is_trimmed_when_all_have_it), TEST(a_member_below_the_trim_point_makes_no_storm))

@@ -163,6 +163,18 @@ static void what_waits_is_one_commit(void)
     tear_down(&f);
 }
 
+/* Otherwise the core could ask for the next entries of a lagging follower only after every second commit. */
+static void a_read_does_not_wait_for_the_next_commit(void)
+{
+    struct fixture f;
+    set_up(&f);
+    persist(&f, 1, 1, 10);
+    turn(&f);
+    persist(&f, 2, 11, 20);
+    CU_ASSERT_EQUAL(entries_read(&f, 1, 20), 10);
+    tear_down(&f);
+}
+
 /* A cut and what follows it, handed over in two persists of one batch. */
 static void in_the_order_they_came(void)
 {
@@ -252,6 +264,7 @@ static void old_entries_go_in_slices(void)
     turn(&f);
     CU_ASSERT_EQUAL(entries_read(&f, 1, 1), 1); /* it waits for further entries, or for a pause */
     f.now_us += 20 * MS;
+    turn(&f);
     CU_ASSERT_EQUAL(entries_read(&f, 1, 1), -1);
     CU_ASSERT_EQUAL(entries_read(&f, 7999, 7999), 1); /* not all at once */
     persist(&f, 2, 9001, 9001);
@@ -543,9 +556,9 @@ static void a_group_is_dropped_after_the_persists_before(void)
 }
 
 SUITE("node: log actor", TEST(what_waits_is_one_commit), TEST(in_the_order_they_came),
-      TEST(a_renewed_node_says_nothing_more), TEST(the_cluster_id_goes_with_a_persist),
-      TEST(apply_hears_when_its_entries_are_written), TEST(what_waits_is_written_at_the_stop),
-      TEST(old_entries_go_in_slices), TEST(who_asks_for_what_is_not_there_is_told),
-      TEST(a_group_is_dropped_after_the_persists_before), TEST(without_room_it_waits),
-      TEST(without_room_the_wal_begins_again), TEST(an_error_of_the_disk_is_the_end),
+      TEST(a_read_does_not_wait_for_the_next_commit), TEST(a_renewed_node_says_nothing_more),
+      TEST(the_cluster_id_goes_with_a_persist), TEST(apply_hears_when_its_entries_are_written),
+      TEST(what_waits_is_written_at_the_stop), TEST(old_entries_go_in_slices),
+      TEST(who_asks_for_what_is_not_there_is_told), TEST(a_group_is_dropped_after_the_persists_before),
+      TEST(without_room_it_waits), TEST(without_room_the_wal_begins_again), TEST(an_error_of_the_disk_is_the_end),
       TEST(the_received_table_counts_with_the_new_start))
