@@ -77,13 +77,14 @@ enum raft_message_type {
  *   append_entries        prev_log_index, prev_log_term, leader_commit, entries (may be NULL),
  *                         read_round (0: none), trim_index, sent_us, cluster_time_us, disk_age_us,
  *                         flag_low_space; voting_suspended: the receiver must not vote, because its log is
- *                         shorter than what it has acknowledged
+ *                         shorter than what it has acknowledged; offered_index
  *   append_reply          granted: the log matched at prev_log_index; match_index (durable and matching);
  *                         if refused: conflict_index, conflict_term (to go back faster, end of Raft §5.3);
  *                         read_round and sent_us as received; voting_suspended; disk_age_us,
  *                         flag_low_space; vote_promise_us
  *   read_index            read_id; the leader answers with the same id
- *   read_index_reply      read_id, read_index, granted; not granted: ask again, the leader is new or gone
+ *   read_index_reply      read_id, read_index, granted; not granted: ask again, the leader is new or gone;
+ *                         offered_index: equals read_index if the leader has not committed that yet
  *   install_snapshot      last_included_index and _term (with `from` they identify the snapshot), offset, chunk,
  *                         chunk_checksum, total_bytes; done: the last chunk. The core of the receiver gets
  *                         the message for its term only; the node takes the chunk. repairs: the receiver has asked for
@@ -92,13 +93,13 @@ enum raft_message_type {
  *     reply               interrupted transfer continues there); granted: accepted; done: installed and durable,
  *                         or not needed; neither: given up, or from an old term
  *   timeout_now           last_log_index: the leader's, when it sent this
- *   forward               entries: commands to append; their indexes and terms mean nothing
+ *   forward               entries: commands to append; their indexes and terms mean nothing; sequencer_term
  *   members(_reply)       entries: one, whose data is the request (the reply) in the form of the raft actor
  *   forward_refused       entries: the commands, given back; refusal; term: that of the forward
  *   sequence              term: of group 0; group, group_term, read_id (the number of the question), writes;
- *                         voting_suspended as in read_index
- *   sequence_reply        group, group_term and read_id as received; revision
- *   read_revision         read_id
+ *                         voting_suspended as in read_index; granted, within a node: its requests are confirmed
+ *   sequence_reply        group, group_term and read_id as received; revision, others_revision
+ *   read_revision         read_id, sequencer_term
  *   read_revision_reply   read_id as received; read_index and revision to read at
  *   batch, check, clock   chunk
  *   ping                  chunk; total_bytes: all that the sender has sent to the receiver, set by its peer actor
@@ -157,6 +158,12 @@ struct raft_message {
     uint64_t revision;
     /* With `revision`: users and roles have not changed after this entry of group 0; 0: not said. */
     uint64_t rights_index;
+    /* From FEATURE_LEVEL_0_4 on; 0: not said. A type has at most one of these. */
+    union {
+        uint64_t offered_index;   /* the leader's log is durable up to here (early_commit.c) */
+        uint64_t sequencer_term;  /* the sender was in no later term of group 0 (node/consensus/raft_confirm.c) */
+        uint64_t others_revision; /* as in struct sequence_answer (partition/sequencer.h) */
+    };
     struct bytes chunk; /* owned; at most SNAPSHOT_CHUNK_BYTES_MAX */
     bool done;
     struct entries *entries;
@@ -288,7 +295,11 @@ struct raft_event {
             uint64_t from_index;
             struct entries *entries; /* moved in; NULL: no longer on disk */
         } log_entries;
-        uint64_t peer;                             /* PEER_UP, PEER_DOWN, PEER_SERVES: member id */
+        struct {
+            uint64_t peer; /* PEER_UP, PEER_DOWN, PEER_SERVES: member id */
+            /* PEER_SERVES: if the requests were writes, the round trip of the link to the member; otherwise 0 */
+            uint64_t writer_round_trip_us;
+        };
         const struct configuration *configuration; /* BOOTSTRAP */
         struct {
             uint64_t member;
@@ -444,6 +455,7 @@ struct raft_status {
     enum raft_role role;
     uint64_t commit_index, last_applied, last_log_index, durable_index, first_log_index;
     uint64_t known_commit_index;          /* the greatest that a leader has named; this log may end before it */
+    uint64_t read_index;                  /* leader: no member has committed more in this term (early_commit.c) */
     uint64_t configuration_index;         /* of the configuration in force */
     uint64_t configuration_settled_index; /* of the newest configuration that is committed, as known here */
     bool removed;                         /* this node was a member and has been removed */

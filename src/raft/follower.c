@@ -27,6 +27,7 @@
 void follower_forget_leader(struct raft *r)
 {
     r->matched_index = 0;
+    r->offered_index = 0;
     r->reply_due = false;
     r->reply_round = 0;
     r->reply_sent_us = 0;
@@ -190,13 +191,16 @@ void follower_on_append(struct raft *r, const struct raft_message *m)
         r->commit_index = commit;
         membership_commit(r);
     }
+    bool offer_news = m->offered_index > r->offered_index;
+    r->offered_index = raft_max(r->offered_index, m->offered_index);
     r->leader_trim_index = raft_max(r->leader_trim_index, m->trim_index);
 
-    /* Entries that are new are answered once they are on disk. A message that only moves the commit index needs no
-     * answer. Everything else is answered at the next flush, and so are these if there was no answer for a while. */
+    /* Entries that are new are answered once they are on disk. A message that only moves the commit index or the offer
+     * needs no answer. Everything else is answered at the next flush, and so are these if there was no answer for a
+     * while. */
     bool silent = r->now_us >= r->last_reply_us + r->heartbeat_us / 2;
     bool repeated = last_new <= r->acked_match_index;
-    bool needs_no_answer = m->entries == NULL ? commit_news && repeated : !repeated;
+    bool needs_no_answer = m->entries == NULL ? offer_news || (commit_news && repeated) : !repeated;
     if (!needs_no_answer || silent || m->read_round > r->reply_round) {
         r->reply_due = true;
     }
@@ -247,6 +251,7 @@ void follower_flush(struct raft *r, struct raft_effects *out)
         return;
     }
     uint64_t match = acknowledgeable_index(r);
+    early_commit_follow(r, match);
     if (!r->reply_due && match <= r->acked_match_index) {
         return;
     }

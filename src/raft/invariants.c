@@ -67,6 +67,7 @@ static void check_role(const struct raft *r)
      * leader do not. */
     ASSERT(r->matched_index == 0 || r->role == RAFT_FOLLOWER || r->role == RAFT_PRE_CANDIDATE);
     ASSERT(r->matched_index <= r->log.last_index || r->matched_index <= r->log.trimmed_index);
+    ASSERT(r->role != RAFT_LEADER || r->offered_index <= r->log.durable_index);
     ASSERT(r->vote_count <= MEMBERS_MAX);
 }
 
@@ -105,6 +106,7 @@ static void check_reads(const struct raft *r)
         ASSERT(q->batch < r->open_batch);
         ASSERT(q->round == 0 || r->role == RAFT_LEADER);
         ASSERT(q->round == 0 || q->round > r->confirmed_round);
+        ASSERT(!q->waits_for_commit || (q->batch != 0 && q->round == 0));
         ASSERT(q->batch != 0 || q->read_id != 0);
         ASSERT(q->batch != 0 || r->role == RAFT_LEADER);
     }

@@ -8,6 +8,8 @@
  * type has which field, so encoding and decoding cannot differ.
  *
  * Format 2 has the u64 rights_index after `term`. It needs FEATURE_LEVEL_0_3, and is used only if that field is not 0.
+ * Format 3 has a further u64 after it, which struct raft_message names by the type. It needs FEATURE_LEVEL_0_4, and is
+ * used only if that field is not 0.
  *
  * Invariants
  *  1. A field that the type does not have is not sent, and is 0 after decoding.
@@ -16,8 +18,9 @@
 #include "raft_internal.h"
 
 /* terms rise by one for each election, so no cluster reaches this; greater terms could overflow */
-#define TERM_MAX       (UINT64_MAX / 2)
-#define MESSAGE_FORMAT 2
+#define TERM_MAX (UINT64_MAX / 2)
+
+enum { FORMAT_PLAIN = 1, FORMAT_RIGHTS = 2, MESSAGE_FORMAT = 3 };
 
 enum {
     FLAG_GRANTED = 1,
@@ -111,6 +114,15 @@ void raft_message_free(struct raft_message *m)
     bytes_free(&m->chunk);
 }
 
+/* The oldest format that has all fields of the message. */
+static uint8_t format_of(const struct raft_message *m)
+{
+    if (m->offered_index != 0) {
+        return MESSAGE_FORMAT;
+    }
+    return m->rights_index != 0 ? FORMAT_RIGHTS : FORMAT_PLAIN;
+}
+
 void raft_message_encode(const struct raft_message *m, struct buffer *out)
 {
     ASSERT(m->entries == NULL || (TYPE(m->type) & TYPES_WITH_ENTRIES) != 0);
@@ -118,14 +130,18 @@ void raft_message_encode(const struct raft_message *m, struct buffer *out)
                      (m->voting_suspended ? FLAG_VOTING_SUSPENDED : 0U) | (m->flag_removed ? FLAG_REMOVED : 0U) |
                      (m->done ? FLAG_DONE : 0U) | (m->flag_low_space ? FLAG_LOW_SPACE : 0U) |
                      (m->entries != NULL ? FLAG_ENTRIES : 0U);
-    buffer_u8(out, m->rights_index != 0 ? MESSAGE_FORMAT : 1);
+    uint8_t format = format_of(m);
+    buffer_u8(out, format);
     buffer_u8(out, (uint8_t)m->type);
     buffer_u8(out, (uint8_t)flags);
     buffer_u64(out, m->from);
     buffer_u64(out, m->to);
     buffer_u64(out, m->term);
-    if (m->rights_index != 0) {
+    if (format >= FORMAT_RIGHTS) {
         buffer_u64(out, m->rights_index);
+    }
+    if (format == MESSAGE_FORMAT) {
+        buffer_u64(out, m->offered_index);
     }
     for (size_t i = 0; i < ARRAY_COUNT(fields); i++) {
         if ((fields[i].types & TYPE(m->type)) != 0) {
@@ -156,17 +172,18 @@ enum err raft_message_decode(struct view in, struct raft_message *out)
     m.from = reader_u64(&reader);
     m.to = reader_u64(&reader);
     m.term = reader_u64(&reader);
-    m.rights_index = format == MESSAGE_FORMAT ? reader_u64(&reader) : 0;
+    m.rights_index = format >= FORMAT_RIGHTS ? reader_u64(&reader) : 0;
+    m.offered_index = format == MESSAGE_FORMAT ? reader_u64(&reader) : 0;
     if (format > MESSAGE_FORMAT) {
         return ERR_NEWER_FORMAT;
     }
     if (reader.failed) {
         return ERR_TRUNCATED;
     }
-    if (m.term > TERM_MAX || (format == MESSAGE_FORMAT && m.rights_index == 0)) {
+    if (m.term > TERM_MAX || format != format_of(&m)) {
         return ERR_MALFORMED;
     }
-    if (format == 0 || type > RAFT_PING || (TYPE(type) & TYPES_KNOWN) == 0) {
+    if (type > RAFT_PING || (TYPE(type) & TYPES_KNOWN) == 0) {
         return ERR_MALFORMED;
     }
     if ((flags & ~(unsigned)FLAGS_ALL) != 0) {

@@ -11,7 +11,7 @@
  * PACE_TOKENS_MAX. So nothing waits under a light load. If a member of the last quorum falls silent, the others get the
  * entries with their next token, and form the next quorum.
  *
- * With partitions, each write needs a round of group 0. The members outside the last quorum get such a round only if it
+ * With partitions, writes may need a round of group 0. The members outside the last quorum get such a round only if it
  * is still open at the end of the interval.
  *
  * An idle leader sends fewer heartbeats. A member counts as idle when it has needed nothing else for an election

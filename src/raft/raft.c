@@ -186,6 +186,7 @@ static void flush(struct raft *r, struct raft_effects *out)
     election_flush(r);
     if (r->role == RAFT_LEADER) {
         replication_advance_commit(r);
+        early_commit_offer(r);
         change_flush(r);
         cluster_time_flush(r);
     }
@@ -205,6 +206,7 @@ static void flush(struct raft *r, struct raft_effects *out)
     } else {
         follower_flush(r, out);
     }
+    read_index_answer_committed(r, out);
     apply_flush(r, out);
     snapshot_trim_flush(r, out);
     raft_log_evict(&r->log, raft_min(r->last_applied, r->log.durable_index), r->cache_bytes_max);
@@ -444,6 +446,7 @@ void raft_step(struct raft *r, struct raft_event *event, struct raft_effects *ou
         break;
     case RAFT_EVENT_PEER_SERVES:
         pace_member_serves(r, event->peer);
+        early_commit_member_writes(r, event->peer, event->writer_round_trip_us);
         break;
     case RAFT_EVENT_PEER_TABLE:
         replication_peer_table(r, event->peer_table.member, event->peer_table.lacks);
@@ -582,6 +585,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
     out->voted_for = r->voted_for;
     out->lacks_table = r->lacks_table;
     out->commit_index = r->commit_index;
+    out->read_index = early_commit_read_index(r);
     out->known_commit_index = raft_max(r->commit_index, r->leader_commit_index);
     out->last_applied = r->last_applied;
     out->last_log_index = r->log.last_index;

@@ -55,7 +55,8 @@
 #define TELL_REMOVED_ELECTION_TIMEOUTS 10                /* how long a former member is told of its removal */
 #define CLUSTER_TIME_MAX_US            (UINT64_MAX / 2)  /* no cluster lives that long; a greater time could overflow */
 
-_Static_assert(READ_REQUESTS_MAX > READ_ROUNDS_MAX, "own batches always find a place");
+#define READ_BATCHES_MAX (READ_ROUNDS_MAX + 1) /* own batches that are closed; one may wait for its commit */
+_Static_assert(READ_REQUESTS_MAX > READ_BATCHES_MAX, "own batches always find a place");
 
 /* ---- raft_log.c: terms of the whole log, entries of its end, what of it is on disk -------------- */
 
@@ -199,6 +200,7 @@ struct progress {
     uint64_t last_heard_us;
     uint64_t heartbeat_due_us;
     uint64_t sent_commit; /* the commit index that it can know from what was sent */
+    uint64_t sent_offer;  /* the greatest index that was offered to it */
     uint64_t sent_round;
     uint64_t acked_round;
     uint64_t sent_us; /* our clock when we sent the last append, and when we sent the last one that it has answered */
@@ -216,6 +218,10 @@ struct progress {
     bool older_files;
     bool low_space;
     bool wants_disk; /* its next entries must be read from disk */
+
+    /* early_commit.c */
+    uint64_t writes_until_us;    /* until then it counts as having clients that write */
+    uint64_t link_round_trip_us; /* as of their last write */
 
     /* pace.c */
     bool spare_for_entries;   /* the last commit did not need it */
@@ -252,8 +258,9 @@ struct read_index_request {
     uint64_t closed_us;      /* own batch: when it was closed, which is before any answer to it */
     /* follower's question: its log is not damaged, so the question also confirms that we lead */
     bool vouched;
-    uint64_t round;      /* leader: acknowledgements of this round or a later one confirm it; 0: no round yet */
-    uint64_t read_index; /* commit_index when the round began */
+    uint64_t round;        /* leader: acknowledgements of this round or a later one confirm it; 0: no round yet */
+    uint64_t read_index;   /* early_commit_read_index when the round began */
+    bool waits_for_commit; /* own batch: it has its read_index, which is only offered so far */
 };
 
 /* ---- the state ------------------------------------------------------------------------------------ */
@@ -369,6 +376,9 @@ struct raft {
     size_t log_read_turn;
     bool commit_stale; /* commit_index must be computed again */
 
+    /* early_commit.c: the greatest index that this leader has offered, or that this follower's leader has offered it */
+    uint64_t offered_index;
+
     /* pace.c */
     uint64_t pace_us;           /* setting */
     uint64_t idle_heartbeat_us; /* setting */
@@ -478,6 +488,7 @@ void replication_advance_commit(struct raft *r);
 void replication_flush(struct raft *r, struct raft_effects *out);
 /* The member has not been sent the newest read round, or the newest commit index. */
 bool replication_owes_round(const struct raft *r, const struct progress *p);
+/* The member lacks news of the commit index, or an offer. */
 bool replication_owes_commit(const struct raft *r, const struct progress *p);
 uint64_t replication_deadline_us(const struct raft *r);
 struct progress *replication_find(const struct raft *r, uint64_t id);
@@ -555,6 +566,19 @@ void pace_member_serves(struct raft *r, uint64_t member);
 /* Call it for each append, before p->sent_round and p->sent_us change. Sets p->heartbeat_due_us. */
 void pace_plan_heartbeat(const struct raft *r, struct progress *p);
 
+/* ---- early_commit.c ------------------------------------------------------------------------------------ */
+
+/* Clients of this member write. round_trip_us: of the link to it; 0: not known. */
+void early_commit_member_writes(struct raft *r, uint64_t member, uint64_t round_trip_us);
+/* Leader, FLUSH: raises offered_index to what is durable, if a member gains by that. */
+void early_commit_offer(struct raft *r);
+/* Leader: no member has committed more than this in the present term. */
+uint64_t early_commit_read_index(const struct raft *r);
+/* The offer for an append to this member that ends before p->next_index; 0: none. */
+uint64_t early_commit_offer_for(const struct raft *r, const struct progress *p);
+/* Follower: commits what was offered, as far as its disk has the leader's log. */
+void early_commit_follow(struct raft *r, uint64_t durable_match_index);
+
 /* ---- leader_lease.c ------------------------------------------------------------------------------------ */
 
 void leader_lease_start(struct raft *r); /* this node became leader */
@@ -578,6 +602,8 @@ void read_index_on_reply(struct raft *r, const struct raft_message *m, struct ra
 void read_index_peer_up(struct raft *r, uint64_t peer);
 /* FLUSH, before the appends: close batches, begin a round, answer what is confirmed. */
 void read_index_flush(struct raft *r, struct raft_effects *out);
+/* Answers the own batches whose index was only offered, and is committed now. */
+void read_index_answer_committed(struct raft *r, struct raft_effects *out);
 uint64_t read_index_deadline_us(const struct raft *r);
 
 /* ---- membership.c ---------------------------------------------------------------------------------------- */

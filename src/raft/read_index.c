@@ -19,6 +19,9 @@
  * all waiting questions share a round, for example with five voters or when a learner asks. With a lease
  * (leader_lease.c) the leader asks no other member.
  *
+ * A follower may commit before the leader does (early_commit.c). So an index includes what the leader has offered. The
+ * node that reads keeps the batch until that index is committed. A new leader may lack the entry, and is asked again.
+ *
  * A lost question is repeated after READ_RETRY_US, or after two round trips if that is longer. A follower asks again. A
  * leader repeats the round to members that have not acknowledged it and have got no append since. If the leader is
  * lost, the next one is asked. The caller limits how long its readers wait. At most READ_ROUNDS_MAX questions are
@@ -75,6 +78,11 @@ static size_t own_count(const struct raft *r)
     return count;
 }
 
+static uint64_t known_commit_index(const struct raft *r)
+{
+    return raft_max(r->commit_index, r->leader_commit_index);
+}
+
 void read_index_leader_changed(struct raft *r)
 {
     size_t kept = 0;
@@ -88,6 +96,9 @@ void read_index_leader_changed(struct raft *r)
     r->read_count = kept;
     r->confirmed_round = r->read_round;
     r->heal_read_id = 0;
+    if (r->heal_index > known_commit_index(r)) {
+        r->heal_index = UINT64_MAX; /* it may have been only offered */
+    }
 }
 
 static void close_batch(struct raft *r)
@@ -112,9 +123,34 @@ static void answer(struct raft *r, const struct read_index_request *q, struct ra
         .term = r->current_term,
         .read_id = q->read_id,
         .read_index = q->read_index,
+        .offered_index = q->read_index > r->commit_index ? q->read_index : 0,
         .granted = true,
     };
     raft_outbox_push(r, &m);
+}
+
+void read_index_answer_committed(struct raft *r, struct raft_effects *out)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < r->read_count; i++) {
+        if (r->reads[i].waits_for_commit && r->reads[i].read_index <= known_commit_index(r)) {
+            answer(r, &r->reads[i], out);
+        } else {
+            r->reads[kept++] = r->reads[i];
+        }
+    }
+    r->read_count = kept;
+}
+
+static bool needs_round(const struct read_index_request *q)
+{
+    return q->round == 0 && !q->waits_for_commit;
+}
+
+/* Whether the open batch has reads, and there is room to close it. */
+static bool can_close_batch(const struct raft *r)
+{
+    return r->open_read_count > 0 && own_count(r) < READ_BATCHES_MAX;
 }
 
 /* ---- as leader ------------------------------------------------------------------------------------- */
@@ -131,22 +167,22 @@ static uint64_t round_of(void *context, uint64_t id)
 
 static void begin_round(struct raft *r)
 {
-    bool waiting = r->open_read_count > 0;
+    bool waiting = can_close_batch(r);
     for (size_t i = 0; i < r->read_count; i++) {
-        waiting = waiting || r->reads[i].round == 0;
+        waiting = waiting || needs_round(&r->reads[i]);
     }
     bool too_many = r->read_round - r->confirmed_round >= READ_ROUNDS_MAX;
     if (!waiting || too_many || r->commit_index < r->term_first_index) {
         return;
     }
-    if (r->open_read_count > 0) {
+    if (can_close_batch(r)) {
         close_batch(r);
     }
     r->read_round++;
     for (size_t i = 0; i < r->read_count; i++) {
-        if (r->reads[i].round == 0) {
+        if (needs_round(&r->reads[i])) {
             r->reads[i].round = r->read_round;
-            r->reads[i].read_index = r->commit_index;
+            r->reads[i].read_index = early_commit_read_index(r);
         }
     }
 }
@@ -173,24 +209,27 @@ static void answer_confirmed(struct raft *r, struct raft_effects *out)
         return; /* no round can have begun */
     }
     bool leased = leader_lease_holds(r);
+    if (leased && can_close_batch(r)) {
+        close_batch(r);
+    }
     size_t kept = 0;
     for (size_t i = 0; i < r->read_count; i++) {
         struct read_index_request q = r->reads[i];
         bool by_round = q.round != 0 && q.round <= r->confirmed_round;
-        if (!by_round && !leased && !is_vouched(r, &q)) {
+        if (q.waits_for_commit || (!by_round && !leased && !is_vouched(r, &q))) {
             r->reads[kept++] = q;
             continue;
         }
-        q.read_index = by_round ? q.read_index : r->commit_index;
-        answer(r, &q, out);
+        q.read_index = by_round ? q.read_index : early_commit_read_index(r);
+        if (q.batch != 0 && q.read_index > r->commit_index) {
+            q.round = 0;
+            q.waits_for_commit = true;
+            r->reads[kept++] = q;
+        } else {
+            answer(r, &q, out);
+        }
     }
     r->read_count = kept;
-    if (leased && r->open_read_count > 0) {
-        close_batch(r);
-        struct read_index_request q = r->reads[--r->read_count];
-        q.read_index = r->commit_index;
-        answer(r, &q, out);
-    }
 }
 
 void read_index_on_request(struct raft *r, const struct raft_message *m)
@@ -216,7 +255,7 @@ void read_index_on_request(struct raft *r, const struct raft_message *m)
         }
     }
     /* Keep room for own batches. A follower that gets no answer asks again. */
-    if (r->read_count < READ_REQUESTS_MAX - READ_ROUNDS_MAX - 1) {
+    if (r->read_count < READ_REQUESTS_MAX - READ_BATCHES_MAX) {
         r->reads[r->read_count++] =
             (struct read_index_request){.from = m->from, .read_id = m->read_id, .vouched = !m->voting_suspended};
     }
@@ -261,7 +300,7 @@ static void ask_leader(struct raft *r, struct raft_effects *out)
     }
     for (size_t i = 0; i < r->read_count; i++) {
         struct read_index_request *q = &r->reads[i];
-        if (is_due(r, q->read_id, q->asked_us)) {
+        if (!q->waits_for_commit && is_due(r, q->read_id, q->asked_us)) {
             q->first_asked_us = q->read_id == 0 ? r->now_us : q->first_asked_us;
             ask(r, &q->read_id, &q->asked_us, out);
         }
@@ -282,13 +321,18 @@ void read_index_on_reply(struct raft *r, const struct raft_message *m, struct ra
         return;
     }
     for (size_t i = 0; i < r->read_count; i++) {
-        if (r->reads[i].batch != 0 && r->reads[i].read_id == m->read_id) {
-            read_index_round_trip(r, r->reads[i].first_asked_us);
-            r->reads[i].read_index = m->read_index;
-            answer(r, &r->reads[i], out);
-            remove_at(r, i);
-            return;
+        struct read_index_request *q = &r->reads[i];
+        if (q->batch == 0 || q->read_id != m->read_id || q->waits_for_commit) {
+            continue;
         }
+        read_index_round_trip(r, q->first_asked_us);
+        q->read_index = m->read_index;
+        q->waits_for_commit = m->offered_index != 0;
+        if (!q->waits_for_commit) {
+            answer(r, q, out);
+            remove_at(r, i);
+        }
+        return;
     }
 }
 
@@ -308,6 +352,7 @@ void read_index_peer_up(struct raft *r, uint64_t peer)
 
 void read_index_flush(struct raft *r, struct raft_effects *out)
 {
+    read_index_answer_committed(r, out); /* makes room for the next batch */
     if (r->role == RAFT_LEADER) {
         answer_confirmed(r, out); /* makes room for the next round */
         begin_round(r);
@@ -345,7 +390,9 @@ uint64_t read_index_deadline_us(const struct raft *r)
         return at;
     }
     for (size_t i = 0; i < r->read_count; i++) {
-        at = raft_min(at, r->reads[i].asked_us + retry_us(r));
+        if (!r->reads[i].waits_for_commit) {
+            at = raft_min(at, r->reads[i].asked_us + retry_us(r));
+        }
     }
     if (wants_heal_index(r)) {
         at = raft_min(at, r->heal_asked_us + retry_us(r));

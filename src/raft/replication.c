@@ -76,6 +76,7 @@ static void probe(struct progress *p)
     p->probe_sent = false;
     p->probe_last = p->next_index - 1;
     p->sent_commit = 0;
+    p->sent_offer = 0;
     ring_clear(p);
     entries_free(&p->disk_entries);
     p->wants_disk = false;
@@ -119,6 +120,7 @@ void replication_start(struct raft *r)
         }
     }
     r->leader_since_us = r->now_us;
+    ASSERT(r->offered_index == 0);
     cluster_time_start(r);
     struct entry no_op = {.index = r->log.last_index + 1, .term = r->current_term, .type = ENTRY_NOOP};
     raft_log_append(&r->log, &no_op);
@@ -511,6 +513,8 @@ static void send_append(struct raft *r, struct progress *p, struct entries *entr
     }
     pace_plan_heartbeat(r, p);
     p->sent_commit = raft_min(r->commit_index, last);
+    m.offered_index = early_commit_offer_for(r, p);
+    p->sent_offer = raft_max(p->sent_offer, m.offered_index);
     p->sent_round = r->read_round;
     p->sent_us = r->now_us;
     if (p->leaving_index != 0 && p->told_us == 0 && p->sent_commit >= p->leaving_index) {
@@ -593,7 +597,12 @@ bool replication_owes_round(const struct raft *r, const struct progress *p)
 
 bool replication_owes_commit(const struct raft *r, const struct progress *p)
 {
-    return p->state == PROGRESS_REPLICATE && p->sent_commit < raft_min(r->commit_index, p->next_index - 1);
+    if (p->state != PROGRESS_REPLICATE) {
+        return false;
+    }
+    /* The member has committed by itself what it has acknowledged of an offer. */
+    uint64_t known_index = raft_max(p->sent_commit, raft_min(p->sent_offer, p->match_index));
+    return known_index < raft_min(r->commit_index, p->next_index - 1) || p->sent_offer < early_commit_offer_for(r, p);
 }
 
 /* A follower answers its own clients, so a commit does not wait for the heartbeat. */

@@ -132,9 +132,11 @@ static struct raft_message full(enum raft_message_type type)
         m.group_term = 49;
         m.revision = 50;
         m.rights_index = 55;
+        m.others_revision = 56;
         break;
     case RAFT_READ_REVISION:
         m.read_id = 51;
+        m.sequencer_term = 57;
         break;
     case RAFT_BATCH:
     case RAFT_CHECK:
@@ -211,6 +213,7 @@ static void every_field_of_every_type_travels(void)
         CU_ASSERT_EQUAL(got.writes, sent.writes);
         CU_ASSERT_EQUAL(got.revision, sent.revision);
         CU_ASSERT_EQUAL(got.rights_index, sent.rights_index);
+        CU_ASSERT_EQUAL(got.offered_index, sent.offered_index);
         CU_ASSERT_EQUAL(got.trim_index, sent.trim_index);
         CU_ASSERT_EQUAL(got.kv_durable_index, sent.kv_durable_index);
         CU_ASSERT_EQUAL(got.sent_us, sent.sent_us);
@@ -259,6 +262,7 @@ static void a_new_field_does_not_change_older_formats(void)
     for (size_t i = 0; i < ARRAY_COUNT(types); i++) {
         CU_ASSERT_TRUE(is_encoded_as(&(struct raft_message){.type = types[i]}, 1, sizes[i]));
         CU_ASSERT_TRUE(is_encoded_as(&(struct raft_message){.type = types[i], .rights_index = 1}, 2, sizes[i] + 8));
+        CU_ASSERT_TRUE(is_encoded_as(&(struct raft_message){.type = types[i], .offered_index = 1}, 3, sizes[i] + 16));
     }
 }
 
@@ -317,7 +321,7 @@ static enum err decode_with(size_t at, uint8_t value)
 
 static void unknown_formats_types_and_flags_are_refused(void)
 {
-    CU_ASSERT_EQUAL(decode_with(0, 3), ERR_NEWER_FORMAT);
+    CU_ASSERT_EQUAL(decode_with(0, 4), ERR_NEWER_FORMAT);
     CU_ASSERT_EQUAL(decode_with(0, 0), ERR_MALFORMED);
     CU_ASSERT_EQUAL(decode_with(1, 0), ERR_MALFORMED);
     CU_ASSERT_EQUAL(decode_with(1, 14), ERR_MALFORMED);

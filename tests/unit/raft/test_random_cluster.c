@@ -7,6 +7,7 @@
  * - In every other seed any number of members are added, removed, promoted and demoted at a time (traps 7, 8, 37 to
  *   42), and leaders are asked to hand over (traps 6, 34, 50).
  * - In every third seed leaders read by leases, with clocks that are up to 10 % wrong (traps 10, 34, 35).
+ * - Followers commit early, by the offers of their leaders.
  * - Logs are kept short, so that a node that was away or is new needs a snapshot (traps 46 to 48).
  *
  * After each step the cluster in tests/lib asserts the properties of Raft Fig. 3 (Election Safety, Leader Append-Only,
@@ -18,6 +19,7 @@
  * HOLDFAST_SEED=n runs one seed; HOLDFAST_SEEDS=n runs that many.
  */
 #include "cluster.h"
+#include "feature.h"
 #include "raft/raft_internal.h"
 #include "suite.h"
 #include "long_run.h"
@@ -153,6 +155,9 @@ static void load(struct cluster *c)
     if (!n->up) {
         return;
     }
+    struct raft_event serves = {
+        .type = RAFT_EVENT_PEER_SERVES, .peer = some_node(c)->id, .writer_round_trip_us = below(c, 100000)};
+    cluster_step(c, n->id, &serves); /* so that followers commit early */
     uint64_t count = below(c, PROPOSALS_BURST);
     for (uint64_t i = 0; i < count; i++) {
         char text[200];
@@ -261,15 +266,29 @@ static bool is_member(struct cluster *c, uint64_t id)
     return leader == 0 || configuration_find(raft_configuration(cluster_node(c, leader)->raft), id) >= 0;
 }
 
-/* The last change is done, and former members know of their removal. The exception is a node whose addition was never
- * committed and that no committed entry names. It asks for votes and gets none. */
+/* Whether a node that this one asks for its vote is a member, or knows that this one has been removed. */
+static bool can_be_told(struct cluster *c, uint64_t id)
+{
+    const struct configuration *known = membership_current(cluster_node(c, id)->raft);
+    for (size_t i = 0; i < known->count; i++) {
+        uint64_t other = known->members[i].id;
+        if (is_member(c, other) || configuration_was_removed(membership_settled(cluster_node(c, other)->raft), id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The last change is done, and former members know of their removal. The exceptions are a node whose addition was never
+ * committed and that no committed entry names, and one that knows only other former members. These ask for votes and get
+ * none. */
 static bool members_are_settled(struct cluster *c)
 {
     for (uint64_t id = 1; id <= c->count; id++) {
         const struct raft *r = cluster_node(c, id)->raft;
         bool settled = membership_current_index(r) <= r->commit_index && !configuration_is_joint(membership_current(r));
         bool wanted = election_may_campaign(r) && configuration_is_voter(membership_settled(r), id);
-        if (is_member(c, id) ? !settled : wanted) {
+        if (is_member(c, id) ? !settled : wanted && can_be_told(c, id)) {
             return false;
         }
     }
@@ -315,6 +334,7 @@ static void run_seed(uint64_t seed)
     bool changing = seed / ARRAY_COUNT(sizes) % 2 == 1;
     struct cluster *c = cluster_create(members + (changing ? 1 + seed % SPARES_MAX : 0), seed);
     cluster_set_voters(c, members);
+    c->configuration.feature_level = FEATURE_LEVEL_NEWEST;
     /* Small limits, so that windows, caches and back-pressure are used. */
     c->window_bytes = 200 + below(c, 2000);
     c->append_bytes_max = 100 + below(c, 1000);
