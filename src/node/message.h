@@ -165,6 +165,9 @@ enum raft_kind {
     RAFT_FORWARDED_CALL, /* struct forwarded_call */
     RAFT_BACKUP_WORD,
     RAFT_STANDINGS,
+    RAFT_NODE_VIEW,
+    RAFT_CONFIRM,
+    RAFT_CONFIRMED,
     RAFT_BEHIND, /* struct msg; raft of any group -> raft of group 0: this replica applies entries much too late */
 };
 
@@ -311,6 +314,32 @@ struct raft_renew {
 struct raft_standings {
     struct msg base;
     struct standings standings;
+};
+
+/* What the raft actor of group 0 knows about this node's place in the cluster. */
+struct node_view {
+    uint64_t term;  /* of group 0; 0: this node may have forgotten a later one (trap 22) */
+    bool sequences; /* this node is the sequencer */
+    size_t count;
+    struct member_view {
+        uint64_t id;
+        uint32_t round_trip_us; /* of the link to it, roughly; 0: not known */
+        bool is_partner;        /* it and this node are a quorum of group 0 */
+    } members[MEMBERS_MAX];     /* this node included */
+};
+
+/* raft of group 0 -> raft of the data groups, after each change, and before any other node hears of that change. */
+struct raft_node_view {
+    struct msg base;
+    struct node_view view;
+};
+
+/* RAFT_CONFIRM: raft of a data group -> raft of group 0, which begins a round of ReadIndex. After the round the same
+ * message returns as RAFT_CONFIRMED (consensus/raft_confirm.c). */
+struct raft_confirm {
+    struct msg base;
+    uint32_t group;
+    uint64_t number;
 };
 
 /* log -> raft: all log_persist messages up to this sequence number are on disk. */
@@ -551,8 +580,7 @@ enum batcher_kind { BATCHER_REPORT = 880, BATCHER_TURN_WANTED, BATCHER_TURN_DONE
 
 /* The leaders on one node write in turns (partition/write_turns.h). A leader's raft actor asks the batcher for a turn
  * with BATCHER_TURN_WANTED, and ends it with BATCHER_TURN_DONE. Both carry nothing. The batcher grants the turn with a
- * RAFT_SEQUENCE_REPLY that has this number, which no question to the sequencer has. The reply's `writes` is the number
- * of leaders in the turn. */
+ * RAFT_SEQUENCE_REPLY that has this number, which no question to the sequencer has. */
 #define QUESTION_TURN 0
 
 /* ---- to peer ------------------------------------------------------------------------------------ */

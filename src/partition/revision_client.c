@@ -47,10 +47,7 @@ bool revision_client_ask(struct revision_client *client, struct sequence_questio
 
 bool revision_client_repeat(const struct revision_client *client, struct sequence_question *out)
 {
-    *out = (struct sequence_question){.term = client->term,
-                                      .number = client->number,
-                                      .writes = client->asked_writes,
-                                      .reads = client->asked_reads > 0};
+    *out = (struct sequence_question){.term = client->term, .number = client->number, .writes = client->asked_writes};
     return client->open;
 }
 
@@ -67,6 +64,9 @@ bool revision_client_answer(struct revision_client *client, const struct sequenc
     client->writes -= client->asked_writes;
     client->reads -= client->asked_reads;
     client->revision = answer->revision + client->asked_writes;
-    *out = (struct revision_grant){.through = client->asked, .revision = answer->revision};
+    *out = (struct revision_grant){.through = client->asked,
+                                   .revision = answer->revision,
+                                   .others_revision =
+                                       answer->others_revision != 0 ? answer->others_revision : answer->revision};
     return true;
 }

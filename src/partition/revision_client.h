@@ -12,8 +12,9 @@
  *     leadership of this node, are dropped.
  *  3. Revisions rise in the log, and a write that comes after a read has a greater revision than the read.
  *
- * A read is answered with the present revision C and the index of the last entry that is in this leader's log when the
- * answer comes. No other write of the group at or below C comes after that index.
+ * A read may be answered with the present revision C and the index of the last entry that is in this leader's log when
+ * the answer comes. No other write of the group at or below C comes after that index. pending_writes.h may find an
+ * earlier point.
  */
 #ifndef HOLDFAST_REVISION_CLIENT_H
 #define HOLDFAST_REVISION_CLIENT_H
@@ -33,12 +34,13 @@ struct revision_client {
     int64_t revision;                   /* the greatest that this leader has used for a write or told a read */
 };
 
-/* The writes and reads that an answer is for. First answer the reads with `revision` and the last index of the log.
+/* The writes and reads that an answer is for. First answer the reads.
  * Then append the writes in the order of their tickets, with the revisions that follow `revision`. A write that was
  * given up in the meantime uses none. */
 struct revision_grant {
     uint64_t through; /* writes and reads with tickets up to this one */
     int64_t revision;
+    int64_t others_revision; /* no request of another group has had a greater revision */
 };
 
 /* This node leads the group. revision: the greatest that is known to be in its log, or 0. Nothing waits at first. */

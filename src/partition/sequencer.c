@@ -71,6 +71,7 @@ void sequencer_start(struct sequencer *s, int64_t revision)
     ASSERT(s->term > 0);
     s->counts = true;
     s->revision = MAX(revision, s->bound);
+    s->others_revision = s->revision;
     s->appended_bound = s->bound;
 }
 
@@ -91,8 +92,7 @@ void sequencer_ask(struct sequencer *s, const struct sequence_question *question
     }
     g->question = *question;
     g->open = true;
-    /* A write of group 0 itself needs no confirmation. If another node leads by now, its entry is never committed. */
-    g->confirmed = confirmed || (question->group == 0 && !question->reads);
+    g->confirmed = confirmed;
     g->round = 0;
 }
 
@@ -197,12 +197,17 @@ bool sequencer_take_answer(struct sequencer *s, struct sequence_answer *out)
         return false;
     }
     struct sequencer_group *g = &s->groups[at];
+    if (g->group != s->last_group) {
+        s->last_group = g->group;
+        s->others_revision = s->revision;
+    }
     *out = (struct sequence_answer){
         .group = g->group,
         .term = g->question.term,
         .number = g->question.number,
         .member_id = g->question.member_id,
         .revision = s->revision,
+        .others_revision = s->others_revision,
     };
     s->revision += g->question.writes;
     g->open = false;

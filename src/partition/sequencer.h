@@ -11,8 +11,8 @@
  * Rules
  *  1. Every revision is at or below the bound, an entry that is committed in group 0. A new sequencer applies the first
  *     entry of its term, and then counts above the bound. So no two sequencers give out the same revision.
- *  2. The sequencer answers only if a quorum of group 0 followed it after the question had been sent. Otherwise a later
- *     sequencer may have given out greater revisions before.
+ *  2. The sequencer answers only if a quorum of group 0 followed it after the requests of the question had begun.
+ *     Otherwise a later sequencer may have given out greater revisions before.
  *  3. The leader of a group is registered with its term in group 0. The sequencer answers only the newest registered
  *     leader. So an answer proves that no later leader has got a revision, and the group needs no round of ReadIndex.
  *  4. There is one open question for each group. A newer one takes its place.
@@ -36,7 +36,6 @@ struct sequence_question {
     uint64_t number;    /* later questions of one leader have greater numbers */
     uint64_t member_id; /* of the leader that asks */
     uint32_t writes;    /* this many revisions are wanted for writes; 0: only the present one */
-    bool reads;         /* a read waits for the answer, too, or group 0 wants to share the round of other groups */
 };
 
 struct sequence_answer {
@@ -44,6 +43,8 @@ struct sequence_answer {
     uint64_t term, number, member_id; /* as in the question */
     /* The present revision: no greater one was given out before. The writes get the revisions that follow it. */
     int64_t revision;
+    /* No answer to another group had or gave out a greater revision than this. 0: the sequencer did not say. */
+    int64_t others_revision;
 };
 
 /* An entry that the sequencer wants to append to the log of group 0. */
@@ -66,11 +67,13 @@ struct sequencer_group {
 
 /* Zero-initialise it. */
 struct sequencer {
-    uint64_t term;          /* of group 0, in which this node leads; 0: it does not lead */
-    bool counts;            /* the first entry of the term is applied */
-    int64_t revision;       /* the greatest that was given out */
-    int64_t bound;          /* applied */
-    int64_t appended_bound; /* in the log of this leader */
+    uint64_t term;           /* of group 0, in which this node leads; 0: it does not lead */
+    bool counts;             /* the first entry of the term is applied */
+    int64_t revision;        /* the greatest that was given out */
+    int64_t bound;           /* applied */
+    int64_t appended_bound;  /* in the log of this leader */
+    uint32_t last_group;     /* has got the last answer */
+    int64_t others_revision; /* as in that answer */
     struct sequencer_group *groups;
     size_t group_count, group_capacity;
 };
@@ -92,8 +95,8 @@ void sequencer_stop(struct sequencer *s);
  * the bound if the cluster had no partitions until now. */
 void sequencer_start(struct sequencer *s, int64_t revision);
 
-/* A question came; copied. Ignored unless this node leads. confirmed: it proves by itself that a quorum followed this
- * leader when it was sent, as a question from one of the other two voters does. */
+/* A question came; copied. Ignored unless this node leads. confirmed: rule 2 holds for it already, as it does
+ * for a question from one of the other two voters. */
 void sequencer_ask(struct sequencer *s, const struct sequence_question *question, bool confirmed);
 
 /* True if questions wait for a round of ReadIndex that has not begun. */

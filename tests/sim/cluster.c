@@ -81,6 +81,9 @@ static void on_sent(void *context, struct actor *to, const struct msg *m)
         c->figures.timeouts_now += said->type == RAFT_TIMEOUT_NOW;
         c->figures.snapshots_sent += said->type == RAFT_INSTALL_SNAPSHOT && said->offset == 0;
     }
+    if (m->kind == RAFT_NODE_VIEW) {
+        runner_forbid_overtaking(to); /* raft_confirm.c relies on the order of a real inbox */
+    }
     size_t node = runner_node_of(to) - 1;
     if (m->kind == LOG_PERSIST && ((const struct log_persist *)m)->persist.reset_index != 0 && c->dies_at_installs &&
         random_below(&c->install_random, 2) == 0) {

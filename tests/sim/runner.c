@@ -61,6 +61,7 @@ struct actor {
     uint64_t deadline_us; /* on the node's clock */
     uint64_t deadline_generation;
     uint64_t busy_until_us;
+    uint64_t newest_arrival_us, earliest_arrival_us; /* of the message that was sent last, and of all further ones */
     /* When the last message of each sender arrives, by the sender's slot plus 1; 0 is "from outside". */
     uint64_t *last_arrival_us;
     size_t sender_capacity;
@@ -282,6 +283,11 @@ void runner_keep_order(struct actor *a)
     a->keeps_order = true;
 }
 
+void runner_forbid_overtaking(struct actor *a)
+{
+    a->earliest_arrival_us = a->newest_arrival_us;
+}
+
 bool runner_is_alive(const struct actor *a)
 {
     return !a->dead;
@@ -359,10 +365,9 @@ static void enqueue(struct runner *r, struct actor *from, struct actor *to, stru
     ASSERT(from == NULL || from->node == to->node); /* nodes communicate only through the simulated network */
     uint64_t *last = last_arrival_of(to, from == NULL || to->keeps_order ? 0 : from->slot + 1);
     uint64_t at_us = runner_exact_us(r) + delay_us;
-    if (at_us < *last) {
-        at_us = *last;
-    }
+    at_us = MAX(at_us, MAX(*last, to->earliest_arrival_us));
     *last = at_us;
+    to->newest_arrival_us = at_us;
     m->from = from;
     if (r->hooks.sent != NULL) {
         r->hooks.sent(r->hooks.context, to, m);

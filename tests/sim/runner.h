@@ -73,8 +73,11 @@ const char *runner_name_of(const struct actor *a);
 void *runner_private_of(const struct actor *a);
 /* Returns the handlers that the actor had. */
 const struct actor_ops *runner_replace_ops(struct actor *a, const struct actor_ops *ops);
-/* Messages of all senders reach this actor in the order of sending, as in a real inbox. The client actor relies on that. */
+/* Messages of all senders reach this actor in the order of sending, as in a real inbox. The client actor relies on
+ * that. */
 void runner_keep_order(struct actor *a);
+/* For the hook `sent`: no later message reaches the actor before this one. */
+void runner_forbid_overtaking(struct actor *a);
 bool runner_is_alive(const struct actor *a);
 bool runner_has_stopped(const struct actor *a);
 bool runner_was_started(const struct actor *a);
@@ -84,7 +87,8 @@ void runner_send_as(struct runner *r, struct actor *from, struct actor *to, stru
 
 /* No actor of the node runs before that time, as in a stopped process or a stalled machine. */
 void runner_pause_node(struct runner *r, size_t node, uint64_t until_us);
-/* The same for one actor, which must not be running. No effect while it is busy or paused. The other actors of its thread go on. */
+/* The same for one actor, which must not be running. No effect while it is busy or paused. The other actors of its
+ * thread go on. */
 void runner_pause_actor(struct actor *a, uint64_t until_us);
 /* End all actors of the node, and destroy their private structs. Must not be called from one of its handlers. */
 void runner_crash_node(struct runner *r, size_t node);

@@ -28,6 +28,7 @@ static const struct {
     {scenarios_repeats, &scenarios_repeats_count},
     {scenarios_clocks, &scenarios_clocks_count},
     {scenarios_sick, &scenarios_sick_count},
+    {scenarios_costs, &scenarios_costs_count},
 };
 
 static const struct scenario *scenario_of(size_t number)

@@ -18,6 +18,7 @@
  *     scenarios_time.c     cluster time, trap 53
  *     scenarios_clocks.c   clocks that are wrong, and the times of revisions, trap 69
  *     scenarios_sick.c     what clients get while a node is slow, full or half connected, traps 49, 70, 71
+ *     scenarios_costs.c    the round trips and syncs of each kind of call
  *     scenarios_damage.c   damaged tables, and entries that one member applies wrongly
  *     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
  */
@@ -63,6 +64,8 @@ extern const struct scenario scenarios_clocks[];
 extern const size_t scenarios_clocks_count;
 extern const struct scenario scenarios_sick[];
 extern const size_t scenarios_sick_count;
+extern const struct scenario scenarios_costs[];
+extern const size_t scenarios_costs_count;
 extern const struct scenario scenarios_members[];
 extern const size_t scenarios_members_count;
 extern const struct scenario scenarios_fleet[];

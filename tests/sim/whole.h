@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * whole.h: whole nodes, judged as one store from the side of their clients. Clients write, read, watch, use leases, compact
- * and log in through the real client actors (ports.h). Meanwhile operators split and merge the partitions, and change the
- * rights. Each group still has the checks of Raft, and equal replicas.
+ * whole.h: whole nodes, judged as one store from the side of their clients. Clients write, read, watch, use leases,
+ * compact and log in through the real client actors (ports.h). Meanwhile operators split and merge the partitions, and
+ * change the rights. Each group still has the checks of Raft, and equal replicas.
  *
  *   whole.c           the setting, the rows that nodes write to kv.db, and the end of a run
  *   whole_clients.c   the calls of clients, one at a time at each port
@@ -26,8 +26,9 @@
  * 10. A watcher that has missed nothing is not cancelled.
  * 11. /health fails while a partition has no leader, and succeeds after all faults.
  * 12. A call for the keys of partitions that have a majority gets its answer within a bound. Scenarios set the bound.
- * 13. A stream that requires a leader gets "no leader" only after its node has known none for an election timeout. In scenarios
- *     whose majority lives, no stream gets that, or another error after which etcd's Go client gives its watchers up.
+ * 13. A stream that requires a leader gets "no leader" only after its node has known none for an election timeout. In
+ *     scenarios whose majority lives, no stream gets that, or another error after which etcd's Go client gives its
+ *     watchers up.
  * 14. While a scenario measures, no call fails, and watchers lack no acknowledged put for long.
  */
 #ifndef HOLDFAST_SIM_WHOLE_H
@@ -74,7 +75,7 @@ struct whole_op {
     int64_t lease;
     int64_t named; /* txn: the revision that key `last` must have; past, compact: the revision */
     int64_t floor; /* of rule 2 */
-    uint64_t asked_us;
+    uint64_t asked_us, ended_us;
     enum err error; /* ERR_TIMEOUT: there was no answer */
     bool succeeded, spans;
     int64_t revision, count;
@@ -152,6 +153,8 @@ struct whole {
     size_t partitions_most;  /* clients split no further */
     uint64_t cancels_one_in; /* of the operator's turns during a transfer */
     uint32_t written_keys;   /* clients write only the first so many keys */
+    uint32_t first_key;      /* clients and watchers use no key before this one */
+    bool pauses;             /* clients and watchers ask for nothing, except by whole_ask */
     bool asks_progress;      /* watchers do */
     bool spares_watchers;    /* rule 10 holds, because no node is cut off for long. Otherwise it cannot know */
     bool like_grpc;          /* whole_use_grpc */
@@ -196,8 +199,9 @@ struct whole {
 /* Call one of them before a node runs. partitions 0: the cluster begins without. */
 void whole_use(struct cluster *c, size_t partitions);
 void whole_draw(struct cluster *c, bool users_in_one_group);
-/* Call it before a node runs. Clients behave like gRPC and etcd's Go client: they send a write again if the node says that it was
- * not done, and their watchers require a leader. One client of each node writes over HTTP/2, and its connection times out. */
+/* Call it before a node runs. Clients behave like gRPC and etcd's Go client: they send a write again if the node says
+ * that it was not done, and their watchers require a leader. One client of each node writes over HTTP/2, and its
+ * connection times out. */
 void whole_use_grpc(struct cluster *c);
 /* From now on an operator creates users, turns authentication on, and changes the rights. */
 void whole_use_users(struct cluster *c);
@@ -218,7 +222,7 @@ int64_t whole_draw_revision(struct whole *w);
 /* ---- whole_clients.c --------------------------------------------------------------------------------- */
 
 void whole_clients_start(struct cluster *c, size_t node);
-/* For scenarios: a further client of the node makes this call, as root. Only kind, keys and `named` count. */
+/* For scenarios: a further client of the node makes this call, as root. Only kind, keys, lease and `named` count. */
 void whole_ask(struct cluster *c, size_t node, const struct whole_op *op);
 /* Sends the request of the slot's operation. */
 void whole_call(struct whole_slot *slot, enum method_kind method, const ProtobufCMessage *request);

@@ -130,7 +130,8 @@ static bool draw_map(struct cluster *c, struct partition_map *map)
     return map->next_group <= WHOLE_GROUPS && partition_map_split(map, at, lower, &fresh, problem) == OK;
 }
 
-/* The map goes to the leader without the checks of the operator's command, so that groups also get keys at bad moments. */
+/* The map goes to the leader without the checks of the operator's command, so that groups also get keys at bad
+ * moments. */
 static void call_reshape(void *context, uint64_t unused)
 {
     struct partition_map map = {0};
@@ -229,7 +230,7 @@ static struct whole_op draw_op(const struct whole_slot *slot)
     }
     uint32_t keys = is_read(op.kind) ? WHOLE_KEYS : w->written_keys;
     keys = op.kind == WHOLE_DELETE && keys > WHOLE_KEYS / 2 ? WHOLE_KEYS / 2 : keys;
-    op.first = whole_draw_below(w, keys);
+    op.first = w->first_key + whole_draw_below(w, keys - w->first_key);
     op.last = op.kind == WHOLE_PUT ? op.first : op.first + whole_draw_below(w, keys - op.first);
     bool leased = op.kind <= WHOLE_TXN ? whole_draw_below(w, 2) != 0 : op.kind != WHOLE_DELETE;
     op.lease = leased ? w->leases[whole_draw_below(w, ARRAY_COUNT(w->leases))] : 0;
@@ -432,6 +433,7 @@ static void ended(struct port_call *call, enum err error)
         return;
     }
     op->error = error;
+    op->ended_us = runner_exact_us(slot->cluster->runner);
     w->figures.disowned += error == PORT_SEND_AGAIN;
     if (error == OK) {
         w->answered++;

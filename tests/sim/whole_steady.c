@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* whole_steady.c: see whole.h. Measures what the clients and watchers get, in virtual time. The way in which a node moves
- * them needs real sockets, so here they only look whether it wants them to go. */
+/* whole_steady.c: see whole.h. Measures what the clients and watchers get, in virtual time. The way in which a node
+ * moves them needs real sockets, so here they only look whether it wants them to go. */
 #include "whole.h"
 
 #include "scenarios.h"
@@ -15,7 +15,8 @@
 
 bool whole_may_use(const struct port_facts *at)
 {
-    return at->serves && !(at->sends_away && at->cluster->whole->steady.knows_all_nodes);
+    const struct whole *w = at->cluster->whole;
+    return at->serves && !w->pauses && !(at->sends_away && w->steady.knows_all_nodes);
 }
 
 static void add_time(struct cluster *c, enum whole_measure measure, uint64_t asked_us)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * whole_watchers.c: see whole.h. A client has one stream with a few watchers. When its stream ends, it opens one at another
- * port. As in etcd's Go client, each watcher then begins after its last event or progress note.
+ * whole_watchers.c: see whole.h. A client has one stream with a few watchers. When its stream ends, it opens one at
+ * another port. As in etcd's Go client, each watcher then begins after its last event or progress note.
  */
 #include "whole.h"
 
@@ -211,10 +211,10 @@ static void create(struct whole_stream *s, struct watcher *watcher, const struct
 static void add_watcher(struct whole_stream *s, const struct port_facts *at)
 {
     struct whole *w = s->cluster->whole;
-    struct whole_watch watch = {.first = whole_draw_below(w, WHOLE_KEYS)};
+    struct whole_watch watch = {.first = w->first_key + whole_draw_below(w, WHOLE_KEYS - w->first_key)};
     watch.last = watch.first + whole_draw_below(w, WHOLE_KEYS - watch.first);
     if (whole_draw_below(w, 3) == 0) {
-        watch = (struct whole_watch){.last = WHOLE_KEYS - 1};
+        watch = (struct whole_watch){.first = w->first_key, .last = WHOLE_KEYS - 1};
     }
     watch.from = whole_draw_below(w, 2) == 0 ? 0 : whole_draw_revision(w);
     watch.through = watch.from > 0 ? watch.from - 1 : 0;

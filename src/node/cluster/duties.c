@@ -31,6 +31,7 @@ void duties_free(struct cluster_duties **duties)
         group_links_free(&d->groups);
         mem_free(d->sickness.members);
         sequencer_free(&d->sequencer);
+        mem_free(d->confirmations.items);
         mem_free(d);
         *duties = NULL;
     }
@@ -206,6 +207,11 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_BEHIND:
         duty_sickness_behind(a);
         break;
+    case RAFT_CONFIRM:
+        duty_sequencer_confirm(a, ((const struct raft_confirm *)m)->group, ((const struct raft_confirm *)m)->number);
+        break;
+    case RAFT_CONFIRMED:
+    case RAFT_NODE_VIEW:
     case RAFT_STANDINGS:
     case RAFT_SCANNED:
     case RAFT_HASHED:
@@ -243,6 +249,7 @@ static void before_sending(struct raft_actor *a, const struct raft_status *statu
     if (duty_port_flush(a, status, now_us) || doubt_changed) {
         a->effects.state_changed = true;
     }
+    duty_groups_view(a, status);
     duty_majority_flush(a, status, now_us);
     if (raft_configuration(a->core)->feature_level != d->announced_feature_level && !d->bootstrap_pending) {
         duty_identity_announce(a); /* a node of an older version may just have taken a member's place */
@@ -306,7 +313,7 @@ void duties_at(struct raft_actor *a, enum round_point point, const struct raft_s
     }
 }
 
-bool duties_need_round(const struct cluster_duties *duties)
+bool duties_need_round(const struct raft_actor *a)
 {
-    return duties != NULL && sequencer_can_answer(&duties->sequencer);
+    return a->duties != NULL && (sequencer_can_answer(&a->duties->sequencer) || a->revisions.confirm.has_news);
 }

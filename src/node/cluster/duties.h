@@ -32,8 +32,9 @@ int64_t duties_clock_ms(const struct raft_actor *a);
 /* This and the next two functions may also be called in a data group, which has no duties. UINT64_MAX: the duties have
  * no deadline. */
 uint64_t duties_deadline_us(const struct raft_actor *a);
-/* Whether the sequencer has answers to deliver. They may append entries, for which the core needs another FLUSH. */
-bool duties_need_round(const struct cluster_duties *duties);
+/* Whether the sequencer has answers to deliver, or requests of group 0 have just been confirmed. That may append
+ * entries, for which the core needs another FLUSH. */
+bool duties_need_round(const struct raft_actor *a);
 void duties_free(struct cluster_duties **duties);
 
 /* Bring a queued request that changes the members a step further. True: it no longer waits. */
@@ -44,8 +45,11 @@ void duty_members_refuse(struct raft_actor *a, const struct member_waiting *w, e
 /* Works out again which members have a damaged replica. Call it when the condition of a replica here, or a member's
  * report, may have changed. */
 void duty_alarms_look(struct raft_actor *a);
-/* Passes a question for revisions to the sequencer. Group 0 uses it for its own writes and reads. */
-void duty_sequencer_ask(struct raft_actor *a, const struct sequence_question *question);
+/* Passes a question for revisions to the sequencer. Group 0 uses it for its own writes and reads. confirmed: as
+ * in sequencer_ask. */
+void duty_sequencer_ask(struct raft_actor *a, const struct sequence_question *question, bool confirmed);
+/* Tells the group this number again after the next round of ReadIndex (consensus/raft_confirm.c). */
+void duty_sequencer_confirm(struct raft_actor *a, uint32_t group, uint64_t number);
 /* A round of ReadIndex that the sequencer began is over. */
 void duty_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer);
 

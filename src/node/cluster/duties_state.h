@@ -173,6 +173,14 @@ struct cluster_duties {
     bool removed_logged;
 
     struct sequencer sequencer;
+    struct {
+        struct confirmation {
+            uint32_t group;
+            uint64_t number, batch;
+        } * items; /* in the order of their batches; at most CONFIRM_ROUNDS_MAX of each group */
+        size_t first, count, capacity;
+    } confirmations;
+    bool links_measured;            /* since duty_groups_view has last looked */
     uint64_t sequencer_start_index; /* the sequencer's state is up to date once this entry is applied */
 };
 
@@ -204,6 +212,8 @@ void duty_groups_add(struct raft_actor *a, const struct group_actors *actors);
  * broke. */
 void duty_groups_identity(const struct raft_actor *a);
 void duty_groups_standings(const struct raft_actor *a);
+/* Renews the node_view of all groups. Call it before the effects of a FLUSH are carried out. */
+void duty_groups_view(struct raft_actor *a, const struct raft_status *status);
 void duty_groups_up(const struct raft_actor *a, const struct raft_peer_up *up);
 void duty_groups_down(const struct raft_actor *a, const struct raft_peer_down *down);
 

@@ -3,9 +3,14 @@
  * duty_groups.c: tells the data groups of this node and the batcher which nodes are connected, and who the members of
  * the cluster are. raft_placement.c chooses the members of a data group among those.
  *
- * It tells only committed members. So a data group never follows a change that is taken back.
+ * It tells only committed members. So a data group never follows a change that is taken back. The node_view is
+ * different: it has the configuration in force, which decides who is a quorum.
  */
 #include "duties_state.h"
+
+#include <string.h>
+
+#define ROUND_TRIP_CHANGE_PART 4 /* the view keeps a round trip until it is wrong by more than this part */
 
 static void tell_up(struct actor *to, size_t peer, const struct peer_hello *hello)
 {
@@ -32,6 +37,56 @@ static void tell_standings(const struct raft_actor *a, const struct group_actors
     }
 }
 
+static void tell_view(const struct raft_actor *a, const struct group_actors *to)
+{
+    if (to->group != GROUP_BATCHER) {
+        struct raft_node_view *m = MSG_NEW(struct raft_node_view, RAFT_NODE_VIEW, NULL);
+        m->view = a->peers.view;
+        ACTOR_SEND(to->raft, m);
+    }
+}
+
+static uint32_t round_trip_to(const struct raft_actor *a, uint64_t id)
+{
+    const struct vitals *own = &a->duties->sickness.own;
+    uint32_t told_us = raft_peers_view_of(&a->peers, id).round_trip_us;
+    for (const struct link_figures *link = own->links; link < own->links + own->link_count; link++) {
+        uint32_t change_us = MAX(link->round_trip_us, told_us) - MIN(link->round_trip_us, told_us);
+        if (link->id == id && change_us > told_us / ROUND_TRIP_CHANGE_PART) {
+            return link->round_trip_us;
+        }
+    }
+    return told_us;
+}
+
+void duty_groups_view(struct raft_actor *a, const struct raft_status *status)
+{
+    bool sequences = a->revisions.on && status->role == RAFT_LEADER;
+    if (!a->effects.state_changed && !a->duties->links_measured && sequences == a->peers.view.sequences) {
+        return;
+    }
+    a->duties->links_measured = false;
+    const struct configuration *c = raft_configuration(a->core);
+    struct node_view next;
+    memset(&next, 0, sizeof(next)); /* the padding too, for memcmp */
+    next.term = status->voting_suspended ? 0 : status->current_term;
+    next.sequences = sequences;
+    next.count = c->count;
+    for (size_t i = 0; i < c->count; i++) {
+        next.members[i].id = c->members[i].id;
+        next.members[i].round_trip_us = round_trip_to(a, c->members[i].id);
+        next.members[i].is_partner = configuration_pair_is_quorum(c, a->own.member_id, c->members[i].id);
+    }
+    /* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): a difference in the padding would only cost a message */
+    if (memcmp(&next, &a->peers.view, sizeof(next)) == 0) {
+        return;
+    }
+    raft_confirm_take_view(a, &next);
+    for (size_t i = 1; i < a->duties->groups.count; i++) { /* the first is group 0 itself */
+        tell_view(a, &a->duties->groups.items[i]);
+    }
+}
+
 void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
 {
     (void)group_links_add(&a->duties->groups, actors);
@@ -47,6 +102,7 @@ void duty_groups_add(struct raft_actor *a, const struct group_actors *actors)
         a->effects.state_changed = true;
     }
     tell_members(a, actors->raft, RAFT_IDENTITY);
+    tell_view(a, actors);
     if (a->peers.standings.count > 0) {
         tell_standings(a, actors);
     }

@@ -5,11 +5,13 @@
  *
  * A question that another voter passes on says which term of group 0 that voter is in. If the sequencer and this voter
  * are a quorum, as among three voters, no other node can have become the sequencer before the question was sent. All
- * other questions wait for a round of ReadIndex.
+ * other questions from other nodes wait for a round of ReadIndex. The groups that this node leads confirm their
+ * requests before they ask (consensus/raft_confirm.c), and get their rounds here.
  */
 #include "duties_state.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 static void pass_on(struct raft_actor *a, const struct raft_message *m, const struct raft_status *status)
 {
@@ -19,21 +21,31 @@ static void pass_on(struct raft_actor *a, const struct raft_message *m, const st
     struct raft_message question = *m;
     question.to = status->leader;
     question.term = status->current_term;
+    question.granted = false;
     question.voting_suspended = status->voting_suspended;
     raft_actor_send(a, &question);
 }
 
-void duty_sequencer_ask(struct raft_actor *a, const struct sequence_question *question)
+void duty_sequencer_ask(struct raft_actor *a, const struct sequence_question *question, bool confirmed)
 {
-    sequencer_ask(&a->duties->sequencer, question, false);
+    sequencer_ask(&a->duties->sequencer, question, confirmed);
+}
+
+/* Whether rule 2 of sequencer.h holds for a question already. */
+static bool is_confirmed(const struct raft_actor *a, const struct raft_message *m, const struct raft_status *status)
+{
+    if (m->from == a->own.member_id) {
+        return m->granted;
+    }
+    return m->term == status->current_term && !m->voting_suspended && !status->voting_suspended &&
+           configuration_pair_is_quorum(raft_configuration(a->core), a->own.member_id, m->from);
 }
 
 void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m)
 {
     struct raft_status status;
     raft_status(a->core, &status);
-    bool own = m->from == a->own.member_id;
-    if (own && status.role != RAFT_LEADER) {
+    if (m->from == a->own.member_id && status.role != RAFT_LEADER) {
         pass_on(a, m, &status);
         return;
     }
@@ -43,11 +55,8 @@ void duty_sequencer_received(struct raft_actor *a, const struct raft_message *m)
         .number = m->read_id,
         .member_id = m->from,
         .writes = (uint32_t)m->writes,
-        .reads = true,
     };
-    bool confirmed = !own && m->term == status.current_term && !m->voting_suspended && !status.voting_suspended &&
-                     configuration_pair_is_quorum(raft_configuration(a->core), a->own.member_id, m->from);
-    sequencer_ask(&a->duties->sequencer, &question, confirmed);
+    sequencer_ask(&a->duties->sequencer, &question, is_confirmed(a, m, &status));
 }
 
 static int compare_group(const void *group, const void *leader)
@@ -88,9 +97,50 @@ void duty_sequencer_take_state(struct raft_actor *a, const struct raft_sequencer
     }
 }
 
+/* Takes the message. It is dropped if this node has no replica of the group any more. */
+static void send_to_group(struct raft_actor *a, uint32_t group, struct msg *m)
+{
+    size_t at = group_links_find(&a->duties->groups, group);
+    if (at == SIZE_MAX) {
+        msg_free_base(&m);
+        return;
+    }
+    actor_send_base(a->duties->groups.items[at].raft, &m);
+}
+
+/* Returns the batch of ReadIndex that is closed next. */
+static uint64_t join_round(struct raft_actor *a)
+{
+    struct raft_event event = {.type = RAFT_EVENT_READ, .now_us = a->now_us};
+    raft_actor_step(a, &event);
+    return event.read.batch;
+}
+
+void duty_sequencer_confirm(struct raft_actor *a, uint32_t group, uint64_t number)
+{
+    struct cluster_duties *d = a->duties;
+    QUEUE_RESERVE(d->confirmations.items, d->confirmations.first, d->confirmations.count, d->confirmations.capacity);
+    d->confirmations.items[d->confirmations.first + d->confirmations.count++] =
+        (struct confirmation){.group = group, .number = number, .batch = join_round(a)};
+}
+
 void duty_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer)
 {
-    sequencer_round_ends(&a->duties->sequencer, answer->batch, answer->error == OK);
+    struct cluster_duties *d = a->duties;
+    sequencer_round_ends(&d->sequencer, answer->batch, answer->error == OK);
+    while (answer->error == OK && d->confirmations.count > 0 &&
+           d->confirmations.items[d->confirmations.first].batch <= answer->batch) {
+        const struct confirmation done = d->confirmations.items[d->confirmations.first++];
+        d->confirmations.count--;
+        if (done.group == GROUP_DEFAULT) {
+            raft_confirm_done(a, done.number);
+            continue;
+        }
+        struct raft_confirm *m = MSG_NEW(struct raft_confirm, RAFT_CONFIRMED, NULL);
+        m->group = done.group;
+        m->number = done.number;
+        send_to_group(a, done.group, &m->base);
+    }
 }
 
 /* Starts or stops the sequencer when this node gains or loses the lead of group 0. */
@@ -100,6 +150,7 @@ static void follow(struct raft_actor *a, const struct raft_status *status)
     uint64_t term = status->role == RAFT_LEADER ? status->current_term : 0;
     if (term != s->term && term == 0) {
         sequencer_stop(s);
+        a->duties->confirmations.count = 0; /* the groups stop waiting when they get the next node_view */
     } else if (term != s->term) {
         sequencer_lead(s, term);
         a->duties->sequencer_start_index = status->last_log_index; /* the log has an entry of this term */
@@ -142,17 +193,17 @@ static void send_answer(struct raft_actor *a, const struct sequence_answer *answ
                                  .group_term = answer->term,
                                  .revision = (uint64_t)answer->revision,
                                  .rights_index = duty_rights_told(a)};
+    if (raft_settled_configuration(a->core)->feature_level >= FEATURE_LEVEL_0_4) {
+        reply.others_revision = (uint64_t)answer->others_revision;
+    }
     if (answer->member_id != a->own.member_id) {
         raft_peers_send_to(&a->peers, answer->group, &reply);
         return;
     }
-    size_t at = group_links_find(&a->duties->groups, answer->group);
-    if (at != SIZE_MAX) {
-        struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
-        m->group = answer->group;
-        m->message = reply;
-        ACTOR_SEND(a->duties->groups.items[at].raft, m);
-    }
+    struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
+    m->group = answer->group;
+    m->message = reply;
+    send_to_group(a, answer->group, &m->base);
 }
 
 void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us)
@@ -164,9 +215,7 @@ void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us)
     follow(a, &status);
     append_entries(a, now_us);
     if (sequencer_needs_round(s)) {
-        struct raft_event event = {.type = RAFT_EVENT_READ, .now_us = now_us};
-        raft_actor_step(a, &event);
-        sequencer_round_begins(s, event.read.batch);
+        sequencer_round_begins(s, join_round(a));
     }
     while (sequencer_take_answer(s, &answer)) {
         send_answer(a, &answer, now_us);

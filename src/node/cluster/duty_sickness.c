@@ -325,6 +325,7 @@ void duty_sickness_flush(struct raft_actor *a, uint64_t now_us)
         raft_status(a->core, &status);
         d->judged_us = now_us;
         measure(a, &status);
+        a->duties->links_measured = true;
         if (configuration_find(c, a->own.member_id) >= 0) {
             judge(a, &status);
         }

@@ -92,8 +92,11 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
         return;
     }
     if (message->type == RAFT_FORWARD || message->type == RAFT_READ_REVISION) {
-        raft_actor_step(a,
-                        &(struct raft_event){.type = RAFT_EVENT_PEER_SERVES, .now_us = now_us, .peer = message->from});
+        struct raft_event serves = {.type = RAFT_EVENT_PEER_SERVES, .now_us = now_us, .peer = message->from};
+        if (message->type == RAFT_FORWARD) {
+            serves.writer_round_trip_us = raft_peers_view_of(&a->peers, message->from).round_trip_us;
+        }
+        raft_actor_step(a, &serves);
     }
     switch (message->type) {
     case RAFT_FORWARD:
@@ -408,6 +411,13 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_STANDINGS:
         raft_pilot_take_standings(a, &((const struct raft_standings *)m)->standings);
         break;
+    case RAFT_NODE_VIEW:
+        raft_confirm_take_view(a, &((const struct raft_node_view *)m)->view);
+        break;
+    case RAFT_CONFIRMED:
+        raft_confirm_done(a, ((const struct raft_confirm *)m)->number);
+        break;
+    case RAFT_CONFIRM:
     case RAFT_BEHIND:
     case RAFT_STRANGER:
     case RAFT_SEEDS:
@@ -492,7 +502,7 @@ static void step_and_carry_out(struct raft_actor *a, uint64_t now_us)
     now_us = advance_time(a, now_us);
     do {
         round_once(a, now_us);
-    } while (duties_need_round(a->duties));
+    } while (duties_need_round(a));
 }
 
 static void finish(struct raft_actor *a)

@@ -55,6 +55,16 @@ const struct peer_hello *raft_peers_hello(const struct raft_peers *p, uint64_t m
     return at != SIZE_MAX && p->heard[at].heard ? &p->heard[at].hello : NULL;
 }
 
+struct member_view raft_peers_view_of(const struct raft_peers *p, uint64_t member_id)
+{
+    for (size_t i = 0; i < p->view.count; i++) {
+        if (p->view.members[i].id == member_id) {
+            return p->view.members[i];
+        }
+    }
+    return (struct member_view){0};
+}
+
 bool raft_peers_is_before(const struct raft_peers *p, uint64_t member_id, unsigned level)
 {
     const struct peer_hello *hello = raft_peers_hello(p, member_id);

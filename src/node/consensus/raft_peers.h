@@ -21,6 +21,7 @@ struct raft_peers {
     struct heard_peer *heard;           /* in the order of the peer actors, up to the last one that was ever used */
     struct configuration configuration; /* the members of the cluster, as group 0 last announced them */
     struct standings standings;         /* of the members, as group 0 knows them */
+    struct node_view view;
 };
 
 /* `to` is borrowed. All of its actors must exist already. */
@@ -34,6 +35,8 @@ bool raft_peers_down(struct raft_peers *p, const struct raft_peer_down *down);
 bool raft_peers_any(const struct raft_peers *p);
 /* The handshake of another member; NULL: it is not connected. */
 const struct peer_hello *raft_peers_hello(const struct raft_peers *p, uint64_t member_id);
+/* The member in p->view. One that is not there has only zeros. */
+struct member_view raft_peers_view_of(const struct raft_peers *p, uint64_t member_id);
 /* Whether the member is connected, and does not understand this feature level. */
 bool raft_peers_is_before(const struct raft_peers *p, uint64_t member_id, unsigned level);
 /* Takes what the message owns. Without a connection the message is dropped, because Raft sends again what is not

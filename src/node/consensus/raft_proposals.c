@@ -83,11 +83,12 @@ enum err raft_proposals_append(struct raft_actor *a, struct entries *block, uint
 
 /* Append the block to this leader's log. In a partitioned cluster it first waits for revisions; then it moves, and
  * *block is NULL.
- * from: the member that forwarded it; 0: this node. */
-static enum err append(struct raft_actor *a, struct entries **block, uint64_t from, uint64_t now_us)
+ * forward: the message that brought it; NULL: it is of this node. */
+static enum err append(struct raft_actor *a, struct entries **block, const struct raft_message *forward,
+                       uint64_t now_us)
 {
     if (raft_revisions_wanted(*block)) {
-        return raft_revisions_hold(a, block, from);
+        return raft_revisions_hold(a, block, forward);
     }
     return raft_proposals_append(a, *block, now_us);
 }
@@ -119,7 +120,7 @@ void raft_proposals_flush_leader_only(struct raft_actor *a, uint64_t now_us)
         raft_status(a->core, &status);
         if (status.role == RAFT_LEADER) {
             struct entries *block = proposal_queue_block(&a->leader_only, a->own.boot_id, &count);
-            if (append(a, &block, 0, now_us) != OK) {
+            if (append(a, &block, NULL, now_us) != OK) {
                 count = a->leader_only.count;
             }
             entries_free(&block);
@@ -166,7 +167,7 @@ void raft_proposals_flush(struct raft_actor *a, uint64_t now_us)
             refuse_first(a, count, ERR_LEADER_CHANGED);
             entries_free(&block);
         } else if (leads) {
-            enum err error = append(a, &block, 0, now_us);
+            enum err error = append(a, &block, NULL, now_us);
             if (error == OK) {
                 note_proposed(a, status.current_term, count);
             } else {
@@ -179,6 +180,7 @@ void raft_proposals_flush(struct raft_actor *a, uint64_t now_us)
                                            .from = a->own.member_id,
                                            .to = status.leader,
                                            .term = status.current_term,
+                                           .sequencer_term = raft_confirm_vouch(a, &status),
                                            .entries = block};
             raft_actor_send(a, &forward);
         }
@@ -238,7 +240,7 @@ void raft_proposals_forward(struct raft_actor *a, struct raft_message *message, 
         raft_proposals_give_back(a, message->from, message->term, &newer, newer_refusal);
     }
     if (fresh->count > 0) {
-        enum err error = leads ? append(a, &fresh, message->from, now_us) : ERR_NOT_LEADER;
+        enum err error = leads ? append(a, &fresh, message, now_us) : ERR_NOT_LEADER;
         if (error != OK) {
             raft_proposals_give_back(a, message->from, message->term, &fresh, error);
         }

@@ -3,7 +3,8 @@
  * raft_revisions.c: revisions for the writes and reads of a group in a partitioned cluster.
  *
  * A write takes this way:
- *   1. The commands come to the group's leader, which holds them here.
+ *   1. The commands come to the group's leader, which holds them here. On the sequencer's node they are confirmed
+ *      first (raft_confirm.c), as are reads.
  *   2. In the next turn of its node (write_turns.h), the leader asks the sequencer for as many revisions. One question
  *      is under way.
  *   3. The answer comes. The leader writes the revisions into the commands and appends them.
@@ -11,7 +12,7 @@
  * A linearizable read takes this way:
  *   1. The node closes a batch of reads and asks the group's leader.
  *   2. The leader asks the sequencer at once, with its writes.
- *   3. The leader answers with the present revision and the last index of its log.
+ *   3. The leader answers with a revision, and the index of its log that has it (pending_writes.h).
  *   4. When the index is committed, the reads go to apply, which reads as of the revision.
  *
  * Only group 0 knows the users. So each answer of the sequencer also says up to which entry of group 0 they have
@@ -50,6 +51,7 @@ void raft_revisions_init(struct raft_actor *a)
         switch_on(a, a->now_us);
     }
     read_points_init(&r->points, random_next(&a->random_state));
+    raft_confirm_init(a);
 }
 
 void raft_revisions_free(struct raft_actor *a)
@@ -64,6 +66,7 @@ void raft_revisions_free(struct raft_actor *a)
     mem_free(r->blocked.items);
     mem_free(r->writes);
     mem_free(r->reads);
+    pending_writes_free(&r->pending);
 }
 
 /* ---- writes ---------------------------------------------------------------------------------------- */
@@ -116,14 +119,68 @@ static void refuse_write(struct raft_actor *a, struct held_write *write, enum er
     entries_free(&write->block);
 }
 
-/* The next question to the sequencer includes these commands. */
-static void admit(struct raft_revisions *r, struct held_write write)
+/* The next question to the sequencer includes a request that wants so many revisions; 0: only the present one. */
+static uint64_t take_ticket(struct raft_revisions *r, uint32_t count, bool is_confirmed)
 {
-    uint32_t count = revisions_of(write.block); /* 0: compactions, which need only the present revision */
-    write.ticket = count > 0 ? revision_client_write(&r->client, count) : revision_client_read(&r->client);
+    uint64_t ticket = count > 0 ? revision_client_write(&r->client, count) : revision_client_read(&r->client);
+    if (!is_confirmed) {
+        r->unconfirmed_ticket = ticket;
+    }
+    return ticket;
+}
+
+/* The last round that a write waits for which this one must not overtake; 0: there is none. */
+static uint64_t round_ahead(const struct raft_revisions *r, const struct held_write *write)
+{
+    uint64_t round = 0;
+    size_t left = r->writes_without_ticket;
+    for (size_t i = r->write_count; left > 0 && round <= r->confirm.asked;) {
+        const struct held_write *ahead = &r->writes[--i];
+        if (ahead->ticket != TICKET_NONE) {
+            continue;
+        }
+        left--;
+        if (ahead->from == write->from || ahead->is_ordered || write->is_ordered) {
+            round = MAX(ahead->round, round);
+        }
+    }
+    return round;
+}
+
+static void admit(struct raft_actor *a, struct held_write write)
+{
+    struct raft_revisions *r = &a->revisions;
+    bool is_local = a->peers.view.sequences;
+    write.round = is_local && !write.is_vouched ? raft_confirm_join(a, false) : round_ahead(r, &write);
+    write.ticket = write.round != 0 ? TICKET_NONE : take_ticket(r, revisions_of(write.block), write.is_vouched);
+    r->writes_without_ticket += write.round != 0;
     ARRAY_RESERVE(r->writes, r->write_capacity, r->write_count + 1);
     r->writes[r->write_count++] = write;
     r->write_bytes += write.block->bytes;
+}
+
+/* Gives tickets to the requests that wait for rounds up to this one. */
+static void end_rounds(struct raft_revisions *r, uint64_t round, bool is_confirmed)
+{
+    for (size_t i = 0; i < r->write_count; i++) {
+        struct held_write *write = &r->writes[i];
+        if (write->ticket == TICKET_NONE && write->round <= round) {
+            write->ticket = take_ticket(r, revisions_of(write->block), is_confirmed);
+            r->writes_without_ticket--;
+        }
+    }
+    for (size_t i = 0; i < r->read_count; i++) {
+        struct held_read *read = &r->reads[i];
+        if (read->ticket == TICKET_NONE && read->round <= round) {
+            read->ticket = take_ticket(r, 0, is_confirmed);
+        }
+    }
+}
+
+void raft_revisions_admit_unconfirmed(struct raft_actor *a)
+{
+    end_rounds(&a->revisions, UINT64_MAX, false);
+    ASSERT(a->revisions.writes_without_ticket == 0);
 }
 
 static uint8_t op_of(const struct entry *e)
@@ -144,7 +201,7 @@ static void blocked_release(struct raft_actor *a, bool all)
         if (!all && op_of(&write.block->items[0]) == COMMAND_PREPARE) {
             r->blocked.until_us = a->now_us + a->config.raft.heartbeat_ms * UINT64_C(1000);
         }
-        admit(r, write);
+        admit(a, write);
     }
 }
 
@@ -158,10 +215,12 @@ static void blocked_limit(struct raft_actor *a)
     }
 }
 
-static void blocked_take(struct raft_actor *a, struct entry e, uint64_t from)
+static void blocked_take(struct raft_actor *a, struct entry e, struct held_write write)
 {
     struct raft_revisions *r = &a->revisions;
-    const struct held_write write = {.since_us = a->now_us, .block = entries_create(1, e.data.size), .from = from};
+    write.since_us = a->now_us;
+    write.is_ordered = true;
+    write.block = entries_create(1, e.data.size);
     e.index = 1;
     entries_add(write.block, &e);
     blocked_limit(a);
@@ -170,7 +229,7 @@ static void blocked_take(struct raft_actor *a, struct entry e, uint64_t from)
         r->blocked.items[r->blocked.first + r->blocked.count++] = write;
         r->blocked.bytes += write.block->bytes;
     } else {
-        admit(r, write);
+        admit(a, write);
     }
     if (r->blocked.until_us == 0 || op_of(&e) == COMMAND_FINISH) {
         blocked_release(a, false);
@@ -198,6 +257,9 @@ static void lead(struct raft_actor *a, uint64_t term)
         refuse_write(a, &r->writes[i], ERR_NOT_LEADER);
     }
     r->write_count = 0;
+    r->writes_without_ticket = 0;
+    r->unconfirmed_ticket = 0;
+    pending_writes_free(&r->pending);
     r->write_bytes = 0;
     r->read_count = 0; /* their nodes ask the next leader */
     revision_client_stop(&r->client);
@@ -222,7 +284,7 @@ bool raft_revisions_wanted(const struct entries *block)
     return false;
 }
 
-enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint64_t from)
+enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, const struct raft_message *forward)
 {
     struct raft_revisions *r = &a->revisions;
     struct raft_status status;
@@ -235,13 +297,17 @@ enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint6
     if (r->write_count > 0 && r->write_bytes + (*block)->bytes > a->config.raft.uncommitted_bytes_max) {
         return ERR_OVERLOAD;
     }
+    /* A write of group 0 needs no proof. If another node leads by now, its entry is never committed. */
+    struct held_write write = {.from = forward != NULL ? forward->from : 0,
+                               .is_vouched = a->duties != NULL || raft_confirm_is_vouched(a, forward)};
     if (may_be_blocked(r, *block)) {
         for (size_t i = 0; i < (*block)->count; i++) {
-            blocked_take(a, (*block)->items[i], from);
+            blocked_take(a, (*block)->items[i], write);
         }
         entries_free(block);
     } else {
-        admit(r, (struct held_write){.block = *block, .from = from});
+        write.block = *block;
+        admit(a, write);
         *block = NULL;
     }
     return OK;
@@ -272,6 +338,9 @@ static void refuse_outdated(struct raft_actor *a, struct held_write *write)
 /* Append the commands with the revisions after this one. Returns the last one that was used. */
 static int64_t append_write(struct raft_actor *a, struct held_write *write, int64_t revision, uint64_t now_us)
 {
+    struct raft_status status;
+    raft_status(a->core, &status);
+    const struct log_point before = {.index = status.last_log_index, .revision = revision};
     refuse_outdated(a, write);
     for (size_t i = 0; i < write->block->count; i++) {
         struct view data = write->block->items[i].data;
@@ -284,6 +353,8 @@ static int64_t append_write(struct raft_actor *a, struct held_write *write, int6
     enum err error = write->block->count > 0 ? raft_proposals_append(a, write->block, now_us) : OK;
     if (error != OK) {
         refuse_write(a, write, error);
+    } else if (write->block->count > 0) {
+        pending_writes_add(&a->revisions.pending, before);
     }
     entries_free(&write->block);
     return revision;
@@ -291,7 +362,7 @@ static int64_t append_write(struct raft_actor *a, struct held_write *write, int6
 
 /* ---- reads ----------------------------------------------------------------------------------------- */
 
-static void hold_read(struct raft_actor *a, uint64_t from, uint64_t number)
+static void hold_read(struct raft_actor *a, uint64_t from, uint64_t number, bool is_vouched)
 {
     struct raft_revisions *r = &a->revisions;
     for (size_t i = 0; i < r->read_count; i++) {
@@ -299,18 +370,26 @@ static void hold_read(struct raft_actor *a, uint64_t from, uint64_t number)
             return; /* repeated */
         }
     }
-    if (r->read_count < HELD_READS_MAX) {
-        ARRAY_RESERVE(r->reads, r->read_capacity, r->read_count + 1);
-        r->reads[r->read_count++] =
-            (struct held_read){.ticket = revision_client_read(&r->client), .from = from, .number = number};
+    if (r->read_count == HELD_READS_MAX) {
+        return;
     }
+    struct raft_status status;
+    raft_status(a->core, &status);
+    struct held_read read = {.ticket = TICKET_NONE, .from = from, .number = number, .least_index = status.read_index};
+    if (a->peers.view.sequences && !is_vouched) {
+        read.round = raft_confirm_join(a, true);
+    } else {
+        read.ticket = take_ticket(r, 0, is_vouched);
+    }
+    ARRAY_RESERVE(r->reads, r->read_capacity, r->read_count + 1);
+    r->reads[r->read_count++] = read;
 }
 
-static void answer_read(struct raft_actor *a, const struct held_read *read, uint64_t index, int64_t revision)
+static void answer_read(struct raft_actor *a, const struct held_read *read, struct log_point point)
 {
     uint64_t term = a->revisions.client.term;
     if (read->from == a->own.member_id) {
-        read_points_answer(&a->revisions.points, term, read->number, index, revision);
+        read_points_answer(&a->revisions.points, term, read->number, point.index, point.revision);
         return;
     }
     struct raft_message reply = {.type = RAFT_READ_REVISION_REPLY,
@@ -318,8 +397,8 @@ static void answer_read(struct raft_actor *a, const struct held_read *read, uint
                                  .to = read->from,
                                  .term = term,
                                  .read_id = read->number,
-                                 .read_index = index,
-                                 .revision = (uint64_t)revision,
+                                 .read_index = point.index,
+                                 .revision = (uint64_t)point.revision,
                                  .rights_index = a->revisions.rights_index};
     raft_actor_send(a, &reply);
 }
@@ -329,13 +408,14 @@ static void ask_leader(struct raft_actor *a, const struct raft_status *status, u
     uint64_t number = 0;
     while (status->leader != 0 && read_points_ask(&a->revisions.points, now_us, REVISION_RETRY_US, &number)) {
         if (status->role == RAFT_LEADER) {
-            hold_read(a, a->own.member_id, number);
+            hold_read(a, a->own.member_id, number, raft_confirm_is_vouched(a, NULL));
             continue;
         }
         struct raft_message question = {.type = RAFT_READ_REVISION,
                                         .from = a->own.member_id,
                                         .to = status->leader,
                                         .term = status->current_term,
+                                        .sequencer_term = raft_confirm_vouch(a, status),
                                         .read_id = number};
         raft_actor_send(a, &question);
     }
@@ -345,10 +425,11 @@ static void ask_leader(struct raft_actor *a, const struct raft_status *status, u
 
 static void send_question(struct raft_actor *a, struct sequence_question *question)
 {
+    bool is_confirmed = a->revisions.unconfirmed_ticket == 0;
     question->group = a->to.group;
     question->member_id = a->own.member_id;
     if (a->duties != NULL) {
-        duty_sequencer_ask(a, question);
+        duty_sequencer_ask(a, question, is_confirmed);
         return;
     }
     struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
@@ -358,6 +439,7 @@ static void send_question(struct raft_actor *a, struct sequence_question *questi
                                        .read_id = question->number,
                                        .group = question->group,
                                        .group_term = question->term,
+                                       .granted = is_confirmed,
                                        .writes = question->writes};
     ACTOR_SEND(a->to.first_raft, m);
 }
@@ -406,20 +488,20 @@ static void ask_sequencer(struct raft_actor *a, const struct raft_status *status
     if ((may_ask && revision_client_ask(&r->client, &question)) ||
         (due && revision_client_repeat(&r->client, &question))) {
         r->asked_us = now_us;
-        /* In a shared turn the question also waits for a round of ReadIndex. The writes of group 0 do not need that
-         * round. But without it, group 0 would append before the other groups, and need a sync of its own. */
-        question.reads = question.reads || r->turn.shared;
         send_question(a, &question);
     }
 }
 
-static void answer_reads(struct raft_actor *a, const struct revision_grant *grant, uint64_t index)
+static void answer_reads(struct raft_actor *a, const struct revision_grant *grant, const struct raft_status *status)
 {
     struct raft_revisions *r = &a->revisions;
+    const struct log_point present = {.index = status->last_log_index, .revision = grant->revision};
+    pending_writes_committed(&r->pending, status->commit_index);
     size_t left = 0;
     for (size_t i = 0; i < r->read_count; i++) {
         if (r->reads[i].ticket <= grant->through) {
-            answer_read(a, &r->reads[i], index, grant->revision);
+            const struct log_point least = {.index = r->reads[i].least_index, .revision = grant->others_revision};
+            answer_read(a, &r->reads[i], pending_writes_read_point(&r->pending, least, present));
         } else {
             r->reads[left++] = r->reads[i];
         }
@@ -455,7 +537,10 @@ void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *a
         return;
     }
     note_rights(r, rights_index);
-    answer_reads(a, &grant, status.last_log_index);
+    if (r->unconfirmed_ticket <= grant.through) {
+        r->unconfirmed_ticket = 0;
+    }
+    answer_reads(a, &grant, &status);
     append_writes(a, &grant, now_us);
 }
 
@@ -468,12 +553,14 @@ void raft_revisions_received(struct raft_actor *a, const struct raft_message *m,
         return;
     }
     if (m->type == RAFT_SEQUENCE_REPLY && m->read_id == QUESTION_TURN) {
-        a->revisions.turn = (struct leader_turn){.phase = TURN_GIVEN, .shared = m->writes > 1};
+        a->revisions.turn = (struct leader_turn){.phase = TURN_GIVEN};
         return;
     }
     if (m->type == RAFT_SEQUENCE_REPLY) {
-        const struct sequence_answer answer = {
-            .term = m->group_term, .number = m->read_id, .revision = (int64_t)m->revision};
+        const struct sequence_answer answer = {.term = m->group_term,
+                                               .number = m->read_id,
+                                               .revision = (int64_t)m->revision,
+                                               .others_revision = (int64_t)m->others_revision};
         raft_revisions_answer(a, &answer, m->rights_index, now_us);
         return;
     }
@@ -485,7 +572,7 @@ void raft_revisions_received(struct raft_actor *a, const struct raft_message *m,
     raft_status(a->core, &status);
     follow(a, &status);
     if (m->term == a->revisions.client.term) {
-        hold_read(a, m->from, m->read_id);
+        hold_read(a, m->from, m->read_id, raft_confirm_is_vouched(a, m));
     }
 }
 
@@ -502,8 +589,13 @@ void raft_revisions_flush(struct raft_actor *a, uint64_t now_us)
     raft_status(a->core, &status);
     follow(a, &status);
     blocked_limit(a);
+    if (a->revisions.confirm.has_news) {
+        a->revisions.confirm.has_news = false;
+        end_rounds(&a->revisions, a->revisions.confirm.done, true);
+    }
     ask_leader(a, &status, now_us);
     ask_sequencer(a, &status, now_us);
+    raft_confirm_flush(a, now_us);
 }
 
 void raft_revisions_committed(struct raft_actor *a, const struct raft_status *status)
@@ -523,5 +615,5 @@ uint64_t raft_revisions_deadline_us(const struct raft_actor *a, uint64_t now_us)
 {
     bool waits = a->revisions.on && (a->revisions.client.open || a->revisions.blocked.count > 0 ||
                                      read_points_waits(&a->revisions.points));
-    return waits ? now_us + REVISION_RETRY_US : UINT64_MAX;
+    return MIN(waits ? now_us + REVISION_RETRY_US : UINT64_MAX, MAX(raft_confirm_due_us(a), now_us));
 }

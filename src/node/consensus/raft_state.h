@@ -11,6 +11,7 @@
  *   raft_reads.c      linearizable reads, and reads of bounded staleness
  *   raft_renewals.c   keepalives that are answered before the log has them
  *   raft_revisions.c  partitioned cluster: revisions for the writes and reads of this group
+ *   raft_confirm.c    ... and the proof that the sequencer may give them out
  *   raft_snapshots.c  sends and receives snapshots
  *   raft_checks.c     compares the state with that of the other members; raft_repair.c replaces a damaged table
  *   raft_peers.c      which nodes are connected; sends messages to them
@@ -283,6 +284,23 @@ void raft_reads_free(struct raft_actor *a);
 /* The cluster has got partitions: the reads that wait need a revision from the sequencer. */
 void raft_reads_begin_again(struct raft_actor *a, uint64_t now_us);
 
+/* ---- raft_confirm.c ------------------------------------------------------------------------------------ */
+
+void raft_confirm_init(struct raft_actor *a);
+/* The sequencer_term for a message that passes requests on to the leader. */
+uint64_t raft_confirm_vouch(const struct raft_actor *a, const struct raft_status *status);
+/* Whether the requests of this message are confirmed without a round. NULL: those of this node. */
+bool raft_confirm_is_vouched(const struct raft_actor *a, const struct raft_message *m);
+/* Only on the sequencer's node. Returns the number of the round that will confirm a request that begins to wait now. */
+uint64_t raft_confirm_join(struct raft_actor *a, bool is_read);
+/* Group 0 has ended the round with this number, and all before it. */
+void raft_confirm_done(struct raft_actor *a, uint64_t number);
+/* Keeps a copy of the view. */
+void raft_confirm_take_view(struct raft_actor *a, const struct node_view *view);
+/* When the next round is due; UINT64_MAX: none is wanted, or too many are under way. raft_confirm_flush begins it. */
+uint64_t raft_confirm_due_us(const struct raft_actor *a);
+void raft_confirm_flush(struct raft_actor *a, uint64_t now_us);
+
 /* ---- raft_revisions.c ---------------------------------------------------------------------------------- */
 
 void raft_revisions_init(struct raft_actor *a);
@@ -294,9 +312,12 @@ void raft_revisions_wrap(const struct raft_actor *a, struct raft_propose *propos
 bool raft_revisions_outdate(const struct raft_actor *a, uint64_t checked_index);
 /* Whether the block has commands that need revisions. */
 bool raft_revisions_wanted(const struct entries *block);
-/* Hold a block until it has revisions. from: the member that forwarded it, 0: this node. Takes the block, and gives it
- * back if it must be refused later. After an error, ERR_NOT_LEADER or ERR_OVERLOAD, it is still the caller's. */
-MUST_USE enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, uint64_t from);
+/* Hold a block until it has revisions. forward: the message that brought it; NULL: it is of this node. Takes the block,
+ * and gives it back if it must be refused later. After an error, ERR_NOT_LEADER or ERR_OVERLOAD, it is still the
+ * caller's. */
+MUST_USE enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, const struct raft_message *forward);
+/* The sequencer is no longer the one that requests wait to confirm. They get their tickets without proof. */
+void raft_revisions_admit_unconfirmed(struct raft_actor *a);
 /* A message of another node, or of another group on this node. */
 void raft_revisions_received(struct raft_actor *a, const struct raft_message *m, uint64_t now_us);
 /* Handles an answer of the sequencer. rights_index is what duty_rights_told has returned on the sequencer's node. */

@@ -130,8 +130,7 @@ static void begin_turn(struct batcher *a, uint64_t now_us)
     }
     for (size_t i = 0; i < a->turns.writing.count; i++) {
         struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
-        m->message = (struct raft_message){
-            .type = RAFT_SEQUENCE_REPLY, .read_id = QUESTION_TURN, .writes = a->turns.writing.count};
+        m->message = (struct raft_message){.type = RAFT_SEQUENCE_REPLY, .read_id = QUESTION_TURN};
         ACTOR_SEND(a->turns.writing.items[i], m);
     }
 }

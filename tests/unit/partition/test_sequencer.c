@@ -46,7 +46,6 @@ static void gives_writes_the_revisions_after_the_present_one(void)
     uint64_t last = revision_client_write(&a, 3);
     question = ask(&a);
     CU_ASSERT_EQUAL(question.writes, 5);
-    CU_ASSERT_TRUE(question.reads);
     CU_ASSERT_FALSE(revision_client_ask(&a, &question)); /* one question at a time */
     CU_ASSERT_TRUE_FATAL(answered(&s, &question, true, &answer));
     CU_ASSERT_EQUAL(answer.member_id, 7);
@@ -134,12 +133,6 @@ static void trap_2_unconfirmed_sequencer(void)
     question.number = 3;
     CU_ASSERT_FALSE(answered(&s, &question, false, &answer));
     CU_ASSERT_TRUE(answered(&s, &question, true, &answer)); /* repeated by a voter that follows this leader by now */
-
-    /* Group 0 itself: a write is committed only if this node still leads. A read is not. */
-    question = (struct sequence_question){.group = 0, .term = 1, .number = 1, .writes = 1};
-    CU_ASSERT_TRUE(answered(&s, &question, false, &answer));
-    question = (struct sequence_question){.group = 0, .term = 1, .number = 2, .writes = 1, .reads = true};
-    CU_ASSERT_FALSE(answered(&s, &question, false, &answer));
     sequencer_free(&s);
 }
 
@@ -153,7 +146,7 @@ static void trap_3_replaced_leader_of_a_group(void)
     lead(&s, 1, 1000000);
     s.appended_bound = 1000000;
     struct sequence_question successor = {.group = 1, .term = 2, .number = 1, .writes = 1};
-    struct sequence_question replaced = {.group = 1, .term = 1, .number = 9, .reads = true};
+    struct sequence_question replaced = {.group = 1, .term = 1, .number = 9};
     CU_ASSERT_FALSE(answered(&s, &successor, true, &answer)); /* not registered yet */
     CU_ASSERT_TRUE_FATAL(sequencer_wants_entry(&s, &entry));
     CU_ASSERT_FALSE(entry.is_bound);
@@ -249,7 +242,7 @@ static void counts_above_the_store(void)
 {
     struct sequencer s = {0};
     struct sequence_answer answer;
-    struct sequence_question question = {.group = 0, .term = 1, .number = 1, .reads = true};
+    struct sequence_question question = {.group = 0, .term = 1, .number = 1};
     sequencer_lead(&s, 1);
     sequencer_start(&s, 33);
     CU_ASSERT_TRUE_FATAL(answered(&s, &question, true, &answer));

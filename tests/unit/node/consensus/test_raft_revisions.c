@@ -27,7 +27,7 @@ static void propose(struct raft_harness *h, uint64_t number)
     ACTOR_SEND(h->actor, m);
 }
 
-static void forward(struct raft_harness *h, uint64_t term, uint64_t number)
+static void forward_from(struct raft_harness *h, uint64_t node, uint64_t term, uint64_t number, uint64_t sequencer_term)
 {
     struct bytes put = wrapped_put();
     const struct entry e = {
@@ -35,8 +35,11 @@ static void forward(struct raft_harness *h, uint64_t term, uint64_t number)
     struct entries *block = entries_create(1, put.size);
     entries_add(block, &e);
     bytes_free(&put);
-    raft_harness_receive(
-        h, (struct raft_message){.type = RAFT_FORWARD, .from = HARNESS_ID(2), .term = term, .entries = block});
+    raft_harness_receive(h, (struct raft_message){.type = RAFT_FORWARD,
+                                                  .from = HARNESS_ID(node),
+                                                  .term = term,
+                                                  .sequencer_term = sequencer_term,
+                                                  .entries = block});
 }
 
 static void read_keys(struct raft_harness *h, uint64_t number)
@@ -209,7 +212,7 @@ static void a_replaced_leader_gives_back_what_waits(void)
     raft_harness_await_lead(&h);
     uint64_t term = term_of(&h);
     propose(&h, 1);
-    forward(&h, term, 5);
+    forward_from(&h, 2, term, 5, 0);
     raft_harness_round(&h);
     raft_harness_led_by(&h, 2, term + 1, 1, NULL, 1, 1);
     raft_harness_round(&h);
@@ -224,7 +227,8 @@ static void a_replaced_leader_gives_back_what_waits(void)
     raft_harness_destroy(&h);
 }
 
-/* A read is told the last index of the log, not the last committed one: a write below its revision is on its way. */
+/* Other groups have had later revisions. So a read is told the last index of the log, not the last committed one: a
+ * write below its revision is on its way. */
 static void trap_4_a_read_waits_for_writes_on_their_way(void)
 {
     struct raft_harness h;
@@ -254,6 +258,91 @@ static void trap_4_a_read_waits_for_writes_on_their_way(void)
     CU_ASSERT_EQUAL(told.read_id, 77);
     CU_ASSERT_EQUAL(told.read_index, status.last_log_index);
     CU_ASSERT_EQUAL(told.revision, 20);
+    raft_harness_destroy(&h);
+}
+
+/* ---- a leader on the sequencer's node ---------------------------------------------------------------- */
+
+#define SEQUENCER_TERM 7
+
+/* n2 and this node are a quorum of group 0. n3 does not vote there. */
+static void tell_view(struct raft_harness *h, uint64_t term, bool sequences)
+{
+    struct raft_node_view *m = MSG_NEW(struct raft_node_view, RAFT_NODE_VIEW, NULL);
+    m->view = (struct node_view){
+        .term = term, .sequences = sequences, .count = 1, .members = {{.id = HARNESS_ID(2), .is_partner = true}}};
+    ACTOR_SEND(h->actor, m);
+}
+
+static void lead_beside_the_sequencer(struct raft_harness *h)
+{
+    raft_harness_start_group(h, GROUP, 3, 3);
+    raft_harness_await_lead(h);
+    tell_view(h, SEQUENCER_TERM, true);
+}
+
+static void end_round(struct raft_harness *h, uint64_t number)
+{
+    struct raft_confirm *m = MSG_NEW(struct raft_confirm, RAFT_CONFIRMED, NULL);
+    m->number = number;
+    ACTOR_SEND(h->actor, m);
+    raft_harness_round(h);
+}
+
+static void a_vouched_write_overtakes_those_that_need_a_round(void)
+{
+    struct raft_harness h;
+    lead_beside_the_sequencer(&h);
+    propose(&h, 1);
+    forward_from(&h, 2, term_of(&h), 2, SEQUENCER_TERM);
+    forward_from(&h, 3, term_of(&h), 3, SEQUENCER_TERM);     /* no quorum */
+    forward_from(&h, 2, term_of(&h), 4, SEQUENCER_TERM + 1); /* there may be a later sequencer */
+    forward_from(&h, 2, term_of(&h), 5, SEQUENCER_TERM);     /* the writes of one node keep their order */
+    raft_harness_round(&h);
+    CU_ASSERT(sent(&h, RAFT_SEQUENCE).writes == 1 && sent(&h, RAFT_SEQUENCE).granted);
+    answer(&h, 40);
+    size_t questions = h.revision_count;
+    end_round(&h, h.raft->revisions.confirm.asked + 1); /* of another replica */
+    CU_ASSERT_EQUAL(h.revision_count, questions);
+    end_round(&h, h.raft->revisions.confirm.asked);
+    CU_ASSERT(sent(&h, RAFT_SEQUENCE).writes == 4 && sent(&h, RAFT_SEQUENCE).granted);
+    answer(&h, 50);
+    raft_harness_round(&h);
+    static const uint64_t order[] = {2, 3, 4, 5, 1};
+    CU_ASSERT_EQUAL_FATAL(h.command_count, ARRAY_COUNT(order));
+    for (size_t i = 0; i < ARRAY_COUNT(order); i++) {
+        CU_ASSERT_EQUAL(h.commands[i].request_id, REQUEST_ID(0, order[i]));
+    }
+    raft_harness_destroy(&h);
+}
+
+static void a_round_confirms_nothing_that_came_later(void)
+{
+    struct raft_harness h;
+    lead_beside_the_sequencer(&h);
+    propose(&h, 1);
+    raft_harness_round(&h);
+    uint64_t first = h.raft->revisions.confirm.asked;
+    propose(&h, 2);
+    raft_harness_round(&h);
+    end_round(&h, first);
+    CU_ASSERT_EQUAL(sent(&h, RAFT_SEQUENCE).writes, 1);
+    raft_harness_destroy(&h);
+}
+
+/* The next sequencer has to confirm them itself, even if it is this node again. */
+static void requests_stop_waiting_when_the_sequencer_changes(void)
+{
+    struct raft_harness h;
+    lead_beside_the_sequencer(&h);
+    propose(&h, 1);
+    raft_harness_round(&h);
+    CU_ASSERT_EQUAL(h.revision_count, 0);
+    tell_view(&h, SEQUENCER_TERM + 1, false);
+    tell_view(&h, SEQUENCER_TERM + 2, true);
+    forward_from(&h, 2, term_of(&h), 2, SEQUENCER_TERM + 2);
+    raft_harness_round(&h);
+    CU_ASSERT(sent(&h, RAFT_SEQUENCE).writes == 2 && !sent(&h, RAFT_SEQUENCE).granted);
     raft_harness_destroy(&h);
 }
 
@@ -422,4 +511,6 @@ SUITE("node: revisions", TEST(the_sequencer_forgets_a_group_that_has_ended),
       TEST(a_write_waits_for_its_turn), TEST(a_question_is_repeated), TEST(a_replaced_leader_gives_back_what_waits),
       TEST(trap_4_a_read_waits_for_writes_on_their_way), TEST(trap_8_a_read_asks_the_next_leader),
       TEST(the_leader_of_group_0_gives_out_revisions), TEST(an_unconfirmed_sequencer_does_not_answer),
-      TEST(a_follower_passes_questions_on), TEST(a_replica_that_ends_refuses_its_reads))
+      TEST(a_follower_passes_questions_on), TEST(a_vouched_write_overtakes_those_that_need_a_round),
+      TEST(a_round_confirms_nothing_that_came_later), TEST(requests_stop_waiting_when_the_sequencer_changes),
+      TEST(a_replica_that_ends_refuses_its_reads))

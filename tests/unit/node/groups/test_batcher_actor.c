@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The batcher gives turns, and finds the groups that cannot write. The map has the groups 0, 1 and 2, with the names a, b and c. */
+/* The batcher gives turns, and finds the groups that cannot write. The map has the groups 0, 1 and 2, with the names a,
+ * b and c. */
 #include "../harness_runner.h"
 
 #include "node/groups/batcher_actor.h"
@@ -97,13 +98,12 @@ static void say(struct actor *leader, enum batcher_kind kind)
     round_after(1);
 }
 
-/* The number of leaders in the turn that this one has got; 0: it has got none. */
-static uint64_t turn_of(struct actor *leader)
+static bool has_turn(struct actor *leader)
 {
     struct msg *m = harness_find(leader, RAFT_RECEIVED);
-    uint64_t count = m != NULL ? ((const struct raft_received *)m)->message.writes : 0;
+    bool found = m != NULL;
     msg_free_base(&m);
-    return count;
+    return found;
 }
 
 static void leaders_that_wait_share_the_next_turn(void)
@@ -111,12 +111,12 @@ static void leaders_that_wait_share_the_next_turn(void)
     struct actor *a = harness_receiver(), *b = harness_receiver();
     begin();
     say(a, BATCHER_TURN_WANTED);
-    CU_ASSERT_EQUAL(turn_of(a), 1);
+    CU_ASSERT_TRUE(has_turn(a));
     say(b, BATCHER_TURN_WANTED);
     say(a, BATCHER_TURN_WANTED);
-    CU_ASSERT(turn_of(a) == 0 && turn_of(b) == 0);
+    CU_ASSERT(!has_turn(a) && !has_turn(b));
     say(a, BATCHER_TURN_DONE);
-    CU_ASSERT(turn_of(a) == 2 && turn_of(b) == 2);
+    CU_ASSERT(has_turn(a) && has_turn(b));
     actor_destroy(a);
     actor_destroy(b);
     end();
@@ -129,11 +129,11 @@ static void a_turn_ends_without_a_leader_that_hangs(void)
     begin();
     for (int i = 0; i < 10; i++) {
         say(hangs, BATCHER_TURN_WANTED);
-        CU_ASSERT_EQUAL(turn_of(hangs), 1);
+        CU_ASSERT_TRUE(has_turn(hangs));
         say(other, BATCHER_TURN_WANTED);
-        CU_ASSERT_EQUAL(turn_of(other), 0);
+        CU_ASSERT_FALSE(has_turn(other));
         round_after(16000);
-        CU_ASSERT_EQUAL(turn_of(other), 1);
+        CU_ASSERT_TRUE(has_turn(other));
         say(other, BATCHER_TURN_DONE);
     }
     CU_ASSERT_EQUAL(outages.count, 0);
