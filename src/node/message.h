@@ -316,7 +316,7 @@ struct raft_standings {
     struct standings standings;
 };
 
-/* What the raft actor of group 0 knows about this node's place in the cluster. */
+/* This node's place in the cluster, as the raft actor of group 0 knows it. */
 struct node_view {
     uint64_t term;  /* of group 0; 0: this node may have forgotten a later one (trap 22) */
     bool sequences; /* this node is the sequencer */
