@@ -602,7 +602,7 @@ enum err db_commit(struct db *db)
     }
     uint64_t start_us = stopwatch_us();
     read_ahead_end(&db->ahead);
-    write_gather_commit_begin(&db->gather, db->handle);
+    write_gather_commit_begin(&db->gather, db->handle, db->settings.urgent);
     writeback_suspend(db->settings.urgent);
     enum err error = db_run(db, db->commit);
     writeback_suspend(false);

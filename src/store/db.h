@@ -72,7 +72,7 @@ struct db_settings {
     uint64_t limit_bytes; /* run a checkpoint in any case when it is longer than this */
     int keep_bytes;       /* a WAL file that grew longer is truncated when it restarts */
     uint64_t warn_bytes;  /* log a reader that pins the WAL once it is this long */
-    bool urgent;          /* clients wait for commits and checkpoints, so they are written at once (writeback.h) */
+    bool urgent;          /* clients wait for commits and checkpoints (writeback.h, and the zeros of write_gather.h) */
 };
 
 /*

@@ -10,6 +10,8 @@
 #define FRAME_HEADER_BYTES 24
 #define FRAME_COMMIT_AT    4 /* four bytes: the pages of the database in a commit frame, 0 in all others */
 
+#define SMALL_COMMIT_BYTES (WRITEBACK_BYTES / 8)
+
 #define VFS_WRITE_BYTES_MAX ((size_t)124 << 10) /* SQLite's unix VFS uses only the low 17 bits of a count */
 
 static struct write_gather *gather_of(const sqlite3_file *file)
@@ -71,6 +73,22 @@ static int gather_write(sqlite3_file *file, const void *data, int size, sqlite3_
     return rc;
 }
 
+/* Follows the last write of a commit. Only the first commit in each piece of WRITEBACK_BYTES asks for the file's size. */
+static void write_zeros_ahead(struct write_gather *g)
+{
+    ASSERT(g->held.size == 0);
+    size_t used = (size_t)(g->offset % WRITEBACK_BYTES);
+    if (g->commit_bytes > SMALL_COMMIT_BYTES || g->commit_bytes < used) {
+        return;
+    }
+    sqlite3_int64 size = 0;
+    if (g->original->xFileSize(g->file, &size) != SQLITE_OK || size > g->offset) {
+        return;
+    }
+    memset(buffer_extend(&g->held, WRITEBACK_BYTES - used), 0, WRITEBACK_BYTES - used);
+    (void)write_held(g); /* invariant 4 */
+}
+
 static int frame_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
 {
     struct write_gather *g = gather_of(file);
@@ -78,11 +96,15 @@ static int frame_write(sqlite3_file *file, const void *data, int size, sqlite3_i
     if (rc != SQLITE_OK) {
         return rc;
     }
+    g->commit_bytes += (size_t)size;
     if (offset == 0) { /* the header of the WAL: a sync follows, which must not be the call that finds the disk full */
         return write_held(g);
     }
     if (g->last_frame) {
         rc = write_held(g);
+        if (rc == SQLITE_OK && g->zeros_ahead) {
+            write_zeros_ahead(g);
+        }
         detach(g);
         return rc;
     }
@@ -175,8 +197,10 @@ static void attach(struct write_gather *g, sqlite3 *handle, int which)
     file->pMethods = &g->methods;
 }
 
-void write_gather_commit_begin(struct write_gather *g, sqlite3 *handle)
+void write_gather_commit_begin(struct write_gather *g, sqlite3 *handle, bool zeros_ahead)
 {
+    g->zeros_ahead = zeros_ahead;
+    g->commit_bytes = 0;
     attach(g, handle, SQLITE_FCNTL_JOURNAL_POINTER);
     g->methods.xWrite = frame_write;
 }

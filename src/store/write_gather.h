@@ -8,6 +8,10 @@
  * any VFS. The writes end at multiples of WRITEBACK_BYTES in the file. The kernel then caches each of them as one large
  * page, which takes much less of its time than many small ones.
  *
+ * The sync of a file that has grown also commits the file system's journal, which takes several more operations of the
+ * disk. So a small commit that extends the WAL can fill it with zeros up to the next such multiple. The following
+ * commits overwrite them. SQLite takes zeros for the end of the WAL.
+ *
  * Invariants
  *  1. The write of the commit frame's page returns only when all frames are in the file. So SQLite learns of a full
  *     disk from a write, before it syncs and before it shows the transaction to readers.
@@ -16,6 +20,8 @@
  *     by truncating the file, and that call returns the error. One that a reader limits ends without such a call.
  *     SQLite finds that reader by a lock that fails, before it writes. Then nothing is joined. A commit of another
  *     process would make the checkpoint incomplete, too. So the checkpoint must hold the write lock, or fail to get it.
+ *  4. Zeros are only written after the end of the file. If that fails, the commit still succeeds: its frames are
+ *     complete, so a restart would find it.
  */
 #ifndef HOLDFAST_STORE_WRITE_GATHER_H
 #define HOLDFAST_STORE_WRITE_GATHER_H
@@ -32,12 +38,15 @@ struct write_gather {
     struct buffer held;
     sqlite3_int64 offset;             /* where the bytes of `held` belong in the file */
     bool last_frame;                  /* the header of the commit frame has come */
+    bool zeros_ahead;                 /* as in write_gather_commit_begin */
+    size_t commit_bytes;              /* that SQLite has written in this commit */
     const void *dropped;              /* as in write_gather_drop; NULL: none */
     int unreported, unreported_errno; /* the last write of a checkpoint failed, and SQLite does not know yet */
 };
 
-/* Call before COMMIT. The struct must stay in its place until write_gather_commit_end. */
-void write_gather_commit_begin(struct write_gather *g, sqlite3 *handle);
+/* Call before COMMIT. The struct must stay in its place until write_gather_commit_end.
+ * zeros_ahead: a small commit that extends the WAL adds zeros for the next ones. */
+void write_gather_commit_begin(struct write_gather *g, sqlite3 *handle, bool zeros_ahead);
 /* Call after COMMIT. Frames of a failed commit are dropped. */
 void write_gather_commit_end(struct write_gather *g, bool committed);
 

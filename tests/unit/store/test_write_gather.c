@@ -4,8 +4,10 @@
 #include "store_test.h"
 
 #include "store/db.h"
+#include "store/writeback.h"
 
 #include <errno.h>
+#include <sys/stat.h>
 
 static char folder[TEST_PATH_MAX];
 
@@ -90,6 +92,65 @@ static void each_write_may_find_the_disk_full(void)
         CU_ASSERT_EQUAL(insert(&db, 300000), OK);
         CU_ASSERT_EQUAL(rows_in_files(), nth);
     }
+    tear_down(&db);
+}
+
+static off_t wal_file_bytes(void)
+{
+    char path[TEST_PATH_MAX + 16];
+    struct stat facts;
+    (void)snprintf(path, sizeof(path), "%s/t.db-wal", folder);
+    CU_ASSERT_EQUAL_FATAL(stat(path, &facts), 0);
+    return facts.st_size;
+}
+
+static void set_up_urgent(struct db *db)
+{
+    set_up(db);
+    db->settings.urgent = true;
+    CU_ASSERT_EQUAL(db_execute(db, "PRAGMA journal_size_limit=-1"), OK);
+    CU_ASSERT_EQUAL(db_checkpoint_all(db), OK);
+}
+
+static void small_commits_seldom_extend_the_wal(void)
+{
+    const uint64_t commits = 200;
+    struct db db;
+    set_up_urgent(&db);
+    fault_vfs_arm(FAULT_WRITE, "t.db-wal", 0, SQLITE_OK, FAULT_ONCE);
+    for (uint64_t i = 0; i < commits; i++) {
+        CU_ASSERT_EQUAL(insert(&db, 100), OK);
+        CU_ASSERT_EQUAL(wal_file_bytes() % WRITEBACK_BYTES, 0);
+    }
+    CU_ASSERT(wal_file_bytes() > 2 * WRITEBACK_BYTES);
+    CU_ASSERT(fault_vfs_matched() < commits + commits / 8);
+    CU_ASSERT_EQUAL(rows_in_files(), commits);
+    tear_down(&db);
+}
+
+static void no_zeros_follow_a_large_commit_or_overwrite_the_wal(void)
+{
+    struct db db;
+    set_up_urgent(&db);
+    CU_ASSERT_EQUAL(insert(&db, 80000), OK);
+    off_t bytes = wal_file_bytes();
+    CU_ASSERT(bytes < WRITEBACK_BYTES);
+    CU_ASSERT_EQUAL(db_checkpoint(&db), OK);
+    CU_ASSERT_EQUAL(insert(&db, 100), OK);
+    CU_ASSERT_EQUAL(wal_file_bytes(), bytes);
+    tear_down(&db);
+}
+
+/* The first two writes are the header of the WAL and the frames. */
+static void a_commit_needs_no_room_for_zeros(void)
+{
+    struct db db;
+    set_up_urgent(&db);
+    fault_vfs_arm(FAULT_WRITE, "t.db-wal", 3, SQLITE_FULL, FAULT_ONCE);
+    CU_ASSERT_EQUAL(insert(&db, 100), OK);
+    CU_ASSERT_EQUAL(fault_vfs_matched(), 3);
+    CU_ASSERT_EQUAL(insert(&db, 100), OK);
+    CU_ASSERT_EQUAL(rows_in_files(), 2);
     tear_down(&db);
 }
 
@@ -196,4 +257,5 @@ static void beside_another_writer_nothing_is_joined(void)
 SUITE("gathered writes", TEST(beside_another_writer_nothing_is_joined), TEST(a_checkpoint_joins_adjacent_pages),
       TEST(a_checkpoint_reads_adjacent_frames_together), TEST(a_transaction_reads_ahead_and_gets_no_older_frames),
       TEST(no_failed_write_of_a_checkpoint_loses_pages), TEST(a_commit_is_one_write_with_or_without_sync),
-      TEST(each_write_may_find_the_disk_full))
+      TEST(each_write_may_find_the_disk_full), TEST(small_commits_seldom_extend_the_wal),
+      TEST(no_zeros_follow_a_large_commit_or_overwrite_the_wal), TEST(a_commit_needs_no_room_for_zeros))

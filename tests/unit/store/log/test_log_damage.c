@@ -151,6 +151,17 @@ static size_t frame_count(const struct bytes *wal)
     return (wal->size - 32) / FRAME;
 }
 
+/* Reads the files without the zeros that follow the last frame of the WAL (write_gather.h). No page has the number 0. */
+static void read_up_to_last_frame(const char *folder, struct test_files *files)
+{
+    test_files_read(folder, files);
+    size_t frames = frame_count(&files->wal);
+    while (frames > 0 && big_endian(files->wal.data + 32 + (frames - 1) * FRAME) == 0) {
+        frames--;
+    }
+    files->wal.size = 32 + frames * FRAME;
+}
+
 /* The number of commit frames at or after frame `from` (from 0). */
 static size_t commits_from(const struct bytes *wal, size_t from)
 {
@@ -175,7 +186,7 @@ static void each_flip_is_harmless_or_said(void)
     struct test_files files;
     fast_folder(folder);
     in_dying_process(folder, work_steps);
-    test_files_read(folder, &files);
+    read_up_to_last_frame(folder, &files);
     CU_ASSERT_TRUE_FATAL(frame_count(&files.wal) > 12);
 
     size_t step = 0;
@@ -209,7 +220,7 @@ static void scan_finds_lost_commits(void)
     struct test_files files;
     fast_folder(folder);
     in_dying_process(folder, work_steps);
-    test_files_read(folder, &files);
+    read_up_to_last_frame(folder, &files);
     bytes_free(&files.mark);
     CU_ASSERT_TRUE_FATAL(test_file_read(folder, "mark-1", &files.mark));
 
@@ -242,7 +253,7 @@ static void torn_tail_is_no_damage(void)
     struct test_files files;
     fast_folder(folder);
     in_dying_process(folder, work_steps);
-    test_files_read(folder, &files);
+    read_up_to_last_frame(folder, &files);
     bytes_free(&files.mark);
     CU_ASSERT_TRUE_FATAL(test_file_read(folder, "mark-5", &files.mark));
 
@@ -288,7 +299,7 @@ static void torn_tail_is_gone_after_a_start(void)
     struct test_files files;
     fast_folder(folder);
     in_dying_process(folder, work_steps);
-    test_files_read(folder, &files);
+    read_up_to_last_frame(folder, &files);
     bytes_free(&files.mark);
     CU_ASSERT_TRUE_FATAL(test_file_read(folder, "mark-4", &files.mark));
     /* Tears step 5 and leaves step 6 after it. The damage is found, and the next start finds no new damage. */
