@@ -6,6 +6,7 @@ docs/benchmarks.md has the method.
 from __future__ import annotations
 
 import atexit
+import contextlib
 import json
 import os
 import pathlib
@@ -17,7 +18,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "e2e"))
@@ -285,24 +286,27 @@ class ForeignWork:
     """How much of the processors' time went to others than this script and what it started. That includes the host of a VM."""
 
     def __init__(self) -> None:
-        self.began = self._busy_s(), self._own_s()
+        self.began = self._counters_s()
 
     @staticmethod
-    def _busy_s() -> tuple[float, float, float]:
+    def _counters_s() -> list[float]:
+        """The time of other processes, that of the host, and the clock."""
         with open("/proc/stat", encoding="ascii") as file:
             user, nice, system, _idle, _wait, irq, softirq, stolen, *_ = (int(n) for n in file.readline().split()[1:])
-        return (user + nice + system + irq + softirq) / CLOCK_TICK, stolen / CLOCK_TICK, time.monotonic()
-
-    @staticmethod
-    def _own_s() -> float:
         times = os.times()  # children count once they have ended and were waited for
-        return times.user + times.system + times.children_user + times.children_system
+        own = times.user + times.system + times.children_user + times.children_system
+        return [(user + nice + system + irq + softirq) / CLOCK_TICK - own, stolen / CLOCK_TICK, time.monotonic()]
+
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        """This time does not count."""
+        before = self._counters_s()
+        yield
+        self.began = [began + last - first for began, first, last in zip(self.began, before, self._counters_s())]
 
     def share(self) -> float:
-        (busy_before, stolen_before, at), own_before = self.began
-        busy, stolen, now = self._busy_s()
-        others = max(0.0, (busy - busy_before) - (self._own_s() - own_before))
-        return (others + stolen - stolen_before) / ((now - at) * os.cpu_count())
+        others, stolen, seconds = (now - began for began, now in zip(self.began, self._counters_s()))
+        return (max(0.0, others) + stolen) / (seconds * os.cpu_count())
 
 
 def sync_p50_us(directory: str) -> float:

@@ -19,6 +19,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import timeit
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
@@ -30,6 +31,7 @@ import sick
 import tail
 import targets
 from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
+from scan import NO_SCANS
 
 import disks
 import weather
@@ -200,60 +202,77 @@ def capped_tables(run: Comparison) -> Tables:
 
 CHORE_RATE = 500
 STORED_VALUE_BYTES = 2000
+COPY_BEGUN_OPERATIONS = 500  # on the average disk; the start of the service takes far fewer
 ALONE, SNAPSHOT, SCAN, CHECK, BACKUP = CHORES = "puts alone", "snapshot", "scan", "`holdfastctl check`", "full copy of a backup"
 
 
-def drop_pages(folder: str) -> None:
-    """Takes the files out of the page cache, as if the store were larger than the memory. Pages that etcd has mapped stay."""
-    for path in pathlib.Path(folder).rglob("*"):
-        with contextlib.suppress(FileNotFoundError, IsADirectoryError), open(path, "rb") as file:
+def drop_pages(nodes: Capped) -> None:
+    """Takes the databases out of the page cache, as if they were larger than the memory. Pages that etcd has mapped stay."""
+    nodes.wait_quiet()
+    for disk in nodes.disks:
+        with open(os.path.join(disk.place, nodes.system.database), "rb") as file:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
-def set_scans(system: bench.Holdfast, setting: str) -> None:
+def allow_scans(system: bench.Holdfast, allowed: bool) -> None:
+    """A scan begins as soon as scans are allowed again."""
     for node in system.cluster:
-        node.write_config(extra=f"store = {{ {setting} }};")
+        node.write_config(extra="" if allowed else NO_SCANS)
         node.signal(signal.SIGHUP)
 
 
-def scan(system: bench.Holdfast, seconds: int) -> None:
-    set_scans(system, "scan_interval_s = 1;")
-    time.sleep(1 + seconds)
-    set_scans(system, "scan_bytes_per_second = 0;")
+def slow_scan(system: bench.Holdfast, seconds: int) -> None:
+    allow_scans(system, True)
+    time.sleep(seconds)
+    allow_scans(system, False)
 
 
-def full_copy(system: bench.Holdfast, seconds: int) -> None:
-    """The service runs beside the leader for so long, and its archive lies in memory."""
-    leader = system.cluster.leader()
-    with tempfile.TemporaryDirectory(dir="/dev/shm") as archive:
+@contextlib.contextmanager
+def full_copy(nodes: Capped) -> Iterator[None]:
+    """Starts the backup service beside the leader, and waits until its copy reads the disk. The archive lies in memory."""
+    leader = nodes.system.cluster.leader()
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as archive, nodes.counting() as so_far:
         leader.write_config(extra=f'backup = {{ to = "{archive}"; verify_every_s = 0; }};')
         with sick.started([e2e.HOLDFASTCTL, "backup", "run", "-f", leader.config_path], stderr=subprocess.DEVNULL) as service:
-            time.sleep(seconds)
+            e2e.wait_until(lambda: so_far().operations > COPY_BEGUN_OPERATIONS, "the full copy begins")
+            yield
             drive.expect(service.poll() is None, "the backup service has ended")
 
 
+def check(address: str) -> None:
+    code, _, problem = e2e.run([e2e.HOLDFASTCTL, "-e", address, "check"], timeout_s=drive.LIMIT_S)
+    drive.expect(code == 0, f"check: {problem}")
+
+
 def chores(kind: type[bench.System], options: argparse.Namespace) -> Figures:
+    def during(name: str, event: Callable[[], object] = lambda: None) -> Figures:
+        lasted_s: list[float] = []
+        with nodes.counting() as so_far:
+            took = tail.latencies_ms(nodes.system, nodes.address, CHORE_RATE, options.seconds,
+                                     lambda: lasted_s.append(timeit.timeit(event, number=1)))
+            yield f"{name}, MiB on each disk", so_far().bytes / MIB
+        yield f"{name}, seconds", lasted_s[0]
+        yield f"{name}, p99", bench.percentile(took, 0.99)
+
     with contextlib.ExitStack() as stack:
         nodes = Capped(kind, stack)
-        system, keys = nodes.system, options.mib * MIB // STORED_VALUE_BYTES
-        events: dict[str, Callable[[], object]] = {ALONE: lambda: None, SNAPSHOT: lambda: tail.snapshot(nodes.address, options.mib * MIB)}
-        if isinstance(system, bench.Holdfast):
-            set_scans(system, "scan_bytes_per_second = 0;")
-            events[SCAN] = lambda: scan(system, options.seconds)
-            events[CHECK] = lambda: drive.expect(e2e.run([e2e.HOLDFASTCTL, "-e", nodes.address, "check"], timeout_s=drive.LIMIT_S)[0] == 0,
-                                                 "the check failed")
-            events[BACKUP] = lambda: full_copy(system, options.seconds)
-        drive.fill_at_random(nodes.address, keys, STORED_VALUE_BYTES)
-        drive.drain(system)
+        if kind is bench.Holdfast:
+            allow_scans(nodes.system, False)
+        drive.fill_at_random(nodes.address, options.mib * MIB // STORED_VALUE_BYTES, STORED_VALUE_BYTES)
+        drive.drain(nodes.system)
         nodes.cap()
-        for name, event in events.items():
-            nodes.wait_quiet()
-            drop_pages(system.directory)
-            with nodes.counting() as so_far:
-                took = tail.latencies_ms(system, nodes.address, CHORE_RATE, options.seconds, event)
-                yield f"{name}, MiB", so_far().bytes / MIB
-            yield f"{name}, seconds", len(took) / CHORE_RATE
-            yield f"{name}, p99", bench.percentile(took, 0.99)
+        yield from during(ALONE)
+        drop_pages(nodes)
+        yield from during(SNAPSHOT, lambda: tail.snapshot(nodes.address, options.mib * MIB))
+        if kind is not bench.Holdfast:
+            return
+        drop_pages(nodes)
+        yield from during(SCAN, lambda: slow_scan(nodes.system, options.seconds))
+        drop_pages(nodes)
+        yield from during(CHECK, lambda: check(nodes.address))
+        drop_pages(nodes)
+        with full_copy(nodes):
+            yield from during(BACKUP)
 
 
 def chore_tables(run: Comparison) -> Tables:
@@ -464,10 +483,11 @@ def main() -> None:
     wire = weather.wire()
     run.run("links", links, LINKED)
     wire.close()  # only then does its processor time count as ours
-    for part, size in CAPPED_SIZES.items():
-        run.take_turns(part, functools.partial(highest_rate, size))
-    run.take_turns("chores", chores)
-    run.take_turns("sizes", sizing, [bench.Holdfast])
+    with run.foreign.paused():  # threads of the kernel do the work of these disks, and would count as other work
+        for part, size in CAPPED_SIZES.items():
+            run.take_turns(part, functools.partial(highest_rate, size))
+        run.take_turns("chores", chores)
+        run.take_turns("sizes", sizing, [bench.Holdfast])
     for part, row in VALUES.items():
         run.run(part, row.measure, WITH_RELEASES)
     run.take_turns("reads", reads, [bench.Holdfast])
