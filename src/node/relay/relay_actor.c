@@ -23,10 +23,11 @@ void relay_ask_revision(struct relay_actor *a, struct request *request, const st
 
 void relay_write(const struct relay_actor *a, struct relay_stream *stream, struct msg *m)
 {
-    struct buffer record = {0};
-    relay_wire_encode(m, a->now_us, &record);
-    relay_stream_write(stream, view_of(record.data, record.size));
-    buffer_free(&record);
+    if (!stream->over) {
+        size_t start = relay_stream_begin_record(stream);
+        relay_wire_encode(m, a->now_us, &stream->out);
+        relay_stream_end_record(stream, start);
+    }
 }
 
 struct msg *relay_read(const struct relay_actor *a, struct relay_stream *stream)
@@ -193,7 +194,7 @@ static void destroy(void *self)
 struct actor *relay_actor_create(const struct relay_actor_settings *settings)
 {
     static const struct actor_ops ops = {
-        .handle = handle, .flush = flush, .expired = expired, .stop = stop, .destroy = destroy};
+        .handle = handle, .flush = flush, .expired = expired, .stop = stop, .destroy = destroy, .wakes_late = true};
     struct relay_actor *a = mem_zalloc(sizeof(*a));
     a->links = settings->actors;
     a->own = settings->hello;

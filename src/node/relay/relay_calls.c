@@ -33,6 +33,9 @@ static void call_send(struct relay_actor *a, struct relay_call *call, struct rel
     session->calls++;
     session->route->writes += call->request->kind == RAFT_PROPOSE;
     relay_write(a, &session->stream, call->request);
+    if (call->request->kind == RAFT_PROPOSE) { /* a write is never sent again (invariant 1) */
+        bytes_free(&((struct raft_propose *)call->request)->command);
+    }
 }
 
 static void call_detach(struct relay_actor *a, struct relay_call *call)

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * relay_routes.c: which replica of each group serves the clients of this node. The node's own replica does, once it has
- * caught up and until it is about to be removed. Otherwise a voter on another node does, at first the leader. A route
- * keeps its server while that works, because the watchers must begin again after each change. relay_state.h defines
- * route, server and session, and has the invariants.
+ * caught up and until it is about to be removed. Otherwise a voter on another node does. That is a follower if possible,
+ * because the leader has the most work already. A route keeps a follower while that works, because the watchers must
+ * begin again after each change. relay_state.h defines route, server and session, and has the invariants.
  */
 #include "relay_state.h"
 
@@ -181,21 +181,28 @@ static bool serves_well(const struct relay_actor *a, const struct group_report *
     return can_serve(a, report, id) && !has_flags(report, id, REPLICA_SENDS_AWAY);
 }
 
-/* Chooses a server: the leader, or after a failure the next voter. One that sends its own clients away is the last
- * choice. 0: none is known. */
+/* The place in the report at which the search for a server begins. After a failure that is the next member, which may
+ * be the leader. Otherwise this node's id selects a follower, so that the relay clients spread over the followers. */
+static size_t first_to_try(const struct relay_actor *a, const struct relay_route *route,
+                           const struct group_report *report)
+{
+    size_t leader_at = 0;
+    for (size_t i = 0; i < report->count; i++) {
+        if (report->ids[i] == route->failed_server) {
+            return i + 1;
+        }
+        if (report->ids[i] == report->leader) {
+            leader_at = i;
+        }
+    }
+    return report->count > 1 ? leader_at + 1 + (size_t)(a->own.member_id % (report->count - 1)) : 0;
+}
+
+/* Chooses a server. One that sends its own clients away is the last choice. 0: none is known. */
 static uint64_t next_server(const struct relay_actor *a, const struct relay_route *route,
                             const struct group_report *report)
 {
-    size_t first = 0;
-    for (size_t i = 0; i < report->count; i++) {
-        if (report->ids[i] == route->failed_server) {
-            first = i + 1;
-            break;
-        }
-        if (report->ids[i] == report->leader) {
-            first = i;
-        }
-    }
+    size_t first = first_to_try(a, route, report);
     uint64_t last_choice = 0;
     for (size_t i = 0; i < report->count; i++) {
         uint64_t id = report->ids[(first + i) % report->count];
@@ -216,7 +223,9 @@ static bool is_better(const struct relay_actor *a, const struct relay_route *rou
     if (route->session == NULL || !can_serve(a, report, route->session->stream.member)) {
         return true;
     }
-    return serves_well(a, report, next) && !serves_well(a, report, route->session->stream.member);
+    uint64_t present = route->session->stream.member;
+    bool relieves_leader = present == report->leader && next != present;
+    return serves_well(a, report, next) && (relieves_leader || !serves_well(a, report, present));
 }
 
 /* Whether the clients should use this node's replica: it is going to stay, and it has the group's data. */

@@ -2,6 +2,9 @@
 /* relay_stream.c: see relay_stream.h. A record is its size as u64, then its bytes. */
 #include "relay_stream.h"
 
+#include <endian.h>
+#include <string.h>
+
 /* Drops the first *at bytes, which are used up. It moves the rest to the front only when that is the smaller half, so
  * that a long backlog is not copied for each part. */
 static void drop_used(struct buffer *b, size_t *at)
@@ -15,12 +18,18 @@ static void drop_used(struct buffer *b, size_t *at)
     }
 }
 
-void relay_stream_write(struct relay_stream *s, struct view record)
+size_t relay_stream_begin_record(struct relay_stream *s)
 {
-    if (!s->over) {
-        buffer_u64(&s->out, record.size);
-        buffer_append(&s->out, record.data, record.size);
-    }
+    ASSERT(!s->over);
+    buffer_u64(&s->out, 0);
+    return s->out.size;
+}
+
+void relay_stream_end_record(struct relay_stream *s, size_t start)
+{
+    uint64_t size = htole64(s->out.size - start);
+    ASSERT(start >= s->out_at + sizeof(size) && start <= s->out.size);
+    memcpy(s->out.data + start - sizeof(size), &size, sizeof(size));
 }
 
 size_t relay_stream_backlog(const struct relay_stream *s)

@@ -31,8 +31,10 @@ struct relay_stream {
     uint64_t sent, confirmed, received, received_told;
 };
 
-/* Appends a copy of the record. */
-void relay_stream_write(struct relay_stream *s, struct view record);
+/* The caller appends the bytes of a record to `out` between these two calls, and gives the result of the first to the
+ * second. The session must not be over. */
+size_t relay_stream_begin_record(struct relay_stream *s);
+void relay_stream_end_record(struct relay_stream *s, size_t start);
 size_t relay_stream_backlog(const struct relay_stream *s);
 /* The next part to send, without `from`; the caller owns it. False: there is none. */
 bool relay_stream_next_part(struct relay_stream *s, struct raft_message *out);

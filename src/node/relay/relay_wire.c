@@ -96,6 +96,9 @@ static struct view error_name(enum err value)
 static enum err error(struct codec *c, enum err value)
 {
     struct view name = view(c, error_name(value));
+    if (c->out != NULL) {
+        return value;
+    }
     for (size_t i = 0; i < ERR_COUNT; i++) {
         if (view_equal(name, error_name((enum err)i))) {
             return (enum err)i;
@@ -136,7 +139,7 @@ static void code_propose(struct codec *c, struct msg *base)
     struct raft_propose *m = (struct raft_propose *)base;
     struct command command;
     owned(c, &m->command);
-    require(c, command_decode(bytes_view(&m->command), &command) == OK);
+    require(c, c->out != NULL || command_decode(bytes_view(&m->command), &command) == OK);
 }
 
 static void code_query(struct codec *c, struct query *q)

@@ -100,12 +100,19 @@ static void carry(struct relay_stream *from, struct relay_stream *to, int times)
     }
 }
 
+static void write_record(struct relay_stream *s, struct view record)
+{
+    size_t start = relay_stream_begin_record(s);
+    buffer_append(&s->out, record.data, record.size);
+    relay_stream_end_record(s, start);
+}
+
 static void a_stream_has_a_window_and_ends_at_a_gap(void)
 {
     static const uint8_t large[RELAY_WINDOW_BYTES + 1];
     struct relay_stream client = {0}, server = {.serves = true};
     struct view record = {0};
-    relay_stream_write(&client, view_of(large, sizeof(large)));
+    write_record(&client, view_of(large, sizeof(large)));
     carry(&client, &server, 2);
     CU_ASSERT_FALSE(relay_stream_read(&server, &record));
     carry(&server, &client, 2);
@@ -113,7 +120,7 @@ static void a_stream_has_a_window_and_ends_at_a_gap(void)
     CU_ASSERT(relay_stream_read(&server, &record) && record.size == sizeof(large));
     CU_ASSERT_FALSE(relay_stream_read(&server, &record));
     for (int times = 0; times < 2; times++) {
-        relay_stream_write(&client, view_of_text("x"));
+        write_record(&client, view_of_text("x"));
         carry(&client, &server, times);
     }
     CU_ASSERT_FALSE(relay_stream_read(&server, &record));

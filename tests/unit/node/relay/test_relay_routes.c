@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which server the relay chooses. Group 1 has the voters 1, 2 and 3, and this node has no replica of it. */
+#include "../harness_runner.h"
+
+#include "node/groups/group_links.h"
+#include "node/groups/retired.h"
+#include "node/relay/relay_actor.h"
+
+#define ROUND_US UINT64_C(200000) /* longer than the pause after a failure */
+#define VOTERS   3
+
+static struct node_actors links;
+static struct actor *relay;
+static uint64_t now_us;
+static struct raft_message newest; /* the first part of the newest session */
+
+/* Replaces retired.c, which needs the real runner. No client sends a request here. */
+void retired_refuse(const struct node_actors *actors, struct msg *m, enum err error)
+{
+    UNUSED(actors);
+    UNUSED(error);
+    CU_FAIL("the relay has refused a message");
+    msg_free_base(&m);
+}
+
+/* Returns the server of the newest session. */
+static uint64_t server_after_round(void)
+{
+    harness_round(relay, now_us += ROUND_US);
+    for (struct msg *m; (m = harness_find(links.batcher, PEER_SEND)) != NULL; msg_free_base(&m)) {
+        const struct raft_message *part = &((const struct peer_send *)m)->message;
+        if (part->session_id > newest.session_id) {
+            newest = *part;
+        }
+    }
+    return newest.to;
+}
+
+static uint64_t server_with_leader(uint64_t leader)
+{
+    const uint8_t fit = REPLICA_VOTES | REPLICA_READY;
+    struct group_reports *m = msg_new(sizeof(*m) + sizeof(m->reports[0]), RAFT_REPORTS, NULL);
+    m->count = 1;
+    m->reports[0] = (struct group_report){
+        .group = 1, .term = 1, .leader = leader, .count = VOTERS, .ids = {1, 2, 3}, .flags = {fit, fit, fit}};
+    ACTOR_SEND(relay, m);
+    return server_after_round();
+}
+
+static uint64_t server_after_refusal(void)
+{
+    struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
+    m->message = (struct raft_message){
+        .type = RAFT_RELAY, .from = newest.to, .session_id = newest.session_id, .from_server = true, .done = true};
+    ACTOR_SEND(relay, m);
+    (void)server_after_round();
+    return server_after_round();
+}
+
+static void tell_map(void)
+{
+    uint8_t bound = 'g';
+    const struct bytes between = {.data = &bound, .size = 1};
+    struct client_groups *groups = client_groups_new(1);
+    partition_map_add(&groups->map, &(struct partition){.name = "a", .group = 0, .to = between});
+    partition_map_add(&groups->map, &(struct partition){.name = "b", .group = 1, .from = between});
+    groups->items[groups->count++] = group_actors_of(&links);
+    ACTOR_SEND(relay, groups);
+}
+
+static void begin(uint64_t own_id)
+{
+    static const struct config config = {.raft = {.election_timeout_ms = 1000, .heartbeat_ms = 100}};
+    links = (struct node_actors){.raft = harness_receiver(), .batcher = harness_receiver()};
+    newest = (struct raft_message){0};
+    relay = links.relay = relay_actor_create(
+        &(struct relay_actor_settings){.config = &config, .hello = {.member_id = own_id}, .actors = &links});
+    tell_map();
+    for (uint32_t i = 0; i < VOTERS; i++) {
+        struct raft_peer_up *up = MSG_NEW(struct raft_peer_up, RAFT_PEER_UP, NULL);
+        up->peer_index = i;
+        up->hello.member_id = i + 1;
+        ACTOR_SEND(relay, up);
+    }
+    CU_ASSERT_EQUAL(server_after_round(), 0);
+
+    struct msg *catch_up = harness_find(links.raft, RAFT_READ);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(catch_up);
+    struct client_reply *reply = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
+    reply->request_id = ((const struct read_request *)catch_up)->request_id;
+    reply->result = result_create();
+    ACTOR_SEND(relay, reply);
+    msg_free_base(&catch_up);
+}
+
+static void end(void)
+{
+    actor_destroy(relay);
+    actor_destroy(links.raft);
+    actor_destroy(links.batcher);
+}
+
+static void relay_clients_spread_over_the_followers(void)
+{
+    begin(4);
+    CU_ASSERT_EQUAL(server_with_leader(1), 2);
+    end();
+    begin(5);
+    CU_ASSERT_EQUAL(server_with_leader(1), 3);
+    end();
+}
+
+static void a_route_keeps_its_server_until_that_leads(void)
+{
+    begin(4);
+    CU_ASSERT_EQUAL(server_with_leader(1), 2);
+    CU_ASSERT_EQUAL(server_with_leader(3), 2);
+    CU_ASSERT_EQUAL(server_with_leader(2), 3);
+    end();
+}
+
+static void the_leader_serves_if_the_followers_fail(void)
+{
+    begin(4);
+    CU_ASSERT_EQUAL(server_with_leader(1), 2);
+    CU_ASSERT_EQUAL(server_after_refusal(), 3);
+    CU_ASSERT_EQUAL(server_after_refusal(), 1);
+    CU_ASSERT_EQUAL(server_with_leader(1), 1);
+    end();
+}
+
+SUITE("relay routes", TEST(relay_clients_spread_over_the_followers), TEST(a_route_keeps_its_server_until_that_leads),
+      TEST(the_leader_serves_if_the_followers_fail))
