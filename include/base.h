@@ -217,6 +217,14 @@ static inline void mem_prefetch(const void *data, size_t size)
     }
 }
 
+/* Functions that stand in for malloc and free. realloc and free must also accept the blocks that `take` returns. */
+struct mem_pool {
+    void *(*take)(size_t size); /* size is not 0; NULL: there is no memory */
+    void (*give)(void *block);  /* block is not NULL */
+};
+/* From now on, mem_alloc and mem_free use this pool on the calling thread. NULL: they use malloc and free again. */
+void mem_use_pool(const struct mem_pool *pool);
+
 /* Lets the allocator keep freed memory for reuse until mem_give_back. Call it before threads start. */
 void mem_keep_freed(void);
 /* Returns freed memory to the system, above all that of the calling thread. Takes up to some milliseconds. */

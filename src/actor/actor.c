@@ -17,6 +17,7 @@
 
 #include "actor_internal.h"
 #include "actor_replace.h"
+#include "block_pool.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -182,6 +183,22 @@ void actor_launch_thread(bool *launched, pthread_t *thread, void *(*run)(void *a
         start_thread(thread, run, argument);
     }
     pthread_mutex_unlock(&launch_lock);
+}
+
+void actor_begin_thread(const char *name)
+{
+    char short_name[ACTOR_THREAD_NAME_MAX + 1];
+    snprintf(short_name, sizeof(short_name), "%.*s", ACTOR_THREAD_NAME_MAX, name);
+    pthread_setname_np(pthread_self(), short_name); /* shown by `top -H`; may fail */
+#ifndef HOLDFAST_CHECK_SLOW /* the pool would hide the use of a freed block from the sanitizers */
+    mem_use_pool(&block_pool);
+#endif
+}
+
+void actor_end_thread(void)
+{
+    mem_use_pool(NULL);
+    block_pool_empty();
 }
 
 static void *actor_run(void *argument);
@@ -523,6 +540,7 @@ void actor_call_expired(struct actor *a, uint64_t now_us)
         if (a->ops->release_idle != NULL) {
             a->ops->release_idle(a->self);
         }
+        block_pool_empty();
         if (idle_release_may_trim(&a->idle, &thread_trim, now_us)) {
             mem_give_back();
         }
@@ -595,11 +613,10 @@ static void actor_loop(struct actor *a)
 static void *actor_run(void *argument)
 {
     struct actor *a = argument;
-    char thread_name[ACTOR_THREAD_NAME_MAX + 1];
-    snprintf(thread_name, sizeof(thread_name), "%.*s", ACTOR_THREAD_NAME_MAX, a->figures.name);
-    pthread_setname_np(pthread_self(), thread_name); /* shown by `top -H`; may fail */
+    actor_begin_thread(a->figures.name);
     actor_enter(a);
     actor_loop(a);
     actor_enter(NULL);
+    actor_end_thread();
     return NULL;
 }

@@ -67,6 +67,9 @@ NO_RETURN void actor_fatal_errno(const char *event);
 /* Starts run(argument) on a new thread that takes no signals, unless *launched says that this was done. Several threads
  * may call it at a time. */
 void actor_launch_thread(bool *launched, pthread_t *thread, void *(*run)(void *argument), void *argument);
+/* The first and the last call of such a thread. */
+void actor_begin_thread(const char *name);
+void actor_end_thread(void);
 
 /* ---- calls of handlers, for the thread that runs the actor -------------------------------------- */
 

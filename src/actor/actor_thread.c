@@ -240,7 +240,7 @@ static void sleep_until_woken(struct actor_thread *t)
 static void *run_thread(void *argument)
 {
     struct actor_thread *t = argument;
-    pthread_setname_np(pthread_self(), t->name); /* shown by `top -H`; may fail */
+    actor_begin_thread(t->name);
     /* Terminates after actor_thread_destroy. */
     for (;;) {
         struct msg *m = NULL;
@@ -254,6 +254,7 @@ static void *run_thread(void *argument)
         if (t->first != NULL) {
             run_listed(t);
         } else if (t->ending) {
+            actor_end_thread();
             return NULL;
         } else {
             actor_prepare_sleep(t->poller, now_us);

@@ -17,11 +17,19 @@
 #include <unistd.h>
 
 #define EXHAUSTED_LINE_MAX 96
-/* Up to this size glibc's malloc takes blocks from a cache of the thread, without a lock. Its calloc does not. */
+/* Up to this size mem_alloc takes blocks from a cache of the thread, without a lock. calloc does not. */
 #define THREAD_CACHE_BYTES_MAX 1024
 #define HEAP_BLOCK_BYTES_MAX   (16 << 20) /* a larger block is mapped on its own */
 #define HEAP_KEPT_BYTES_MAX    (32 << 20) /* free at the end of a thread's heap */
 #define HEAP_SHRINKING_BYTES   (64 << 10) /* glibc looks at the end of a heap when it frees a block of this size */
+
+static const struct mem_pool plain = {.take = malloc, .give = free};
+static _Thread_local const struct mem_pool *thread_pool = &plain;
+
+void mem_use_pool(const struct mem_pool *pool)
+{
+    thread_pool = pool != NULL ? pool : &plain;
+}
 
 /* Allocates nothing and does not abort: a core dump of a machine without memory would not help. */
 NO_RETURN static void exhausted(size_t size)
@@ -34,7 +42,7 @@ NO_RETURN static void exhausted(size_t size)
 
 void *mem_alloc(size_t size)
 {
-    void *pointer = malloc(size == 0 ? 1 : size);
+    void *pointer = thread_pool->take(size == 0 ? 1 : size);
     if (pointer == NULL) {
         exhausted(size);
     }
@@ -44,9 +52,7 @@ void *mem_alloc(size_t size)
 void *mem_zalloc(size_t size)
 {
     if (size <= THREAD_CACHE_BYTES_MAX) {
-        void *small = mem_alloc(size);
-        explicit_bzero(small, size); /* the compiler would turn malloc and memset into calloc */
-        return small;
+        return memset(mem_alloc(size), 0, size);
     }
     void *pointer = calloc(1, size);
     if (pointer == NULL) {
@@ -80,7 +86,9 @@ void *mem_dup(const void *data, size_t size)
 
 void mem_free(void *pointer)
 {
-    free(pointer);
+    if (pointer != NULL) {
+        thread_pool->give(pointer);
+    }
 }
 
 void mem_keep_freed(void)

@@ -4,7 +4,6 @@
  */
 #include "http2.h"
 
-#include "block_pool.h"
 #include "grpc.h"
 #include "http2_header.h"
 
@@ -22,7 +21,6 @@ struct http2_shared {
     nghttp2_option *option;
     LIST_HEAD(http2_stream_list, http2_stream) pool;
     size_t pool_count;
-    struct block_pool blocks; /* for nghttp2 */
 };
 
 struct http2 {
@@ -54,12 +52,14 @@ struct http2 {
 
 static void *memory_malloc(size_t size, void *user)
 {
-    return block_pool_take(user, size);
+    UNUSED(user);
+    return mem_alloc(size);
 }
 
 static void memory_free(void *pointer, void *user)
 {
-    block_pool_give(user, pointer);
+    UNUSED(user);
+    mem_free(pointer);
 }
 
 static void *memory_calloc(size_t count, size_t size, void *user)
@@ -227,7 +227,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         }
         return 0;
     }
-    if (h->user_agent[0] == 0 && view_equal(view_of(name, name_size), view_of_text("user-agent"))) {
+    static const char user_agent[] = "user-agent";
+    if (name_size == strlen(user_agent) && h->user_agent[0] == 0 && memcmp(name, user_agent, name_size) == 0) {
         size_t size = MIN(value_size, HTTP2_USER_AGENT_MAX); /* gRPC puts its own name last */
         memcpy(h->user_agent, value + value_size - size, size);
     }
@@ -761,7 +762,6 @@ void http2_shared_release_idle(struct http2_shared *shared)
         LIST_REMOVE(s, link);
         mem_free(s);
     }
-    block_pool_free(&shared->blocks);
 }
 
 void http2_shared_destroy(struct http2_shared **shared)
@@ -782,11 +782,8 @@ struct http2 *http2_create(struct http2_shared *shared, void *context)
     h->shared = shared;
     h->callbacks = shared->callbacks;
     h->context = context;
-    nghttp2_mem memory = {.mem_user_data = &shared->blocks,
-                          .malloc = memory_malloc,
-                          .free = memory_free,
-                          .calloc = memory_calloc,
-                          .realloc = memory_realloc};
+    nghttp2_mem memory = {
+        .malloc = memory_malloc, .free = memory_free, .calloc = memory_calloc, .realloc = memory_realloc};
     ASSERT(nghttp2_session_server_new3(&h->session, shared->table, h, shared->option, &memory) == 0);
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, shared->limits.streams_max},
