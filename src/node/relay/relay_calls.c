@@ -31,10 +31,10 @@ static void call_send(struct relay_actor *a, struct relay_call *call, struct rel
 {
     call->session = session;
     session->calls++;
-    session->route->writes += call->request->kind == RAFT_PROPOSE;
     relay_write(a, &session->stream, call->request);
-    if (call->request->kind == RAFT_PROPOSE) { /* a write is never sent again (invariant 1) */
-        bytes_free(&((struct raft_propose *)call->request)->command);
+    if (call->request->kind == RAFT_PROPOSE) {
+        relay_routes_count_write(a, session->route);
+        bytes_free(&((struct raft_propose *)call->request)->command); /* it is never sent again (invariant 1) */
     }
 }
 

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * relay_routes.c: which replica of each group serves the clients of this node. The node's own replica does, once it has
- * caught up and until it is about to be removed. Otherwise a voter on another node does. That is a follower if possible,
- * because the leader has the most work already. A route keeps a follower while that works, because the watchers must
- * begin again after each change. relay_state.h defines route, server and session, and has the invariants.
+ * caught up and until it is about to be removed. Otherwise a voter on another node does, at first the leader. A route
+ * keeps its server while that works, because the watchers must begin again after each change. relay_state.h defines
+ * route, busy, server and session, and has the invariants.
+ *
+ * Many writes keep the leader's processors busier than those of the followers. So a busy route moves to a follower.
+ * It returns afterwards, because a linearizable read at a follower can take one more round trip.
  */
 #include "relay_state.h"
 
@@ -182,7 +185,7 @@ static bool serves_well(const struct relay_actor *a, const struct group_report *
 }
 
 /* The place in the report at which the search for a server begins. After a failure that is the next member, which may
- * be the leader. Otherwise this node's id selects a follower, so that the relay clients spread over the followers. */
+ * be the leader. For a busy route, this node's id selects a follower, so that relay clients spread over all of them. */
 static size_t first_to_try(const struct relay_actor *a, const struct relay_route *route,
                            const struct group_report *report)
 {
@@ -195,7 +198,10 @@ static size_t first_to_try(const struct relay_actor *a, const struct relay_route
             leader_at = i;
         }
     }
-    return report->count > 1 ? leader_at + 1 + (size_t)(a->own.member_id % (report->count - 1)) : 0;
+    if (route->busy_until_us == 0 || report->count < 2) {
+        return leader_at;
+    }
+    return leader_at + 1 + (size_t)(a->own.member_id % (report->count - 1));
 }
 
 /* Chooses a server. One that sends its own clients away is the last choice. 0: none is known. */
@@ -216,16 +222,38 @@ static uint64_t next_server(const struct relay_actor *a, const struct relay_rout
     return last_choice;
 }
 
-/* Whether the route should leave its present server, if it has one, for `next`. */
+void relay_routes_count_write(struct relay_actor *a, struct relay_route *route)
+{
+    if (++route->writes < RELAY_BUSY_WRITES) {
+        return;
+    }
+    if (route->busy_until_us == 0) {
+        route->failed_server = 0;
+        a->reconsider = true;
+    }
+    route->busy_until_us = a->now_us + RELAY_BUSY_US;
+}
+
+/* True once, when the route is no longer busy. */
+static bool calms_down(const struct relay_actor *a, struct relay_route *route)
+{
+    if (route->busy_until_us == 0 || a->now_us < route->busy_until_us) {
+        return false;
+    }
+    route->busy_until_us = route->failed_server = 0;
+    return true;
+}
+
+/* Whether the route should leave its present server, if it has one, for `next`. calmed: the result of calms_down. */
 static bool is_better(const struct relay_actor *a, const struct relay_route *route, const struct group_report *report,
-                      uint64_t next)
+                      uint64_t next, bool calmed)
 {
     if (route->session == NULL || !can_serve(a, report, route->session->stream.member)) {
         return true;
     }
     uint64_t present = route->session->stream.member;
-    bool relieves_leader = present == report->leader && next != present;
-    return serves_well(a, report, next) && (relieves_leader || !serves_well(a, report, present));
+    bool for_load = calmed || (route->busy_until_us != 0 && present == report->leader);
+    return next != present && serves_well(a, report, next) && (for_load || !serves_well(a, report, present));
 }
 
 /* Whether the clients should use this node's replica: it is going to stay, and it has the group's data. */
@@ -327,8 +355,10 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
     }
     request_forget(&a->requester, &route->proof);
     route->proof_until_us = 0;
+    bool calmed = calms_down(a, route);
     uint64_t server = next_server(a, route, report);
-    if (has_caught_up(a) && server != 0 && a->now_us >= route->retry_at_us && is_better(a, route, report, server)) {
+    bool may_begin = has_caught_up(a) && server != 0 && a->now_us >= route->retry_at_us;
+    if (may_begin && is_better(a, route, report, server, calmed)) {
         session_leave(a, route);
         session_begin(a, route, server);
     }

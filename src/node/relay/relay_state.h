@@ -36,6 +36,14 @@
 #define RELAY_SILENT_TIMEOUTS 2                  /* a session ends after this many election timeouts of silence */
 #define RELAY_BACKLOG_MAX     ((size_t)64 << 20) /* unsent bytes of a session at which requests are refused */
 #define RELAY_STATUS_US       UINT64_C(10000000) /* the timeout of status requests, which bring no deadline */
+/* A route is *busy* while it has had so many writes under way within so much time. */
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define RELAY_BUSY_WRITES 64
+#define RELAY_BUSY_US     UINT64_C(30000000)
+#else
+#define RELAY_BUSY_WRITES 3
+#define RELAY_BUSY_US     UINT64_C(3000000)
+#endif
 
 struct relay_route;
 
@@ -63,6 +71,7 @@ struct relay_route {
     uint64_t proof_until_us;
     const struct actor *proving; /* the raft actor to which `proof` was sent */
     size_t writes;               /* writes that are under way at servers */
+    uint64_t busy_until_us;      /* 0: the route is not busy */
     size_t sessions;
     uint64_t *waiting; /* ids of calls that are not sent, in order */
     size_t waiting_count, waiting_capacity;
@@ -114,6 +123,8 @@ void relay_send(const struct relay_actor *a, struct relay_stream *stream);
 
 struct relay_route *relay_routes_find(const struct relay_actor *a, uint32_t group);
 bool route_is_local(const struct relay_actor *a, const struct relay_route *route);
+/* A write of the route has gone to a server. */
+void relay_routes_count_write(struct relay_actor *a, struct relay_route *route);
 /* Handles a part that a server has sent to this node. */
 void relay_routes_take_part(struct relay_actor *a, const struct raft_message *part);
 void relay_routes_peer_down(struct relay_actor *a, uint64_t member);

@@ -4,7 +4,7 @@
 
 #include "node/groups/group_links.h"
 #include "node/groups/retired.h"
-#include "node/relay/relay_actor.h"
+#include "node/relay/relay_state.h"
 
 #define ROUND_US UINT64_C(200000) /* longer than the pause after a failure */
 #define VOTERS   3
@@ -14,7 +14,7 @@ static struct actor *relay;
 static uint64_t now_us;
 static struct raft_message newest; /* the first part of the newest session */
 
-/* Replaces retired.c, which needs the real runner. No client sends a request here. */
+/* Replaces retired.c, which needs the real runner. No request is refused here. */
 void retired_refuse(const struct node_actors *actors, struct msg *m, enum err error)
 {
     UNUSED(actors);
@@ -47,14 +47,28 @@ static uint64_t server_with_leader(uint64_t leader)
     return server_after_round();
 }
 
-static uint64_t server_after_refusal(void)
+/* The server of the newest session opens it, or ends it. */
+static uint64_t server_after_answer(bool ends)
 {
     struct raft_received *m = MSG_NEW(struct raft_received, RAFT_RECEIVED, release_received);
     m->message = (struct raft_message){
-        .type = RAFT_RELAY, .from = newest.to, .session_id = newest.session_id, .from_server = true, .done = true};
+        .type = RAFT_RELAY, .from = newest.to, .session_id = newest.session_id, .from_server = true, .done = ends};
     ACTOR_SEND(relay, m);
     (void)server_after_round();
     return server_after_round();
+}
+
+static uint64_t server_after_writes(size_t count)
+{
+    static uint64_t id;
+    for (size_t i = 0; i < count; i++) {
+        struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
+        m->group = 1;
+        m->request_id = ++id;
+        m->deadline_us = now_us + 10 * ROUND_US;
+        ACTOR_SEND(relay, m);
+    }
+    return server_after_answer(false);
 }
 
 static void tell_map(void)
@@ -100,34 +114,54 @@ static void end(void)
     actor_destroy(links.batcher);
 }
 
-static void relay_clients_spread_over_the_followers(void)
+static void busy_routes_spread_over_the_followers(void)
 {
-    begin(4);
-    CU_ASSERT_EQUAL(server_with_leader(1), 2);
-    end();
-    begin(5);
-    CU_ASSERT_EQUAL(server_with_leader(1), 3);
-    end();
+    for (uint64_t own_id = 4; own_id <= 5; own_id++) {
+        begin(own_id);
+        CU_ASSERT_EQUAL(server_with_leader(1), 1);
+        CU_ASSERT_EQUAL(server_after_writes(RELAY_BUSY_WRITES - 1), 1);
+        CU_ASSERT_EQUAL(server_after_writes(1), own_id - 2);
+        end();
+    }
 }
 
-static void a_route_keeps_its_server_until_that_leads(void)
+static void a_busy_route_keeps_its_server_until_that_leads(void)
 {
     begin(4);
-    CU_ASSERT_EQUAL(server_with_leader(1), 2);
+    CU_ASSERT_EQUAL(server_with_leader(1), 1);
+    CU_ASSERT_EQUAL(server_after_writes(RELAY_BUSY_WRITES), 2);
     CU_ASSERT_EQUAL(server_with_leader(3), 2);
     CU_ASSERT_EQUAL(server_with_leader(2), 3);
     end();
 }
 
-static void the_leader_serves_if_the_followers_fail(void)
+static void the_leader_serves_a_busy_route_if_the_followers_fail(void)
 {
     begin(4);
-    CU_ASSERT_EQUAL(server_with_leader(1), 2);
-    CU_ASSERT_EQUAL(server_after_refusal(), 3);
-    CU_ASSERT_EQUAL(server_after_refusal(), 1);
+    CU_ASSERT_EQUAL(server_with_leader(1), 1);
+    CU_ASSERT_EQUAL(server_after_writes(RELAY_BUSY_WRITES), 2);
+    CU_ASSERT_EQUAL(server_after_answer(true), 3);
+    CU_ASSERT_EQUAL(server_after_answer(true), 1);
     CU_ASSERT_EQUAL(server_with_leader(1), 1);
     end();
 }
 
-SUITE("relay routes", TEST(relay_clients_spread_over_the_followers), TEST(a_route_keeps_its_server_until_that_leads),
-      TEST(the_leader_serves_if_the_followers_fail))
+static void a_route_returns_to_the_leader_once(void)
+{
+    begin(4);
+    CU_ASSERT_EQUAL(server_with_leader(1), 1);
+    CU_ASSERT_EQUAL(server_after_writes(RELAY_BUSY_WRITES), 2);
+    uint64_t calm_at_us = now_us + RELAY_BUSY_US;
+    while (now_us < calm_at_us - 5 * ROUND_US) {
+        CU_ASSERT_EQUAL(server_after_answer(false), 2);
+    }
+    while (now_us < calm_at_us + 5 * ROUND_US) {
+        (void)server_after_answer(false);
+    }
+    CU_ASSERT_EQUAL(server_with_leader(1), 1);
+    CU_ASSERT_EQUAL(server_with_leader(3), 1);
+    end();
+}
+
+SUITE("relay routes", TEST(busy_routes_spread_over_the_followers), TEST(a_busy_route_keeps_its_server_until_that_leads),
+      TEST(the_leader_serves_a_busy_route_if_the_followers_fail), TEST(a_route_returns_to_the_leader_once))
