@@ -6,7 +6,7 @@
  * seven blocks of a size at hand. It would merge the others, and split them again for the next requests. The receiver
  * of a message would also take the lock of the sender's heap for that.
  *
- * Therefore each thread has a list of free blocks for each size. Some threads free more blocks of a size than they allocate,
+ * Here each thread has a list of free blocks for each size. Some threads free more blocks of a size than they take,
  * and others fewer. So a thread puts a full list on a *shelf*, and any thread with an empty list takes it from there.
  *
  * Each block comes from malloc, so realloc and free also accept it.
