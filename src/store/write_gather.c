@@ -11,6 +11,9 @@
 #define FRAME_COMMIT_AT    4 /* four bytes: the pages of the database in a commit frame, 0 in all others */
 
 #define SMALL_COMMIT_BYTES (WRITEBACK_BYTES / 8)
+/* The kernel caches one write as one large page, and each commit into that page would count as a write of all of it. */
+#define ZEROS_BYTES (16 << 10)
+_Static_assert(WRITEBACK_BYTES % ZEROS_BYTES == 0, "the zeros end with a piece");
 
 #define VFS_WRITE_BYTES_MAX ((size_t)124 << 10) /* SQLite's unix VFS uses only the low 17 bits of a count */
 
@@ -85,8 +88,15 @@ static void write_zeros_ahead(struct write_gather *g)
     if (g->original->xFileSize(g->file, &size) != SQLITE_OK || size > g->offset) {
         return;
     }
-    memset(buffer_extend(&g->held, WRITEBACK_BYTES - used), 0, WRITEBACK_BYTES - used);
-    (void)write_held(g); /* invariant 4 */
+    static const uint8_t zeros[ZEROS_BYTES];
+    sqlite3_int64 end = g->offset + (sqlite3_int64)(WRITEBACK_BYTES - used);
+    for (sqlite3_int64 at = g->offset; at < end;) {
+        int count = ZEROS_BYTES - (int)(at % ZEROS_BYTES);
+        if (g->original->xWrite(g->file, zeros, count, at) != SQLITE_OK) {
+            return; /* invariant 4 */
+        }
+        at += count;
+    }
 }
 
 static int frame_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)

@@ -123,7 +123,7 @@ static void small_commits_seldom_extend_the_wal(void)
         CU_ASSERT_EQUAL(wal_file_bytes() % WRITEBACK_BYTES, 0);
     }
     CU_ASSERT(wal_file_bytes() > 2 * WRITEBACK_BYTES);
-    CU_ASSERT(fault_vfs_matched() < commits + commits / 8);
+    CU_ASSERT(fault_vfs_matched() < 2 * commits);
     CU_ASSERT_EQUAL(rows_in_files(), commits);
     tear_down(&db);
 }
