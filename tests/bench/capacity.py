@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 capacity.py [--write | --quick]: what more machines gain, if each has a tenth of a processor. Needs root, for the control groups.
-docs/benchmarks.md has the method. Other scripts call curve() for the first table, or rates() for one of its rows.
+docs/benchmarks.md has the method. rented.py calls rates() for nine machines.
 """
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ STREAMS = 400  # puts at a time for each node; with 100 the nodes do not use up 
 PERIOD_US, QUOTA_US = 20000, 2000
 TURNS, TURN_S = (1, 1) if "--quick" in sys.argv else (3, 8)
 NO_PARTITIONS, ONE_PARTITION = (3, 0), (3, 1)  # machines and partitions; the bases of the ratios
-LARGER = ((3, 3), (6, 2), (9, 3))
+LARGER = ((3, 3), (6, 2))
 
 
 class Rates(NamedTuple):
@@ -111,9 +111,9 @@ def rates(machines: int, partitions: int, rounds: int = TURNS, seconds: int = TU
     return Rates(*(statistics.median(one[kind][0] for one in measured) for kind in (0, -1)))
 
 
-def curve(larger: Sequence[tuple[int, int]] = LARGER, rounds: int = TURNS, seconds: int = TURN_S) -> list[str]:
-    """The lines of the first table. larger: machines and partitions of the rows after the two bases."""
-    rows = {cluster: rates(*cluster, rounds, seconds) for cluster in (NO_PARTITIONS, ONE_PARTITION, *larger)}
+def curve() -> list[str]:
+    """The lines of the first table."""
+    rows = {cluster: rates(*cluster) for cluster in (NO_PARTITIONS, ONE_PARTITION, *LARGER)}
     none, one = rows[NO_PARTITIONS].at_any_node, rows[ONE_PARTITION].at_any_node
     return ["| machines | partitions | puts/s at replicas | to one partition | puts/s at any node | to one partition | to none |",
             "|---|--:|--:|--:|--:|--:|--:|",

@@ -20,6 +20,7 @@ import sys
 import tempfile
 import time
 import timeit
+import unittest
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
@@ -114,7 +115,7 @@ CAPPED_SIZES = {"capped-256": Size("256 B", 256, 10000), "capped-2k": Size("2 Ki
                 "capped-8k": Size("8 KiB", 8 << 10, 10000), "capped-64k": Size("64 KiB", 64 << 10, 1000)}
 AHEAD_UP_TO_BYTES = 2 << 10
 P99_MOST_MS = 50
-SEARCH_STEPS, SEARCH_SPAN = 5, 16  # the search begins between the closed loop's rate and this fraction of it
+SEARCH_STEPS, SEARCH_SPAN = 4, 8  # the search begins between the closed loop's rate and this fraction of it
 CLOSED_LOOP_S = 2
 DISK_LOOK_S, DISK_QUIET_SHARE = 0.2, 0.1
 
@@ -354,9 +355,12 @@ class Release02(bench.Holdfast):
     release = released.V0_2
     name = release.version
 
-    def __init__(self) -> None:
-        self.program = str(released.programs(self.release, optimized=True) / "holdfastd")
-        super().__init__()
+    @classmethod
+    def build(cls) -> None:
+        try:
+            cls.program = str(released.programs(cls.release, optimized=True) / "holdfastd")
+        except unittest.SkipTest as why:
+            raise SystemExit(f"bench: {why}") from None
 
 
 class Release03(Release02):
@@ -480,6 +484,8 @@ def main() -> None:
                      mib=(200, 20, "of values in the store of the part chores"))
     if problem := weather.why_not():
         raise SystemExit(f"bench: {problem}")
+    for kind in RELEASES if {*VALUES, "reads", "stopped"} & set(run.parts) else ():
+        kind.build()
     wire = weather.wire()
     run.run("links", links, LINKED)
     wire.close()  # only then does its processor time count as ours
