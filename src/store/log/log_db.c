@@ -210,6 +210,21 @@ static enum err begin_again(struct log_db *db, struct log_group *g, uint64_t ind
     return OK;
 }
 
+/*
+ * Changed pages stay in SQLite's cache until the commit. Once they fill it, SQLite reads the inner pages of the table
+ * again for each block. So the cache grows by twice the whole MiB that the transaction appends.
+ */
+static enum err fit_cache(struct log_db *db, const struct entries *entries)
+{
+    const struct log_blocks *b = &db->entries.blocks;
+    uint64_t mib = (b->end - b->committed_end + (entries != NULL ? entries->bytes : 0)) >> 20;
+    if (mib == db->cache_fits_mib) {
+        return OK;
+    }
+    db->cache_fits_mib = mib;
+    return db_set_cache(&db->db, (uint64_t)db->db.settings.cache_kib + 2 * (mib << 10));
+}
+
 static enum err write_entries(struct log_db *db, struct log_group *g, const struct raft_persist *persist)
 {
     if (persist->truncate_from != 0) {
@@ -254,7 +269,11 @@ enum err log_db_persist(struct log_db *db, uint32_t group, const struct raft_per
     ASSERT(persist->current_term >= g->current_term);
     ASSERT(persist->current_term > g->current_term || g->voted_for == 0 || persist->voted_for == g->voted_for);
 
-    enum err error = write_entries(db, g, persist);
+    enum err error = fit_cache(db, persist->entries);
+    if (error != OK) {
+        return log_db_note(db, error);
+    }
+    error = write_entries(db, g, persist);
     g->persist_sequence = persist->sequence;
     g->current_term = persist->current_term;
     g->voted_for = persist->voted_for;

@@ -50,6 +50,7 @@ struct log_db {
     bool replaced_or_copied;           /* this run has begun a new file, or has called log_keep_copy */
 
     struct log_entries entries;
+    uint64_t cache_fits_mib; /* SQLite's cache has room for a transaction that appends so much */
     /* Since the last checkpoint (log_upkeep.c): */
     uint64_t blocks_in_use_max;
     uint64_t checkpointed_slot, checkpointed_end; /* the greatest slot and the end of the queue then */

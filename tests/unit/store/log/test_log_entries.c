@@ -371,6 +371,20 @@ static void a_steady_load_writes_little_more_than_its_entries(void)
     end();
 }
 
+/* The changed pages of these commits do not fit into the usual cache, and would push the inner pages out of it. */
+static void a_large_commit_reads_few_times(void)
+{
+    enum { COUNT = 8, SIZE = 512 << 10 };
+    begin_with_blocks();
+    for (int i = 0; i < 5; i++) {
+        append(0, COUNT, SIZE, COUNT);
+    }
+    fault_vfs_arm(FAULT_READ, "", 0, SQLITE_OK, FAULT_ONCE);
+    CU_ASSERT_EQUAL(change(0, 0, COUNT, SIZE, COUNT), OK);
+    CU_ASSERT(fault_vfs_matched() < COUNT * SIZE / PAGE_BYTES / 4);
+    end();
+}
+
 /* Commits are slower while the WAL grows. These change so few blocks that a longer WAL would save nothing. */
 static void small_commits_keep_a_short_wal(void)
 {
@@ -583,7 +597,8 @@ static void a_damaged_start_loses_all_blocks(void)
 SUITE("store: entries in blocks", TEST(the_log_has_what_the_model_has), TEST(records_of_every_length),
       TEST(a_start_takes_the_format_from_the_table), TEST(killed_during_the_upgrade),
       TEST(a_steady_load_writes_little_more_than_its_entries), TEST(small_commits_keep_a_short_wal),
-      TEST(a_long_log_is_copied_in_small_steps), TEST(the_wal_keeps_its_size_when_a_member_falls_behind),
-      TEST(scarce_room_comes_back_through_a_short_wal), TEST(a_damaged_block_cuts_the_log),
-      TEST(erased_entries_that_return_are_noticed), TEST(a_damaged_start_loses_all_blocks),
-      TEST(the_newest_entries_come_without_reading_the_others), TEST(the_readable_view_has_each_entry))
+      TEST(a_large_commit_reads_few_times), TEST(a_long_log_is_copied_in_small_steps),
+      TEST(the_wal_keeps_its_size_when_a_member_falls_behind), TEST(scarce_room_comes_back_through_a_short_wal),
+      TEST(a_damaged_block_cuts_the_log), TEST(erased_entries_that_return_are_noticed),
+      TEST(a_damaged_start_loses_all_blocks), TEST(the_newest_entries_come_without_reading_the_others),
+      TEST(the_readable_view_has_each_entry))
