@@ -212,8 +212,9 @@ class FullDisk(unittest.TestCase):
 
         def only_the_keys_are_left():
             """Others fill the disk, also what trimming the log gives back."""
+            short = os.path.getsize(log) < 2 * MIB  # what it gives back after the filling must not end the shortage
             disks.fill(self.small.data_dir, LOW - MIB)
-            return os.path.getsize(log) < 4 * MIB
+            return short
         e2e.wait_until(only_the_keys_are_left, "the log has made room", 60, 0.05)
         self.wait_refused()
         commands = self.commands_of_the_manual()
