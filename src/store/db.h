@@ -38,7 +38,7 @@
 #define DB_WAL_FRAME_BYTES  (DB_PAGE_BYTES + 24)
 #define DB_WAL_SCARCE_BYTES (8 << 20) /* db_shorten_wal truncates a longer WAL file */
 #define DB_WAL_SHRINK_BYTES (2 << 20) /* the WAL file shrinks by so much at each checkpoint */
-#define DB_SLICE_PER_COMMIT 4         /* a slice of a checkpoint also copies so many times the last commit */
+#define DB_SLICE_PER_COMMIT 3         /* a slice of a checkpoint also copies so many times the last commit */
 #define DB_WAL_RETRY_FRAMES 256       /* frames between two attempts while a reader pins the WAL */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define DB_VACUUM_FREE_MIN   2048 /* when idle, give free pages back from this number on ... */

@@ -11,7 +11,7 @@
 #define WAL_TIMES 8
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define WAL_BYTES_MAX (UINT64_C(240) << 20)
-#define SLICE_PAGES   ((4 << 20) / DB_PAGE_BYTES) /* of a checkpoint; clients wait for each slice */
+#define SLICE_PAGES   ((2 << 20) / DB_PAGE_BYTES) /* of a checkpoint; clients wait for each slice */
 /* With more blocks in use than these, a member lags, and the checkpoint is not postponed. The same number of free
  * blocks stays for the next writes. */
 #define REUSED_BLOCKS_MAX ((48 << 20) / DB_PAGE_BYTES)

@@ -430,7 +430,7 @@ static void a_long_log_is_copied_in_small_steps(void)
     append(1, 10, 30000, 0);
     for (int mib = 1; mib <= 70; mib++) {
         append(0, 1, 1 << 20, 0);
-        CU_ASSERT_TRUE(figures().wal_bytes < (mib < 55 ? 20U : 6U) << 20);
+        CU_ASSERT_TRUE(figures().wal_bytes < (mib < 55 ? 22U : 6U) << 20);
     }
     append(0, 2, 10, 1);
     give_back(false);
