@@ -429,8 +429,8 @@ def loopback_tables(run: Comparison) -> Tables:
 def stopped_follower(system: bench.System, options: argparse.Namespace) -> Figures:
     leader, follower, _ = bench.leader_first(system)
     pid = system.pids[system.addresses.index(follower)]
-    words = ("put", "--value-size", LARGEST.value_bytes, "--key-count", LARGEST.keys, "--connections", 1, "--streams", LARGEST.at_once,
-             "--warm-up", f"{WARM_UP_S}s", "--duration", f"{options.seconds}s")
+    words = ("put", "--value-size", LARGEST.value_bytes, "--key-count", LARGEST.keys, "--connections", 1, "--streams", LARGEST.at_once)
+    drive.ctl(leader, *words, "--duration", f"{math.ceil(options.seconds / 2)}s")  # the files grow first, which is slower
 
     def stop_for_a_while() -> None:
         time.sleep(WARM_UP_S + options.seconds / 10)
@@ -440,7 +440,8 @@ def stopped_follower(system: bench.System, options: argparse.Namespace) -> Figur
 
     for name, event in ((CALM, lambda: None), (STOPPED, stop_for_a_while)):
         with ThreadPoolExecutor(1) as pool:
-            happening, said = pool.submit(event), drive.ctl(leader, *words)
+            happening = pool.submit(event)
+            said = drive.ctl(leader, *words, "--warm-up", f"{WARM_UP_S}s", "--duration", f"{options.seconds}s")
             happening.result()
         yield from ((f"{name}, {what}", said[f"{what}_us"] / 1000) for what in ("p99", "max"))
 
