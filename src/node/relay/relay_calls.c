@@ -34,7 +34,6 @@ static void call_send(struct relay_actor *a, struct relay_call *call, struct rel
     relay_write(a, &session->stream, call->request);
     if (call->request->kind == RAFT_PROPOSE) {
         relay_routes_count_write(a, session->route);
-        bytes_free(&((struct raft_propose *)call->request)->command); /* it is never sent again (invariant 1) */
     }
 }
 
