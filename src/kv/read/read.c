@@ -199,8 +199,8 @@ static bool run_begin(struct kv *kv, struct kv_read *read)
         }
         return read->running;
     case QUERY_LEASE_TTL:
-        /* Leases have no history, and the read may have waited for a large deletion since its start. */
-        result->revision = q->at_revision != 0 ? q->at_revision : kv->revision;
+        /* Leases have no history, so the keys are those of now. The store may have passed at_revision by then. */
+        result->revision = MAX(q->at_revision, kv->revision);
         lease_time_to_live(kv, q, result);
         return false;
     case QUERY_LEASE_RENEW:

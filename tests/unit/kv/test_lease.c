@@ -671,12 +671,28 @@ static void many_renewals_reach_the_file_later(void)
     fixture_end(&f);
 }
 
-SUITE("kv: leases", TEST(grants_and_their_refusals), TEST(a_revoked_lease_takes_its_keys_in_one_revision),
-      TEST(puts_attach_move_and_detach), TEST(time_is_the_greatest_stamp), TEST(time_to_live),
-      TEST(a_keepalive_is_a_batch), TEST(an_expiry_ends_the_lease_it_names),
-      TEST(an_expiry_of_an_older_renewal_is_void), TEST(nothing_ends_by_time_alone),
-      TEST(leases_are_listed_by_their_end), TEST(a_list_is_of_one_moment), TEST(a_restart_brings_leases_back),
-      TEST(the_hash_covers_leases), TEST(only_the_grace_spares_the_log), TEST(takeovers_add_one_grace_at_most),
-      TEST(older_clusters_give_no_grace), TEST(many_renewals_reach_the_file_later),
-      TEST(rows_that_make_no_sense_are_corruption), TEST(a_very_large_lease_needs_a_wide_command),
-      TEST(a_query_with_spans_gets_only_a_key_outside_of_them))
+/* With partitions, a read gets its revision before the store answers it. Found by seed 237 of --groups. */
+static void the_keys_of_a_lease_are_not_newer_than_the_answer(void)
+{
+    struct fixture f;
+    fixture_start(&f);
+    fixture_put(&f, "a", "1");
+    fixture_put(&f, "a", "2");
+    for (int64_t at_revision = f.kv->revision - 1; at_revision <= f.kv->revision + 1; at_revision++) {
+        struct query q = {.kind = QUERY_LEASE_TTL, .lease = 1, .want_keys = true, .at_revision = at_revision};
+        struct result *result = fixture_query(&f, &q);
+        CU_ASSERT_EQUAL(result->revision, MAX(at_revision, f.kv->revision));
+        result_free(&result);
+    }
+    fixture_end(&f);
+}
+
+SUITE("kv: leases", TEST(the_keys_of_a_lease_are_not_newer_than_the_answer), TEST(grants_and_their_refusals),
+      TEST(a_revoked_lease_takes_its_keys_in_one_revision), TEST(puts_attach_move_and_detach),
+      TEST(time_is_the_greatest_stamp), TEST(time_to_live), TEST(a_keepalive_is_a_batch),
+      TEST(an_expiry_ends_the_lease_it_names), TEST(an_expiry_of_an_older_renewal_is_void),
+      TEST(nothing_ends_by_time_alone), TEST(leases_are_listed_by_their_end), TEST(a_list_is_of_one_moment),
+      TEST(a_restart_brings_leases_back), TEST(the_hash_covers_leases), TEST(only_the_grace_spares_the_log),
+      TEST(takeovers_add_one_grace_at_most), TEST(older_clusters_give_no_grace),
+      TEST(many_renewals_reach_the_file_later), TEST(rows_that_make_no_sense_are_corruption),
+      TEST(a_very_large_lease_needs_a_wide_command), TEST(a_query_with_spans_gets_only_a_key_outside_of_them))
