@@ -8,6 +8,7 @@ from __future__ import annotations
 import atexit
 import contextlib
 import json
+import mmap
 import os
 import pathlib
 import re
@@ -36,6 +37,7 @@ PAGE = os.path.join(e2e.ROOT, "docs", "benchmarks.md")
 VERDICTS = ("met", "missed", "not measured", "")
 FOREIGN_SHARE_MAX = 0.10  # with more of other work going on, the figures are not worth keeping
 START_S = 900  # limit for a start with many keys
+TOUCHED_BYTES = 2 << 30  # more than the files of three nodes grow under one load
 CLOCK_TICK = os.sysconf("SC_CLK_TCK")
 
 
@@ -217,6 +219,12 @@ def read_files(system: System, addresses: Iterable[str]) -> None:
     for address in addresses:
         folder = pathlib.Path(system.directory, f"n{system.addresses.index(address) + 1}.data")
         subprocess.run(["cat", folder / system.database], stdout=subprocess.DEVNULL, check=True)
+
+
+def touch_free_memory() -> None:
+    """Some virtual machines give free memory back to their host, and its next use is very slow. Without this, files would grow
+    more slowly for the first system of a round than for the next, which gets the pages that the first has just freed."""
+    mmap.mmap(-1, TOUCHED_BYTES, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE).close()
 
 
 def resident_mib(pids: Iterable[int]) -> float:

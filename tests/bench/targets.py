@@ -74,9 +74,13 @@ def costs(name: str, system: bench.System, load: Callable[[], dict[str, float]],
 
 
 def steady(name: str, work: str, system: bench.System, options: argparse.Namespace, **flags: int) -> Figures:
+    def load() -> dict[str, float]:
+        bench.touch_free_memory()
+        return turn(options.seconds)
+
     with drive.go_load(system, work, **flags) as turn:
-        turn(options.seconds / 3)
-        yield from costs(name, system, lambda: turn(options.seconds))
+        turn(options.seconds / 2)
+        yield from costs(name, system, load)
 
 
 def keepalives(system: bench.System, options: argparse.Namespace) -> Figures:
