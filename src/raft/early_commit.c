@@ -24,6 +24,7 @@
 
 #include "feature.h"
 
+/* A sync as long as a round trip must pass, also when it has waited for the sync before it. */
 #define OFFER_ROUND_TRIPS 2
 
 static bool is_partner(const struct raft *r, const struct progress *p)

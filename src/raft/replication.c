@@ -26,6 +26,9 @@
  */
 #include "raft_internal.h"
 
+#define LOG_READ_BYTES_MAX \
+    (UINT64_C(16) << 20) /* even with a larger window, because the next commit waits for the read */
+
 struct progress *replication_find(const struct raft *r, uint64_t id)
 {
     for (size_t i = 0; i < r->progress_count; i++) {
@@ -626,7 +629,7 @@ static void read_from_disk(struct raft *r, struct raft_effects *out)
             r->log_read_from = p->next_index;
             out->log_read_from = p->next_index;
             out->log_read_to = raft_min(r->log.memory_first - 1, r->log.last_index);
-            out->log_read_bytes_max = raft_max(r->window_bytes, r->append_bytes_max);
+            out->log_read_bytes_max = raft_max(raft_min(r->window_bytes, LOG_READ_BYTES_MAX), r->append_bytes_max);
             return;
         }
     }

@@ -22,7 +22,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SLICES_WAL_PART 16 /* during its slices, a postponed checkpoint lets the WAL grow by at most this part */
+#define SLICES_WAL_PART 16 /* the WAL file keeps this part more, for the commits between the slices */
 
 static uint64_t wal_bytes(const struct db *db)
 {

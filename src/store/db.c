@@ -371,6 +371,7 @@ static enum err set_up(struct db *db, bool *created, struct problem *problem)
     if (error != OK) {
         return error;
     }
+    /* read_ahead.h relies on cache_spill=OFF. */
     (void)snprintf(pragmas, sizeof(pragmas),
                    "PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0; PRAGMA cache_spill=OFF;"
                    "PRAGMA secure_delete=OFF; PRAGMA journal_size_limit=%d;",

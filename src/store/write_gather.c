@@ -76,7 +76,7 @@ static int gather_write(sqlite3_file *file, const void *data, int size, sqlite3_
     return rc;
 }
 
-/* Follows the last write of a commit. Only the first commit in each piece of WRITEBACK_BYTES asks for the file's size. */
+/* Follows the last write of a commit. Only the first commit in each piece of the file asks for its size. */
 static void write_zeros_ahead(struct write_gather *g)
 {
     ASSERT(g->held.size == 0);

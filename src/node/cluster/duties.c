@@ -249,7 +249,7 @@ static void before_sending(struct raft_actor *a, const struct raft_status *statu
     if (duty_port_flush(a, status, now_us) || doubt_changed) {
         a->effects.state_changed = true;
     }
-    duty_groups_view(a, status);
+    duty_groups_view(a, status); /* before a vote leaves, or the groups could vouch for a replaced sequencer */
     duty_majority_flush(a, status, now_us);
     if (raft_configuration(a->core)->feature_level != d->announced_feature_level && !d->bootstrap_pending) {
         duty_identity_announce(a); /* a node of an older version may just have taken a member's place */

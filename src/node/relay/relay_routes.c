@@ -355,10 +355,12 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
     }
     request_forget(&a->requester, &route->proof);
     route->proof_until_us = 0;
-    bool calmed = calms_down(a, route);
+    if (!has_caught_up(a) || a->now_us < route->retry_at_us) {
+        return;
+    }
+    bool calmed = serves_well(a, report, report->leader) && calms_down(a, route);
     uint64_t server = next_server(a, route, report);
-    bool may_begin = has_caught_up(a) && server != 0 && a->now_us >= route->retry_at_us;
-    if (may_begin && is_better(a, route, report, server, calmed)) {
+    if (server != 0 && is_better(a, route, report, server, calmed)) {
         session_leave(a, route);
         session_begin(a, route, server);
     }

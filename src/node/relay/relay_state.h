@@ -36,7 +36,7 @@
 #define RELAY_SILENT_TIMEOUTS 2                  /* a session ends after this many election timeouts of silence */
 #define RELAY_BACKLOG_MAX     ((size_t)64 << 20) /* unsent bytes of a session at which requests are refused */
 #define RELAY_STATUS_US       UINT64_C(10000000) /* the timeout of status requests, which bring no deadline */
-/* A route is *busy* while it has had so many writes under way within so much time. */
+/* A route is *busy* for RELAY_BUSY_US after it last had RELAY_BUSY_WRITES writes under way. */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define RELAY_BUSY_WRITES 64
 #define RELAY_BUSY_US     UINT64_C(30000000)

@@ -163,5 +163,19 @@ static void a_route_returns_to_the_leader_once(void)
     end();
 }
 
-SUITE("relay routes", TEST(busy_routes_spread_over_the_followers), TEST(a_busy_route_keeps_its_server_until_that_leads),
-      TEST(the_leader_serves_a_busy_route_if_the_followers_fail), TEST(a_route_returns_to_the_leader_once))
+static void a_route_waits_for_a_leader_to_return_to(void)
+{
+    begin(4);
+    CU_ASSERT_EQUAL(server_with_leader(1), 1);
+    CU_ASSERT_EQUAL(server_after_writes(RELAY_BUSY_WRITES), 2);
+    (void)server_with_leader(0);
+    for (uint64_t calm_at_us = now_us + RELAY_BUSY_US; now_us < calm_at_us + 5 * ROUND_US;) {
+        (void)server_after_answer(false);
+    }
+    CU_ASSERT_EQUAL(server_with_leader(3), 3);
+    end();
+}
+
+SUITE("relay routes", TEST(a_route_waits_for_a_leader_to_return_to), TEST(busy_routes_spread_over_the_followers),
+      TEST(a_busy_route_keeps_its_server_until_that_leads), TEST(the_leader_serves_a_busy_route_if_the_followers_fail),
+      TEST(a_route_returns_to_the_leader_once))
