@@ -8,8 +8,6 @@
  */
 #include "duties_state.h"
 
-#include <string.h>
-
 #define ROUND_TRIP_CHANGE_PART 4 /* the view keeps a round trip until it is wrong by more than this part */
 
 static void tell_up(struct actor *to, size_t peer, const struct peer_hello *hello)
@@ -59,6 +57,16 @@ static uint32_t round_trip_to(const struct raft_actor *a, uint64_t id)
     return told_us;
 }
 
+static bool views_equal(const struct node_view *left, const struct node_view *right)
+{
+    bool equal = left->term == right->term && left->sequences == right->sequences && left->count == right->count;
+    for (size_t i = 0; i < left->count && equal; i++) {
+        const struct member_view *l = &left->members[i], *r = &right->members[i];
+        equal = l->id == r->id && l->round_trip_us == r->round_trip_us && l->is_partner == r->is_partner;
+    }
+    return equal;
+}
+
 void duty_groups_view(struct raft_actor *a, const struct raft_status *status)
 {
     bool sequences = a->revisions.on && status->role == RAFT_LEADER;
@@ -67,18 +75,15 @@ void duty_groups_view(struct raft_actor *a, const struct raft_status *status)
     }
     a->duties->links_measured = false;
     const struct configuration *c = raft_configuration(a->core);
-    struct node_view next;
-    memset(&next, 0, sizeof(next)); /* the padding too, for memcmp */
-    next.term = status->voting_suspended ? 0 : status->current_term;
-    next.sequences = sequences;
-    next.count = c->count;
+    struct node_view next = {
+        .term = status->voting_suspended ? 0 : status->current_term, .sequences = sequences, .count = c->count};
     for (size_t i = 0; i < c->count; i++) {
-        next.members[i].id = c->members[i].id;
-        next.members[i].round_trip_us = round_trip_to(a, c->members[i].id);
-        next.members[i].is_partner = configuration_pair_is_quorum(c, a->own.member_id, c->members[i].id);
+        uint64_t id = c->members[i].id;
+        next.members[i] = (struct member_view){.id = id,
+                                               .round_trip_us = round_trip_to(a, id),
+                                               .is_partner = configuration_pair_is_quorum(c, a->own.member_id, id)};
     }
-    /* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): a difference in the padding would only cost a message */
-    if (memcmp(&next, &a->peers.view, sizeof(next)) == 0) {
+    if (views_equal(&next, &a->peers.view)) {
         return;
     }
     raft_confirm_take_view(a, &next);
