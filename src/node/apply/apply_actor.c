@@ -286,6 +286,21 @@ static bool make_room(struct apply_actor *a)
     return true;
 }
 
+static void tell_times(struct apply_actor *a)
+{
+    if (kv_system_changes(a->kv) == a->times_changes) {
+        return;
+    }
+    a->times_changes = kv_system_changes(a->kv);
+    if (kv_marked_revision(a->kv) != 0 || kv_backup_status(a->kv)->last.has_report) {
+        struct raft_times *m = MSG_NEW(struct raft_times, RAFT_TIMES, NULL);
+        m->marked_revision = kv_marked_revision(a->kv);
+        m->marked_ms = kv_marked_ms(a->kv);
+        m->backup = *kv_backup_status(a->kv);
+        ACTOR_SEND(a->raft, m);
+    }
+}
+
 /* Apply entries until none is left or the overlay is full. */
 static void apply_waiting(struct apply_actor *a, uint64_t now_us)
 {
@@ -324,6 +339,9 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             }
             if (kv_auth(a->kv)->changes != auth_before) {
                 auth_report_change(e, a->links);
+            }
+            if (ours) {
+                tell_times(a); /* before the reply, so that the client's next call sees its report about backups */
             }
             count_command(a, e, revision_before, leases_before, expired_before);
             a->leases_renewed += kv_leases_renewed(a->kv) - renewed_before;
@@ -484,21 +502,6 @@ static void tell_sequencer_state(struct apply_actor *a)
     ACTOR_SEND(a->raft, state);
     a->sequencer_told = true;
     a->sequencer_changes = changes;
-}
-
-static void tell_times(struct apply_actor *a)
-{
-    if (kv_system_changes(a->kv) == a->times_changes) {
-        return;
-    }
-    a->times_changes = kv_system_changes(a->kv);
-    if (kv_marked_revision(a->kv) != 0 || kv_backup_status(a->kv)->last.has_report) {
-        struct raft_times *m = MSG_NEW(struct raft_times, RAFT_TIMES, NULL);
-        m->marked_revision = kv_marked_revision(a->kv);
-        m->marked_ms = kv_marked_ms(a->kv);
-        m->backup = *kv_backup_status(a->kv);
-        ACTOR_SEND(a->raft, m);
-    }
 }
 
 /* ---- handlers ----------------------------------------------------------------------------------- */

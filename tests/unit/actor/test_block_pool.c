@@ -90,6 +90,7 @@ static void only_the_first_blocks_are_kept(void)
 static void *take_the_shelf(void *known)
 {
     *(size_t *)known = take_known_blocks(SHELF_BLOCKS);
+    block_pool_empty();
     return NULL;
 }
 

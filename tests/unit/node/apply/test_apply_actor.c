@@ -824,6 +824,44 @@ static void a_stop_does_not_wait_for_a_stalled_log(void)
     tear_down(&f);
 }
 
+/* Raft shows the times and the report about backups. A client that has changed them must find them there at once. */
+static void raft_hears_of_times_before_the_client(void)
+{
+    struct fixture f;
+    static struct configuration c = {
+        .cluster_id = 5,
+        .count = 1,
+        .feature_level = FEATURE_LEVEL_0_3,
+        .members = {{.id = 1, .name = "n1", .voter_incoming = true, .voter_outgoing = true}}};
+    struct buffer members = {0};
+    struct bytes mark = command_bytes(&(struct command){.op = COMMAND_TIME, .revision = 1, .time_ms = 1000});
+    struct apply_entries *m = MSG_NEW(struct apply_entries, APPLY_ENTRIES, release_apply_entries);
+    set_up(&f);
+    configuration_encode(&c, &members);
+    m->entries = entries_create(2, members.size + mark.size);
+    entries_add(
+        m->entries,
+        &(struct entry){.index = 1, .term = 1, .type = ENTRY_CONFIG, .data = view_of(members.data, members.size)});
+    entries_add(m->entries, &(struct entry){.index = 2,
+                                            .term = 1,
+                                            .type = ENTRY_COMMAND,
+                                            .origin = 7,
+                                            .request_id = REQUEST_ID(0, 1),
+                                            .data = bytes_view(&mark)});
+    struct actor *client = f.actors.clients[0];
+    f.actors.clients[0] = f.actors.raft; /* one inbox shows the order */
+    ACTOR_SEND(f.apply, m);
+    harness_round(f.apply, SECOND_US);
+    struct msg *times = harness_find(f.actors.raft, RAFT_TIMES);
+    CU_ASSERT_PTR_NOT_NULL(times);
+    CU_ASSERT_EQUAL(answers(&f), 1);
+    f.actors.clients[0] = client;
+    msg_free_base(&times);
+    bytes_free(&mark);
+    buffer_free(&members);
+    tear_down(&f);
+}
+
 SUITE("node: apply actor", TEST(a_deletion_that_a_later_entry_completes_is_answered),
       TEST(age_and_size_of_a_batch_follow_the_last_write), TEST(a_status_is_added_up),
       TEST(a_later_revision_is_asked_of_the_cluster), TEST(an_answer_in_parts),
@@ -831,6 +869,6 @@ SUITE("node: apply actor", TEST(a_deletion_that_a_later_entry_completes_is_answe
       TEST(copies_are_cancelled_where_they_are), TEST(physical_compactions_wait),
       TEST(the_sequencer_hears_what_is_applied), TEST(waits_for_its_index_or_its_time), TEST(large_answers_need_credit),
       TEST(gathered_reads_are_answered_in_their_round), TEST(late_reads_are_not_worked_on),
-      TEST(a_batch_waits_for_the_log), TEST(a_stop_does_not_wait_for_a_stalled_log),
-      TEST(a_stop_waits_until_all_is_written), TEST(a_stop_does_not_wait_for_a_stalled_batch),
-      TEST(only_a_stall_that_lasts_ends_the_wait_of_a_stop))
+      TEST(raft_hears_of_times_before_the_client), TEST(a_batch_waits_for_the_log),
+      TEST(a_stop_does_not_wait_for_a_stalled_log), TEST(a_stop_waits_until_all_is_written),
+      TEST(a_stop_does_not_wait_for_a_stalled_batch), TEST(only_a_stall_that_lasts_ends_the_wait_of_a_stop))
