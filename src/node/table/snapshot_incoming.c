@@ -122,8 +122,10 @@ static enum err take(struct snapshot_incoming *in, struct actor *raft, const str
 static enum err receive(struct snapshot_incoming *in, const char *data_dir, uint64_t generation, struct actor *raft,
                         const struct snapshot_chunk *c)
 {
-    if (is_same(in, c) && in->complete) {
-        return OK; /* the last chunk came twice; raft knows that the snapshot is complete */
+    /* Raft may have passed this chunk on before it heard of the complete file, and may be installing that file by now.
+     * So another snapshot must not replace it. The sender repeats the chunk. */
+    if (in->complete) {
+        return OK;
     }
     /* While the snapshot waits for room, `begin` would create a file and log a line for each repeated chunk. */
     if (in->waits && lacks_room(in, data_dir, c)) {

@@ -8,6 +8,7 @@
 #include "../harness_runner.h"
 #include "../harness_snapshot.h"
 #include "node/node.h"
+#include "node/table/snapshot_incoming.h"
 
 #include "../../kv/fixture.h"
 #include "../../store/store_test.h"
@@ -483,6 +484,24 @@ static void expect_taken(struct copies *c, uint64_t total_bytes, size_t size, ui
     MSG_FREE(taken);
 }
 
+/* Raft passed this chunk on before it heard that the file is complete. Found by seed 457 of --groups. */
+static void another_snapshot_does_not_replace_a_complete_one(void)
+{
+    struct copies c;
+    set_up(&c, 10);
+    struct snapshot_incoming in = {.from = MEMBER, .index = 8, .term = 1, .generation = 1, .complete = true};
+    struct snapshot_chunk *m = MSG_NEW(struct snapshot_chunk, SNAPSHOT_CHUNK, release_snapshot_chunk);
+    m->member = MEMBER;
+    m->index = 9;
+    m->term = 1;
+    m->total_bytes = 4096;
+    m->content = (struct bytes){.data = mem_zalloc(100), .size = 100};
+    snapshot_incoming_chunk(&in, c.folder, 0, c.actors.raft, &m);
+    CU_ASSERT(in.complete && in.index == 8 && in.file == NULL);
+    CU_ASSERT_PTR_NULL(harness_find(c.actors.raft, RAFT_CHUNK_TAKEN));
+    tear_down(&c);
+}
+
 /* As of the same entry and yet another file: what came of the first one is no beginning of it. */
 static void a_copy_of_another_size_begins_anew(void)
 {
@@ -577,7 +596,7 @@ static void a_copy_is_removed_in_slices_unless_something_waits(void)
 }
 
 SUITE("node: copy actor", TEST(a_member_goes_on_where_it_is), TEST(a_member_of_another_copy_is_refused),
-      TEST(a_copy_of_another_size_begins_anew), TEST(raft_hears_that_the_next_table_may_come), TEST(a_copy_in_chunks),
-      TEST(who_does_not_read_costs_a_window), TEST(who_does_not_read_is_given_up), TEST(hashes_of_two_members),
-      TEST(one_group_does_not_answer_for_the_store), TEST(too_many_are_refused), TEST(leftovers_are_removed),
-      TEST(a_copy_is_removed_in_slices_unless_something_waits))
+      TEST(another_snapshot_does_not_replace_a_complete_one), TEST(a_copy_of_another_size_begins_anew),
+      TEST(raft_hears_that_the_next_table_may_come), TEST(a_copy_in_chunks), TEST(who_does_not_read_costs_a_window),
+      TEST(who_does_not_read_is_given_up), TEST(hashes_of_two_members), TEST(one_group_does_not_answer_for_the_store),
+      TEST(too_many_are_refused), TEST(leftovers_are_removed), TEST(a_copy_is_removed_in_slices_unless_something_waits))
