@@ -496,7 +496,7 @@ static void another_snapshot_does_not_replace_a_complete_one(void)
     m->term = 1;
     m->total_bytes = 4096;
     m->content = (struct bytes){.data = mem_zalloc(100), .size = 100};
-    snapshot_incoming_chunk(&in, c.folder, 0, c.actors.raft, &m);
+    snapshot_incoming_chunk(&in, c.kv.directory, 0, c.actors.raft, &m);
     CU_ASSERT(in.complete && in.index == 8 && in.file == NULL);
     CU_ASSERT_PTR_NULL(harness_find(c.actors.raft, RAFT_CHUNK_TAKEN));
     tear_down(&c);
