@@ -442,7 +442,10 @@ static enum err open_connection(struct db *db, bool *created, struct problem *pr
     if (error != OK) {
         return error;
     }
-    return db_number(db, "PRAGMA data_version", &db->data_version);
+    int64_t version = 0;
+    error = db_number(db, "PRAGMA data_version", &version);
+    db->data_version = (uint32_t)version;
+    return error;
 }
 
 enum err db_open(struct db *db, const struct db_settings *settings, bool *created, struct problem *problem)
@@ -563,6 +566,15 @@ void db_close(struct db *db)
 
 /* ---- transactions ------------------------------------------------------------------------------ */
 
+/* Rises whenever SQLite drops the connection's cache. The call does not look at the files. */
+static uint32_t cache_version(struct db *db)
+{
+    unsigned version = 0;
+    int rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_DATA_VERSION, &version);
+    ASSERT(rc == SQLITE_OK);
+    return version;
+}
+
 enum err db_begin(struct db *db)
 {
     ASSERT(!db->in_transaction);
@@ -575,11 +587,12 @@ enum err db_begin(struct db *db)
     }
     db->in_transaction = true;
     db->format_before = db->format;
+    db->cache_version = cache_version(db);
     read_ahead_begin(&db->ahead, db_wal(db));
 
     bool row = false;
     error = db_step(db, db->version, &row);
-    int64_t version = error == OK && row ? sqlite3_column_int64(db->version, 0) : 0;
+    uint32_t version = error == OK && row ? (uint32_t)sqlite3_column_int64(db->version, 0) : 0;
     db_done(db->version);
     if (error == OK && version != db->data_version) {
         log_event(LOG_ERROR, "foreign write",
@@ -656,6 +669,9 @@ void db_rollback(struct db *db)
     (void)sqlite3_reset(db->rollback);
     db->in_transaction = false;
     db->format = db->format_before;
+    /* If a read fails during a rollback, SQLite drops its cache and raises data_version, as for another program's
+     * write. But this connection has held the write lock. */
+    db->data_version += cache_version(db) - db->cache_version;
 }
 
 static enum err check_structure_once(struct db *db, const char *sql)

@@ -96,8 +96,9 @@ struct db {
     bool in_transaction;
     bool unsynced;                /* transactions are committed without a sync (db_set_sync) */
     char damage[DAMAGE_TEXT_MAX]; /* why ERR_CORRUPT was returned last; it outlasts db_close */
-    int64_t data_version;
-    int format, format_before; /* format_before: at the start of the open transaction */
+    uint32_t data_version;        /* what PRAGMA data_version says while no other program has written */
+    uint32_t cache_version;       /* SQLITE_FCNTL_DATA_VERSION at the start of the open transaction */
+    int format, format_before;    /* format_before: at the start of the open transaction */
 
     sqlite3_stmt *statements[DB_STATEMENTS_MAX]; /* all prepared statements, to finalize them */
     size_t statement_count;

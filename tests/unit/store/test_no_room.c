@@ -7,6 +7,7 @@
 #include "fault_vfs.h"
 #include "store_test.h"
 
+#include "store/db.h"
 #include "store/vfs_file.h"
 
 #include <errno.h>
@@ -154,6 +155,39 @@ static void large_transaction(void)
     test_folder_remove(folder);
 }
 
+/* A read that fails during a rollback must not look like a write by another process, and must not hide one. */
+static void failed_read_in_a_rollback(void)
+{
+    char folder[TEST_PATH_MAX];
+    char path[TEST_PATH_MAX + 8];
+    struct db db;
+    struct problem problem = {""};
+    bool created = false;
+    test_folder_make(folder);
+    (void)snprintf(path, sizeof(path), "%s/t.db", folder);
+    const struct db_settings settings = {.path = path,
+                                         .name = "t.db",
+                                         .application_id = 1,
+                                         .format = 1,
+                                         .first_format = 1,
+                                         .schema = "CREATE TABLE t(v)"};
+    fault_vfs_install();
+    CU_ASSERT_EQUAL_FATAL(db_open(&db, &settings, &created, &problem), OK);
+    for (int i = 0; i < 2; i++) {
+        CU_ASSERT_EQUAL_FATAL(db_begin(&db), OK);
+        CU_ASSERT_EQUAL(db_execute(&db, "INSERT INTO t VALUES(zeroblob(20000))"), OK);
+        fault_vfs_arm(FAULT_READ, "", 1, SQLITE_IOERR_READ, FAULT_STAY);
+        db_rollback(&db);
+        CU_ASSERT_TRUE(fault_vfs_struck());
+        fault_vfs_disarm();
+    }
+    CU_ASSERT_TRUE(test_sqlite3("", path, "INSERT INTO t VALUES(1)", NULL, 0));
+    CU_ASSERT_EQUAL(db_begin(&db), ERR_FOREIGN_WRITE);
+    db_close(&db);
+    fault_vfs_remove();
+    test_folder_remove(folder);
+}
+
 /* Commits find room in the WAL, but checkpoints do not. This is logged once, not for each commit. */
 static void told_once(void)
 {
@@ -184,4 +218,4 @@ static void told_once(void)
 }
 
 SUITE("store: no room", TEST(codes), TEST(quota_and_broken_disk), TEST(quota_of_plain_files), TEST(large_transaction),
-      TEST(told_once), TEST(a_new_id_waits_for_room))
+      TEST(failed_read_in_a_rollback), TEST(told_once), TEST(a_new_id_waits_for_room))
