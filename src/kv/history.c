@@ -3,8 +3,9 @@
  * history.c: walks and extends the chain of a key's revisions.
  *
  * To extend a chain, the new row at depth n needs jump(jump(parent)) when its jump width is more than 1. A node in
- * memory carries both jumps of its newest row. So a key that changes often reads a row only for every fourth put, and
- * that row is usually in memory too. Depths up to 5 never need one.
+ * memory carries the first four jumps from its newest row on. So a key that changes often reads a row only for about
+ * every sixteenth put. That matters for large values, because a row is read and checked as a whole. Depths up to 5
+ * never need one.
  *
  * A key that changes seldom has no node, and its rows may have to come from the disk. So a row with a far parent jumps
  * only to that parent. A walk cannot skip such rows. So it reads a few more rows for each OVERLAY_FAR_REVISIONS that it
@@ -13,6 +14,8 @@
 #include "history.h"
 
 #include "kv/write/large_delete.h"
+
+#include <string.h>
 
 #define HISTORY_STEPS 4999 /* a prime far from a power of two: changes and jumps come in such steps */
 
@@ -192,47 +195,26 @@ enum err history_link_next(struct kv *kv, struct view key, const struct newest *
     uint64_t parent = newest->current.change;
     uint64_t depth = newest->current.depth + 1;
     uint64_t width = history_jump_width(depth);
-    struct overlay_node *node = newest->node;
-    struct history_link link = {.previous_change = parent};
-    enum err error = OK;
-
+    *out = (struct history_link){.previous_change = parent, .jumps = overlay_jumps_from(0)};
     if (width == depth) { /* the jump would lead before the oldest row */
-        link.jump_change = 0;
-        link.jump_jump = 0;
-        link.jump_jump_known = true;
-        goto out;
+        return OK;
     }
+    struct overlay_jumps of_parent =
+        newest->node != NULL ? newest->node->jumps : overlay_jumps_from(OVERLAY_JUMP_UNKNOWN);
+    uint64_t *before = of_parent.changes;
+    uint64_t *after = out->jumps.changes;
     if (width == 1 || overlay_is_far(parent, kv->present + 1)) {
-        link.jump_change = parent;
-        link.jump_jump_known = node != NULL && node->jump_known;
-        link.jump_jump = link.jump_jump_known ? node->jump_change : 0;
-        goto out;
+        after[0] = parent;
+        memcpy(after + 1, before, (OVERLAY_JUMPS - 1) * sizeof(*before));
+        return OK;
     }
-    uint64_t jump = 0;
-    uint64_t jump_jump = 0;
-    if (node != NULL && node->jump_known) {
-        jump = node->jump_change;
-    } else {
-        error = jump_of(kv, key, parent, &jump);
+    for (size_t i = 0; i < 2; i++) {
+        enum err error =
+            before[i] == OVERLAY_JUMP_UNKNOWN ? jump_of(kv, key, i == 0 ? parent : before[0], &before[i]) : OK;
         if (error != OK) {
-            goto out;
+            return error;
         }
     }
-    if (node != NULL && node->jump_known && node->jump_jump_known) {
-        jump_jump = node->jump_jump_change;
-    } else {
-        error = jump_of(kv, key, jump, &jump_jump);
-        if (error != OK) {
-            goto out;
-        }
-    }
-    link.jump_change = jump_jump;
-    link.jump_jump = 0;
-    link.jump_jump_known = jump_jump == 0;
-
-out:
-    if (error == OK) {
-        *out = link;
-    }
-    return error;
+    memcpy(after, before + 1, (OVERLAY_JUMPS - 1) * sizeof(*before));
+    return OK;
 }

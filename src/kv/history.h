@@ -50,9 +50,8 @@ MUST_USE enum err history_was_alive(struct kv *kv, struct view key, uint64_t new
 
 /* Pointers for the row that is about to be written after `newest`, the key's newest state. */
 struct history_link {
-    uint64_t previous_change, jump_change;
-    bool jump_jump_known;
-    uint64_t jump_jump; /* jump_change of the row that jump_change refers to */
+    uint64_t previous_change;
+    struct overlay_jumps jumps; /* the first one is the row's jump_change */
 };
 MUST_USE enum err history_link_next(struct kv *kv, struct view key, const struct newest *newest,
                                     struct history_link *out);

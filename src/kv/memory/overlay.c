@@ -166,6 +166,7 @@ static struct overlay_node *node_add(struct overlay *o, struct view key, const s
     node->key_size = (uint32_t)key.size;
     memcpy(node->key, key.data, key.size);
     node->hash = checksum64(key);
+    node->jumps = overlay_jumps_from(OVERLAY_JUMP_UNKNOWN);
     if (row != NULL) {
         node->change = row->change;
         node->create_revision = row->create_revision;
@@ -327,16 +328,14 @@ void overlay_end(struct overlay_node *node, uint64_t change)
     node->change = change;
     node->deleted = true;
     node->depth = 1;
-    node->jump_change = 0;
-    node->jump_known = true;
-    node->jump_jump_change = 0;
-    node->jump_jump_known = true;
+    node->jumps = overlay_jumps_from(0);
 }
 
-void overlay_write(struct overlay *o, struct overlay_node *node, const struct kv_history *row, bool jump_jump_known,
-                   uint64_t jump_jump)
+void overlay_write(struct overlay *o, struct overlay_node *node, const struct kv_history *row,
+                   const struct overlay_jumps *jumps)
 {
     struct overlay_batch *b = &o->open;
+    ASSERT(jumps->changes[0] == row->jump_change);
     ASSERT(row->change > node->change);
     ASSERT(b->row_count == 0 || row->change > b->rows[b->row_count - 1].change);
     struct view value = arena_copy(&b->values, row->value);
@@ -361,10 +360,7 @@ void overlay_write(struct overlay *o, struct overlay_node *node, const struct kv
     node->lease = row->lease;
     node->deleted = row->deleted;
     node->depth++;
-    node->jump_change = row->jump_change;
-    node->jump_known = true;
-    node->jump_jump_change = jump_jump;
-    node->jump_jump_known = jump_jump_known;
+    node->jumps = *jumps;
     node->seldom_written = overlay_is_far(row->previous_change, change_revision(row->change));
     node->value = value.data;
     node->value_size = value.size;

@@ -44,6 +44,27 @@ static inline bool overlay_is_far(uint64_t change, int64_t revision)
     return revision - change_revision(change) >= OVERLAY_FAR_REVISIONS;
 }
 
+/*
+ * The first steps of the way along the jump pointers from a key's newest row: that row's jump_change, then the
+ * jump_change of the row that it refers to, and so on. The next put may need the first two (history.c). Each further
+ * step halves the number of puts that must read a row for them.
+ */
+#define OVERLAY_JUMPS        4
+#define OVERLAY_JUMP_UNKNOWN UINT64_MAX
+struct overlay_jumps {
+    uint64_t changes[OVERLAY_JUMPS];
+};
+
+/* Jumps of which only the first is known, or none. */
+static inline struct overlay_jumps overlay_jumps_from(uint64_t first)
+{
+    struct overlay_jumps jumps = {{first}};
+    for (size_t i = 1; i < OVERLAY_JUMPS; i++) {
+        jumps.changes[i] = OVERLAY_JUMP_UNKNOWN;
+    }
+    return jumps;
+}
+
 /* One key. Other files only read it and change it through the functions below. */
 struct overlay_node {
     struct hash_link link;
@@ -51,22 +72,19 @@ struct overlay_node {
     uint64_t change; /* newest change id; 0: the key never existed (only until overlay_write) */
     int64_t create_revision, version, lease;
     uint64_t depth;
-    uint64_t jump_change;      /* of the newest row */
-    uint64_t jump_jump_change; /* of the row that jump_change refers to; saves a look-up on most puts */
-    const uint8_t *value;      /* in a batch's arena, or `owned` */
+    struct overlay_jumps jumps;
+    const uint8_t *value; /* in a batch's arena, or `owned` */
     size_t value_size;
     uint8_t *owned;  /* the value of a clean node; NULL otherwise */
     size_t clean_at; /* place in overlay.clean */
     uint32_t key_size;
     bool deleted;
     bool dirty_open, dirty_sealed;
-    bool clean;           /* in overlay.clean; false between overlay_hold and overlay_write */
-    bool value_known;     /* value is the newest row's value */
-    bool value_read;      /* it was read since it was written, so it is worth keeping when the node becomes clean */
-    bool jump_known;      /* jump_change is valid */
-    bool jump_jump_known; /* jump_jump_change is valid */
-    bool seldom_written;  /* the row before the newest one was far (overlay_is_far) */
-    bool referenced;      /* second chance of the CLOCK algorithm */
+    bool clean;          /* in overlay.clean; false between overlay_hold and overlay_write */
+    bool value_known;    /* value is the newest row's value */
+    bool value_read;     /* it was read since it was written, so it is worth keeping when the node becomes clean */
+    bool seldom_written; /* the row before the newest one was far (overlay_is_far) */
+    bool referenced;     /* second chance of the CLOCK algorithm */
     uint8_t key[];
 };
 
@@ -135,11 +153,10 @@ void overlay_cache_value(struct overlay *o, struct overlay_node *node, struct vi
 struct overlay_node *overlay_hold(struct overlay *o, struct view key, const struct kv_current *row);
 /*
  * Appends the row to the open batch and makes it the node's newest state; depth grows by one. row->key is ignored,
- * because the node has it. The value is copied and may point into this node's value. jump_jump_known: *jump_jump is the
- * jump_change of the row that row->jump_change refers to.
+ * because the node has it. The value is copied and may point into this node's value. `jumps` are those of the row.
  */
-void overlay_write(struct overlay *o, struct overlay_node *node, const struct kv_history *row, bool jump_jump_known,
-                   uint64_t jump_jump);
+void overlay_write(struct overlay *o, struct overlay_node *node, const struct kv_history *row,
+                   const struct overlay_jumps *jumps);
 
 /* The key was deleted by this change, whose row is kept elsewhere (large_delete.h). overlay_write must follow. */
 void overlay_end(struct overlay_node *node, uint64_t change);

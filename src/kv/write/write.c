@@ -45,7 +45,7 @@ static void change_write(struct write *w, struct newest *newest, const struct hi
     ASSERT(w->count < WRITE_CHANGES_MAX);
     row->change = change_id(w->revision, (uint32_t)w->count++);
     row->previous_change = link->previous_change;
-    row->jump_change = link->jump_change;
+    row->jump_change = link->jumps.changes[0];
     kv_batch_add_history(kv->open, row);
     digest_row(kv, row);
     events_record(kv, row);
@@ -53,7 +53,7 @@ static void change_write(struct write *w, struct newest *newest, const struct hi
         bool known = newest->current.change != 0;
         newest->node = overlay_hold(&kv->overlay, row->key, known ? &newest->current : NULL);
     }
-    overlay_write(&kv->overlay, newest->node, row, link->jump_jump_known, link->jump_jump);
+    overlay_write(&kv->overlay, newest->node, row, &link->jumps);
     if (was_alive == row->deleted) {
         key_counts_change(&kv->counts, overlay_key(newest->node), w->revision, !row->deleted);
     }

@@ -152,6 +152,21 @@ static void hot_puts_read_no_rows_from_disk(void)
     fixture_end(&f);
 }
 
+/* The jumps in memory spare most puts the read of a row, also if all older rows are on the disk. */
+static void few_puts_read_a_row_for_their_jump(void)
+{
+    enum { VERSIONS = 256 };
+    struct fixture f;
+    fixture_start(&f);
+    for (int i = 0; i < VERSIONS; i++) {
+        fixture_put(&f, "hot", "v");
+        fixture_flush(&f);
+    }
+    CU_ASSERT(f.kv->history_disk_reads > 0);
+    CU_ASSERT(f.kv->history_disk_reads <= VERSIONS / 16);
+    fixture_end(&f);
+}
+
 /* Lets revisions pass without the cost of writing other keys. */
 static void pass_revisions(struct fixture *f, int64_t count)
 {
@@ -253,6 +268,7 @@ static void chain_goes_on_over_compacted_rows(void)
     fixture_end(&f);
 }
 
-SUITE("kv history", TEST(width_is_skew_binary), TEST(chain_has_the_jumps_of_its_depths),
-      TEST(old_revision_is_found_in_logarithmic_time), TEST(hot_puts_read_no_rows_from_disk),
-      TEST(seldom_puts_read_no_rows), TEST(versions_are_found_across_pauses), TEST(chain_goes_on_over_compacted_rows))
+SUITE("kv history", TEST(width_is_skew_binary), TEST(few_puts_read_a_row_for_their_jump),
+      TEST(chain_has_the_jumps_of_its_depths), TEST(old_revision_is_found_in_logarithmic_time),
+      TEST(hot_puts_read_no_rows_from_disk), TEST(seldom_puts_read_no_rows), TEST(versions_are_found_across_pauses),
+      TEST(chain_goes_on_over_compacted_rows))

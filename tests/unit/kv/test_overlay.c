@@ -33,7 +33,8 @@ static void write_key(struct overlay *o, struct view key, int64_t revision, stru
     if (node == NULL) {
         node = overlay_hold(o, key, NULL);
     }
-    overlay_write(o, node, &row, false, 0);
+    const struct overlay_jumps jumps = overlay_jumps_from(row.jump_change);
+    overlay_write(o, node, &row, &jumps);
 }
 
 static void written_keys_are_found(void)
