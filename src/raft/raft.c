@@ -75,6 +75,11 @@ void raft_effects_send(struct raft *r, struct raft_effects *out, const struct ra
 
 /* ---- outbox ------------------------------------------------------------------------------------------ */
 
+uint64_t raft_known_commit_index(const struct raft *r)
+{
+    return raft_max(r->commit_index, r->leader_commit_index);
+}
+
 bool raft_hard_state_durable(const struct raft *r)
 {
     return !r->hard_state_dirty && r->log.durable_sequence >= r->hard_state_sequence;
@@ -586,7 +591,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
     out->lacks_table = r->lacks_table;
     out->commit_index = r->commit_index;
     out->read_index = early_commit_read_index(r);
-    out->known_commit_index = raft_max(r->commit_index, r->leader_commit_index);
+    out->known_commit_index = raft_known_commit_index(r);
     out->last_applied = r->last_applied;
     out->last_log_index = r->log.last_index;
     out->durable_index = r->log.durable_index;

@@ -425,6 +425,8 @@ void raft_outbox_push(struct raft *r, const struct raft_message *m);
 /* Add a message to the effects; takes its entries. */
 void raft_effects_send(struct raft *r, struct raft_effects *out, const struct raft_message *m);
 bool raft_hard_state_durable(const struct raft *r);
+/* The greatest index that this node knows to be committed. Its own log may not have that entry yet. */
+uint64_t raft_known_commit_index(const struct raft *r);
 uint64_t raft_max(uint64_t a, uint64_t b);
 uint64_t raft_min(uint64_t a, uint64_t b);
 

@@ -78,11 +78,6 @@ static size_t own_count(const struct raft *r)
     return count;
 }
 
-static uint64_t known_commit_index(const struct raft *r)
-{
-    return raft_max(r->commit_index, r->leader_commit_index);
-}
-
 void read_index_leader_changed(struct raft *r)
 {
     size_t kept = 0;
@@ -96,7 +91,7 @@ void read_index_leader_changed(struct raft *r)
     r->read_count = kept;
     r->confirmed_round = r->read_round;
     r->heal_read_id = 0;
-    if (r->heal_index > known_commit_index(r)) {
+    if (r->heal_index > raft_known_commit_index(r)) {
         r->heal_index = UINT64_MAX; /* it may have been only offered */
     }
 }
@@ -133,7 +128,7 @@ void read_index_answer_committed(struct raft *r, struct raft_effects *out)
 {
     size_t kept = 0;
     for (size_t i = 0; i < r->read_count; i++) {
-        if (r->reads[i].waits_for_commit && r->reads[i].read_index <= known_commit_index(r)) {
+        if (r->reads[i].waits_for_commit && r->reads[i].read_index <= raft_known_commit_index(r)) {
             answer(r, &r->reads[i], out);
         } else {
             r->reads[kept++] = r->reads[i];
