@@ -185,7 +185,7 @@ def measure_undo(options: argparse.Namespace) -> None:
         archive = stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))
         system = bench.Holdfast()
         stack.callback(system.stop)
-        drive.fill_at_random(bench.leader_first(system)[0], options.keys, options.undo_value_bytes)
+        drive.fill_at_random(bench.leader_first(system)[0], options.undo_keys, options.undo_value_bytes)
         revision = system.cluster.wait_equal_revision()
         for node in system.cluster:
             node.write_config(extra=f'backup = {{ to = "{archive}"; verify_every_s = 0; bytes_per_second = {1 << 30}; }};')
@@ -194,10 +194,10 @@ def measure_undo(options: argparse.Namespace) -> None:
         run.start(system.cluster.leader(), "run")
         run.watch(copy, lambda: run.is_done(copy))
         run.stop()
-        rows = [undo_row(system, source, revision, options.keys) for source in ("history", "archive")]
+        rows = [undo_row(system, source, revision, options.undo_keys) for source in ("history", "archive")]
     share = work.share()
     titles = ("undo from the", "takes s", "MiB", "processor s", "nodes' processor s", f"under {UNDO_S_MOST} s and {UNDO_MIB_MOST} MiB")
-    text = "\n\n".join([heading(version, share), options_text(options, "keys", "undo-value-bytes"), table(titles, rows)])
+    text = "\n\n".join([heading(version, share), options_text(options, "undo-keys", "undo-value-bytes"), table(titles, rows)])
     e2e.say("\n" + text)
     if options.write:
         bench.write("undo of backup", text, share)
@@ -231,7 +231,8 @@ def measure_service(options: argparse.Namespace) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    for name, default in {"keys": 1000000, "value-bytes": 2000, "undo-value-bytes": 1000, "rate": 2000, "seconds": 90, "turn": 5}.items():
+    defaults = {"keys": 250000, "value-bytes": 2000, "undo-keys": 1000000, "undo-value-bytes": 1000, "rate": 2000, "seconds": 60, "turn": 5}
+    for name, default in defaults.items():
         parser.add_argument(f"--{name}", type=positive, default=default)
     parser.add_argument("--only", choices=("undo", "service"), help="one of the two tables")
     parser.add_argument("--write", action="store_true", help="replace the tables in docs/benchmarks.md")

@@ -24,7 +24,7 @@ ETCD compares with another etcd than Debian's. BENCH passes options to the bench
   scan        puts while all nodes scan for damage
   backup      full copies, trial restores, restores and undo
   etcd-files  a million keys from etcd and back
-  all         all that have tables in docs/benchmarks.md, which they replace; takes hours
+  all         all that have tables in docs/benchmarks.md, which they replace; about 90 minutes
 endef
 BENCH_BESIDE_ETCD := requests rented tail start growth curves scale sick pages tls
 BENCH_ON_PAGE     := requests rented tail start growth scale sick partitions capacity backup

@@ -77,7 +77,7 @@ class Comparison:
         parser.add_argument("--only", action="append", choices=parts, help="run this part; may be repeated")
         parser.add_argument("--alone", action="store_true", help="without etcd")
         parser.add_argument("--write", action="store_true", help=f"into docs/benchmarks.md; needs etcd {PAGE_ETCD} and a quiet machine")
-        sizes = {"rounds": (3, 1, "figures are medians over the rounds"), **sizes}
+        sizes = {"rounds": (1, 1, "figures are medians over the rounds"), **sizes}
         for option, (usual, quick, text) in sizes.items():
             parser.add_argument(f"--{option}", type=positive, metavar="N", help=f"{text} ({usual:,}; quick {quick:,})")
         add_options(parser)

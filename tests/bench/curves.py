@@ -54,8 +54,7 @@ CURVES = {"connections": (connections, "connections", (1, 10, 100, 1000, 5000), 
 
 def main() -> None:
     largest = {name: (all_points[-1], quick, f"most {label}") for name, (_, label, all_points, quick, _) in CURVES.items()}
-    run = Comparison("curves", __doc__, list(CURVES), rounds=(1, 1, "figures are medians over the rounds"),
-                     seconds=(4, 1, "of each load"), **largest)
+    run = Comparison("curves", __doc__, list(CURVES), seconds=(4, 1, "of each load"), **largest)
     sections, plots = [], {}
     for name in run.parts:
         measure, label, _, _, whats = CURVES[name]

@@ -88,8 +88,7 @@ def measure(run: Comparison, keys: int, puts: bool = True) -> None:
 
 
 def main() -> None:
-    run = Comparison("growth", __doc__, ("keys",), rounds=(1, 1, "figures are medians over the rounds"),
-                     seconds=(8, 1, "of each load"), keys=(10**7, 10**5, "in the store"))
+    run = Comparison("growth", __doc__, ("keys",), seconds=(8, 1, "of each load"), keys=(10**7, 10**5, "in the store"))
     measure(run, run.options.keys)
     names = [name_of(requests, run.options.keys) for requests in ("reads", "puts")]
     run.report(table(("beside etcd", *TARGET_COLUMNS), [target(name, *run.both(name), LEAST) for name in names]), unasked=True)

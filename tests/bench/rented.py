@@ -427,23 +427,23 @@ def loopback_tables(run: Comparison) -> Tables:
 
 
 def stopped_follower(system: bench.System, options: argparse.Namespace) -> Figures:
-    leader, follower, _ = bench.leader_first(system)
-    pid = system.pids[system.addresses.index(follower)]
-    words = ("put", "--value-size", LARGEST.value_bytes, "--key-count", LARGEST.keys, "--connections", 1, "--streams", LARGEST.at_once)
-    drive.ctl(leader, *words, "--duration", f"{math.ceil(options.seconds / 2)}s")  # the files grow first, which is slower
-
+    """The load goes to all nodes, so it shows how long the follower's own clients wait."""
     def stop_for_a_while() -> None:
-        time.sleep(WARM_UP_S + options.seconds / 10)
+        pid = system.pids[system.addresses.index(bench.leader_first(system)[1])]
+        time.sleep(options.seconds / 10)
         os.kill(pid, signal.SIGSTOP)
         time.sleep(STOP_S)
         os.kill(pid, signal.SIGCONT)
 
-    for name, event in ((CALM, lambda: None), (STOPPED, stop_for_a_while)):
-        with ThreadPoolExecutor(1) as pool:
-            happening = pool.submit(event)
-            said = drive.ctl(leader, *words, "--warm-up", f"{WARM_UP_S}s", "--duration", f"{options.seconds}s")
-            happening.result()
-        yield from ((f"{name}, {what}", said[f"{what}_us"] / 1000) for what in ("p99", "max"))
+    with drive.go_load(system, "put", value_bytes=LARGEST.value_bytes, keys=LARGEST.keys, at_once=LARGEST.at_once) as turn:
+        bench.touch_free_memory()
+        turn(options.seconds)  # the files grow first, which is slower
+        for name, event in ((CALM, lambda: None), (STOPPED, stop_for_a_while)):
+            with ThreadPoolExecutor(1) as pool:
+                happening = pool.submit(event)
+                said = turn(options.seconds)
+                happening.result()
+            yield from ((f"{name}, {what}", said[f"{what}_us"] / 1000) for what in ("p99", "max"))
 
 
 def stopped_tables(run: Comparison) -> Tables:
@@ -451,7 +451,7 @@ def stopped_tables(run: Comparison) -> Tables:
              number(run.median(Release03.name, f"{name}, {what}"))]
             for name in (CALM, STOPPED) for what, title in (("p99", "p99"), ("max", "slowest"))]
     return Tables([table(("ms, beside etcd", *TARGET_COLUMNS, Release03.name), rows)],
-                  [target(f"{STOPPED}, slowest put: beside calm", run.median("holdfast", f"{STOPPED}, max"),
+                  [target(f"{STOPPED}, slowest put less that time: beside calm", run.median("holdfast", f"{STOPPED}, max") - 1000 * STOP_S,
                           run.median("holdfast", f"{CALM}, max"), most=SLOWEST_RATIO_MOST)])
 
 
@@ -481,7 +481,7 @@ REPORTS: dict[Callable[[Comparison], Tables], Sequence[str]] = {
 
 def main() -> None:
     run = Comparison("rented", __doc__, [*(part for parts in REPORTS.values() for part in parts), "sizes"],
-                     rounds=(1, 1, "figures are medians over the rounds"), seconds=(4, 1, "of each load"),
+                     seconds=(4, 1, "of each load"),
                      mib=(200, 20, "of values in the store of the part chores"))
     if problem := weather.why_not():
         raise SystemExit(f"bench: {problem}")

@@ -48,7 +48,8 @@ def failover(system: bench.System, _: argparse.Namespace) -> Figures:
 
 def main() -> None:
     parts = {"watchers": watchers, "leases": leases, "failover": failover}
-    run = Comparison("scale", __doc__, list(parts), watchers=(10000, 200, "of one prefix"),
+    run = Comparison("scale", __doc__, list(parts), rounds=(3, 1, "figures are medians over the rounds"),
+                     watchers=(10000, 200, "of one prefix"),
                      leases=(100000, 1000, "that are granted"))
     for name, measure in parts.items():
         run.run(name, measure)

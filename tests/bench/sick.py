@@ -303,8 +303,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 
 def main() -> None:
-    run = Comparison("sick", __doc__, (*CASES, *LOADS, *FLAPS), add_options, rounds=(1, 1, "figures are medians over the rounds"),
-                     seconds=(10, 3, "that are counted in each case"))
+    run = Comparison("sick", __doc__, (*CASES, *LOADS, *FLAPS), add_options, seconds=(10, 3, "that are counted in each case"))
     if problem := weather.why_not():
         raise SystemExit(f"bench: {problem}")
     if run.options.system and run.options.write:

@@ -167,7 +167,7 @@ def tables(run: Comparison) -> list[str]:
 
 def main() -> None:
     run = Comparison("targets", __doc__, (*WRITES, "one-key", "keepalives", "objects", *PARTITIONED, "tls", "keys"),
-                     rounds=(1, 1, "figures are medians over the rounds"), seconds=(6, 1, "of each load"),
+                     seconds=(6, 1, "of each load"),
                      keys=(10**6, 10**5, "in the large store"))
     for part, row in WRITES.items():
         run.run(part, row.measure)

@@ -92,7 +92,7 @@ func turn(workers []*worker, length time.Duration) map[string]float64 {
 	count := float64(len(all))
 	return map[string]float64{"requests": count, "per_second": count / seconds,
 		"p50_us": all[len(all)/2].Seconds() * 1e6, "p99_us": all[len(all)*99/100].Seconds() * 1e6,
-		"p999_us": all[len(all)*999/1000].Seconds() * 1e6}
+		"p999_us": all[len(all)*999/1000].Seconds() * 1e6, "max_us": all[len(all)-1].Seconds() * 1e6}
 }
 
 func main() {
