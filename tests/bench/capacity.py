@@ -9,6 +9,7 @@ import datetime
 import json
 import os
 import pathlib
+import re
 import statistics
 import subprocess
 import sys
@@ -74,7 +75,14 @@ class Fleet(e2e.Cluster):
         def even() -> bool:
             held = [name for p in groups.ask(self.first[0]).partitions for name in p.replicas]
             return len(held) == 3 * self.count and len(set(held)) == len(self.running()) and "no replica" in self.ctl("cluster", "plan")
-        e2e.wait_until(lambda: not self.extra or even(), "the replicas are even", 600, 1)
+        try:
+            e2e.wait_until(lambda: not self.extra or even(), "the replicas are even", 600, 1)
+        except AssertionError:
+            e2e.say(self.ctl("cluster", "plan"))
+            for log in sorted(pathlib.Path(self.directory).glob("*.log")):
+                for line in re.findall(r".*(?:autopilot|steps aside|node returns|snapshot made).*", log.read_text(errors="replace")):
+                    e2e.say(f"{log.stem} {line}")
+            raise
 
     def rate(self, at_replicas: bool, seconds: int, nodes: Sequence[e2e.Node] = ()) -> tuple[float, int]:
         """Puts a second, and failed ones. There is one load for each partition."""

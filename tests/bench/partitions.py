@@ -31,6 +31,7 @@ import rpc
 KEYS = 6400
 PRINTED: list[str] = []
 QUICK = "--quick" in sys.argv
+FIRST_SCANS_PER_S = 40
 TURNS, IDLE_S, SINGLE_REQUESTS = (1, 1, 20) if QUICK else (5, 4, 200)
 
 
@@ -107,7 +108,7 @@ def idle() -> None:
         with running(even_bounds(count)) as cluster:
             def counters(of: e2e.Cluster = cluster) -> tuple[float, ...]:
                 return (*sent(of), processor_us(of) / 3000, time.monotonic())
-            time.sleep(1)  # the last changes of leaders reach the disk
+            time.sleep(1 + count / FIRST_SCANS_PER_S)  # the last changes of leaders reach the disk, and each new file is scanned
             before = counters()
             time.sleep(IDLE_S)
             *grown, seconds = (after - first for first, after in zip(before, counters()))
