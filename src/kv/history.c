@@ -208,13 +208,13 @@ enum err history_link_next(struct kv *kv, struct view key, const struct newest *
         memcpy(after + 1, before, (OVERLAY_JUMPS - 1) * sizeof(*before));
         return OK;
     }
-    for (size_t i = 0; i < 2; i++) {
-        enum err error =
-            before[i] == OVERLAY_JUMP_UNKNOWN ? jump_of(kv, key, i == 0 ? parent : before[0], &before[i]) : OK;
-        if (error != OK) {
-            return error;
-        }
+    enum err error = OK;
+    if (before[0] == OVERLAY_JUMP_UNKNOWN) {
+        error = jump_of(kv, key, parent, &before[0]);
+    }
+    if (error == OK && before[1] == OVERLAY_JUMP_UNKNOWN) {
+        error = jump_of(kv, key, before[0], &before[1]);
     }
     memcpy(after, before + 1, (OVERLAY_JUMPS - 1) * sizeof(*before));
-    return OK;
+    return error;
 }

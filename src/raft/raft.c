@@ -75,11 +75,6 @@ void raft_effects_send(struct raft *r, struct raft_effects *out, const struct ra
 
 /* ---- outbox ------------------------------------------------------------------------------------------ */
 
-uint64_t raft_known_commit_index(const struct raft *r)
-{
-    return raft_max(r->commit_index, r->leader_commit_index);
-}
-
 bool raft_hard_state_durable(const struct raft *r)
 {
     return !r->hard_state_dirty && r->log.durable_sequence >= r->hard_state_sequence;
@@ -581,6 +576,11 @@ void raft_destroy(struct raft **r)
     raft_log_release(&(*r)->log);
     mem_free(*r);
     *r = NULL;
+}
+
+uint64_t raft_known_commit_index(const struct raft *r)
+{
+    return raft_max(r->commit_index, r->leader_commit_index);
 }
 
 void raft_status(const struct raft *r, struct raft_status *out)
