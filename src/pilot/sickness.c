@@ -85,10 +85,12 @@ static uint64_t cost_us(struct link_figures link)
     return link.silent ? COST_SILENT : link.round_trip_us + DELAY_COST_US * link.delayed_permille / 1000;
 }
 
-/* Rules 1 and 2. Load is no excuse for a node that has stepped aside, or it would return whenever it is busy. */
+/* Rules 1 and 2. Load is no excuse for a node that has stepped aside for its links, or it would return whenever it is
+ * busy. */
 static bool is_much_slower(const struct sickness_view *view, struct link_figures link, struct link_figures usual)
 {
-    if (!standing_is_aside(view->vitals[view->own]->standing)) {
+    const struct vitals *own = view->vitals[view->own];
+    if (!standing_is_aside(own->standing) || own->sickness.kind < SICK_LINK) {
         link.round_trip_us -= MIN(link.round_trip_us, link.excused_us);
     }
     return link.id != 0 && usual.id != 0 && is_much_worse(cost_us(link), cost_us(usual), LINK_FLOOR_US);

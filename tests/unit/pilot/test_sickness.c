@@ -175,6 +175,20 @@ static void small_differences_and_load_do_not_count(void)
     CU_ASSERT_STRING_EQUAL(after(20000), "-A-");
 }
 
+/* A node that lacks processor time writes slowly and answers late. Only the writes may keep it aside. */
+static void load_does_not_turn_a_slow_disk_into_a_slow_link(void)
+{
+    begin(3);
+    set_links(2, 60, 0);
+    link_of(1, 2)->excused_us = link_of(2, 3)->excused_us = 60 * MS;
+    all[1].disk_wait_us = 3 * SECOND;
+    all[1].disk_hangs = true;
+    CU_ASSERT_STRING_EQUAL(after(3000), "-a-");
+    all[1].disk_wait_us = 0;
+    all[1].disk_hangs = false;
+    CU_ASSERT_STRING_EQUAL(after(11000), "-r-");
+}
+
 static void a_dead_member_makes_no_other_look_sick(void)
 {
     begin(3);
@@ -326,10 +340,10 @@ static void a_flapping_link_and_a_full_disk_do_not_alternate(void)
 
 SUITE("pilot: sickness", TEST(the_node_with_the_bad_links_steps_aside), TEST(of_one_bad_link_the_follower_steps_aside),
       TEST(a_follower_does_not_yield_to_a_lossy_leader), TEST(nothing_changes_if_all_are_slow),
-      TEST(small_differences_and_load_do_not_count), TEST(a_dead_member_makes_no_other_look_sick),
-      TEST(a_slow_disk_keeps_its_clients_until_the_node_is_behind), TEST(of_too_many_the_sickest_steps_aside),
-      TEST(each_relapse_doubles_the_wait), TEST(after_an_outage_of_all_no_node_waits),
-      TEST(a_node_that_was_alone_while_the_others_went_on_waits),
+      TEST(small_differences_and_load_do_not_count), TEST(load_does_not_turn_a_slow_disk_into_a_slow_link),
+      TEST(a_dead_member_makes_no_other_look_sick), TEST(a_slow_disk_keeps_its_clients_until_the_node_is_behind),
+      TEST(of_too_many_the_sickest_steps_aside), TEST(each_relapse_doubles_the_wait),
+      TEST(after_an_outage_of_all_no_node_waits), TEST(a_node_that_was_alone_while_the_others_went_on_waits),
       TEST(a_node_that_connects_late_after_its_start_does_not_wait),
       TEST(many_far_members_do_not_make_the_near_ones_look_sick),
       TEST(a_flapping_link_and_a_full_disk_do_not_alternate), TEST(priority_0_may_be_far_but_not_cut_off))
