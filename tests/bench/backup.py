@@ -163,7 +163,7 @@ def undo_row(system: bench.Holdfast, source: str, revision: int, keys: int) -> l
     deleted = e2e.wait_until(lambda: leader.client.put("after", ""), "the node takes writes again", drive.LIMIT_S).header.revision
     if source == "archive":
         drive.expect(e2e.run([*ctl, "compact", str(deleted)])[0] == 0, "the compaction failed")
-    drive.settle(system, bench.Holdfast.behind_s)
+    drive.settle(system.pids, bench.Holdfast.behind_s)
     words = [*ctl, "undo", PREFIX, "--rev", str(revision), "-f", leader.config_path, "-o", "json"]
     began, nodes_s, own_s, mib = time.monotonic(), bench.processor_s(system.pids), 0.0, 0.0
     with e2e.start_process(words, stdout=subprocess.PIPE) as process:
@@ -213,7 +213,7 @@ def measure_service(options: argparse.Namespace) -> None:
             stack.callback(systems[-1].stop)
             drive.fill_at_random(bench.leader_first(systems[-1])[0], options.keys, options.value_bytes)
             os.sync()
-            drive.settle(systems[-1], bench.Holdfast.behind_s)
+            drive.settle(systems[-1].pids, bench.Holdfast.behind_s)
         run = Run(systems[0], systems[1], options)
         stack.callback(run.stop)
         rows = run.rows(archive)

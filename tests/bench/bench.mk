@@ -27,7 +27,7 @@ ETCD compares with another etcd than Debian's. BENCH passes options to the bench
   all         all that have tables in docs/benchmarks.md, which they replace; about 90 minutes
 endef
 BENCH_BESIDE_ETCD := requests rented tail start growth curves scale sick pages tls
-BENCH_ON_PAGE     := requests rented tail start growth scale sick partitions capacity backup
+BENCH_ON_PAGE     := capacity partitions backup requests rented tail start growth scale sick
 BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads rights partitions capacity snapshot scan backup etcd-files
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)

@@ -23,7 +23,7 @@ def connections(system: bench.System, options: argparse.Namespace) -> Figures:
     for count in points("connections", options):
         for what, path, request in (("puts", bench.PUT, types.PutRequest(key=bench.KEY, value=bench.VALUE)),
                                     ("reads", bench.RANGE, types.RangeRequest(key=bench.KEY))):
-            drive.settle(system)
+            drive.settle(system.pids)
             got = drive.repeat(system, address, path, request.SerializeToString(), (count, 1), options.seconds + count // 1000)
             yield f"connections {count}, {what}", got.per_second
 
@@ -33,7 +33,7 @@ def versions(system: bench.System, options: argparse.Namespace) -> Figures:
     oldest = bench.revision(address) + 1
     for present, count in zip([0, *counts], counts):
         drive.ctl(address, "put", "--key-count", 1, "--requests", count - present, "--connections", 10, "--streams", 50)
-        drive.settle(system)
+        drive.settle(system.pids)
         for what, revision in (("newest", 0), ("oldest", oldest)):
             body = bench.rpc.proto("rpc").RangeRequest(key=drive.key(0), revision=revision).SerializeToString()
             yield f"versions {count}, {what}", drive.repeat(system, address, bench.RANGE, body, (10, 10), options.seconds).per_second
@@ -41,7 +41,7 @@ def versions(system: bench.System, options: argparse.Namespace) -> Figures:
 
 def watchers(system: bench.System, options: argparse.Namespace) -> Figures:
     for count in points("watchers", options):
-        drive.settle(system)
+        drive.settle(system.pids)
         said = drive.timed(system, options.seconds, options.seconds / 4, "watch", "--watchers", count, "--key-count", count)
         yield f"watchers {count}, events", said["events_per_second"]
 

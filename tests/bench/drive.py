@@ -139,13 +139,13 @@ def fill_at_random(address: str, keys: int, value_bytes: int) -> None:
     collections.deque(call_all(address, TXN, requests, 4), maxlen=0)
 
 
-def settle(system: bench.System, quiet_s: float = LOOK_S) -> None:
-    """Waits until the nodes have been quiet for so long."""
+def settle(pids: list[int], quiet_s: float = LOOK_S) -> None:
+    """Waits until these nodes have been quiet for so long. It gives up after QUIET_LOOKS_MAX looks."""
     busy_at = time.monotonic()
     for _ in range(QUIET_LOOKS_MAX):
-        before = bench.processor_s(system.pids)
+        before = bench.processor_s(pids)
         time.sleep(LOOK_S)
-        if bench.processor_s(system.pids) - before >= LOOK_S * QUIET_SHARE:
+        if bench.processor_s(pids) - before >= LOOK_S * QUIET_SHARE:
             busy_at = time.monotonic()
         if time.monotonic() - busy_at >= quiet_s:
             return

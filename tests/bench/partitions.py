@@ -25,13 +25,13 @@ import bench  # puts tests/e2e on the path
 
 import cluster as e2e
 import ctl
+import drive
 import groups
 import rpc
 
 KEYS = 6400
 PRINTED: list[str] = []
 QUICK = "--quick" in sys.argv
-FIRST_SCANS_PER_S = 40
 TURNS, IDLE_S, SINGLE_REQUESTS = (1, 1, 20) if QUICK else (5, 4, 200)
 
 
@@ -108,7 +108,7 @@ def idle() -> None:
         with running(even_bounds(count)) as cluster:
             def counters(of: e2e.Cluster = cluster) -> tuple[float, ...]:
                 return (*sent(of), processor_us(of) / 3000, time.monotonic())
-            time.sleep(1 + count / FIRST_SCANS_PER_S)  # the last changes of leaders reach the disk, and each new file is scanned
+            drive.settle([node.pid for node in cluster])  # the last changes of leaders reach the disk, and each new file is scanned
             before = counters()
             time.sleep(IDLE_S)
             *grown, seconds = (after - first for first, after in zip(before, counters()))

@@ -38,7 +38,7 @@ def measure(setting: str, options: argparse.Namespace, seconds: int) -> list[flo
     system = bench.Holdfast()
     try:
         drive.fill(bench.leader_first(system)[0], 0, options.keys, drive.STORED)
-        drive.settle(system)
+        drive.settle(system.pids)
         restart(system, setting)
         return tail.latencies_ms(system, bench.leader_first(system)[0], options.rate, seconds,
                                  lambda: wait_for_scans(system) if seconds == 0 else None)

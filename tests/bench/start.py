@@ -39,13 +39,13 @@ def serves(address: str, key: bytes) -> bool:
 
 
 def empty(system: bench.System, options: argparse.Namespace) -> Figures:
-    drive.settle(system)
+    drive.settle(system.pids)
     yield from idle(IDLE_STATES[0], system.pids, options.seconds)
 
 
 def filled(system: bench.System, options: argparse.Namespace) -> Figures:
     drive.fill(bench.leader_first(system)[0], 0, options.keys)
-    drive.settle(system)
+    drive.settle(system.pids)
     time.sleep(REST_S)
     yield from idle(IDLE_STATES[1], system.pids, options.seconds)
     follower = bench.leader_first(system)[1]
@@ -56,7 +56,7 @@ def filled(system: bench.System, options: argparse.Namespace) -> Figures:
     bench.e2e.wait_until(lambda: serves(follower, drive.key(options.keys - 1)), "the node serves again", drive.LIMIT_S, 0.005)
     yield "start, ms", (time.monotonic() - began) * 1000
     yield "start, processor ms", bench.processor_s([system.pids[index]]) * 1000
-    drive.settle(system)
+    drive.settle(system.pids)
     yield from idle(IDLE_STATES[2], [system.pids[index]], options.seconds)
 
 

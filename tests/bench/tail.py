@@ -93,7 +93,7 @@ def measure(rate: int, system: bench.System, options: argparse.Namespace) -> Fig
                 wait_until_shrunk(client, size)
 
         for name, event in zip(EVENTS, (lambda: None, lambda: snapshot(address, options.keys * len(bench.VALUE)), deletion, compaction)):
-            drive.settle(system)
+            drive.settle(system.pids)
             took = latencies_ms(system, address, rate, options.seconds, event)
             for label, share in QUANTILES.items():
                 yield f"{rate:,}/s, {name}, {label}", bench.percentile(took, share)
