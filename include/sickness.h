@@ -99,6 +99,7 @@ struct sickness_view {
     bool partitioned;                         /* so this node may need any member, and not only the leader */
     bool is_leaderless;                       /* this node has known no leader for an election timeout */
     bool bears_slow_disk;                     /* the operator has set raft.disk_stall_ms to 0 */
+    uint64_t late_us;                         /* how late this node's timers have recently been */
     bool is_behind; /* this node cannot apply entries as fast as they are committed, or soon cannot */
 };
 

@@ -16,7 +16,11 @@
 #define DELAY_COST_US UINT64_C(400000)
 /* The oldest write of a disk that hangs may have waited for so many others. */
 #define WRITES_IN_A_WAIT 4
-#define COST_SILENT      (UINT64_MAX / 2 / WORSE_FACTOR)
+/* On a busy node, a write waits for a processor as long as a timer does, but several times. A long write is one that
+ * stands behind a checkpoint. */
+#define TURNS_OF_A_WRITE      4
+#define TURNS_OF_A_LONG_WRITE 50
+#define COST_SILENT           (UINT64_MAX / 2 / WORSE_FACTOR)
 
 /* Rule 4. SICK_FOR_US is longer than the vitals of other nodes take to show a fault that has hit all of them. */
 #define SICK_FOR_US UINT64_C(1500000)
@@ -236,6 +240,12 @@ static int compare_disks(const void *left, const void *right)
     return (left_us > right_us) - (left_us < right_us);
 }
 
+/* Rule 2: the part of a write's time that so many waits for a processor do not explain. */
+static uint64_t less_load(const struct sickness_view *view, uint64_t write_us, uint64_t turns)
+{
+    return write_us - MIN(write_us, turns * view->late_us);
+}
+
 /* Compares this node's disk with the slowest one that the other voters would need for a majority. Its best figure meets
  * their worst, so that disks which become slow together do not accuse each other. */
 static struct sickness find_slow_disk(const struct sickness_view *view)
@@ -254,7 +264,9 @@ static struct sickness find_slow_disk(const struct sickness_view *view)
     qsort(others, count, sizeof(const struct vitals *), compare_disks);
     const struct vitals *usual = others[majority - 1];
     uint64_t hang_us = own->disk_hangs ? own->disk_wait_us : 0;
-    if (!sickness_disk_is_much_slower(MAX(own->disk_write_us, hang_us / WRITES_IN_A_WAIT), disk_worst_us(usual))) {
+    uint64_t write_us = MAX(less_load(view, own->disk_write_us, TURNS_OF_A_WRITE),
+                            less_load(view, hang_us, TURNS_OF_A_LONG_WRITE) / WRITES_IN_A_WAIT);
+    if (!sickness_disk_is_much_slower(write_us, disk_worst_us(usual))) {
         return (struct sickness){0};
     }
     return (struct sickness){

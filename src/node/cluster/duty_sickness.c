@@ -196,6 +196,7 @@ static void make_view(const struct raft_actor *a, const struct raft_status *stat
         .partitioned = a->revisions.on,
         .is_leaderless = status->leader == 0 && a->now_us - d->leader_since_us >= timeout_us(a),
         .bears_slow_disk = a->config.raft.disk_stall_ms == 0,
+        .late_us = late_us(a),
         .is_behind = is_behind(a, status),
     };
     for (size_t i = 0; i < c->count; i++) {

@@ -14,7 +14,7 @@ static struct configuration cluster;
 static struct vitals all[NODES_MAX];
 static struct sickness_state states[NODES_MAX];
 static bool partitioned, behind;
-static uint64_t now_us;
+static uint64_t now_us, late_us;
 
 static struct link_figures *link_of(size_t from, size_t to)
 {
@@ -46,6 +46,7 @@ static void begin(size_t count)
     cluster = (struct configuration){.count = count};
     partitioned = behind = false;
     now_us = 1000 * SECOND;
+    late_us = 0;
     for (size_t i = 0; i < count; i++) {
         cluster.members[i] = (struct member){.id = i + 1, .name = {'n', (char)('1' + i)}, .voter_incoming = true};
         all[i] = (struct vitals){.id = i + 1,
@@ -64,8 +65,11 @@ static void begin(size_t count)
 /* No vitals come through a link that is cut. */
 static struct sickness_view view_at(size_t node)
 {
-    struct sickness_view view = {
-        .configuration = &cluster, .own = node - 1, .partitioned = partitioned, .is_behind = behind};
+    struct sickness_view view = {.configuration = &cluster,
+                                 .own = node - 1,
+                                 .partitioned = partitioned,
+                                 .is_behind = behind,
+                                 .late_us = late_us};
     view.is_leaderless = all[node - 1].leader == 0;
     for (size_t other = 1; other <= cluster.count; other++) {
         view.vitals[other - 1] = other == node || !link_of(node, other)->silent ? &all[other - 1] : NULL;
@@ -173,6 +177,22 @@ static void small_differences_and_load_do_not_count(void)
     CU_ASSERT_STRING_EQUAL(after(2000), "-A-");
     link_of(1, 2)->excused_us = link_of(2, 3)->excused_us = 180 * MS;
     CU_ASSERT_STRING_EQUAL(after(20000), "-A-");
+}
+
+static void a_busy_node_does_not_blame_its_disk(void)
+{
+    begin(3);
+    late_us = 120 * MS;
+    all[1].disk_write_us = 180 * MS;
+    all[1].disk_wait_us = 6 * SECOND;
+    all[1].disk_hangs = true;
+    CU_ASSERT_STRING_EQUAL(after(5000), "---");
+    all[1].disk_wait_us = 7 * SECOND; /* the wait for a disk that hangs outgrows every excuse */
+    CU_ASSERT_STRING_EQUAL(after(2000), "-a-");
+    begin(3);
+    late_us = 20 * MS;
+    all[1].disk_write_us = 180 * MS;
+    CU_ASSERT_STRING_EQUAL(after(2000), "-a-");
 }
 
 /* A node that lacks processor time writes slowly and answers late. Only the writes may keep it aside. */
@@ -340,10 +360,11 @@ static void a_flapping_link_and_a_full_disk_do_not_alternate(void)
 
 SUITE("pilot: sickness", TEST(the_node_with_the_bad_links_steps_aside), TEST(of_one_bad_link_the_follower_steps_aside),
       TEST(a_follower_does_not_yield_to_a_lossy_leader), TEST(nothing_changes_if_all_are_slow),
-      TEST(small_differences_and_load_do_not_count), TEST(load_does_not_turn_a_slow_disk_into_a_slow_link),
-      TEST(a_dead_member_makes_no_other_look_sick), TEST(a_slow_disk_keeps_its_clients_until_the_node_is_behind),
-      TEST(of_too_many_the_sickest_steps_aside), TEST(each_relapse_doubles_the_wait),
-      TEST(after_an_outage_of_all_no_node_waits), TEST(a_node_that_was_alone_while_the_others_went_on_waits),
+      TEST(small_differences_and_load_do_not_count), TEST(a_busy_node_does_not_blame_its_disk),
+      TEST(load_does_not_turn_a_slow_disk_into_a_slow_link), TEST(a_dead_member_makes_no_other_look_sick),
+      TEST(a_slow_disk_keeps_its_clients_until_the_node_is_behind), TEST(of_too_many_the_sickest_steps_aside),
+      TEST(each_relapse_doubles_the_wait), TEST(after_an_outage_of_all_no_node_waits),
+      TEST(a_node_that_was_alone_while_the_others_went_on_waits),
       TEST(a_node_that_connects_late_after_its_start_does_not_wait),
       TEST(many_far_members_do_not_make_the_near_ones_look_sick),
       TEST(a_flapping_link_and_a_full_disk_do_not_alternate), TEST(priority_0_may_be_far_but_not_cut_off))
