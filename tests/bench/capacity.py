@@ -28,6 +28,7 @@ import growing
 KEYS = 18000
 STREAMS = 400  # puts at a time for each node; with 100 the nodes do not use up their processor time
 PERIOD_US, QUOTA_US = 20000, 2000
+CHANGE_LOAD_SHARE = 0.5  # of the highest rate of three machines; offered while machines join or leave
 TURNS, TURN_S = (1, 1) if "--quick" in sys.argv else (3, 8)
 NO_PARTITIONS, ONE_PARTITION = (3, 0), (3, 1)  # machines and partitions; the bases of the ratios
 LARGER = ((3, 3), (6, 2))
@@ -84,15 +85,16 @@ class Fleet(e2e.Cluster):
                     e2e.say(f"{log.stem} {line}")
             raise
 
-    def rate(self, at_replicas: bool, seconds: int, nodes: Sequence[e2e.Node] = ()) -> tuple[float, int]:
-        """Puts a second, and failed ones. There is one load for each partition."""
+    def rate(self, at_replicas: bool, seconds: int, nodes: Sequence[e2e.Node] = (), offered: float = 0) -> tuple[float, int]:
+        """Puts a second, and failed ones. There is one load for each partition. offered: a fixed rate of all loads together."""
+        pace = ["--rate", str(round(offered / self.count))] if offered else []
         replicas = [p.replicas for p in groups.ask(self.first[0]).partitions] if at_replicas and self.later else []
         loads = []
         for i in range(self.count):
             called = [self[name] for name in replicas[i]] if replicas else nodes or self.running()
             streams = STREAMS if replicas else STREAMS // self.count
             loads.append(e2e.start_process(
-                [e2e.HOLDFASTCTL, "-e", ",".join(node.client_address for node in called), "-o", "json", "bench", "put",
+                [e2e.HOLDFASTCTL, "-e", ",".join(node.client_address for node in called), "-o", "json", "bench", "put", *pace,
                  "--connections", str(len(called)), "--streams", str(streams), "--warm-up", "500ms", "--duration", f"{seconds}s",
                  "--first-key", str(KEYS * i // self.count), "--key-count", str(KEYS // self.count)], stdout=subprocess.PIPE))
         results = [json.loads(load.communicate()[0]) for load in loads]
@@ -149,6 +151,7 @@ def growth() -> list[str]:
         fleet.wait_even()
 
     turned = threading.Event()
+    offered = 0.0
     try:
         fleet.launch(fleet.first)
         fleet.wait_even()
@@ -158,10 +161,11 @@ def growth() -> list[str]:
                 began, work = time.monotonic(), pool.submit(change or (lambda: None))
                 turns: list[tuple[float, int]] = []
                 while not work.done() or len(turns) < (1 if change else TURNS):
-                    turns.append(fleet.rate(False, TURN_S, list(serving)))
+                    turns.append(fleet.rate(False, TURN_S, list(serving), offered if change else 0))
                     turned.set()
                 work.result()
                 rates = [rate for rate, _ in turns]
+                offered = offered or CHANGE_LOAD_SHARE * statistics.median(rates)
                 lines.append(f"| {name} | {f'{time.monotonic() - began:.0f}' if change else ''} | {statistics.median(rates):,.0f} | "
                              f"{min(rates):,.0f} | {sum(failed for _, failed in turns)} |")
                 e2e.say(lines[-1])
