@@ -149,7 +149,13 @@ MIN_MAX_DEFINE(ullong, unsigned long long)
     X(ERR_ABORTED, "the change over several groups was given up")       /* lint-allow */  \
     X(ERR_DECIDED, "the change over several groups was decided before") /* lint-allow */  \
     X(ERR_LEASE_UNKNOWN_HERE, "this group does not know the lease yet")                   \
-    X(ERR_LEASE_ELSEWHERE, "the lease has keys in other groups")
+    X(ERR_LEASE_ELSEWHERE, "the lease has keys in other groups")                          \
+    X(ERR_LEASE_SHARED, "the lease is shared by keys with a TTL")                         \
+    X(ERR_NOT_A_NUMBER, "the value is no whole number")                                   \
+    X(ERR_NUMBER_OVERFLOW, "the sum does not fit into 64 bits")                           \
+    X(ERR_REPEATED, "the write has a receipt already")                                    \
+    X(ERR_RECEIPT_DIFFERS, "the receipt is that of another request")                      \
+    X(ERR_RECEIPTS_FULL, "too many receipts")
 
 enum err {
 #define ERR_ENUM(code, text) code,

@@ -19,9 +19,9 @@
  *   op                    format  number    key            second field
  *   PUT                   1       lease     the key        value
  *   DELETE_RANGE          1       0         first key      range_end
- *   TXN                   2       0         first key (1)  body, txn_body.h
+ *   TXN                   2       0         first key (1)  body, txn_body.h (6)
  *   COMPACT               2       revision  empty          empty
- *   LEASE_GRANT           2       lease id  empty          stamp u64, ttl_s i64
+ *   LEASE_GRANT           2       lease id  empty          stamp u64, ttl_s i64 (7)
  *   LEASE_REVOKE          2       lease id  empty          empty (4)
  *   LEASE_KEEPALIVE       2       0         empty          stamp u64, lease ids i64 each, at least one
  *   LEASE_EXPIRE          2       lease id  empty          stamp u64, deadline_us u64
@@ -49,6 +49,10 @@
  *       With COMMAND_FORM_0_4 the format of AUTH is 6
  *   (5) with COMMAND_FORM_0_4 the format is 6, the flags may tell of a jump of the clock, and the leader's cluster time
  *   u64 comes first
+ *   (6) with COMMAND_FORM_0_4 the format is 6, the name of a receipt comes first (receipt.h), and a put may have
+ *       COMMAND_ADD. PREPARE, DECIDE and TRANSFER have this flag and format if they carry receipts
+ *   (7) with COMMAND_FORM_0_4 the format is 6, and the state machine chooses a shared lease (shared_lease.h). The
+ *       number is the group of the key that needs it
  *
  * In a cluster with partitions, several Raft groups share one order of revisions. There, AT contains each command that
  * may change keys, and says which revision its changes have. A command without AT has the revision after the store's
@@ -64,6 +68,7 @@
 #define HOLDFAST_COMMAND_H
 
 #include "base.h"
+#include "receipt.h"
 #include "txn_body.h"
 
 #define COMMAND_FORMAT       6 /* the newest known format */
@@ -124,10 +129,11 @@ enum command_flag {
     COMMAND_WIDE = 32,      /* revoke, expire, decide, inside AT: a lease has more keys than one revision can number */
     COMMAND_FORM_0_3 = 64,  /* revoke, auth: the second field has the form of holdfast 0.3, and the format is 5 */
     COMMAND_RESIGN = 128,   /* backup: another service may take over at once */
-    COMMAND_FORM_0_4 = 256, /* auth, time: the command has the form of holdfast 0.4, and the format is 6 */
+    COMMAND_FORM_0_4 = 256, /* the command has the form of holdfast 0.4, and the format is 6 */
     /* time, with COMMAND_FORM_0_4: the cluster's clock has jumped since the mark before */
     COMMAND_JUMPED_FORWARD = 512,
     COMMAND_JUMPED_BACK = 1024,
+    COMMAND_ADD = 2048, /* put in a txn: add the value to the key's (kv/write/counter.h) */
 };
 
 /* A command with COMMAND_WIDE takes this many revisions, of which its AT names the last. No other write or read gets
@@ -144,7 +150,7 @@ struct command {
         int64_t revision;    /* compact, at (0: not given yet), bound, time */
         int64_t lease_id;    /* grant (never 0: the node that took the request has drawn it), revoke, expire */
         int64_t version;     /* map: of the one that it replaces; 0: there is none */
-        int64_t group;       /* leader */
+        int64_t group;       /* leader, grant of a shared lease */
         uint64_t service_id; /* backup */
     };
     struct view key; /* put, delete range, txn */
@@ -163,8 +169,9 @@ struct command {
     int64_t ttl_s;            /* grant */
     /* expire: the deadline that the proposer saw; a renewal changes it, and the expiry has no effect */
     uint64_t deadline_us;
-    uint64_t term;   /* leader */
-    int64_t time_ms; /* time: since 1970 */
+    uint64_t term;               /* leader */
+    int64_t time_ms;             /* time: since 1970 */
+    struct receipt_name receipt; /* txn with COMMAND_FORM_0_4 */
 };
 
 /* Size of the encoding in bytes. */

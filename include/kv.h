@@ -168,6 +168,7 @@ bool kv_unrecorded_take(struct kv *kv, struct bytes *key, struct bytes *range_en
  */
 uint64_t kv_cluster_time_us(const struct kv *kv);
 uint64_t kv_lease_count(const struct kv *kv);
+uint64_t kv_receipt_count(const struct kv *kv); /* receipt.h */
 /* Whether no entry of the present term has carried a time stamp yet. Until one has, no lease is due. */
 bool kv_leases_await_stamp(const struct kv *kv);
 /* Renewals applied since kv_create, for metrics. */

@@ -10,6 +10,13 @@
 #ifndef HOLDFAST_SYSTEM_ROWS_H
 #define HOLDFAST_SYSTEM_ROWS_H
 
+/* ---- in any group ---------------------------------------------------------------------------------- */
+
+/* The name ends with a number of 20 digits. The value is the receipt of a write, in binary (src/kv/receipts.c). */
+#define KV_RECEIPT_ROW_PREFIX "receipt/"
+/* The marks that tell the age of the receipts, in binary. */
+#define KV_RECEIPT_MARKS_ROW "receipt_marks"
+
 /* ---- in group 0 of any cluster --------------------------------------------------------------------- */
 
 /* This row and those that begin with it and a slash have the users and roles (src/auth/auth_rows.c). */

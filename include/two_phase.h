@@ -28,6 +28,7 @@
 #define HOLDFAST_TWO_PHASE_H
 
 #include "base.h"
+#include "receipt.h"
 #include "txn_body.h"
 
 #define TWO_PHASE_GROUPS_MAX  512                       /* equals PARTITIONS_MAX */
@@ -48,6 +49,9 @@ struct two_phase_part {
     enum two_phase_kind kind;
     struct view from, to; /* as in partition.h: `to` empty: to the end of the keys */
     struct view body;
+    /* Only a transaction that is one range delete may want a receipt. Every group then counts its changes exactly, and
+     * refuses with ERR_REPEATED if it has the receipt. In the path of the decision, the sum follows as a u64. */
+    struct receipt_name receipt;
 };
 
 /* The checks of a group. Compare i is the i-th compare of the whole encoded transaction, and operation i the i-th

@@ -50,6 +50,9 @@ enum query_kind {
     /* Keepalives, with ids in `body` as in COMMAND_LEASE_KEEPALIVE, and the same answer. Unless that has `succeeded`,
      * the command must be proposed. Only from FEATURE_LEVEL_0_3 on. */
     QUERY_LEASE_RENEW,
+    /* The shared lease for a key of `group` that is put now with `ttl_s`. If the answer has no lease, a grant must be
+     * proposed. Only from FEATURE_LEVEL_0_4 on. */
+    QUERY_LEASE_SHARED,
 };
 
 /* One allocation (query_create), moved from client to raft to apply. A new field needs a line in relay_wire.c. */
@@ -61,7 +64,8 @@ struct query {
     union {
         int64_t limit;
         uint64_t prefix_size; /* sizes */
-        /* lease ttl, lease renew: the stamp of a renewal that the log may lack; 0: none. The raft actor sets it. */
+        /* lease ttl, lease renew: the stamp of a renewal that the log may lack. lease shared: the leader's present
+         * stamp. 0: none. The raft actor sets it. */
         uint64_t renewed_us;
     };
     int64_t revision;
@@ -69,7 +73,10 @@ struct query {
         int64_t min_mod_revision;
         int64_t now_ms; /* times: by the cluster's clock. The raft actor sets it */
     };
-    int64_t max_mod_revision;
+    union {
+        int64_t max_mod_revision;
+        int64_t group; /* lease shared */
+    };
     int64_t min_create_revision, max_create_revision;
     enum sort_order sort_order; /* from the network: may be any number */
     enum sort_target sort_target;
@@ -85,6 +92,7 @@ struct query {
         int64_t at_ms;         /* times; 0: none */
         uint64_t known_digest; /* backup state */
         uint64_t next_change;  /* sizes */
+        int64_t ttl_s;         /* lease shared */
     };
     /* txn: encoded. lease ttl with want_keys: empty, or key_spans.h. Then a group answers only with its first key
      * outside of the spans, and the lease 0 stands for all leases. Holdfast 0.2 ignores the spans. */
@@ -110,6 +118,12 @@ struct query *query_create(const struct query *from);
 /* Whether the range leaves out pairs by their revisions. */
 bool query_has_filter(const struct query *q);
 
+/* Whether the query needs the leader's present stamp, and no revision (node/consensus/raft_renewals.h). */
+static inline bool query_needs_stamp(const struct query *q)
+{
+    return q->kind == QUERY_LEASE_RENEW || q->kind == QUERY_LEASE_SHARED;
+}
+
 /* Whether the answer may be large. If not, it has at most one key. */
 static inline bool query_may_be_large(const struct query *q)
 {
@@ -117,7 +131,7 @@ static inline bool query_may_be_large(const struct query *q)
         return q->range_end.size > 0;
     }
     return q->kind == QUERY_LEASE_TTL ? q->want_keys && q->body.size == 0
-                                      : q->kind != QUERY_REVISION && q->kind != QUERY_LEASE_RENEW;
+                                      : q->kind != QUERY_REVISION && !query_needs_stamp(q);
 }
 
 /* ---- transactions ------------------------------------------------------------------------------- */

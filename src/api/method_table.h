@@ -162,6 +162,10 @@
       holdfast__v1__get_config_request, holdfast__v1__get_config_response)                                             \
     X(GET_SIZES, "/holdfast.v1.Cluster/GetSizes", UNARY, RULE_STEPS, "cluster/sizes", client_get_sizes_ops,            \
       holdfast__v1__get_sizes_request, holdfast__v1__get_sizes_response)                                               \
+    X(SHARE_LEASE, "/holdfast.v1.Keys/ShareLease", UNARY, RULE_STEPS, NULL, client_share_lease_ops,                    \
+      holdfast__v1__share_lease_request, holdfast__v1__share_lease_response)                                           \
+    X(ADD, "/holdfast.v1.Keys/Add", UNARY, RULE_STEPS, NULL, client_add_ops, holdfast__v1__add_request,                \
+      holdfast__v1__add_response)                                                                                      \
     X(GET_TIMES, "/holdfast.v1.Cluster/GetTimes", UNARY, RULE_USER, "cluster/times", client_get_times_ops,             \
       holdfast__v1__get_times_request, holdfast__v1__get_times_response)                                               \
     X(GET_BACKUP_STATE, "/holdfast.v1.Cluster/GetBackupState", UNARY, RULE_BACKUP, "backup/state",                     \

@@ -4,6 +4,7 @@
 
 #include "command/txn_walk.h"
 #include "key_spans.h"
+#include "shared_lease.h"
 
 #include <string.h>
 
@@ -160,14 +161,17 @@ static bool may_read(const struct check *c, struct view key, struct view range_e
 
 static bool may_write(const struct check *c, uint16_t flags, struct view key, struct view range_end)
 {
-    return auth_allows(c->auth, c->user, (flags & COMMAND_PREV_KV) != 0 ? AUTH_READ_WRITE : AUTH_WRITE, key, range_end);
+    bool reads = (flags & (COMMAND_PREV_KV | COMMAND_ADD)) != 0;
+    return auth_allows(c->auth, c->user, reads ? AUTH_READ_WRITE : AUTH_WRITE, key, range_end);
 }
 
 /* A put with a lease also needs the right for the other keys of that lease. Otherwise a user could add a key to the
- * lease of another user, who could then no longer revoke it. */
+ * lease of another user, who could then no longer revoke it. No user can revoke a shared lease. */
 static bool may_put(const struct check *c, uint16_t flags, struct view key, int64_t lease)
 {
-    auth_leases_add(c->auth, c->user, lease, c->leases);
+    if (!shared_lease_has_id(lease)) {
+        auth_leases_add(c->auth, c->user, lease, c->leases);
+    }
     return may_write(c, flags, key, view_of(NULL, 0));
 }
 
@@ -254,6 +258,7 @@ bool auth_allows_query(const struct auth *auth, const struct auth_user *user, co
     case QUERY_TXN:
         return may_run_txn(&c, query->body);
     case QUERY_LEASE_TTL:
+    case QUERY_LEASE_SHARED:
     case QUERY_LEASES:
     case QUERY_REVISION:
     case QUERY_TIMES:

@@ -99,6 +99,22 @@ bool cli_take_endpoints(const char *value, void *values, char *problem)
 
 /* ---- the command line ------------------------------------------------------------------------------------ */
 
+#define TTL_DEFAULT_S 10
+#define TTL_MAX_S     1000000000
+
+bool cli_take_ttl(const char *value, void *values, char *problem)
+{
+    struct cli_arguments *arguments = values;
+    uint64_t ms = 0;
+    if (!usage_time(value, &ms) || ms % 1000 != 0 || ms == 0 || ms / 1000 > TTL_MAX_S) {
+        (void)snprintf(problem, USAGE_PROBLEM_MAX, "is no time in whole seconds from 1s on; expected 30s, 5m, 24h");
+        return false;
+    }
+    arguments->ttl_s = (uint32_t)(ms / 1000);
+    arguments->has_ttl = true;
+    return true;
+}
+
 int cli_arguments_parse(int argc, char **argv, struct cli_arguments *out)
 {
     struct usage_line line;
@@ -106,6 +122,9 @@ int cli_arguments_parse(int argc, char **argv, struct cli_arguments *out)
     memcpy(out->set_values, line.set_values, sizeof(out->set_values));
     if (code != USAGE_GO_ON) {
         return code;
+    }
+    if (!out->has_ttl) {
+        out->ttl_s = TTL_DEFAULT_S;
     }
     out->usage = line.command;
     out->word_count = line.word_count;

@@ -60,6 +60,7 @@ struct cli_arguments {
     const char *at; /* for wall_time_parse */
     const char *file;
     uint32_t ttl_s, wait_ms;
+    bool has_ttl; /* --ttl was given. Otherwise ttl_s has the default for leases */
 };
 
 /* USAGE_GO_ON, or the code to exit with: help or a mistake has been printed. out: zeroed; free it after any result. */
@@ -72,6 +73,8 @@ const void *cli_arguments_of_set(const struct cli_arguments *a, const struct usa
 void cli_arguments_take_passwords(struct cli_arguments *a);
 /* Print what is wrong with the command line. Return CLI_USAGE. */
 int cli_misuse(const struct cli_arguments *arguments, const char *problem);
+/* Reads --ttl into a struct cli_arguments, as a usage_take_fn. */
+bool cli_take_ttl(const char *value, void *values, char *problem);
 /* A lease id: 64 bits in hexadecimal. */
 bool cli_parse_lease(const char *text, int64_t *out);
 /* The value of --endpoints: a usage_take_fn. */

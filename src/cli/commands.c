@@ -80,8 +80,11 @@ static const struct usage_option options[] = {
                 "Answer from the asked node's own state: may be stale, needs no leader"),
     OPTION_FLAG(cli_arguments, previous, "prev-kv", "Also print what was there before"),
     OPTION_FLAG(cli_arguments, once, "once", "Renew once and end"),
-    OPTION_COUNT(cli_arguments, ttl_s, "ttl", "SECONDS", 1, 1000000000, "10",
-                 "Time after which a dead holder loses the lock or election"),
+    {.name = "ttl",
+     .kind = USAGE_OTHER,
+     .value = "TIME",
+     .take = cli_take_ttl,
+     .text = "Time after which a dead holder loses the lock or election (default 10s)"},
     OPTION_TIME(cli_arguments, wait_ms, "wait", "Give up after this time"),
     {.name = "file",
      .letter = 'f',
@@ -132,10 +135,12 @@ static const struct usage_command commands[] = {
      .run = command_put,
      .daily = true,
      .text = "Write a key",
-     .options = {"lease", "prev-kv", "ignore-value", "ignore-lease"},
+     .options = {"ttl=The key ends after this time, unless it is put again", "lease", "prev-kv", "ignore-value",
+                 "ignore-lease"},
      .details = "Without VALUE the value is read from standard input, byte by byte as it is.",
      .example = "holdfastctl put config/a hello\n"
                 "holdfastctl put config/a --prev-kv <file\n"
+                "holdfastctl put sessions/7 ann --ttl 30m\n"
                 "holdfastctl put config/a --ignore-value --lease 0    # keep the value, drop the lease"},
     {.group = KEYS,
      .name = "get",
@@ -160,6 +165,17 @@ static const struct usage_command commands[] = {
      .text = "Delete a key or a range of keys, and print how many",
      .options = {"prefix", "from-key", "prev-kv"},
      .example = "holdfastctl del config/ --prefix --prev-kv"},
+    {.group = KEYS,
+     .name = "add",
+     .arguments = "KEY [N]",
+     .run = command_add,
+     .text = "Add N or 1 to a counter, and print the new number",
+     .options = {"ttl=A counter that does not expire yet ends after this time"},
+     .details = "The value is decimal text. A missing key counts as 0. Any other text is refused, and so is a sum that "
+                "does not fit into 64 bits.",
+     .example = "holdfastctl add visits\n"
+                "holdfastctl add stock/apples -- -3\n"
+                "holdfastctl add requests/ann --ttl 1m    # requests in this minute"},
     {.group = KEYS,
      .name = "du",
      .arguments = "[PREFIX]",
@@ -513,10 +529,11 @@ static const struct usage_command commands[] = {
      .arguments = "PREFIX",
      .run = command_undo,
      .text = "Make the keys that begin with PREFIX what they were at a time or revision",
-     .options = {"at", "rev", "plan=Print what would change; change nothing", "seen-rev",
-                 "ttl=Time to live of an ended lease that is granted again, unless the keys come from the archive",
-                 ("file=Configuration that names the archive (default: " CLI_CONFIG_DEFAULT ")"), "cluster-id",
-                 "identity-file", "s3-credentials-file", "s3-ca-file"},
+     .options =
+         {"at", "rev", "plan=Print what would change; change nothing", "seen-rev",
+          "ttl=Time to live of an ended lease that is granted again (default 10s), unless the keys come from the archive",
+          ("file=Configuration that names the archive (default: " CLI_CONFIG_DEFAULT ")"), "cluster-id",
+          "identity-file", "s3-credentials-file", "s3-ca-file"},
      .details =
          "It creates, changes and deletes keys by ordinary writes. The old keys come from the cluster's "
          "history, or from the "
@@ -834,7 +851,7 @@ static const struct usage_command commands[] = {
      .text = "Put load on a cluster and print rates and latencies",
      .options = {"connections", "streams", "requests", "duration", "warm-up", "rate", "key-count", "first-key",
                  "value-size", "seed", "operations", "watchers", "prefix=watch: all watchers see all puts", "hold",
-                 "serializable", "ttl=grant, keep-alive: TTL of the leases",
+                 "serializable", "ttl=grant, keep-alive: TTL of the leases (default 10s)",
                  "file=Write the time and latency of each call there"},
      .details = "It writes to the store that it is pointed at.",
      .example = "holdfastctl bench put\n"

@@ -15,6 +15,7 @@ extern const struct usage_program cli_program;
 
 int command_put(const struct cli_arguments *arguments);
 int command_get(const struct cli_arguments *arguments);
+int command_add(const struct cli_arguments *arguments);
 int command_del(const struct cli_arguments *arguments);
 int command_du(const struct cli_arguments *arguments);
 int command_sql(const struct cli_arguments *arguments);

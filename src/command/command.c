@@ -84,22 +84,31 @@ static const struct shape shapes[] = {
     [COMMAND_CHECKED] = {.format = 4, .number = true, .number_not_0 = true, .bytes = true},
 };
 
+/* The encodings with COMMAND_FORM_0_4. An operation without a row has no such form. */
+static const struct shape shapes_0_4[ARRAY_COUNT(shapes)] = {
+    [COMMAND_TXN] = {.format = 6, .flags = COMMAND_FORM_0_4, .key = true, .extra = RECEIPT_NAME_BYTES, .tail = true},
+    [COMMAND_LEASE_GRANT] = {.format = 6, .flags = COMMAND_FORM_0_4, .number = true, .stamp = true, .extra = 8},
+    [COMMAND_PREPARE] = {.format = 6, .flags = COMMAND_FORM_0_4, .bytes = true},
+    [COMMAND_DECIDE] = {.format = 6, .flags = COMMAND_FORM_0_4, .bytes = true},
+    [COMMAND_TRANSFER] = {.format = 6, .flags = COMMAND_FORM_0_4, .number = true, .number_not_0 = true, .bytes = true},
+    [COMMAND_TIME] = {.format = 6,
+                      .flags = COMMAND_FORM_0_4 | COMMAND_JUMPED_FORWARD | COMMAND_JUMPED_BACK,
+                      .number = true,
+                      .number_not_0 = true,
+                      .stamp = true,
+                      .extra = 8},
+    [COMMAND_AUTH] = {.format = 6, .flags = COMMAND_FORM_0_4, .bytes = true},
+};
+
 static const struct shape *shape_of(enum command_op op, uint16_t flags)
 {
     static const struct shape revoke = {
         .format = 5, .flags = COMMAND_FORM_0_3 | COMMAND_WIDE, .number = true, .bytes = true};
     static const struct shape auth = {.format = 5, .flags = COMMAND_FORM_0_3, .bytes = true};
-    static const struct shape auth_0_4 = {.format = 6, .flags = COMMAND_FORM_0_4, .bytes = true};
-    static const struct shape time_0_4 = {.format = 6,
-                                          .flags = COMMAND_FORM_0_4 | COMMAND_JUMPED_FORWARD | COMMAND_JUMPED_BACK,
-                                          .number = true,
-                                          .number_not_0 = true,
-                                          .stamp = true,
-                                          .extra = 8};
     ASSERT(op >= COMMAND_PUT);
     ASSERT(op < ARRAY_COUNT(shapes));
-    if ((flags & COMMAND_FORM_0_4) != 0 && (op == COMMAND_AUTH || op == COMMAND_TIME)) {
-        return op == COMMAND_AUTH ? &auth_0_4 : &time_0_4;
+    if ((flags & COMMAND_FORM_0_4) != 0 && shapes_0_4[op].format != 0) {
+        return &shapes_0_4[op];
     }
     if ((flags & COMMAND_FORM_0_3) != 0 && (op == COMMAND_LEASE_REVOKE || op == COMMAND_AUTH)) {
         return op == COMMAND_AUTH ? &auth : &revoke;
@@ -179,7 +188,11 @@ void command_encode(const struct command *c, uint8_t *out)
         (void)append_u64(out, c->deadline_us);
     } else if (c->op == COMMAND_TIME) {
         (void)append_u64(out, (uint64_t)c->time_ms);
-    } else if (shape->tail) {
+    } else if (c->op == COMMAND_TXN) {
+        out = append_u64(append_u64(out, c->receipt.request[0]), c->receipt.request[1]);
+        out = append_u64(append_u64(out, c->receipt.user), c->receipt.fingerprint);
+    }
+    if (shape->tail) {
         (void)append(out, c->second.data, c->second.size);
     }
 }
@@ -207,6 +220,8 @@ static enum err decode_numbers(struct view second, const struct shape *shape, st
         out->deadline_us = reader_u64(&r);
     } else if (out->op == COMMAND_TIME) {
         out->time_ms = (int64_t)reader_u64(&r);
+    } else if (out->op == COMMAND_TXN) {
+        out->receipt = receipt_name_decode(&r);
     }
     if (shape->tail) {
         out->second = rest;

@@ -192,7 +192,7 @@ static void decode_op(struct decoder *d, struct txn_op *out)
         out->lease = (int64_t)reader_u64(&d->in);
         out->key = reader_view(&d->in);
         out->value = reader_view(&d->in);
-        d->malformed = d->malformed || out->flags > TXN_PUT_FLAGS;
+        d->malformed = d->malformed || (out->flags & ~TXN_PUT_FLAGS) != 0;
         return;
     case TXN_DELETE_RANGE:
         out->flags = reader_u16(&d->in);

@@ -75,6 +75,7 @@ enum err kv_hash(struct kv *kv, uint64_t *out)
     buffer_u64(&h.scratch, (uint64_t)kv->compact_revision);
     lease_hash(kv, &h.scratch);
     system_hash(kv, &h.scratch);
+    receipts_hash(kv, &h.scratch);
     hash_mix(&h);
     error = merge_begin(&m, kv, everything, everything.start);
     while (error == OK) {

@@ -12,10 +12,11 @@
  *  3. Refusals are checked in this order: empty key, flags that contradict the fields, lease, existence.
  *  4. A put without lease and without ignore_lease detaches the key from its lease.
  *  5. A refused command changes nothing on any node: every refusal is decided from the entry and the logical state
- *     before the first change.
+ *     before the first change. It may only leave a receipt (receipts.h).
  */
 #include "kv/group/participant.h"
 #include "digest.h"
+#include "feature.h"
 #include "history.h"
 #include "kv/write/large_delete.h"
 #include "kv/lease/lease.h"
@@ -27,6 +28,12 @@
 #include "kv/group/group_transfer.h"
 
 #define PREFETCH_NODES_MIN 1024 /* fewer stay in the caches of the processor */
+
+static void raise_feature_level(struct kv *kv, unsigned level)
+{
+    kv->feature_level = MAX(level, kv->feature_level);
+    kv->leases.has_shared = kv->feature_level >= FEATURE_LEVEL_0_4;
+}
 
 struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, const struct kv_limits *limits)
 {
@@ -46,7 +53,7 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     kv->committed_revision = meta->revision;
     kv->applied_index = meta->applied_index;
     kv->applied_term = meta->applied_term;
-    kv->feature_level = meta->configuration.feature_level;
+    raise_feature_level(kv, meta->configuration.feature_level);
     kv->backups.cluster_id = meta->configuration.cluster_id;
     kv->digest = meta->digest;
     if (meta->applied_index > 0) {
@@ -79,6 +86,9 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     if (kv->load_error == OK) {
         kv->load_error = lease_load(kv);
     }
+    if (kv->load_error == OK) {
+        kv->load_error = receipts_load(kv);
+    }
     kv_reader_release(kv->reader);
     return kv;
 }
@@ -108,6 +118,7 @@ void kv_destroy(struct kv **kv)
     two_phase_free(&freed->two_phase);
     auth_free(&freed->auth);
     system_free(freed);
+    receipts_free(freed);
     buffer_free(&freed->scan_key);
     history_forget_steps(freed);
     buffer_free(&freed->unrecorded.start);
@@ -277,7 +288,8 @@ static enum err command_apply(struct kv *kv, struct view data, struct result *re
     case COMMAND_CLOCK:
         return lease_apply(kv, &c, result, refusal);
     case COMMAND_TXN:
-        return txn_apply(kv, c.body, result, refusal);
+        return receipt_is_wanted(&c.receipt) ? receipts_apply(kv, &c, result, refusal)
+                                             : txn_apply(kv, c.body, result, refusal);
     case COMMAND_COMPACT:
         compact(kv, &c, result, refusal);
         return OK;
@@ -323,7 +335,7 @@ static enum err configuration_apply(struct kv *kv, struct view data)
         kv->open->members = mem_zalloc(sizeof(*kv->open->members));
     }
     enum err error = configuration_decode(data, kv->open->members);
-    kv->feature_level = MAX(kv->open->members->feature_level, kv->feature_level);
+    raise_feature_level(kv, kv->open->members->feature_level);
     if (error == OK) {
         backups_note_cluster(kv, kv->open->members->cluster_id);
     }
@@ -369,6 +381,7 @@ enum err kv_apply(struct kv *kv, const struct entry *e, uint64_t now_us, bool wa
     struct result *result = want_result ? result_create() : NULL;
     enum err refusal = OK;
     enum err error = kv->load_error;
+    uint64_t time_before_us = kv->cluster_time_us;
 
     ASSERT(e->index == kv->applied_index + 1);
     ASSERT(e->term >= kv->applied_term);
@@ -400,6 +413,9 @@ enum err kv_apply(struct kv *kv, const struct entry *e, uint64_t now_us, bool wa
     }
     if (error != OK) {
         goto out;
+    }
+    if (kv->cluster_time_us > time_before_us) {
+        receipts_age(kv);
     }
     kv->open_entries++;
     kv->applied_index = e->index;

@@ -43,6 +43,7 @@
 #include "kv/lease/lease_table.h"
 #include "kv/memory/overlay.h"
 #include "kv/group/ranges.h"
+#include "receipts.h"
 #include "system.h"
 #include "times.h"
 #include "transfer.h"
@@ -87,6 +88,7 @@ struct kv {
     int64_t committed_revision; /* kv.db holds every change up to here */
 
     struct system_rows system;
+    struct receipts receipts;
     struct auth *auth;
     struct times times;
     struct cluster cluster;

@@ -66,11 +66,16 @@ static void row_set(struct system_rows *rows, struct view name, struct view valu
     row->value = copy;
 }
 
-void system_put(struct kv *kv, struct view name, struct view value)
+void system_write_row(struct kv *kv, struct view name, struct view value, bool removed)
 {
     ASSERT(name.size > 0);
-    kv_batch_add_system(kv->open, name, value, false);
-    digest_change(kv, 0, name, value);
+    kv_batch_add_system(kv->open, name, value, removed);
+    digest_change(kv, removed ? 1 : 0, name, value);
+}
+
+void system_put(struct kv *kv, struct view name, struct view value)
+{
+    system_write_row(kv, name, value, false);
     row_set(&kv->system, name, value);
     kv->system.changes++;
 }
@@ -81,8 +86,7 @@ void system_remove(struct kv *kv, struct view name)
     if (row == NULL || row->removed) {
         return;
     }
-    kv_batch_add_system(kv->open, name, view_of(NULL, 0), true);
-    digest_change(kv, 1, name, view_of(NULL, 0));
+    system_write_row(kv, name, view_of(NULL, 0), true);
     row->removed = true;
     bytes_free(&row->value);
     kv->system.count--;
@@ -164,6 +168,7 @@ uint64_t kv_system_changes(const struct kv *kv)
 
 enum err system_load(struct kv *kv)
 {
+    const struct view receipt = view_of_text(KV_RECEIPT_ROW_PREFIX);
     struct buffer all = {0};
     enum err error = kv_reader_system(kv->reader, &all);
     struct reader in = {.data = all.data, .size = all.size};
@@ -171,7 +176,11 @@ enum err system_load(struct kv *kv)
         struct view name = reader_view(&in);
         struct view value = reader_view(&in);
         ASSERT(!in.failed);
-        row_set(&kv->system, name, value);
+        if (view_shared(name, receipt) == receipt.size) {
+            error = receipts_load_row(kv, name, value);
+        } else {
+            row_set(&kv->system, name, value);
+        }
     }
     buffer_free(&all);
     return error;

@@ -31,6 +31,8 @@ struct system_rows {
 void system_put(struct kv *kv, struct view name, struct view value);
 /* Harmless if there is no such row. */
 void system_remove(struct kv *kv, struct view name);
+/* Changes the row only in kv.db. For rows that another file keeps in memory (receipts.h). */
+void system_write_row(struct kv *kv, struct view name, struct view value, bool removed);
 /* As system_put, for a value that is a number. */
 void system_put_number(struct kv *kv, struct view name, uint64_t number);
 /* Appends the number in decimal, as values and names of rows have it. */

@@ -34,6 +34,7 @@ static bool is_wanted(const uint8_t *name, size_t size)
                                          "authorization",
                                          "if-match",
                                          "if-none-match",
+                                         "idempotency-key",
                                          "last-event-id",
                                          "cache-control",
                                          "accept-language",

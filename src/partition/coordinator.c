@@ -80,6 +80,10 @@ struct coordinator *coordinator_create(const struct coordinator_part *parts, siz
     c->next = count - 1;
     c->want_all = want_all;
     c->flags = grows ? COMMAND_GROWS : 0;
+    if (receipt_is_wanted(&parts[0].part.receipt)) {
+        ASSERT(!grows);
+        c->flags = COMMAND_FORM_0_4;
+    }
     for (size_t i = 0; i < count; i++) {
         ASSERT(i == 0 || parts[i - 1].group < parts[i].group);
         member_set(&c->members[i], &parts[i]);

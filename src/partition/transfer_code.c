@@ -30,7 +30,7 @@ enum err transfer_step_decode(struct view in, struct transfer_step *out)
     out->through = reader_u64(&r);
     out->last = reader_u8(&r) != 0;
     out->rows = reader_view(&r);
-    return r.failed || r.size > 0 || kind > TRANSFER_READ_SCANNED ? ERR_MALFORMED : OK;
+    return r.failed || r.size > 0 || kind > TRANSFER_IMPORT_RECEIPTS ? ERR_MALFORMED : OK;
 }
 
 void transfer_state_encode(const struct transfer_state *s, struct buffer *out)

@@ -4,6 +4,7 @@
  * log and kv.db have them, so a change of the encoding needs a new operation.
  *
  *   part         u8 kind, from, to, body           (a view is a u32 size and its bytes, a number is little-endian)
+ *                With PART_HAS_RECEIPT in the kind, the name of a receipt follows.
  *   checks       u64 changes, compares, ops
  *   participant  u32 group, u32 first sub number, u64 number
  *   PREPARE      u64 commit id, u32 decider, part  its answer: u64 number, checks
@@ -14,6 +15,8 @@
 #include "two_phase.h"
 
 #include <string.h>
+
+#define PART_HAS_RECEIPT 0x80
 
 /* The refusals of operations, in the order of their codes. Only append to it: log entries have the codes. */
 static const enum err refusals[] = {
@@ -26,6 +29,8 @@ static const enum err refusals[] = {
     ERR_LEASE_NOT_FOUND,
     ERR_LEASE_UNKNOWN_HERE,
     ERR_INVALID_SORT,
+    ERR_NOT_A_NUMBER,
+    ERR_NUMBER_OVERFLOW,
 };
 
 uint8_t two_phase_refusal_code(enum err error)
@@ -56,20 +61,28 @@ static enum err decode_end(const struct reader *r, bool malformed)
 
 static void part_encode(const struct two_phase_part *p, struct buffer *out)
 {
-    buffer_u8(out, (uint8_t)p->kind);
+    bool has_receipt = receipt_is_wanted(&p->receipt);
+    buffer_u8(out, (uint8_t)(p->kind | (has_receipt ? PART_HAS_RECEIPT : 0)));
     buffer_view(out, p->from);
     buffer_view(out, p->to);
     buffer_view(out, p->body);
+    if (has_receipt) {
+        receipt_name_encode(&p->receipt, out);
+    }
 }
 
 static void part_decode(struct reader *r, struct two_phase_part *out, bool *malformed)
 {
     uint8_t kind = reader_u8(r);
+    bool has_receipt = kind == (TWO_PHASE_TXN | PART_HAS_RECEIPT);
+    kind = has_receipt ? TWO_PHASE_TXN : kind;
     *malformed = *malformed || kind > TWO_PHASE_WIDE_LEASE;
     out->kind = kind <= TWO_PHASE_WIDE_LEASE ? (enum two_phase_kind)kind : TWO_PHASE_TXN;
     out->from = reader_view(r);
     out->to = reader_view(r);
     out->body = reader_view(r);
+    out->receipt = has_receipt ? receipt_name_decode(r) : (struct receipt_name){0};
+    *malformed = *malformed || has_receipt != receipt_is_wanted(&out->receipt);
 }
 
 static void checks_encode(const struct two_phase_checks *f, struct buffer *out)

@@ -196,6 +196,21 @@ struct rpc_error rpc_error_of(enum err error)
     case ERR_AUTH_FULL:
         return (struct rpc_error){CODE_EXHAUSTED,
                                   "holdfast: a role may take 1 MiB, and all users and roles 16 MiB: delete some"};
+    case ERR_LEASE_SHARED:
+        return (struct rpc_error){
+            CODE_FAILED_PRECONDITION,
+            "holdfast: keys with a TTL share this lease, so it cannot be revoked: delete the key"};
+    case ERR_NOT_A_NUMBER:
+        return (struct rpc_error){CODE_FAILED_PRECONDITION,
+                                  "holdfast: the key's value is no decimal number of 64 bits, so nothing was added"};
+    case ERR_NUMBER_OVERFLOW:
+        return (struct rpc_error){CODE_RANGE, "holdfast: the sum does not fit into 64 bits, so nothing was added"};
+    case ERR_RECEIPT_DIFFERS:
+        return (struct rpc_error){CODE_INVALID, "holdfast: this Idempotency-Key was used for another request to this "
+                                                "key: use a new one for each request"};
+    case ERR_RECEIPTS_FULL:
+        return (struct rpc_error){CODE_EXHAUSTED,
+                                  "holdfast: too many writes with an Idempotency-Key in five minutes: try again later"};
     case ERR_RIGHTS_CHANGED:
         return (struct rpc_error){CODE_UNAVAILABLE, "holdfast: users or roles have changed: try again"};
     case ERR_CORRUPT:
@@ -222,6 +237,7 @@ struct rpc_error rpc_error_of(enum err error)
     case ERR_DECIDED:
     case ERR_LEASE_UNKNOWN_HERE:
     case ERR_LEASE_ELSEWHERE:
+    case ERR_REPEATED:
     case ERR_COUNT:
         break;
     }

@@ -6,6 +6,7 @@
 
 #include "api/json/base64.h"
 #include "api/json/json_text.h"
+#include "shared_lease.h"
 #include "text.h"
 #include "web.h"
 #include "web_target.h"
@@ -17,6 +18,9 @@ void rest_request_free(struct rest_request *r)
 {
     buffer_free(&r->key);
     buffer_free(&r->range_end);
+    buffer_free(&r->after);
+    buffer_free(&r->separator);
+    buffer_free(&r->idempotency_key);
 }
 
 static bool is(struct view v, const char *text)
@@ -126,13 +130,51 @@ static bool parse_lease(struct view text, int64_t *out)
 
 /* The parameters that a request may have. */
 struct allowed {
-    bool prefix, read, write, watch;
+    bool prefix, read, put, add, watch;
 };
+
+static int refuse_parameter(char problem[REST_PROBLEM_MAX], struct view name)
+{
+    return refuse(problem, "this request has no such parameter, or not with such a value", name);
+}
+
+/* As parse_parameter, for the parameters that only a PUT or POST has. */
+static int parse_of_write(struct rest_request *r, const struct allowed *allowed, struct view name, struct view value,
+                          char problem[REST_PROBLEM_MAX])
+{
+    if (is(name, "lease") && allowed->put) {
+        return parse_lease(value, &r->lease) ? 0 : refuse(problem, "lease is no id of a lease", value);
+    }
+    if (is(name, "ttl")) {
+        bool good = web_number(value, &r->ttl_s) && r->ttl_s >= 1 && r->ttl_s <= SHARED_LEASE_TTL_MAX_S;
+        return good ? 0 : refuse(problem, "ttl is no number of seconds from 1 to 315360000", value);
+    }
+    if (is(name, "add") && allowed->add) {
+        r->adds = true;
+        return web_number(value, &r->addend) ? 0 : refuse(problem, "add is no whole number of 64 bits", value);
+    }
+    return refuse_parameter(problem, name);
+}
+
+/* As parse_parameter, for a parameter whose value is a part of a key. */
+static int parse_bytes(struct view name, struct view value, struct buffer *out, char problem[REST_PROBLEM_MAX])
+{
+    if (web_query_decode(value, out) != OK) {
+        return refuse(problem, "a % in this parameter is not followed by two hexadecimal digits", name);
+    }
+    return out->size > 0 ? 0 : refuse(problem, "this parameter is empty", name);
+}
 
 /* Returns 0, or the status of the error. */
 static int parse_parameter(struct rest_request *r, const struct allowed *allowed, struct view name, struct view value,
                            bool has_value, char problem[REST_PROBLEM_MAX])
 {
+    if (allowed->put || allowed->add) {
+        return parse_of_write(r, allowed, name, value, problem);
+    }
+    if ((is(name, "after") || is(name, "separator")) && allowed->read) {
+        return parse_bytes(name, value, is(name, "after") ? &r->after : &r->separator, problem);
+    }
     bool plain = !has_value || is(value, "") || is(value, "true") || is(value, "1");
     if (is(name, "prefix") && allowed->prefix && plain) {
         r->prefix = true;
@@ -163,12 +205,8 @@ static int parse_parameter(struct rest_request *r, const struct allowed *allowed
         if (value.size > 0 && (!web_number(value, &r->wait_revision) || r->wait_revision < 0)) {
             return refuse(problem, "wait is no revision", value);
         }
-    } else if (is(name, "lease") && allowed->write) {
-        if (!parse_lease(value, &r->lease)) {
-            return refuse(problem, "lease is no id of a lease", value);
-        }
     } else {
-        return refuse(problem, "this request has no such parameter, or not with such a value", name);
+        return refuse_parameter(problem, name);
     }
     return 0;
 }
@@ -176,6 +214,7 @@ static int parse_parameter(struct rest_request *r, const struct allowed *allowed
 /* Set the end of the range of all keys with this prefix. */
 static void set_prefix_end(struct rest_request *r)
 {
+    r->prefix_size = r->key.size;
     buffer_prefix_end(&r->range_end, view_of(r->key.data, r->key.size));
     if (r->key.size == 0) {
         buffer_u8(&r->key, 0);
@@ -194,6 +233,32 @@ static bool comes_again(struct view query, struct view wanted)
         }
     }
     return false;
+}
+
+/* Why key and parameters do not go together; NULL: they do. */
+static const char *conflict_of(const struct rest_request *r)
+{
+    bool is_paged = r->after.size > 0 || r->separator.size > 0;
+    struct view key = view_of(r->key.data, r->key.size);
+    if (key.size == 0 && !r->prefix) {
+        return "the key is empty; with ?prefix that means all keys";
+    }
+    if (!r->prefix && (r->keys_only || r->limit != 0)) {
+        return "keys and limit go with prefix";
+    }
+    if (r->wait && (r->revision != 0 || r->limit != 0)) {
+        return "wait goes with neither rev nor limit";
+    }
+    if (is_paged && (!r->prefix || r->wait)) {
+        return "after and separator go with prefix, and not with wait";
+    }
+    if (r->after.size > 0 && view_shared(key, view_of(r->after.data, r->after.size)) < key.size) {
+        return "after is a whole key, so it must begin with the prefix";
+    }
+    if (r->ttl_s != 0 && r->lease != 0) {
+        return "a key has either a ttl or a lease";
+    }
+    return r->verb == REST_ADD && !r->adds ? "POST needs ?add=N; PUT writes a value" : NULL;
 }
 
 /* Parse key and query. */
@@ -215,14 +280,9 @@ static int parse_rest(struct rest_request *r, const struct allowed *allowed, str
             return refuse(problem, "this parameter is given twice", name);
         }
     }
-    if (r->key.size == 0 && !r->prefix) {
-        return refuse(problem, "the key is empty; with ?prefix that means all keys", (struct view){0});
-    }
-    if (!r->prefix && (r->keys_only || r->limit != 0)) {
-        return refuse(problem, "keys and limit go with prefix", (struct view){0});
-    }
-    if (r->wait && (r->revision != 0 || r->limit != 0)) {
-        return refuse(problem, "wait goes with neither rev nor limit", (struct view){0});
+    const char *conflict = conflict_of(r);
+    if (conflict != NULL) {
+        return refuse(problem, conflict, (struct view){0});
     }
     if (r->prefix) {
         set_prefix_end(r);
@@ -240,7 +300,10 @@ int rest_parse(const char *method, struct view key, struct view query, struct vi
         allowed = (struct allowed){.prefix = true, .read = true};
     } else if (strcmp(method, "PUT") == 0) {
         r.verb = REST_PUT;
-        allowed = (struct allowed){.write = true};
+        allowed = (struct allowed){.put = true};
+    } else if (strcmp(method, "POST") == 0) {
+        r.verb = REST_ADD;
+        allowed = (struct allowed){.add = true};
     } else if (strcmp(method, "DELETE") == 0) {
         r.verb = REST_DELETE;
         allowed = (struct allowed){.prefix = true};
@@ -270,6 +333,22 @@ int rest_parse(const char *method, struct view key, struct view query, struct vi
     return 0;
 }
 
+int rest_parse_idempotency_key(struct view field, struct rest_request *r, char problem[REST_PROBLEM_MAX])
+{
+    bool good = field.size >= 1 && field.size <= REST_IDEMPOTENCY_KEY_MAX;
+    for (size_t i = 0; good && i < field.size; i++) {
+        good = field.data[i] >= 0x20 && field.data[i] <= 0x7e;
+    }
+    if (!good) {
+        return refuse(problem, "Idempotency-Key must have 1 to 255 printable characters of ASCII", field);
+    }
+    if (r->idempotency_key.size > 0) {
+        return refuse(problem, "Idempotency-Key is given twice", (struct view){0});
+    }
+    buffer_append(&r->idempotency_key, field.data, field.size);
+    return 0;
+}
+
 int rest_parse_watch(const char *method, struct view key, struct view query, struct view last_event_id,
                      struct rest_request *out, char problem[REST_PROBLEM_MAX])
 {
@@ -293,45 +372,6 @@ int rest_parse_watch(const char *method, struct view key, struct view query, str
     }
     *out = r;
     return 0;
-}
-
-/* ---- writes ----------------------------------------------------------------------------------------- */
-
-void rest_write_body(const struct rest_request *r, struct view value, struct buffer *out)
-{
-    struct view key = view_of(r->key.data, r->key.size);
-    struct txn_compare compares[2 + REST_TAGS_MAX];
-    size_t count = 0;
-    ASSERT(r->if_match.count <= 1);
-    if (r->if_match.any) {
-        compares[count++] = (struct txn_compare){.result = TXN_GREATER, .target = TXN_VERSION, .key = key};
-    } else if (r->if_match.count == 1) {
-        compares[count++] = (struct txn_compare){
-            .result = TXN_EQUAL, .target = TXN_MOD, .key = key, .number = r->if_match.revisions[0]};
-    }
-    if (r->if_none_match.any) {
-        compares[count++] = (struct txn_compare){.result = TXN_EQUAL, .target = TXN_VERSION, .key = key};
-    }
-    for (size_t i = 0; i < r->if_none_match.count; i++) {
-        compares[count++] = (struct txn_compare){
-            .result = TXN_NOT_EQUAL, .target = TXN_MOD, .key = key, .number = r->if_none_match.revisions[i]};
-    }
-    struct txn_op write = {.key = key};
-    if (r->verb == REST_PUT) {
-        write.kind = TXN_PUT;
-        write.value = value;
-        write.lease = r->lease;
-    } else {
-        write.kind = TXN_DELETE_RANGE;
-    }
-    struct txn_op read = {.kind = TXN_RANGE, .range = {.key = key, .keys_only = true}};
-    const struct txn_body body = {.compares = compares,
-                                  .compare_count = count,
-                                  .success = &write,
-                                  .success_count = 1,
-                                  .failure = &read,
-                                  .failure_count = 1};
-    txn_body_encode(&body, out);
 }
 
 /* ---- pairs ------------------------------------------------------------------------------------------ */
@@ -379,6 +419,13 @@ void rest_write_kv(const struct key_value *kv, bool keys_only, struct buffer *ou
 {
     buffer_u8(out, '{');
     write_members(kv, keys_only, out);
+    buffer_u8(out, '}');
+}
+
+void rest_write_folder(struct view name, struct buffer *out)
+{
+    buffer_u8(out, '{');
+    write_bytes("folder", name, out);
     buffer_u8(out, '}');
 }
 

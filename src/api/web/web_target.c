@@ -76,6 +76,32 @@ enum err web_percent_decode(struct view text, struct buffer *out)
     return OK;
 }
 
+enum err web_query_decode(struct view text, struct buffer *out)
+{
+    struct bytes blanks = bytes_copy(text);
+    for (size_t i = 0; i < blanks.size; i++) {
+        blanks.data[i] = blanks.data[i] == '+' ? ' ' : blanks.data[i];
+    }
+    enum err error = web_percent_decode(bytes_view(&blanks), out);
+    bytes_free(&blanks);
+    return error;
+}
+
+void web_percent_encode(struct view bytes, bool keeps_slashes, struct buffer *out)
+{
+    static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~";
+    static const char digits[] = "0123456789ABCDEF";
+    for (size_t i = 0; i < bytes.size; i++) {
+        uint8_t byte = bytes.data[i];
+        if (memchr(plain, byte, sizeof(plain) - 1) != NULL || (keeps_slashes && byte == '/')) {
+            buffer_u8(out, byte);
+        } else {
+            const char escape[] = {'%', digits[byte >> 4], digits[byte & 15]};
+            buffer_append(out, escape, sizeof(escape));
+        }
+    }
+}
+
 bool web_number(struct view text, int64_t *out)
 {
     uint64_t value = 0;
@@ -86,11 +112,11 @@ bool web_number(struct view text, int64_t *out)
     }
     for (; at < text.size; at++) {
         uint64_t d = (uint64_t)text.data[at] - '0';
-        if (d > 9 || value > ((uint64_t)INT64_MAX - d) / 10) {
+        if (d > 9 || value > ((uint64_t)INT64_MAX + (negative ? 1 : 0) - d) / 10) {
             return false;
         }
         value = value * 10 + d;
     }
-    *out = negative ? -(int64_t)value : (int64_t)value;
+    *out = (int64_t)(negative ? 0 - value : value);
     return true;
 }

@@ -24,6 +24,11 @@ bool web_query_next(struct view *query, struct view *name, struct view *value, b
 /* Append the decoded form of a percent-encoded text. ERR_MALFORMED: a % without two digits. */
 MUST_USE enum err web_percent_decode(struct view text, struct buffer *out);
 
+/* As web_percent_decode, for a value in a query. There a plus sign stands for a blank. */
+MUST_USE enum err web_query_decode(struct view text, struct buffer *out);
+/* Append the bytes, percent-encoded except for letters, digits, "-._~", and perhaps slashes. */
+void web_percent_encode(struct view bytes, bool keeps_slashes, struct buffer *out);
+
 /* Parse a decimal int64. False: not a number, or out of range. */
 bool web_number(struct view text, int64_t *out);
 

@@ -13,6 +13,7 @@
 #include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
 #include "cli/output/wall_time.h"
+#include "expiry.h"
 #include "past.h"
 
 #include <string.h>
@@ -48,6 +49,7 @@ struct get {
     bool more;        /* there are more keys than --limit allows */
     int64_t count;    /* keys in the range, from the first page */
     size_t printed;   /* pairs so far */
+    struct expiry_times times;
 };
 
 /* Set all fields but the range and the limit. */
@@ -113,14 +115,45 @@ static void print_first(struct get *g, const Etcdserverpb__RangeResponse *page, 
     }
 }
 
+/* The seconds that each key has left, or -1. NULL: no key expires, or the output has no place for it. */
+static int64_t *times_of(struct get *g, const Etcdserverpb__RangeResponse *page)
+{
+    const struct cli_arguments *arguments = g->arguments;
+    bool is_now = arguments->revision == 0 && arguments->at == NULL;
+    bool has_leader = !arguments->serializable && g->session.max_staleness_ms == 0;
+    bool has_place = arguments->output != OUTPUT_SIMPLE || (g->count == 1 && !arguments->value_only);
+    int64_t *left_s = mem_alloc(page->n_kvs * sizeof(*left_s));
+    bool any = false;
+    for (size_t i = 0; is_now && has_leader && has_place && i < page->n_kvs; i++) {
+        left_s[i] = expiry_left_s(&g->times, &g->session, page->kvs[i]->lease);
+        any = any || left_s[i] >= 0;
+    }
+    if (!any) {
+        mem_free(left_s);
+        return NULL;
+    }
+    return left_s;
+}
+
 static void print_page(struct get *g, const Etcdserverpb__RangeResponse *page)
 {
+    int64_t *left_s = times_of(g, page);
     if (g->arguments->output != OUTPUT_JSON && !CLI_OPTIONS(g->arguments, get_options)->count_only) {
-        print_kvs(g->arguments, page->kvs, page->n_kvs);
+        print_kvs(g->arguments, page->kvs, page->n_kvs, left_s);
+    }
+    if (g->arguments->output == OUTPUT_SIMPLE && left_s != NULL) {
+        (void)fflush(stdout);
+        fprintf(stderr, "holdfastctl: the key expires in %" PRId64 " s\n", left_s[0]);
     }
     for (size_t i = 0; g->arguments->output == OUTPUT_JSON && i < page->n_kvs; i++) {
-        listing_kv(&g->json, NULL, page->kvs[i]);
+        listing_object(&g->json, NULL);
+        listing_kv_fields(&g->json, page->kvs[i]);
+        if (left_s != NULL && left_s[i] >= 0) {
+            listing_value(&g->json, "ttl_s", NULL, "%" PRId64, left_s[i]);
+        }
+        listing_close(&g->json);
     }
+    mem_free(left_s);
     g->printed += page->n_kvs;
 }
 
@@ -210,6 +243,7 @@ int command_get(const struct cli_arguments *arguments)
     struct get g = {.arguments = arguments, .session = {.arguments = arguments}, .json = {.json = true}};
     code = get(&g, key, bytes_view(&end));
     cli_session_close(&g.session);
+    expiry_times_free(&g.times);
     bytes_free(&end);
     return code;
 }

@@ -7,6 +7,7 @@
 #include "cli/options.h"
 #include "cli/output/kv_output.h"
 #include "cli/output/listing.h"
+#include "expiry.h"
 
 #include <string.h>
 
@@ -50,6 +51,9 @@ int command_put(const struct cli_arguments *arguments)
     const struct put_options *options = CLI_OPTIONS(arguments, put_options);
     struct buffer value = {0};
     enum cli_exit code = CLI_OK;
+    if (arguments->has_ttl && (options->lease != 0 || options->ignore_lease)) {
+        return cli_misuse(arguments, "--ttl goes with neither --lease nor --ignore-lease");
+    }
     if (arguments->word_count == 3) {
         buffer_append(&value, arguments->words[2], strlen(arguments->words[2]));
     } else if (!options->ignore_value && !cli_read_input(&value)) {
@@ -66,7 +70,12 @@ int command_put(const struct cli_arguments *arguments)
         request.ignore_value = options->ignore_value;
         request.ignore_lease = options->ignore_lease;
         struct cli_session session = {.arguments = arguments};
-        code = cli_call(&session, METHOD_PUT, &request.base, CLI_WRITE, &response);
+        if (arguments->has_ttl) {
+            code = expiry_lease(&session, cli_view(&request.key), &request.lease);
+        }
+        if (code == CLI_OK) {
+            code = cli_call(&session, METHOD_PUT, &request.base, CLI_WRITE, &response);
+        }
         cli_session_close(&session);
     }
     buffer_free(&value);
@@ -79,7 +88,7 @@ int command_put(const struct cli_arguments *arguments)
         listing_end(&l);
     } else {
         printf("OK\n");
-        print_kvs(arguments, &response->prev_kv, response->prev_kv != NULL ? 1 : 0);
+        print_kvs(arguments, &response->prev_kv, response->prev_kv != NULL ? 1 : 0, NULL);
     }
     cli_free(response);
     return CLI_OK;
@@ -113,7 +122,7 @@ int command_del(const struct cli_arguments *arguments)
         listing_end(&l);
     } else {
         printf("%" PRId64 "\n", response->deleted);
-        print_kvs(arguments, response->prev_kvs, response->n_prev_kvs);
+        print_kvs(arguments, response->prev_kvs, response->n_prev_kvs, NULL);
     }
     cli_free(response);
     return CLI_OK;

@@ -47,34 +47,44 @@ void print_kvs_lines(Mvccpb__KeyValue *const *kvs, size_t count, bool keys, bool
     }
 }
 
-void print_kvs(const struct cli_arguments *arguments, Mvccpb__KeyValue *const *kvs, size_t count)
+void print_kvs(const struct cli_arguments *arguments, Mvccpb__KeyValue *const *kvs, size_t count, const int64_t *left_s)
 {
     if (arguments->output != OUTPUT_TABLE) {
         print_kvs_lines(kvs, count, !arguments->value_only, !arguments->keys_only);
         return;
     }
-    static const char *const titles[] = {"KEY", "VALUE", "CREATED", "MODIFIED", "VERSION"};
+    static const char *const titles[] = {"KEY", "VALUE", "CREATED", "MODIFIED", "VERSION", "TTL"};
     struct table t;
-    table_start(&t, ARRAY_COUNT(titles), titles);
+    table_start(&t, ARRAY_COUNT(titles) - (left_s == NULL ? 1 : 0), titles);
     for (size_t i = 0; i < count; i++) {
         table_bytes(&t, cli_view(&kvs[i]->key));
         table_bytes(&t, cli_view(&kvs[i]->value));
         table_cell(&t, "%" PRId64, kvs[i]->create_revision);
         table_cell(&t, "%" PRId64, kvs[i]->mod_revision);
         table_cell(&t, "%" PRId64, kvs[i]->version);
+        if (left_s != NULL && left_s[i] >= 0) {
+            table_cell(&t, "%" PRId64 " s", left_s[i]);
+        } else if (left_s != NULL) {
+            table_cell(&t, "-");
+        }
     }
     table_print(&t, stdout);
 }
 
-void listing_kv(struct listing *l, const char *name, const Mvccpb__KeyValue *kv)
+void listing_kv_fields(struct listing *l, const Mvccpb__KeyValue *kv)
 {
-    listing_object(l, name);
     listing_bytes(l, "key", cli_view(&kv->key));
     listing_bytes(l, "value", cli_view(&kv->value));
     listing_value(l, "create_revision", NULL, "%" PRId64, kv->create_revision);
     listing_value(l, "mod_revision", NULL, "%" PRId64, kv->mod_revision);
     listing_value(l, "version", NULL, "%" PRId64, kv->version);
     listing_value(l, "lease", NULL, "%" PRId64, kv->lease);
+}
+
+void listing_kv(struct listing *l, const char *name, const Mvccpb__KeyValue *kv)
+{
+    listing_object(l, name);
+    listing_kv_fields(l, kv);
     listing_close(l);
 }
 

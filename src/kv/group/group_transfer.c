@@ -20,6 +20,7 @@ static void save(struct kv *kv, struct result *result)
     system_put(kv, view_of_text(KV_TRANSFER_ROW), view_of(row.data, row.size));
     if (result != NULL) {
         result_set_message(result, view_of(row.data, row.size));
+        result->count = (int64_t)kv_receipt_count(kv);
     }
     buffer_free(&row);
     enum err error = group_transfer_load(kv);
@@ -234,22 +235,29 @@ static enum err end(struct kv *kv)
     return OK;
 }
 
+static bool is_import(const struct transfer_step *s)
+{
+    return s->kind == TRANSFER_IMPORT || s->kind == TRANSFER_IMPORT_RECEIPTS;
+}
+
 enum err group_transfer_apply(struct kv *kv, struct view encoded, struct result *result, enum err *refusal)
 {
     const struct transfer_state *t = &kv->transfer;
     struct transfer_step s;
     enum err error = OK;
-    if (transfer_step_decode(encoded, &s) != OK || !kv->at || s.kind > TRANSFER_END ||
+    if (transfer_step_decode(encoded, &s) != OK || !kv->at || (s.kind > TRANSFER_END && !is_import(&s)) ||
         s.compact_revision > kv->present) {
         *refusal = ERR_MALFORMED;
     } else if (s.id < t->id) {
         *refusal = ERR_ABORTED;
-    } else if (s.kind != TRANSFER_IMPORT && kv_prepared(kv) != 0) {
+    } else if (!is_import(&s) && kv_prepared(kv) != 0) {
         *refusal = ERR_PREPARED;
     } else if (s.id > t->id) {
         *refusal = begin(kv, &s);
     } else if (s.kind == TRANSFER_IMPORT) {
         *refusal = import_rows(kv, &s);
+    } else if (s.kind == TRANSFER_IMPORT_RECEIPTS && (t->role == TRANSFER_EXPECTS || t->role == TRANSFER_HAS_ALL)) {
+        *refusal = receipts_import(kv, s.rows);
     } else if (s.kind == TRANSFER_GIVE && t->role == TRANSFER_OFFERS) {
         error = give(kv, &s);
     } else if (s.kind == TRANSFER_ADOPT && t->role == TRANSFER_HAS_ALL) {

@@ -105,6 +105,16 @@ static enum err read_rows(struct kv *kv, struct transfer_step *s, struct result 
     return error;
 }
 
+static void read_receipts(const struct kv *kv, struct transfer_step *s, struct result *result)
+{
+    struct buffer rows = {0};
+    receipts_export(kv, s, &rows);
+    s->kind = TRANSFER_IMPORT_RECEIPTS;
+    s->rows = view_of(rows.data, rows.size);
+    answer(s, result);
+    buffer_free(&rows);
+}
+
 static enum err read_window(struct kv *kv, struct transfer_step *s, struct result *result)
 {
     const struct transfer_state *t = &kv->transfer;
@@ -211,6 +221,10 @@ enum err group_transfer_read(struct kv *kv, struct view encoded, struct result *
     }
     if (s.id == t->id && s.kind == TRANSFER_READ_ROWS && (t->role == TRANSFER_OFFERS || t->role == TRANSFER_GAVE)) {
         return read_rows(kv, &s, result);
+    }
+    if (s.id == t->id && s.kind == TRANSFER_READ_RECEIPTS) {
+        read_receipts(kv, &s, result);
+        return OK;
     }
     if (s.id == t->id && s.kind == TRANSFER_READ_WINDOW) {
         return read_window(kv, &s, result);

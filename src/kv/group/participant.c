@@ -118,6 +118,27 @@ static enum err part_decode(const struct kv *kv, const struct two_phase_part *pa
     return OK;
 }
 
+/* ---- receipts ---------------------------------------------------------------------------------------- */
+
+static enum err receipt_refusal(const struct kv *kv, const struct two_phase_part *part)
+{
+    return receipt_is_wanted(&part->receipt) ? receipts_refusal(kv, &part->receipt) : OK;
+}
+
+/* The number of changes above which txn_examine counts exactly. A receipt needs the exact number. */
+static uint64_t exact_above(const struct two_phase_part *part, uint64_t changes_max)
+{
+    return receipt_is_wanted(&part->receipt) ? 0 : changes_max;
+}
+
+static void leave_receipt(struct kv *kv, const struct two_phase_part *part, struct view path)
+{
+    if (receipt_is_wanted(&part->receipt) && path.size > sizeof(uint64_t)) {
+        struct reader sum = {.data = path.data + path.size - sizeof(uint64_t), .size = sizeof(uint64_t)};
+        receipts_add_delete(kv, &part->receipt, kv->present + 1, (int64_t)reader_u64(&sum));
+    }
+}
+
 /* ---- commands ---------------------------------------------------------------------------------------- */
 
 /* The revision that the sequencer has given to the entry that is being applied. */
@@ -144,13 +165,17 @@ static enum err prepare(struct kv *kv, struct view second, struct result *result
     struct two_phase_checks checks = {0};
     *refusal = two_phase_prepared(kv->two_phase) != 0 ? ERR_PREPARED : two_phase_prepare_decode(second, &prepare);
     if (*refusal == OK) {
+        *refusal = receipt_refusal(kv, &prepare.part);
+    }
+    if (*refusal == OK) {
         *refusal = part_decode(kv, &prepare.part, &body);
     }
     if (*refusal != OK) {
         return OK;
     }
     enum err error = body == NULL ? group_lease_count_keys(kv, prepare.part.body, &checks.changes)
-                                  : txn_examine(kv, body, TWO_PHASE_CHANGES_MAX, &compares, &ops, &checks.changes);
+                                  : txn_examine(kv, body, exact_above(&prepare.part, TWO_PHASE_CHANGES_MAX), &compares,
+                                                &ops, &checks.changes);
     if (error == OK && body == NULL) {
         group_lease_examine(kv, prepare.part.body, &ops);
     }
@@ -178,7 +203,7 @@ static enum err choose(struct kv *kv, const struct two_phase_decide *d, const st
     struct buffer ops = {0};
     uint64_t changes = 0;
     uint64_t changes_max = TWO_PHASE_CHANGES_MAX - d->first_sub;
-    enum err error = txn_examine(kv, here, changes_max, &compares, &ops, &changes);
+    enum err error = txn_examine(kv, here, exact_above(&d->part, changes_max), &compares, &ops, &changes);
     if (error == OK) {
         two_phase_checks_join(&compares, &ops, &d->checks);
         *refusal = txn_body_decode(d->part.body, &whole);
@@ -190,6 +215,12 @@ static enum err choose(struct kv *kv, const struct two_phase_decide *d, const st
     }
     if (*refusal == OK && changes > changes_max) {
         *refusal = ERR_TOO_MANY_OPS;
+    }
+    if (*refusal == OK) {
+        *refusal = receipt_refusal(kv, &d->part);
+    }
+    if (receipt_is_wanted(&d->part.receipt)) {
+        buffer_u64(path, d->first_sub + changes);
     }
     mem_free(whole);
     buffer_free(&compares);
@@ -211,6 +242,7 @@ static enum err choose_leases(struct kv *kv, const struct two_phase_decide *d, s
 static enum err run_part(struct kv *kv, const struct two_phase_part *part, struct txn_body *here, struct view path,
                          uint64_t first_sub, struct result *result)
 {
+    leave_receipt(kv, part, path);
     return here == NULL ? group_lease_end(kv, part, path, first_sub) : txn_run_part(kv, here, path, first_sub, result);
 }
 

@@ -11,12 +11,15 @@
  *     After a takeover (lease.h) the end may be later than the deadline.
  *  5. "Now" is the greatest time stamp of an applied entry. It advances before the entry takes effect.
  *  6. A revoke that names the keys which it may delete is refused if the lease has another one.
+ *  7. A shared lease (shared_lease.h) ends only by its expiry. A revoke is refused, and a keepalive answers TTL 0.
+ *     A grant may name such an id, because `holdfastctl undo` brings ended leases back.
  *
  * write.c attaches keys to leases and detaches them.
  */
 #include "lease.h"
 
 #include "feature.h"
+#include "lease_sharing.h"
 #include "kv/write/large_delete.h"
 #include "kv/read/range.h"
 #include "kv/write/write.h"
@@ -87,6 +90,33 @@ static void grant(struct kv *kv, const struct command *c, struct result *result,
     }
 }
 
+static bool is_shared_ttl(int64_t ttl_s)
+{
+    return ttl_s >= 1 && ttl_s <= SHARED_LEASE_TTL_MAX_S;
+}
+
+/* Finds or makes the shared lease for a key that is put now. Returns OK or the refusal. */
+static enum err grant_shared(struct kv *kv, const struct command *c, struct result *result)
+{
+    if (!is_shared_ttl(c->ttl_s)) {
+        return ERR_INVALID;
+    }
+    uint64_t now_us = kv->cluster_time_us;
+    struct lease_share share = lease_sharing_choose(&kv->leases, now_us, c->ttl_s, (uint32_t)c->group);
+    if (!share.exists) {
+        if (share.id == 0 || kv->leases.leases.count >= LEASES_MAX) {
+            return ERR_OVERLOAD;
+        }
+        /* A restore starts the lease again with this TTL, which must not shorten it. */
+        int64_t ttl_s = (int64_t)((share.deadline_us - now_us + SECOND_US - 1) / SECOND_US);
+        lease_table_mark(&kv->leases, lease_table_add(&kv->leases, share.id, ttl_s, share.deadline_us, now_us));
+    }
+    if (result != NULL) {
+        result_add_lease(result, &(struct lease_info){.id = share.id});
+    }
+    return OK;
+}
+
 static void keepalive(struct kv *kv, const struct command *c, struct result *result)
 {
     size_t count = command_id_count(c);
@@ -95,7 +125,7 @@ static void keepalive(struct kv *kv, const struct command *c, struct result *res
     for (size_t i = 0; i < count; i++) {
         struct lease_info info = {.id = command_id_at(c, i)};
         struct lease *lease = lease_table_find(&kv->leases, info.id);
-        if (lease != NULL) {
+        if (lease != NULL && !lease_table_is_shared(&kv->leases, info.id)) {
             lease_table_renew(&kv->leases, lease, deadline_of(kv, lease->ttl_s));
             lease_table_mark(&kv->leases, lease);
             info.ttl_s = info.granted_ttl_s = lease->ttl_s;
@@ -212,8 +242,8 @@ static enum err end_alone(struct kv *kv, const struct command *c, struct lease *
 static enum err revoke(struct kv *kv, const struct command *c, struct result *result, enum err *refusal)
 {
     struct lease *lease = lease_table_find(&kv->leases, c->lease_id);
-    if (lease == NULL) {
-        *refusal = ERR_LEASE_NOT_FOUND;
+    if (lease == NULL || lease_table_is_shared(&kv->leases, lease->id)) {
+        *refusal = lease == NULL ? ERR_LEASE_NOT_FOUND : ERR_LEASE_SHARED;
         return OK;
     }
     return end_alone(kv, c, lease, result, refusal);
@@ -243,7 +273,11 @@ enum err lease_apply(struct kv *kv, const struct command *c, struct result *resu
     kv->open_renewals += c->op == COMMAND_LEASE_KEEPALIVE || c->op == COMMAND_CLOCK ? 1 : 0;
     switch (c->op) {
     case COMMAND_LEASE_GRANT:
-        grant(kv, c, result, refusal);
+        if ((c->flags & COMMAND_FORM_0_4) != 0) {
+            *refusal = grant_shared(kv, c, result);
+        } else {
+            grant(kv, c, result, refusal);
+        }
         return OK;
     case COMMAND_LEASE_REVOKE:
         return revoke(kv, c, result, refusal);
@@ -338,11 +372,23 @@ void lease_answer_renewals(const struct kv *kv, const struct query *q, struct re
     while (ids.size >= sizeof(uint64_t)) {
         struct lease_info info = {.id = (int64_t)reader_u64(&ids)};
         const struct lease *lease = lease_table_find(&kv->leases, info.id);
-        if (lease != NULL) {
+        if (lease != NULL && !lease_table_is_shared(&kv->leases, info.id)) {
             info.ttl_s = info.granted_ttl_s = lease->ttl_s;
             result->succeeded = result->succeeded && now_us < lease_table_grace_until_us(lease);
         }
         result_add_lease(result, &info);
+    }
+}
+
+void lease_answer_shared(const struct kv *kv, const struct query *q, struct result *result)
+{
+    if (q->renewed_us == 0 || !is_shared_ttl(q->ttl_s)) {
+        return;
+    }
+    uint64_t now_us = MAX(q->renewed_us, kv->cluster_time_us); /* a new leader may not know all stamps yet */
+    struct lease_share share = lease_sharing_choose(&kv->leases, now_us, q->ttl_s, (uint32_t)q->group);
+    if (share.exists) {
+        result_add_lease(result, &(struct lease_info){.id = share.id});
     }
 }
 
@@ -364,7 +410,7 @@ void lease_time_to_live(const struct kv *kv, const struct query *q, struct resul
     }
     uint64_t now_us = MAX(MAX(q->cluster_time_us, q->renewed_us), kv->cluster_time_us);
     uint64_t renewed_us = MAX(q->renewed_us, MIN(kv->leases.takeover_us, now_us));
-    info.ttl_s = seconds_left(lease_table_deadline_us(lease, renewed_us), now_us);
+    info.ttl_s = seconds_left(lease_table_deadline_us(&kv->leases, lease, renewed_us), now_us);
     info.granted_ttl_s = lease->ttl_s;
     result_add_lease(result, &info);
     if (q->names_groups) {

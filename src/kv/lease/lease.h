@@ -22,7 +22,7 @@
  *
  * result   NULL: no client waits on this node. Grant: the lease. Keepalive: one lease_info for each id, in order
  * refusal  ERR_INVALID (an id of 0, a TTL below 1, a time out of bounds), ERR_LEASE_EXISTS, ERR_LEASE_NOT_FOUND,
- *          ERR_PERMISSION_DENIED, ERR_OVERLOAD (LEASES_MAX);
+ *          ERR_PERMISSION_DENIED, ERR_OVERLOAD (LEASES_MAX), ERR_LEASE_SHARED;
  *          ERR_LEASE_ELSEWHERE, which names no group if only COMMAND_WIDE is missing
  *
  * Returns OK or a fatal store error.
@@ -56,6 +56,8 @@ void lease_seal(struct kv *kv, struct kv_batch *batch);
 void lease_hash(const struct kv *kv, struct buffer *out);
 /* Answers QUERY_LEASE_RENEW. */
 void lease_answer_renewals(const struct kv *kv, const struct query *q, struct result *result);
+/* Answers QUERY_LEASE_SHARED. */
+void lease_answer_shared(const struct kv *kv, const struct query *q, struct result *result);
 /* Answers QUERY_LEASE_TTL. */
 void lease_time_to_live(const struct kv *kv, const struct query *q, struct result *result);
 

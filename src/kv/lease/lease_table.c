@@ -44,15 +44,23 @@ uint64_t lease_table_grace_until_us(const struct lease *lease)
     return lease->deadline_us - MIN(ttl_us - grace_us(ttl_us), lease->deadline_us);
 }
 
-uint64_t lease_table_deadline_us(const struct lease *lease, uint64_t renewed_us)
+bool lease_table_is_shared(const struct lease_table *t, int64_t id)
 {
+    return t->has_shared && shared_lease_has_id(id);
+}
+
+uint64_t lease_table_deadline_us(const struct lease_table *t, const struct lease *lease, uint64_t renewed_us)
+{
+    if (lease_table_is_shared(t, lease->id)) {
+        return lease->deadline_us; /* it is never renewed, so no leader can have lost a renewal */
+    }
     uint64_t from_us = MIN(renewed_us, lease_table_grace_until_us(lease));
     return from_us == 0 ? lease->deadline_us : MAX(from_us + (uint64_t)lease->ttl_s * SECOND_US, lease->deadline_us);
 }
 
 uint64_t lease_table_end_us(const struct lease_table *t, const struct lease *lease)
 {
-    return lease_table_deadline_us(lease, t->takeover_us);
+    return lease_table_deadline_us(t, lease, t->takeover_us);
 }
 
 /* ---- the queue --------------------------------------------------------------------------------------- */

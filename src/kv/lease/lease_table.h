@@ -24,6 +24,7 @@
 #include "base/deadlines.h"
 #include "base/hash_table.h"
 #include "key_spans.h"
+#include "shared_lease.h"
 
 struct lease_key {
     struct hash_link link;
@@ -57,6 +58,7 @@ struct lease_table {
     uint64_t changes_digest; /* of the leases that the present entry has marked (kv/digest.h) */
     uint64_t grants_digest;  /* of the ids and TTLs of all leases, in any order */
     uint64_t takeover_us;    /* see lease.h; 0: none; LEASE_TAKEOVER_UNKNOWN: the term has no stamp yet */
+    bool has_shared;         /* the group's feature level knows shared leases */
 };
 
 #define LEASE_TAKEOVER_UNKNOWN UINT64_MAX
@@ -73,10 +75,12 @@ struct lease *lease_table_add(struct lease_table *t, int64_t id, int64_t ttl_s, 
                               uint64_t granted_us);
 /* Sets a later or equal deadline. A taken lease returns to the queue. */
 void lease_table_renew(struct lease_table *t, struct lease *lease, uint64_t deadline_us);
+/* Whether the id is that of a shared lease (shared_lease.h), which need not exist. */
+bool lease_table_is_shared(const struct lease_table *t, int64_t id);
 /* The grace (lease.h) lasts until this cluster time, which is not after the deadline. */
 uint64_t lease_table_grace_until_us(const struct lease *lease);
 /* The deadline, or the later one that the lease has if it was renewed within its grace, at renewed_us at the latest. */
-uint64_t lease_table_deadline_us(const struct lease *lease, uint64_t renewed_us);
+uint64_t lease_table_deadline_us(const struct lease_table *t, const struct lease *lease, uint64_t renewed_us);
 /* From this cluster time on the lease may expire. */
 uint64_t lease_table_end_us(const struct lease_table *t, const struct lease *lease);
 /* Removes the lease and detaches its keys. */

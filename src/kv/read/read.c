@@ -132,6 +132,7 @@ static void run_free(struct kv_read *read)
         break;
     case QUERY_LEASE_TTL:
     case QUERY_LEASE_RENEW:
+    case QUERY_LEASE_SHARED:
         break;
     case QUERY_LEASES:
         mem_free(read->lines);
@@ -205,6 +206,9 @@ static bool run_begin(struct kv *kv, struct kv_read *read)
         return false;
     case QUERY_LEASE_RENEW:
         lease_answer_renewals(kv, q, result);
+        return false;
+    case QUERY_LEASE_SHARED:
+        lease_answer_shared(kv, q, result);
         return false;
     case QUERY_LEASES:
         read->lines = lease_table_lines(&kv->leases);
@@ -293,6 +297,7 @@ static enum err run_step(struct kv *kv, struct kv_read *read, uint64_t *budget, 
     }
     case QUERY_LEASE_TTL:
     case QUERY_LEASE_RENEW:
+    case QUERY_LEASE_SHARED:
         break;
     case QUERY_LEASES:
         for (; *budget > 0 && read->line_count > 0; --*budget) {

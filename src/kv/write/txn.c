@@ -17,6 +17,7 @@
  */
 #include "txn.h"
 
+#include "counter.h"
 #include "two_phase.h"
 #include "kv/lease/lease.h"
 #include "write.h"
@@ -255,8 +256,9 @@ static enum err refuse_put(struct kv *kv, const struct txn_op *op, struct view e
     }
     if (p.lease != 0 && !lease_exists(kv, p.lease)) {
         *refusal = group_lease_missing(kv);
+        return OK;
     }
-    return OK;
+    return (p.flags & COMMAND_ADD) != 0 ? counter_check(kv, &p, refusal) : OK;
 }
 
 /* Counts the changes that the chosen puts and deletes make. exact: false gives an upper bound cheaply: keys matched by
@@ -492,6 +494,10 @@ static enum err run_op(struct txn *t, struct write *w, const struct txn_op *op, 
         return answer == NULL ? OK : run_range(t->kv, op, w->count > 0 ? w->revision : t->kv->present, answer);
     case TXN_PUT: {
         const struct put p = put_of(op);
+        if ((p.flags & COMMAND_ADD) != 0) {
+            error = counter_add(w, &p, answer);
+            break;
+        }
         struct newest newest = {0};
         error = newest_of(t->kv, p.key, &newest);
         if (error == OK) {

@@ -40,7 +40,8 @@ static void propose_clock(struct lease_expiry *k, const struct kv *kv, struct ac
         stamped_us = k->clock_proposed_us;
     }
     bool first = kv_leases_await_stamp(kv); /* The first stamp of a term is proposed again until one is applied. */
-    if (kv_lease_count(kv) == 0 || (!first && k->cluster_time_us < stamped_us + LEASE_CLOCK_US)) {
+    bool needs_time = kv_lease_count(kv) > 0 || kv_receipt_count(kv) > 0;
+    if (!needs_time || (!first && k->cluster_time_us < stamped_us + LEASE_CLOCK_US)) {
         return;
     }
     const struct command clock = {.op = COMMAND_CLOCK};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * lease_expiry.h: proposes the end of expired leases while this node leads. While no other entries come, it also
- * proposes the cluster time itself, so that the log holds it.
+ * proposes the cluster time itself, so that the log holds it. Leases and receipts (kv/receipts.h) need that.
  *
  * Each proposal names the renewal of the lease that this node saw. When it is applied, every node decides the same way
  * whether the lease has really expired (kv/lease/lease.c). So a proposal that is lost or sent twice does no harm.

@@ -23,7 +23,9 @@ static struct feature_decision decide(const struct raft_actor *a)
 
 bool raft_features_possible(const struct raft_actor *a, unsigned level)
 {
-    return level <= raft_configuration(a->core)->feature_level || level <= decide(a).level;
+    /* A data group may follow group 0 at once, also while one of its members is down. */
+    bool cluster_uses = a->to.group != GROUP_DEFAULT && level <= a->peers.configuration.feature_level;
+    return cluster_uses || level <= raft_configuration(a->core)->feature_level || level <= decide(a).level;
 }
 
 enum err raft_features_raise(struct raft_actor *a, unsigned level, uint64_t now_us)

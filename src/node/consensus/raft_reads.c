@@ -65,9 +65,9 @@ static void join(struct raft_actor *a, struct read_request *request, uint64_t no
         return;
     }
     raft_renewals_ask(a, request);
-    /* Keepalives need no revision, and the sequencer would cost them another round trip. */
-    bool renews = request->query != NULL && request->query->kind == QUERY_LEASE_RENEW && a->to.group == GROUP_DEFAULT;
-    bool sequenced = a->revisions.on && !renews;
+    /* Keepalives and shared leases need no revision, and the sequencer would cost them another round trip. */
+    bool stamped = request->query != NULL && query_needs_stamp(request->query) && a->to.group == GROUP_DEFAULT;
+    bool sequenced = a->revisions.on && !stamped;
     uint64_t number = batch_of_read(a, sequenced, now_us);
     struct read_batch *batch = last_batch(a, sequenced);
     if (batch == NULL || batch->number != number) {

@@ -146,7 +146,7 @@ struct lease_question {
  * asks only for the keys of the lease. */
 static bool needs_leader(const struct raft_actor *a, const struct query *q)
 {
-    return q != NULL && (q->kind == QUERY_LEASE_RENEW || (q->kind == QUERY_LEASE_TTL && q->body.size == 0)) &&
+    return q != NULL && (query_needs_stamp(q) || (q->kind == QUERY_LEASE_TTL && q->body.size == 0)) &&
            a->to.group == GROUP_DEFAULT;
 }
 
@@ -199,7 +199,7 @@ void raft_renewals_ask(struct raft_actor *a, const struct read_request *request)
         return;
     }
     struct buffer ids = {0};
-    if (query->kind == QUERY_LEASE_RENEW) {
+    if (query_needs_stamp(query)) {
         buffer_append(&ids, query->body.data, query->body.size);
     } else {
         buffer_u64(&ids, (uint64_t)query->lease);
@@ -209,7 +209,7 @@ void raft_renewals_ask(struct raft_actor *a, const struct read_request *request)
                              .to = status.leader,
                              .term = q->term,
                              .read_id = masked(a, request->request_id),
-                             .renews = query->kind == QUERY_LEASE_RENEW,
+                             .renews = query_needs_stamp(query),
                              .chunk = {ids.data, ids.size}};
     if (status.role == RAFT_LEADER) {
         raft_renewals_received(a, &m);

@@ -11,6 +11,7 @@
  *     (kv/lease/lease.h).
  *
  * A QUERY_LEASE_TTL takes the same way. The leader then notes nothing, and replies when it last noted the lease.
+ * A QUERY_LEASE_SHARED is a renewal of no lease: it only needs the stamp.
  *
  * Invariants
  *  1. The leader appends noted renewals before any other command. So a later expiry cannot get into the log before

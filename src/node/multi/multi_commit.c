@@ -46,6 +46,7 @@ struct multi_commit {
     struct buffer encoded;
     struct txn_body *body;
     bool is_delete;
+    struct receipt_name receipt;
     size_t part_count;
     size_t key_order[TWO_PHASE_GROUPS_MAX]; /* the parts in the order of their keys */
 };
@@ -308,6 +309,7 @@ static bool commit_read(struct multi_commit *c, const struct command *command)
         c->is_delete = true;
     } else if (command->op == COMMAND_TXN) {
         buffer_append(&c->encoded, command->body.data, command->body.size);
+        c->receipt = command->receipt;
     } else {
         buffer_append(&c->encoded, command->second.data, command->second.size);
         return command->op == COMMAND_DECIDE;
@@ -343,7 +345,8 @@ static bool coordinate(struct multi_commit *c, const struct partition_map *map)
         parts[i] = (struct coordinator_part){.group = p->group,
                                              .part = {.from = bytes_view(&p->from),
                                                       .to = bytes_view(&p->to),
-                                                      .body = view_of(bodies[i].data, bodies[i].size)}};
+                                                      .body = view_of(bodies[i].data, bodies[i].size),
+                                                      .receipt = c->receipt}};
         size_t place = 0; /* in key order */
         for (size_t k = 0; k < count; k++) {
             place += partitions[k] < partitions[i] ? 1 : 0;

@@ -31,6 +31,10 @@ struct multi_transfer {
     bool scanned;                         /* the replica from which this node reads the source was scanned for damage */
     bool caught_up;                       /* the last rows that were read were the newest in the source's kv.db */
     uint64_t timeouts;                    /* in this phase */
+    /* The source's receipts (receipt.h). A new leader copies them again from the first one, which does no harm. */
+    bool receipts_left;                 /* the source may have receipts that the target lacks */
+    uint64_t receipts_through;          /* the target has those up to this number */
+    struct transfer_step receipts_step; /* that is being proposed, without its views */
     /* The room (free bytes, placement.h) of each node as if nothing had been copied: its first report, plus what the
      * rows copied until then had taken. */
     struct rooms rooms;
@@ -63,6 +67,10 @@ static void take_state(struct multi_actor *a, void *job, enum err error)
         t->job.kept.request.group == a->routes.map->transfer.source ? &t->source : &t->target;
     if (error == OK) {
         error = transfer_state_decode(result_message(t->job.result), state);
+    }
+    if (error == OK &&
+        state == &t->source) { /* also the answer to GIVE, after which no receipt of these keys is made */
+        t->receipts_left = t->job.result->count > 0;
     }
     state->from = state->to = view_of(NULL, 0);
     if (error != OK) {
@@ -108,14 +116,45 @@ static void take_step(struct multi_actor *a, void *job, enum err error)
     propose_encoded(a, t, imports ? plan->target : t->job.kept.request.group, result_message(t->job.result));
 }
 
+static multi_job_fn take_receipts;
+
 static void read_step(struct multi_actor *a, struct multi_transfer *t, uint32_t group, enum transfer_kind kind,
                       uint64_t after)
 {
     struct buffer body = {0};
     transfer_step_encode(&(struct transfer_step){.kind = kind, .id = t->id, .after = after}, &body);
     const struct query q = {.kind = QUERY_TRANSFER, .body = view_of(body.data, body.size)};
-    multi_job_read(&t->job, group, &q, a->now_us + TRANSFER_STEP_US, take_step);
+    multi_job_read(&t->job, group, &q, a->now_us + TRANSFER_STEP_US,
+                   kind == TRANSFER_READ_RECEIPTS ? take_receipts : take_step);
     buffer_free(&body);
+}
+
+static void receipts_imported(struct multi_actor *a, void *job, enum err error)
+{
+    struct multi_transfer *t = job;
+    if (error == OK) {
+        t->receipts_through = t->receipts_step.through;
+        t->receipts_left = !t->receipts_step.last;
+    }
+    take_state(a, t, error);
+}
+
+static void take_receipts(struct multi_actor *a, void *job, enum err error)
+{
+    struct multi_transfer *t = job;
+    const struct partition_transfer *plan = &a->routes.map->transfer;
+    const struct command import = {.op = COMMAND_TRANSFER,
+                                   .flags = COMMAND_FORM_0_4,
+                                   .number = (int64_t)t->id,
+                                   .second = result_message(t->job.result)};
+    if (error == OK) {
+        error = transfer_step_decode(import.second, &t->receipts_step);
+    }
+    if (error != OK || plan->id != t->id) {
+        failed(a, t, error);
+        return;
+    }
+    multi_job_propose(&t->job, plan->target, &import, a->now_us + TRANSFER_STEP_US, receipts_imported);
 }
 
 static void take_scanned(struct multi_actor *a, void *job, enum err error)
@@ -198,6 +237,8 @@ static void copy(struct multi_actor *a, struct multi_transfer *t, const struct p
     const struct member *full = lacks_room(a, t, plan);
     if (full != NULL) {
         give_up(a, t, full->name);
+    } else if (t->receipts_left) {
+        read_step(a, t, plan->source, TRANSFER_READ_RECEIPTS, t->receipts_through);
     } else if (t->caught_up || a->now_us - t->since_us >= TRANSFER_PROGRESS_US) {
         report(a, t, t->caught_up);
     } else if (!t->scanned && a->state->feature_level >= FEATURE_LEVEL_0_3) {
@@ -213,6 +254,8 @@ static void switch_over(struct multi_actor *a, struct multi_transfer *t, const s
         propose(a, t, plan->source, TRANSFER_GIVE, 0);
     } else if (t->target.role == TRANSFER_EXPECTS) {
         read_step(a, t, plan->source, TRANSFER_READ_ROWS, t->target.imported);
+    } else if (t->target.role == TRANSFER_HAS_ALL && t->receipts_left) {
+        read_step(a, t, plan->source, TRANSFER_READ_RECEIPTS, t->receipts_through);
     } else if (t->target.role == TRANSFER_HAS_ALL) {
         propose(a, t, plan->target, TRANSFER_ADOPT, t->source.compact_revision);
     } else {
@@ -267,6 +310,7 @@ static void enter_phase(struct multi_actor *a, struct multi_transfer *t, const s
         t->id = plan->id;
         t->source = t->target = (struct transfer_state){.id = 0};
         t->caught_up = t->scanned = false;
+        t->receipts_through = 0;
         t->rooms.count = 0;
     }
     t->phase = plan->phase;

@@ -102,6 +102,7 @@ static uint32_t route_of_query(const struct partition_map *map, const struct que
         return route_of_range(map, query->key, view_of(NULL, 0));
     case QUERY_LEASES:
     case QUERY_LEASE_RENEW:
+    case QUERY_LEASE_SHARED:
     case QUERY_REVISION:
     case QUERY_TIMES:
     case QUERY_BACKUP_STATE:

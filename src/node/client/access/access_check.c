@@ -148,6 +148,15 @@ static void stamp_revocation(const struct client_actor *a, struct client_call *c
     buffer_free(&spans);
 }
 
+/* Receipts belong to their user, so that two users may choose the same Idempotency-Key. */
+static void stamp_receipt(const struct client_actor *a, struct client_call *call, struct command command)
+{
+    command.receipt.user = a->auth->enabled ? checksum64(view_of_text(access_user_name(call))) : 0;
+    struct bytes stamped = command_bytes(&command);
+    bytes_free(&call->step.command);
+    call->step.command = stamped;
+}
+
 void access_stamp(const struct client_actor *a, struct client_call *call)
 {
     if (!a->auth->enabled && call->access == NULL) {
@@ -158,6 +167,8 @@ void access_stamp(const struct client_actor *a, struct client_call *call)
         auth_change_stamp(&call->step.command, a->auth->revision);
     } else if (command.op == COMMAND_LEASE_REVOKE && !call->trusted && a->state.feature_level >= FEATURE_LEVEL_0_3) {
         stamp_revocation(a, call, command.lease_id);
+    } else if (receipt_is_wanted(&command.receipt)) {
+        stamp_receipt(a, call, command);
     }
 }
 

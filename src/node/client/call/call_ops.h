@@ -140,6 +140,8 @@ void call_query_in_parts(struct client_actor *a, struct client_call *call, const
                          const struct kv_parts *parts);
 void call_want_next_part(struct client_actor *a, struct client_call *call);
 void call_next_part(struct client_actor *a, struct client_call *call);
+/* The call wants no further part: lets the apply actor free what it keeps for the read. Another read may follow. */
+void call_drop_read(struct client_call *call);
 /* Ask raft and apply for their state; ops->status follows. */
 void call_status(struct client_actor *a, struct client_call *call);
 /* As call_status, for one group. False: this node has no replica of it, and nothing follows. */

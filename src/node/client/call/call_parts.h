@@ -60,8 +60,6 @@ void call_step_refuse(const struct client_actor *a, struct client_call *call, en
 void call_step_done(struct client_actor *a, struct client_call *call);
 /* The step got no reply in time. */
 void call_step_timed_out(struct client_actor *a, struct client_call *call);
-/* The call has ended: lets the apply actor free what it keeps for the call's read. */
-void call_drop_read(struct client_call *call);
 
 /* ---- call_turns.c ---------------------------------------------------------------------------- */
 

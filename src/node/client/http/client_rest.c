@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_rest.c: /kv/...: keys as files. A request becomes one step: a read, a write, or a transaction if it has
- * conditions. The result is sent as bytes or JSON (api/web/web_rest.h).
+ * client_rest.c: /kv/...: keys as files. This file reads and writes (rpc/key_write.h), and passes lists and waits
+ * on. The result is sent as bytes or JSON (api/web/web_rest.h). A read of a key that expires takes a second step, which
+ * asks for the time that is left.
  *
  * A client may have stored anything in a value, and a browser must not run it. So the content type is
  * application/octet-stream unless the request asks for text or JSON, `nosniff` forbids the browser to guess another
@@ -12,103 +13,52 @@
  *     may be.
  */
 #include "client_web.h"
+#include "rest_answer.h"
 
-#include "api/rpc/rpc_kv.h"
-#include "api/web/web_rest.h"
 #include "api/web/web_routes.h"
+#include "node/client/rpc/key_write.h"
+#include "shared_lease.h"
 
 #include <stdio.h>
-
-#define REST_METHODS "GET, HEAD, PUT, DELETE"
-#define NUMBER_MAX   24
 
 struct rest_carrier {
     struct web_carrier base;
     struct rest_request request;
     struct buffer body;
-    bool head; /* a HEAD request: the answer has no body */
+    struct key_write write;
+    struct result *read; /* a copy of the key that was read, while the call asks for its time; otherwise NULL */
 };
 
-/* ---- answers -------------------------------------------------------------------------------------- */
-
-/* Memory for the numbers in an answer's header until that is sent. */
-struct numbers {
-    char text[6][NUMBER_MAX + 2];
-    size_t count;
-};
-
-static void add_number(struct web_answer *answer, struct numbers *numbers, const char *name, int64_t number,
-                       bool quoted)
+static void add_pair(struct web_answer *answer, struct rest_numbers *numbers, const struct key_value *kv)
 {
-    ASSERT(numbers->count < ARRAY_COUNT(numbers->text));
-    char *text = numbers->text[numbers->count++];
-    (void)snprintf(text, sizeof numbers->text[0], quoted ? "\"%" PRId64 "\"" : "%" PRId64, number);
-    web_add_header(answer, name, view_of_text(text));
-}
-
-static void add_pair(struct web_answer *answer, struct numbers *numbers, const struct key_value *kv)
-{
-    add_number(answer, numbers, "etag", kv->mod_revision, true);
-    add_number(answer, numbers, "x-holdfast-create-revision", kv->create_revision, false);
-    add_number(answer, numbers, "x-holdfast-version", kv->version, false);
+    rest_add_etag(answer, numbers, kv->mod_revision);
+    rest_add_number(answer, numbers, "x-holdfast-create-revision", kv->create_revision);
+    rest_add_number(answer, numbers, "x-holdfast-version", kv->version);
     if (kv->lease != 0) {
-        add_number(answer, numbers, "x-holdfast-lease", kv->lease, false);
+        rest_add_number(answer, numbers, "x-holdfast-lease", kv->lease);
     }
 }
 
-static void answer_text(struct client_actor *a, struct client_call *call, int status, const char *text)
+/* left_s: -1 if the key does not expire. */
+static void finish(struct client_actor *a, struct client_call *call, struct web_answer *answer,
+                   struct rest_numbers *numbers, int64_t revision, int64_t left_s)
 {
-    char line[REST_PROBLEM_MAX + 8];
-    (void)snprintf(line, sizeof line, "%s\n", text);
-    struct web_answer answer = web_text(status, line);
+    if (left_s >= 0) {
+        rest_add_number(answer, numbers, "x-holdfast-ttl", left_s);
+    }
+    rest_add_number(answer, numbers, "x-holdfast-revision", revision);
     call_end(a, call);
-    web_answer_call(a, call, &answer);
+    web_answer_call(a, call, answer);
 }
 
-static void rest_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
-{
-    if (call->output != OUTPUT_NOTHING) {
-        web_break(a, call);
-        return;
-    }
-    char line[REST_PROBLEM_MAX + 8];
-    (void)snprintf(line, sizeof line, "%s\n", error.text);
-    struct web_answer answer = web_text(web_status_of_error(error), line);
-    struct view leader;
-    if (call_leader_hint(a, error, &leader)) {
-        web_add_header(&answer, RPC_LEADER_FIELD, leader);
-    }
-    web_answer_call(a, call, &answer);
-}
+/* ---- reads ---------------------------------------------------------------------------------------- */
 
-/* HTTP has more exact codes for some errors than the mapping of gRPC's codes. */
-static int status_of(enum err error)
-{
-    if (error == ERR_TOO_LARGE || error == ERR_ANSWER_TOO_LARGE) {
-        return 413;
-    }
-    return error == ERR_COMPACTED ? 410 : web_status_of_error(rpc_error_of(error));
-}
-
-static void rest_refused(struct client_actor *a, struct client_call *call, enum err error)
-{
-    if (call->output != OUTPUT_NOTHING || rpc_error_names_leader(rpc_error_of(error))) {
-        call_fail_with(a, call, error);
-        return;
-    }
-    answer_text(a, call, status_of(error), rpc_error_of(error).text);
-}
-
-static void answer_value(struct client_actor *a, struct client_call *call, const struct result *result)
+static void answer_value(struct client_actor *a, struct client_call *call, const struct result *result, int64_t left_s)
 {
     const struct rest_carrier *carrier = call->carrier;
     const struct key_value *kv = result->kv_count > 0 ? &result->kvs[0] : NULL;
-    if (kv != NULL && !call_charge_answer(a, call, kv->value.size)) {
-        call_fail_with(a, call, ERR_OVERLOAD);
-        return;
-    }
     int status = rest_conditions(&carrier->request, kv);
-    struct numbers numbers = {0};
+    struct rest_numbers numbers = {0};
     struct web_answer answer = {.status = 200, .content_type = carrier->request.content_type};
     if (status == 412) {
         answer = web_text(412, "the condition does not hold\n");
@@ -124,172 +74,106 @@ static void answer_value(struct client_actor *a, struct client_call *call, const
         add_pair(&answer, &numbers, kv);
         web_add_header(&answer, "cache-control", view_of_text("no-cache"));
     }
-    add_number(&answer, &numbers, "x-holdfast-revision", result->revision, false);
-    call_end(a, call);
-    web_answer_call(a, call, &answer);
+    finish(a, call, &answer, &numbers, result->revision, left_s);
 }
 
-/* A long list is sent in parts, as its client reads it. */
-static void answer_list_part(struct client_actor *a, struct client_call *call, const struct result *result,
-                             struct view text)
-{
-    web_write(call, text);
-    if (result->partial) {
-        call_want_next_part(a, call);
-        return;
-    }
-    call_end(a, call);
-    web_finish(a, call);
-}
-
-static void answer_list(struct client_actor *a, struct client_call *call, const struct result *result)
-{
-    const struct rest_carrier *carrier = call->carrier;
-    struct numbers numbers = {0};
-    struct buffer text = {0};
-    rest_write_list_part(result, carrier->request.keys_only, call->output == OUTPUT_NOTHING, &text);
-    struct view body = view_of(text.data, text.size);
-    if (call->output != OUTPUT_NOTHING) {
-        answer_list_part(a, call, result, body);
-        buffer_free(&text);
-        return;
-    }
-    if (!call_is_in_parts(call) && !call_charge_answer(a, call, text.size)) {
-        buffer_free(&text);
-        call_fail_with(a, call, ERR_OVERLOAD);
-        return;
-    }
-    struct web_answer answer = {.status = 200, .content_type = WEB_JSON};
-    add_number(&answer, &numbers, "x-holdfast-revision", result->revision, false);
-    add_number(&answer, &numbers, "x-holdfast-count", result->count, false);
-    if (result->more) {
-        web_add_header(&answer, "x-holdfast-more", view_of_text("true"));
-    }
-    if (result->partial) {
-        call->output = OUTPUT_BEGUN;
-        web_begin(call, &answer);
-        if (carrier->head) {
-            call_end(a, call);
-            web_finish(a, call);
-        } else {
-            answer_list_part(a, call, result, body);
-        }
-    } else {
-        answer.body = body;
-        call_end(a, call);
-        web_answer_call(a, call, &answer);
-    }
-    buffer_free(&text);
-}
-
-static void answer_write(struct client_actor *a, struct client_call *call, int64_t revision, int64_t deleted)
-{
-    const struct rest_carrier *carrier = call->carrier;
-    bool is_put = carrier->request.verb == REST_PUT;
-    char body[80];
-    struct numbers numbers = {0};
-    struct web_answer answer = {.status = 200, .content_type = WEB_JSON};
-    if (!is_put && deleted == 0 && !carrier->request.prefix) {
-        answer = web_text(404, "key not found\n");
-    } else {
-        int size = is_put ? snprintf(body, sizeof body, "{\"revision\":%" PRId64 "}\n", revision)
-                          : snprintf(body, sizeof body, "{\"revision\":%" PRId64 ",\"deleted\":%" PRId64 "}\n",
-                                     revision, deleted);
-        answer.body = view_of(body, (size_t)size);
-    }
-    if (is_put) {
-        add_number(&answer, &numbers, "etag", revision, true);
-    } else {
-        add_number(&answer, &numbers, "x-holdfast-deleted", deleted, false);
-    }
-    add_number(&answer, &numbers, "x-holdfast-revision", revision, false);
-    call_end(a, call);
-    web_answer_call(a, call, &answer);
-}
-
-/* Answer a conditional write. */
-static void answer_condition(struct client_actor *a, struct client_call *call, const struct result *result)
-{
-    ASSERT(result->response_count == 1);
-    const struct result *inner = result->responses[0].result;
-    if (result->succeeded) {
-        answer_write(a, call, result->revision, inner->count);
-        return;
-    }
-    struct numbers numbers = {0};
-    struct web_answer answer = web_text(412, "the condition does not hold\n");
-    if (inner->kv_count > 0) {
-        add_pair(&answer, &numbers, &inner->kvs[0]);
-    }
-    add_number(&answer, &numbers, "x-holdfast-revision", result->revision, false);
-    call_end(a, call);
-    web_answer_call(a, call, &answer);
-}
-
-static bool has_conditions(const struct rest_request *r)
-{
-    return r->if_match.given || r->if_none_match.given;
-}
-
-static void rest_reply(struct client_actor *a, struct client_call *call, const struct result *result)
-{
-    const struct rest_carrier *carrier = call->carrier;
-    const struct rest_request *r = &carrier->request;
-    if (r->verb == REST_GET && !r->prefix) {
-        answer_value(a, call, result);
-    } else if (r->verb == REST_GET) {
-        answer_list(a, call, result);
-    } else if (has_conditions(r)) {
-        answer_condition(a, call, result);
-    } else {
-        answer_write(a, call, result->revision, result->count);
-    }
-}
-
-/* ---- requests ------------------------------------------------------------------------------------- */
-
-static void carrier_free(struct rest_carrier *carrier)
-{
-    rest_request_free(&carrier->request);
-    buffer_free(&carrier->body);
-    mem_free(carrier);
-}
-
-static void rest_release(struct client_call *call)
-{
-    carrier_free(call->carrier);
-    call->carrier = NULL;
-}
-
-static const struct call_ops rest_ops = {.reply = rest_reply, .refused = rest_refused, .drained = call_next_part};
-static const struct call_transport rest_transport = {
-    .fail = rest_fail, .want_drained = web_want_drained, .release = rest_release};
-
-static void propose(struct client_actor *a, struct client_call *call)
+static void read_reply(struct client_actor *a, struct client_call *call, const struct result *result)
 {
     struct rest_carrier *carrier = call->carrier;
     const struct rest_request *r = &carrier->request;
-    struct view value = view_of(carrier->body.data, carrier->body.size);
-    struct buffer body = {0};
-    struct command command = {.key = view_of(r->key.data, r->key.size)};
-    if (has_conditions(r)) {
-        command.op = COMMAND_TXN;
-        rest_write_body(r, value, &body);
-        command.body = view_of(body.data, body.size);
+    if (carrier->read != NULL) {
+        struct result *read = carrier->read;
+        carrier->read = NULL; /* the answer may free the carrier */
+        answer_value(a, call, read, key_write_left_s(result));
+        result_free(&read);
+        return;
+    }
+    const struct key_value *kv = result->kv_count > 0 ? &result->kvs[0] : NULL;
+    if (kv != NULL && !call_charge_answer(a, call, kv->value.size)) {
+        call_fail_with(a, call, ERR_OVERLOAD);
+    } else if (kv == NULL || !shared_lease_has_id(kv->lease) || r->revision != 0) {
+        answer_value(a, call, result, -1);
+    } else {
+        carrier->read = result_create();
+        carrier->read->revision = result->revision;
+        result_add(carrier->read, kv, false);
+        bool needs_no_leader = r->serializable || r->max_staleness_ms > 0;
+        call_query(a, call,
+                   &(struct query){.kind = QUERY_LEASE_TTL, .lease = kv->lease, .serializable = needs_no_leader});
+    }
+}
+
+static void read_now(struct client_actor *a, struct client_call *call)
+{
+    const struct rest_carrier *carrier = call->carrier;
+    const struct rest_request *r = &carrier->request;
+    const struct query query = {
+        .key = view_of(r->key.data, r->key.size), .revision = r->revision, .serializable = r->serializable};
+    call->max_staleness_us = (uint64_t)r->max_staleness_ms * 1000;
+    call_query(a, call, &query);
+}
+
+/* ---- writes --------------------------------------------------------------------------------------- */
+
+static void answer_write(struct client_actor *a, struct client_call *call)
+{
+    const struct rest_carrier *carrier = call->carrier;
+    const struct rest_request *r = &carrier->request;
+    const struct rest_outcome *outcome = &carrier->write.outcome;
+    char body[80] = "";
+    struct rest_numbers numbers = {0};
+    struct web_answer answer = {.status = 200, .content_type = WEB_JSON};
+    if (!outcome->done) {
+        answer = web_text(412, "the condition does not hold\n");
+    } else if (r->verb == REST_ADD) {
+        (void)snprintf(body, sizeof body, "%s\n", outcome->counter);
     } else if (r->verb == REST_PUT) {
-        command.op = COMMAND_PUT;
-        command.lease = r->lease;
-        command.value = value;
+        (void)snprintf(body, sizeof body, "{\"revision\":%" PRId64 "}\n", outcome->revision);
+        rest_add_etag(&answer, &numbers, outcome->revision);
+    } else if (outcome->deleted > 0 || r->prefix) {
+        (void)snprintf(body, sizeof body, "{\"revision\":%" PRId64 ",\"deleted\":%" PRId64 "}\n", outcome->revision,
+                       outcome->deleted);
     } else {
-        command.op = COMMAND_DELETE_RANGE;
-        command.range_end = view_of(r->range_end.data, r->range_end.size);
+        answer = web_text(404, "key not found\n");
     }
-    if (command_size(&command) > a->config.request_bytes_max) {
-        rest_refused(a, call, ERR_TOO_LARGE);
-    } else {
-        call_propose(a, call, &command);
+    if (answer.status == 200) {
+        answer.body = view_of_text(body);
     }
-    buffer_free(&body);
+    if (outcome->has_pair) {
+        add_pair(&answer, &numbers, &outcome->pair);
+    }
+    if (outcome->done && r->verb == REST_DELETE) {
+        rest_add_number(&answer, &numbers, "x-holdfast-deleted", outcome->deleted);
+    }
+    finish(a, call, &answer, &numbers, outcome->revision, carrier->write.left_s);
+}
+
+static void write_reply(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    struct rest_carrier *carrier = call->carrier;
+    if (key_write_reply(a, call, &carrier->write, result)) {
+        answer_write(a, call);
+    }
+}
+
+static void write_refused(struct client_actor *a, struct client_call *call, enum err error)
+{
+    struct rest_carrier *carrier = call->carrier;
+    bool complete = false;
+    error = key_write_refused(a, call, &carrier->write, error, &complete);
+    if (complete) {
+        answer_write(a, call);
+    } else if (error != OK) {
+        rest_refused(a, call, error);
+    }
+}
+
+static void write_now(struct client_actor *a, struct client_call *call)
+{
+    struct rest_carrier *carrier = call->carrier;
+    carrier->write.request = &carrier->request;
+    carrier->write.value = view_of(carrier->body.data, carrier->body.size);
+    key_write_begin(a, call, &carrier->write);
 }
 
 static void put_data(struct client_actor *a, struct client_call *call, struct view piece)
@@ -304,20 +188,54 @@ static void put_data(struct client_actor *a, struct client_call *call, struct vi
     }
 }
 
-static void read_now(struct client_actor *a, struct client_call *call)
+/* ---- requests ------------------------------------------------------------------------------------- */
+
+static void carrier_free(struct rest_carrier *carrier)
 {
-    const struct rest_carrier *carrier = call->carrier;
-    const struct rest_request *r = &carrier->request;
-    struct query query = {.key = view_of(r->key.data, r->key.size),
-                          .range_end = view_of(r->range_end.data, r->range_end.size),
-                          .limit = r->limit,
-                          .revision = r->revision,
-                          .keys_only = r->keys_only && r->prefix,
-                          .serializable = r->serializable};
-    const struct kv_parts parts = {
-        .bytes_max = CALL_PART_BYTES, .first_pairs_max = UINT64_MAX, .pair_bytes = rpc_range_pair_size};
-    call->max_staleness_us = (uint64_t)r->max_staleness_ms * 1000;
-    call_query_in_parts(a, call, &query, &parts);
+    rest_request_free(&carrier->request);
+    buffer_free(&carrier->body);
+    result_free(&carrier->read);
+    mem_free(carrier);
+}
+
+static void rest_release(struct client_call *call)
+{
+    carrier_free(call->carrier);
+    call->carrier = NULL;
+}
+
+static const struct call_ops read_ops = {.reply = read_reply, .refused = rest_refused};
+static const struct call_ops write_ops = {.reply = write_reply, .refused = write_refused};
+static const struct call_transport rest_transport = {
+    .fail = rest_fail, .want_drained = web_want_drained, .release = rest_release};
+
+/* Takes over *parsed. */
+static void start(struct client_actor *a, const struct web_request *request, struct rest_request *parsed)
+{
+    const enum rest_verb verb = parsed->verb;
+    const struct call_request what = {
+        .transport = &rest_transport, .ops = verb == REST_GET ? &read_ops : &write_ops, .timeout_us = UINT64_MAX};
+    struct rest_carrier *carrier = mem_zalloc(sizeof *carrier);
+    struct rpc_error error;
+    carrier->request = *parsed;
+    if (verb == REST_PUT) {
+        if (request->body_size != HTTP1_LENGTH_UNKNOWN && request->body_size > a->config.request_bytes_max) {
+            rest_refuse(request, 413, rpc_error_of(ERR_TOO_LARGE).text);
+            carrier_free(carrier);
+            return;
+        }
+        carrier->base.data = put_data;
+        carrier->base.ended = write_now;
+    }
+    struct client_call *call = web_admit(a, request, &what, &carrier->base, &error);
+    if (call == NULL) {
+        rest_refuse(request, web_status_of_error(error), error.text);
+        carrier_free(carrier);
+    } else if (verb == REST_GET) {
+        read_now(a, call);
+    } else if (verb != REST_PUT) {
+        write_now(a, call);
+    }
 }
 
 /* Join the values of all fields with this name into one list. */
@@ -333,70 +251,44 @@ static void join_fields(const struct http_fields *fields, const char *name, stru
     }
 }
 
-static void refuse(const struct web_request *request, int status, const char *text)
+/* Returns 0, or the status of the refusal. Free *out in both cases. */
+static int parse(const struct web_request *request, struct view key, struct rest_request *out,
+                 char problem[REST_PROBLEM_MAX])
 {
-    char line[REST_PROBLEM_MAX + 8];
-    (void)snprintf(line, sizeof line, "%s\n", text);
-    struct web_answer answer = web_text(status, line);
-    if (status == 405) {
-        web_add_header(&answer, "allow", view_of_text(REST_METHODS));
+    struct buffer match = {0};
+    struct buffer none_match = {0};
+    join_fields(request->fields, "if-match", &match);
+    join_fields(request->fields, "if-none-match", &none_match);
+    int status = rest_parse(request->method, key, request->target.query, view_of(match.data, match.size),
+                            view_of(none_match.data, none_match.size), out, problem);
+    buffer_free(&match);
+    buffer_free(&none_match);
+    size_t at = 0;
+    struct view field;
+    while (status == 0 && out->verb != REST_GET && http_fields_next(request->fields, "idempotency-key", &at, &field)) {
+        status = rest_parse_idempotency_key(field, out, problem);
     }
-    web_answer_request(request, &answer);
-}
-
-static void start(struct client_actor *a, const struct web_request *request, struct rest_carrier **moved)
-{
-    const struct call_request what = {.transport = &rest_transport, .ops = &rest_ops, .timeout_us = UINT64_MAX};
-    struct rest_carrier *carrier = *moved;
-    struct rpc_error error;
-    carrier->head = web_method_is(request, "HEAD");
-    if (carrier->request.verb == REST_PUT) {
-        if (request->body_size != HTTP1_LENGTH_UNKNOWN && request->body_size > a->config.request_bytes_max) {
-            refuse(request, 413, rpc_error_of(ERR_TOO_LARGE).text);
-            return;
-        }
-        carrier->base.data = put_data;
-        carrier->base.ended = propose;
-    }
-    struct client_call *call = web_admit(a, request, &what, &carrier->base, &error);
-    if (call == NULL) {
-        refuse(request, web_status_of_error(error), error.text);
-        return;
-    }
-    *moved = NULL;
-    if (carrier->request.verb == REST_GET) {
-        read_now(a, call);
-    } else if (carrier->request.verb == REST_DELETE) {
-        propose(a, call);
-    }
+    return status;
 }
 
 bool handle_rest_request(struct client_actor *a, const struct web_request *request)
 {
     struct view key = request->target.path;
     char problem[REST_PROBLEM_MAX];
+    struct rest_request parsed = {0};
     if (!web_path_take(&key, "/kv/")) {
         return false;
     }
-    struct buffer match = {0};
-    struct buffer none_match = {0};
-    struct rest_carrier *carrier = mem_zalloc(sizeof *carrier);
-    join_fields(request->fields, "if-match", &match);
-    join_fields(request->fields, "if-none-match", &none_match);
-    int status = rest_parse(request->method, key, request->target.query, view_of(match.data, match.size),
-                            view_of(none_match.data, none_match.size), &carrier->request, problem);
-    buffer_free(&match);
-    buffer_free(&none_match);
+    int status = parse(request, key, &parsed, problem);
     if (status != 0) {
-        refuse(request, status, problem);
-    } else if (carrier->request.wait) {
-        events_wait(a, request, &carrier->request);
-        carrier->request = (struct rest_request){0};
+        rest_refuse(request, status, problem);
+        rest_request_free(&parsed);
+    } else if (parsed.wait) {
+        events_wait(a, request, &parsed);
+    } else if (parsed.verb == REST_GET && parsed.prefix) {
+        list_start(a, request, &parsed);
     } else {
-        start(a, request, &carrier);
-    }
-    if (carrier != NULL) {
-        carrier_free(carrier);
+        start(a, request, &parsed);
     }
     return true;
 }

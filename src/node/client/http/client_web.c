@@ -16,7 +16,8 @@
 #include <string.h>
 
 #define ALLOWED_METHODS "GET, HEAD, PUT, POST, DELETE, OPTIONS"
-#define ALLOWED_HEADERS "accept, content-type, authorization, if-match, if-none-match, last-event-id, grpc-timeout"
+#define ALLOWED_HEADERS \
+    "accept, content-type, authorization, if-match, if-none-match, last-event-id, grpc-timeout, idempotency-key"
 
 /* ---- requests ------------------------------------------------------------------------------------- */
 

@@ -8,6 +8,7 @@
  *   client_console.c /ui/...: the files of the web console
  *   client_json.c    /v3/...: etcd's JSON gateway
  *   client_rest.c    /kv/...: keys as files
+ *   client_list.c    /kv/...?prefix: lists, pages and folders
  *   client_events.c  /watch/... and ?wait: changes as they happen
  */
 #ifndef HOLDFAST_CLIENT_WEB_H
@@ -34,6 +35,8 @@ bool handle_events_request(struct client_actor *a, const struct web_request *req
 struct rest_request;
 /* GET /kv/KEY?wait: answered when the key, or a key under the prefix, has changed. Takes over *parsed. */
 void events_wait(struct client_actor *a, const struct web_request *request, struct rest_request *parsed);
+/* GET /kv/KEY?prefix. Takes over *parsed. */
+void list_start(struct client_actor *a, const struct web_request *request, struct rest_request *parsed);
 
 /* ---- for the engines of a connection ----------------------------------------------------------------- */
 

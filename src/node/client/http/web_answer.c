@@ -12,7 +12,7 @@
 /* Response headers that a web page's script may read. */
 #define EXPOSED_HEADERS                                                                             \
     "etag, x-holdfast-revision, x-holdfast-create-revision, x-holdfast-version, x-holdfast-lease, " \
-    "x-holdfast-count, x-holdfast-more, x-holdfast-deleted"
+    "x-holdfast-count, x-holdfast-more, x-holdfast-deleted, x-holdfast-ttl, link"
 
 static const struct http_fields *fields_of(const struct client_connection *c, const struct http2_stream *s)
 {

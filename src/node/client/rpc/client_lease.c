@@ -31,6 +31,7 @@
 #include "client_methods.h"
 
 #include "api/rpc/rpc_lease.h"
+#include "shared_lease.h"
 
 #include <string.h>
 
@@ -70,7 +71,7 @@ struct keepalives {
 int64_t client_lease_id(struct client_actor *a)
 {
     int64_t id = 0;
-    while (id == 0) {
+    while (id == 0 || shared_lease_has_id(id)) {
         id = (int64_t)(random_next(&a->random) >> 1);
     }
     return id;

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* rpc_keys.c: see rpc_keys.h. */
+#include "rpc_keys.h"
+
+#include "api/web/web_target.h"
+#include "shared_lease.h"
+
+static enum err take_key(ProtobufCBinaryData key, int64_t ttl_s, struct rest_request *out)
+{
+    buffer_append(&out->key, key.data, key.len);
+    out->ttl_s = ttl_s;
+    if (key.len == 0) {
+        return ERR_KEY_EMPTY;
+    }
+    return ttl_s >= 0 && ttl_s <= SHARED_LEASE_TTL_MAX_S ? OK : ERR_INVALID;
+}
+
+enum err rpc_share_lease_decode(struct view in, struct rest_request *out)
+{
+    Holdfast__V1__ShareLeaseRequest *request = holdfast__v1__share_lease_request__unpack(NULL, in.size, in.data);
+    if (request == NULL) {
+        return ERR_MALFORMED;
+    }
+    enum err error = take_key(request->key, request->ttl_s, out);
+    holdfast__v1__share_lease_request__free_unpacked(request, NULL);
+    return error == OK && out->ttl_s == 0 ? ERR_INVALID : error;
+}
+
+enum err rpc_add_decode(struct view in, struct rest_request *out)
+{
+    Holdfast__V1__AddRequest *request = holdfast__v1__add_request__unpack(NULL, in.size, in.data);
+    if (request == NULL) {
+        return ERR_MALFORMED;
+    }
+    enum err error = take_key(request->key, request->ttl_s, out);
+    out->verb = REST_ADD;
+    out->addend = request->number;
+    buffer_append(&out->idempotency_key, request->idempotency_key.data, request->idempotency_key.len);
+    holdfast__v1__add_request__free_unpacked(request, NULL);
+    return error;
+}
+
+uint8_t *rpc_share_lease_encode(const struct response_header *header, int64_t lease, size_t *size)
+{
+    Holdfast__V1__Header head = rpc_holdfast_header(header);
+    Holdfast__V1__ShareLeaseResponse response;
+    holdfast__v1__share_lease_response__init(&response);
+    response.header = &head;
+    response.lease = lease;
+    return rpc_pack(&response.base, 0, size);
+}
+
+uint8_t *rpc_add_encode(const struct response_header *header, const char *counter, int64_t left_s, size_t *size)
+{
+    Holdfast__V1__Header head = rpc_holdfast_header(header);
+    Holdfast__V1__AddResponse response;
+    holdfast__v1__add_response__init(&response);
+    bool is_number = web_number(view_of_text(counter), &response.number);
+    ASSERT(is_number); /* the state machine has written it */
+    response.header = &head;
+    response.ttl_s = left_s;
+    response.revision = header->revision;
+    return rpc_pack(&response.base, 0, size);
+}

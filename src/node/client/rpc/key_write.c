@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* key_write.c: see key_write.h. */
+#include "key_write.h"
+
+#include "shared_lease.h"
+
+static struct view key_of(const struct key_write *w)
+{
+    return view_of(w->request->key.data, w->request->key.size);
+}
+
+static uint32_t group_of(const struct client_actor *a, struct view key)
+{
+    return routes_have_map(&a->routes) ? route_of_range(a->routes.map, key, view_of(NULL, 0)) : GROUP_DEFAULT;
+}
+
+struct command key_write_grant(const struct client_actor *a, struct view key, int64_t ttl_s)
+{
+    return (struct command){
+        .op = COMMAND_LEASE_GRANT, .flags = COMMAND_FORM_0_4, .group = group_of(a, key), .ttl_s = ttl_s};
+}
+
+int64_t key_write_left_s(const struct result *result)
+{
+    ASSERT(result->lease_count > 0);
+    return MAX(result->leases[0].ttl_s, 0);
+}
+
+static void grant_lease(struct client_actor *a, struct client_call *call, struct key_write *w)
+{
+    const struct command grant = key_write_grant(a, key_of(w), MAX(w->request->ttl_s, 1));
+    w->step = WRITE_GRANTS_LEASE;
+    call_propose(a, call, &grant);
+}
+
+static void propose(struct client_actor *a, struct client_call *call, struct key_write *w, enum key_write_step step)
+{
+    struct buffer room = {0};
+    const struct command command =
+        step == WRITE_RECALLS ? rest_write_recall(w->request, &room) : rest_write_command(w->request, w->value, &room);
+    w->step = step;
+    call->has_ranges = w->request->prefix;
+    if (command_size(&command) > a->config.request_bytes_max) {
+        call->ops->refused(a, call, ERR_TOO_LARGE);
+    } else {
+        call_propose(a, call, &command);
+    }
+    buffer_free(&room);
+}
+
+void key_write_begin(struct client_actor *a, struct client_call *call, struct key_write *w)
+{
+    const struct rest_request *r = w->request;
+    ASSERT(r->ttl_s >= 0 && r->ttl_s <= SHARED_LEASE_TTL_MAX_S);
+    w->left_s = -1;
+    if (a->state.feature_level < FEATURE_LEVEL_0_4 && (r->ttl_s > 0 || rest_write_is_of_0_4(r))) {
+        /* The grant makes group 0 raise the level, or is refused. A write without a TTL needs that, too: its group must
+         * not have receipts while an older node may lead a split or merge. */
+        grant_lease(a, call, w);
+    } else if (r->ttl_s > 0) {
+        w->step = WRITE_FINDS_LEASE;
+        call_query(a, call,
+                   &(struct query){.kind = QUERY_LEASE_SHARED, .group = group_of(a, key_of(w)), .ttl_s = r->ttl_s});
+    } else {
+        propose(a, call, w, WRITE_WRITES);
+    }
+}
+
+bool key_write_reply(struct client_actor *a, struct client_call *call, struct key_write *w, const struct result *result)
+{
+    switch (w->step) {
+    case WRITE_FINDS_LEASE:
+    case WRITE_GRANTS_LEASE:
+        if (result->lease_count == 0) {
+            ASSERT(w->step == WRITE_FINDS_LEASE);
+            grant_lease(a, call, w);
+            return false;
+        }
+        if (w->request->ttl_s > 0) {
+            w->request->lease = result->leases[0].id;
+        }
+        propose(a, call, w, WRITE_WRITES);
+        return false;
+    case WRITE_WRITES:
+    case WRITE_RECALLS:
+        w->outcome = rest_write_outcome(result);
+        if (!w->outcome.done || !shared_lease_has_id(w->outcome.pair.lease)) {
+            return true;
+        }
+        w->step = WRITE_ASKS_TIME;
+        call_query(a, call, &(struct query){.kind = QUERY_LEASE_TTL, .lease = w->outcome.pair.lease});
+        return false;
+    case WRITE_ASKS_TIME:
+        w->left_s = key_write_left_s(result);
+        break;
+    }
+    return true;
+}
+
+enum err key_write_refused(struct client_actor *a, struct client_call *call, struct key_write *w, enum err error,
+                           bool *complete)
+{
+    *complete = w->step == WRITE_ASKS_TIME;
+    if (error == ERR_LEASE_NOT_FOUND && w->request->ttl_s > 0) {
+        key_write_begin(a, call, w);
+        return OK;
+    }
+    if (error == ERR_REPEATED && w->step == WRITE_WRITES) {
+        propose(a, call, w, WRITE_RECALLS);
+        return OK;
+    }
+    return error;
+}
