@@ -78,10 +78,10 @@ class Counters(Writes):
         self.assertEqual([run("c/ctl", *more)[1] for more in ([], ["9"], ["--", "-11"])], ["1\n", "10\n", "-1\n"])
         self.assertEqual(run("c/ctl", "--", str(-MOST))[1], f"{-MOST - 1}\n")
         code, _, problem = run("c/ctl", "--", "-1")
-        self.assertEqual((code, "64 bits" in problem), (ctl.FAILED, True))
+        self.assertEqual((code, "64 bits" in problem), (ctl.REFUSED, True))
         self.assertEqual(run("c/ctl", "one")[0], ctl.USAGE)
         self.assertGreater(json.loads(run("c/ctl2", "--ttl", "1h", "-o", "json")[1])["ttl_s"], 3000)
-        self.assertRegex(run("c/ctl2", "-o", "table")[1], r"VALUE +REVISION +TTL\n2 ")
+        self.assertRegex(run("c/ctl2", "-o", "table")[1], r"(?s)VALUE.*REVISION.*TTL.*\| 2 ")
 
     def test_each_kind_of_write_is_carried_out_once(self):
         def change():

@@ -101,7 +101,7 @@ class Expiry(e2e.ClusterTest):
         self.assertRegex(err, r"expires in 3\d\d\d s")
         self.assertEqual(run("put", "c/ctl", "--ttl", "48h", "--ignore-value", "--prev-kv")[:2], (0, "OK\nc/ctl\none\n"))
         self.assertGreater(json.loads(run("get", "c/ctl", "--prefix", "-o", "json")[1])["kvs"][0]["ttl_s"], 170000)
-        self.assertRegex(run("get", "c/ctl", "-o", "table")[1], r"TTL\n.* 17\d{4} s")
+        self.assertRegex(run("get", "c/ctl", "-o", "table")[1], r"(?s)TTL.* 17\d{4} s")
         for words in (["--ttl", "1500ms"], ["--ttl", "0"], ["--ttl", "soon"], ["--ttl", "5", "--lease", "7"]):
             self.assertEqual(run("put", "c/ctl", "two", *words)[0], ctl.USAGE, words)
         self.assertIn("ten years", run("put", "c/ctl", "two", "--ttl", "90000h")[2])
@@ -159,7 +159,7 @@ class Backups(unittest.TestCase):
 
         path = os.path.join(first.directory, "backup.db")
         self.assertEqual(ctl.ctl(first.endpoints, "snapshot", "save", path)[0], 0)
-        code, _, problem = ctl.ctl(second.endpoints, "snapshot", "restore", path, "-f", second["n1"].config)
+        code, _, problem = ctl.ctl(second.endpoints, "snapshot", "restore", path, "-f", second["n1"].config_path)
         self.assertEqual(code, 0, problem)
         restored = second.start()["n1"]
         self.assertGreater(int(get(restored, "long").headers["x-holdfast-ttl"]), 9_000)

@@ -98,7 +98,8 @@ class Pages(e2e.ClusterTest):
         self.assertEqual(web.ask(self.cluster["n1"].client_address, "DELETE", "/kv/q/?prefix&separator=/").status, 400)
         self.fill([b"q/1", b"q/2", b"r/" + b"k" * 9000, b"r/z"])
         link = self.get("/kv/q/?prefix&limit=1").headers["link"]
-        self.cluster["n1"].client.compact(self.cluster["n1"].client.put("q/3", "v").header.revision)
+        client = self.cluster["n1"].client
+        call(client, "KV/Compact", "Compaction", revision=client.put("q/3", "v").header.revision)
         self.assertEqual(self.get(link[1:link.index(">")]).status, 410)
         cut = self.get("/kv/r/?prefix&limit=1")  # no request could name this key
         self.assertEqual((cut.headers["x-holdfast-more"], cut.headers.get("link")), ("true", None))

@@ -5,17 +5,43 @@
  * the target come If-Match, a zero byte and If-None-Match.
  */
 #include "base.h"
-#include "percent_encode.h"
 
 #include "text.h"
 #include "api/web/web.h"
 #include "api/web/web_policy.h"
-#include "api/web/web_rest.h"
+#include "api/web/web_list.h"
+#include "api/web/web_write.h"
 #include "api/web/web_target.h"
 
 #include <string.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+/* The link to the page after `after` is a request for the same list. */
+static void look_at_link(const struct rest_request *r)
+{
+    struct rest_page page = {0};
+    struct buffer link = {0};
+    struct buffer from = {0};
+    struct rest_request next;
+    char problem[REST_PROBLEM_MAX];
+    rest_page_set_last(&page, view_of(r->after.data, r->after.size));
+    ASSERT(!rest_page_next_key(r, &page, &from) ||
+           view_compare(view_of(from.data, from.size), view_of(r->after.data, r->after.size)) > 0);
+    rest_page_link(r, &page, 7, &link);
+    const uint8_t *end = memchr(link.data, '>', link.size);
+    struct web_target parts = web_target_split(view_of(link.data + 1, (size_t)(end - link.data) - 1));
+    ASSERT(web_path_take(&parts.path, "/kv/"));
+    int status = rest_parse("GET", parts.path, parts.query, view_of(NULL, 0), view_of(NULL, 0), &next, problem);
+    ASSERT(status == 0);
+    ASSERT(view_equal(view_of(next.after.data, next.after.size), view_of(r->after.data, r->after.size)));
+    ASSERT(view_equal(view_of(next.key.data, next.prefix_size), view_of(r->key.data, r->prefix_size)));
+    ASSERT(next.limit == r->limit && next.separator.size == r->separator.size);
+    rest_request_free(&next);
+    rest_page_free(&page);
+    buffer_free(&link);
+    buffer_free(&from);
+}
 
 static void look_at(const struct rest_request *r, struct view value)
 {
@@ -32,9 +58,11 @@ static void look_at(const struct rest_request *r, struct view value)
     rest_write_kv(&kv, false, &out);
     ASSERT(utf8_valid(view_of(out.data, out.size)));
     out.size = 0;
-    if (r->verb != REST_GET && (r->if_match.given || r->if_none_match.given)) {
+    if (r->after.size > 0) {
+        look_at_link(r);
+    }
+    if (r->verb != REST_GET && rest_write_command(r, value, &out).op == COMMAND_TXN) {
         struct txn_body *tree = NULL;
-        rest_write_body(r, value, &out);
         enum err error = txn_body_decode(view_of(out.data, out.size), &tree);
         ASSERT(error == OK);
         error = txn_body_check(tree, 128);
@@ -87,7 +115,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     struct buffer encoded = {0};
     struct buffer decoded = {0};
-    web_percent_encode(target, &encoded);
+    web_percent_encode(target, true, &encoded);
     enum err error = web_percent_decode(view_of(encoded.data, encoded.size), &decoded);
     ASSERT(error == OK);
     ASSERT(view_equal(view_of(decoded.data, decoded.size), target));

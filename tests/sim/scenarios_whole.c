@@ -71,6 +71,18 @@ static void renewals(struct cluster *c)
     only(c, weights);
 }
 
+static void counters(struct cluster *c)
+{
+    reshapes(c);
+    whole_use_counters(c);
+}
+
+static void counters_before_the_first_split(struct cluster *c)
+{
+    first_split(c);
+    whole_use_counters(c);
+}
+
 static void compactions(struct cluster *c)
 {
     static const uint32_t weights[WHOLE_KINDS] = {[WHOLE_PUT] = 6,  [WHOLE_DELETE] = 3,  [WHOLE_READ] = 6,
@@ -534,5 +546,12 @@ const struct scenario scenarios_whole[] = {
     {"trap_37_reads_meet_compactions", SETTING, compactions, slow_parts},
     {"trap_38_compactions_during_transfers", SETTING, history_travels, slow_transfers},
     {"trap_38_compactions_at_the_newest", SETTING, compactions, nodes_pause},
+    {"receipts_follow_their_keys", SETTING, counters, slow_transfers},
+    {"receipts_leave_group_0", SETTING, counters_before_the_first_split, slow_parts},
+    {"receipts_outlive_leaders_of_transfers", SETTING, counters, leaders_die_in_each_phase},
+    {"receipts_outlive_power_cuts", SETTING, counters, power_fails_in_each_phase},
+    {"receipts_come_in_repeated_steps", SETTING, counters, steps_repeat},
+    {"counters_expire_while_nodes_pause", SETTING, counters, nodes_pause},
+    {"counters_expire_while_leaders_are_cut_off", SETTING, counters, leaders_are_cut_off},
 };
 const size_t scenarios_whole_count = ARRAY_COUNT(scenarios_whole);

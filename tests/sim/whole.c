@@ -106,7 +106,7 @@ void whole_draw(struct cluster *c, bool users_in_one_group)
     w->cancels_one_in = 8;
     whole_use_grpc(c);
     w->timeout_us *= whole_draw_below(w, 4) == 0 ? 3 : 1; /* longer than a prepared group waits */
-    for (size_t i = 0; i < WHOLE_KINDS; i++) {
+    for (size_t i = 0; i < WHOLE_ADD; i++) {
         w->weights[i] *= whole_draw_below(w, 3) + (i == WHOLE_RESHAPE || i == WHOLE_TXN ? 1 : 0);
     }
     if (users_in_one_group) {

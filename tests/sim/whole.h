@@ -8,6 +8,7 @@
  *   whole_clients.c   the calls of clients, one at a time at each port
  *   whole_watchers.c  streams of watchers, which resume as those of etcd's Go client do
  *   whole_users.c     log-ins, and changes of users and roles; rights_history.h has their rules
+ *   whole_counters.c  additions with an idempotency key, also with a TTL
  *   whole_health.c    asks /health
  *   whole_steady.c    how long calls and events take while a node is sick
  *   whole_judge.c     compares all answers with the rows
@@ -30,6 +31,7 @@
  *     scenarios whose majority lives, no stream gets that, or another error after which etcd's Go client gives its
  *     watchers up.
  * 14. While a scenario measures, no call fails, and watchers lack no acknowledged put for long.
+ * 15. An addition that is repeated is carried out once, and gets its first answer. A counter lives for its TTL.
  */
 #ifndef HOLDFAST_SIM_WHOLE_H
 #define HOLDFAST_SIM_WHOLE_H
@@ -58,6 +60,7 @@ enum whole_kind {
     WHOLE_LOCAL_READ, /* serializable */
     WHOLE_LOG_IN,
     WHOLE_RIGHTS,
+    WHOLE_ADD, /* only after whole_use_counters */
     WHOLE_KINDS
 };
 
@@ -73,7 +76,8 @@ struct whole_op {
     enum whole_kind kind;
     uint32_t first, last; /* keys. A transaction puts both and the one in the middle */
     int64_t lease;
-    int64_t named; /* txn: the revision that key `last` must have; past, compact: the revision */
+    int64_t named; /* txn: the revision that key `last` must have; past, compact: the revision; add: the place of
+                      the first request with this idempotency key */
     int64_t floor; /* of rule 2 */
     uint64_t asked_us, ended_us;
     enum err error; /* ERR_TIMEOUT: there was no answer */
@@ -245,6 +249,17 @@ bool whole_lacks_token(const struct whole *w, uint32_t user);
 void whole_log_in(struct whole_slot *slot, uint32_t user);
 void whole_logged_in(struct whole *w, uint32_t user, const struct port_call *call, struct view answer);
 void whole_change_rights(struct whole *w, struct whole_slot *slot);
+
+/* ---- whole_counters.c -------------------------------------------------------------------------------- */
+
+/* Call it before a node runs. The last two keys become counters. */
+void whole_use_counters(struct cluster *c);
+/* Makes the next operation a new addition, or the repetition of a recent one. */
+void whole_draw_addition(struct whole *w, struct whole_op *op);
+void whole_add(struct whole_slot *slot, const struct whole_op *op);
+void whole_added(struct whole_op *op, struct view answer);
+/* The rows must be sorted. */
+void whole_judge_counters(struct cluster *c);
 
 /* ---- whole_steady.c ---------------------------------------------------------------------------------- */
 

@@ -190,6 +190,9 @@ static void send_request(struct whole_slot *slot, const struct whole_op *op)
     case WHOLE_RIGHTS:
         whole_change_rights(c->whole, slot);
         break;
+    case WHOLE_ADD:
+        whole_add(slot, op);
+        break;
     case WHOLE_RESHAPE:
     case WHOLE_KINDS:
         runner_at(c->runner, runner_exact_us(c->runner), call_reshape, c, 0);
@@ -224,7 +227,7 @@ static struct whole_op draw_op(const struct whole_slot *slot)
     if (slot->cluster->load.finishing) {
         return op;
     }
-    for (size_t i = 0; i < WHOLE_KINDS; i++) {
+    for (size_t i = 0; i < (w->weights[WHOLE_ADD] > 0 ? WHOLE_KINDS : WHOLE_ADD); i++) {
         sum += w->weights[i];
         op.kind = sum > 0 && whole_draw_below(w, sum) < w->weights[i] ? (enum whole_kind)i : op.kind;
     }
@@ -235,6 +238,9 @@ static struct whole_op draw_op(const struct whole_slot *slot)
     bool leased = op.kind <= WHOLE_TXN ? whole_draw_below(w, 2) != 0 : op.kind != WHOLE_DELETE;
     op.lease = leased ? w->leases[whole_draw_below(w, ARRAY_COUNT(w->leases))] : 0;
     op.named = op.kind == WHOLE_TXN ? slot->known[op.last] : op.kind == WHOLE_READ ? 0 : whole_draw_revision(w);
+    if (op.kind == WHOLE_ADD) {
+        whole_draw_addition(w, &op);
+    }
     op.rights = draw_user(w, &op);
     return op;
 }
@@ -347,6 +353,10 @@ static void take_message(struct port_call *call, struct view message)
     struct whole_slot *slot = (struct whole_slot *)call;
     struct whole *w = slot->cluster->whole;
     struct whole_op *op = op_of(slot);
+    if (op->kind == WHOLE_ADD) {
+        whole_added(op, message);
+        return;
+    }
     /* Each response begins with a header, and so can be read as one that has nothing else. */
     const ProtobufCMessageDescriptor *form =
         is_read(op->kind)          ? &etcdserverpb__range_response__descriptor

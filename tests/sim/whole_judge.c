@@ -187,6 +187,9 @@ void whole_judge(struct cluster *c)
         qsort(w->rows, w->row_count, sizeof(w->rows[0]), by_change);
     }
     judge_rows(c);
+    if (w->weights[WHOLE_ADD] > 0) {
+        whole_judge_counters(c);
+    }
     for (size_t i = 0; i < w->op_count; i++) {
         const struct whole_op *op = &w->ops[i];
         int rule = broken_rule(w, op);

@@ -3,7 +3,6 @@
  * test_web_target.c: paths, queries, percent-encoding, numbers.
  */
 #include "base.h"
-#include "percent_encode.h"
 #include "suite.h"
 
 #include "api/web/web_target.h"
@@ -61,7 +60,7 @@ static void percent_encoding_goes_both_ways(void)
     }
     struct buffer text = {0};
     out.size = 0;
-    web_percent_encode(view_of(all, sizeof all), &text);
+    web_percent_encode(view_of(all, sizeof all), true, &text);
     CU_ASSERT_EQUAL(web_percent_decode(view_of(text.data, text.size), &out), OK);
     CU_ASSERT_TRUE(view_equal(view_of(out.data, out.size), view_of(all, sizeof all)));
     buffer_free(&text);
