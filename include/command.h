@@ -268,9 +268,10 @@ struct result {
     };
     uint64_t applied_index; /* QUERY_REVISION of a replica on this node */
     union {
-        int64_t count;        /* range: keys in the range; delete: keys deleted */
-        int64_t own_revision; /* QUERY_REVISION: of the group's last change; `revision` may be a later watermark */
-        uint64_t digest;      /* QUERY_BACKUP_STATE */
+        int64_t count;           /* range: keys in the range; delete: keys deleted */
+        int64_t own_revision;    /* QUERY_REVISION: of the group's last change; `revision` may be a later watermark */
+        uint64_t digest;         /* QUERY_BACKUP_STATE */
+        uint64_t newest_receipt; /* steps of a transfer: the number of the group's newest receipt; 0: it has none */
     };
     bool more;
     bool partial;          /* range in parts (kv.h): another part follows */

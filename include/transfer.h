@@ -7,9 +7,9 @@
  *   phase of the map   source                          target
  *   copying                                            EXPECT   compaction waits
  *                      OFFER   compaction waits
- *                      READ_RECEIPTS ...               IMPORT_RECEIPTS ...
  *                      READ_SCANNED
  *                      READ_ROWS ...                   IMPORT ...
+ *                      READ_RECEIPTS ...               IMPORT_RECEIPTS ...
  *   switching          GIVE    refuses the keys
  *                      READ_ROWS ...                   IMPORT ...
  *                      READ_RECEIPTS ...               IMPORT_RECEIPTS ...
@@ -18,7 +18,7 @@
  *   cancelling         END                             READ_WINDOW, DROP ...
  *
  * The leader of group 0 proposes the steps (node/multi/multi_transfer.c). Each step is answered with the state of its
- * group and the `count` of its receipts, and has no effect if it comes twice or late. So a new leader begins the phase from its first step.
+ * group and the number of its newest receipt, and has no effect if it comes twice or late. So a new leader begins the phase from its first step.
  */
 #ifndef HOLDFAST_TRANSFER_H
 #define HOLDFAST_TRANSFER_H

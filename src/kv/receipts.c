@@ -24,7 +24,7 @@
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define EXPORTED_MAX 4096 /* in one step of a transfer */
 #else
-#define EXPORTED_MAX 16
+#define EXPORTED_MAX 128
 #endif
 
 enum outcome { OUTCOME_SUCCESS, OUTCOME_FAILURE, OUTCOME_NOT_A_NUMBER, OUTCOME_OVERFLOW };
@@ -271,6 +271,11 @@ void receipts_age(struct kv *kv)
 
 /* ---- transfers ---------------------------------------------------------------------------------------- */
 
+uint64_t receipts_newest(const struct kv *kv)
+{
+    return kv->receipts.count > 0 ? kv->receipts.last_number : 0;
+}
+
 /* How many receipts have a number up to this one. */
 static size_t count_through(const struct receipts *t, uint64_t number)
 {
@@ -299,7 +304,9 @@ void receipts_export(const struct kv *kv, struct transfer_step *s, struct buffer
         buffer_view(rows, bytes_of(r));
         s->through = r->number;
     }
-    s->last = end == t->count;
+    if (end == t->count) {
+        s->through = MAX(t->last_number, s->through); /* also if the last ones have been removed meanwhile */
+    }
 }
 
 enum err receipts_import(struct kv *kv, struct view rows)

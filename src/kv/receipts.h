@@ -60,8 +60,9 @@ void receipts_add_delete(struct kv *kv, const struct receipt_name *name, int64_t
 /* The entry that is being applied has advanced the cluster time. Leaves a mark, and removes old receipts. */
 void receipts_age(struct kv *kv);
 
-/* For a split or merge: appends the next receipts after the number s->after to `rows`, and sets s->through and
- * s->last. */
+/* For a split or merge: the number of the newest receipt; 0: there is none. */
+uint64_t receipts_newest(const struct kv *kv);
+/* Appends the next receipts after the number s->after to `rows`, and sets s->through. */
 void receipts_export(const struct kv *kv, struct transfer_step *s, struct buffer *rows);
 /* Adds those of the exported receipts that this group lacks. ERR_MALFORMED: none was added. */
 MUST_USE enum err receipts_import(struct kv *kv, struct view rows);

@@ -46,15 +46,18 @@ class Counters(Writes):
         self.assertEqual((answer.text, answer.headers["x-holdfast-version"]), ("-8\n", "4"))
         stored = self.cluster["n2"].client.range("c/n").kvs[0]
         self.assertEqual((stored.value, f'"{stored.mod_revision}"'), (b"-8", answer.headers["etag"]))
+        for line in ("7\n", "7\r\n"):
+            self.ask("PUT", "c/n", line)
+            self.assertEqual(self.ask("POST", "c/n?add=1").json, 8)
 
     def test_other_text_and_overflows_are_refused(self):
-        for value, number in (("", 1), ("ten", 1), ("1.0", 1), (" 1", 1), ("1\n", 1), (str(MOST + 1), -1), (str(MOST), 1), ("-1", -MOST - 1)):
+        for value, number in (("", 1), ("ten", 1), ("1.0", 1), (" 1", 1), ("1\n2", 1), (str(MOST + 1), -1), (str(MOST), 1), ("-1", -MOST - 1)):
             self.ask("PUT", "c/bad", value)
             answer = self.ask("POST", f"c/bad?add={number}", at="n2")
             self.assertEqual((answer.status, self.ask("GET", "c/bad").text), (409, value), answer)
         for target in ("c/bad", "c/bad?add", "c/bad?add=x", f"c/bad?add={MOST + 1}", "c/bad?add=1&prefix", "c/bad?add=1&lease=7", "?add=1"):
             self.assertEqual(self.ask("POST", target).status, 400, target)
-        self.assertEqual(self.ask("PUT", "c/bad?add=1", "1").status, 400)
+        self.assertEqual([self.ask(method, "c/bad?add=1", "5").status for method in ("PUT", "POST")], [400, 400])
 
     def test_with_a_ttl_it_counts_in_a_fixed_window(self):
         first = self.ask("POST", "c/rate?add=1&ttl=1000")

@@ -20,7 +20,7 @@ static void save(struct kv *kv, struct result *result)
     system_put(kv, view_of_text(KV_TRANSFER_ROW), view_of(row.data, row.size));
     if (result != NULL) {
         result_set_message(result, view_of(row.data, row.size));
-        result->count = (int64_t)kv_receipt_count(kv);
+        result->newest_receipt = receipts_newest(kv);
     }
     buffer_free(&row);
     enum err error = group_transfer_load(kv);

@@ -97,6 +97,7 @@ static enum err read_rows(struct kv *kv, struct transfer_step *s, struct result 
     uint64_t most = change_id(gave ? t->given_revision : kv->committed_revision, (uint32_t)CHANGE_SUB_MAX);
     enum err error = look(kv, s, most, &rows);
     result->more = s->through < most;
+    result->newest_receipt = receipts_newest(kv);
     s->kind = TRANSFER_IMPORT;
     s->last = gave && !result->more;
     s->rows = view_of(rows.data, rows.size);

@@ -4,8 +4,14 @@
 
 #include <stdio.h>
 
-static bool parse(struct view text, int64_t *out)
+static struct view without_last(struct view text, char byte)
 {
+    return text.size > 0 && text.data[text.size - 1] == (uint8_t)byte ? view_of(text.data, text.size - 1) : text;
+}
+
+static bool parse(struct view line, int64_t *out)
+{
+    struct view text = without_last(without_last(line, '\n'), '\r');
     bool negative = text.size > 0 && text.data[0] == '-';
     struct view digits = negative ? view_of(text.data + 1, text.size - 1) : text;
     uint64_t magnitude = 0;

@@ -4,7 +4,7 @@
  *
  * Rules
  *  1. Both values are decimal text: digits, with a minus sign before them if the number is negative. Both, and their
- *     sum, are signed numbers of 64 bits.
+ *     sum, are signed numbers of 64 bits. The end of a line may follow, as in a value from `echo` or from a file.
  *  2. A missing key counts as 0.
  *  3. A key that has a lease keeps it. Any other key gets the lease of the put. So a counter with a TTL ends a fixed
  *     time after its first addition, however many follow.

@@ -31,10 +31,12 @@ struct multi_transfer {
     bool scanned;                         /* the replica from which this node reads the source was scanned for damage */
     bool caught_up;                       /* the last rows that were read were the newest in the source's kv.db */
     uint64_t timeouts;                    /* in this phase */
-    /* The source's receipts (receipt.h). A new leader copies them again from the first one, which does no harm. */
-    bool receipts_left;                 /* the source may have receipts that the target lacks */
-    uint64_t receipts_through;          /* the target has those up to this number */
-    struct transfer_step receipts_step; /* that is being proposed, without its views */
+    /*
+     * Numbers of the source's receipts (receipt.h). They are copied up to the newest one of which the source has told
+     * with its state or its rows. So a source that keeps making receipts for its other keys does not delay the switch.
+     * A new leader copies them again from the first one, which does no harm.
+     */
+    uint64_t receipts_newest, receipts_copied, receipts_proposed;
     /* The room (free bytes, placement.h) of each node as if nothing had been copied: its first report, plus what the
      * rows copied until then had taken. */
     struct rooms rooms;
@@ -68,9 +70,8 @@ static void take_state(struct multi_actor *a, void *job, enum err error)
     if (error == OK) {
         error = transfer_state_decode(result_message(t->job.result), state);
     }
-    if (error == OK &&
-        state == &t->source) { /* also the answer to GIVE, after which no receipt of these keys is made */
-        t->receipts_left = t->job.result->count > 0;
+    if (error == OK && state == &t->source) {
+        t->receipts_newest = t->job.result->newest_receipt;
     }
     state->from = state->to = view_of(NULL, 0);
     if (error != OK) {
@@ -113,6 +114,7 @@ static void take_step(struct multi_actor *a, void *job, enum err error)
     }
     bool imports = t->phase == TRANSFER_COPYING || t->phase == TRANSFER_SWITCHING;
     t->caught_up = !t->job.result->more;
+    t->receipts_newest = MAX(t->job.result->newest_receipt, t->receipts_newest);
     propose_encoded(a, t, imports ? plan->target : t->job.kept.request.group, result_message(t->job.result));
 }
 
@@ -133,8 +135,7 @@ static void receipts_imported(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_transfer *t = job;
     if (error == OK) {
-        t->receipts_through = t->receipts_step.through;
-        t->receipts_left = !t->receipts_step.last;
+        t->receipts_copied = t->receipts_proposed;
     }
     take_state(a, t, error);
 }
@@ -143,17 +144,19 @@ static void take_receipts(struct multi_actor *a, void *job, enum err error)
 {
     struct multi_transfer *t = job;
     const struct partition_transfer *plan = &a->routes.map->transfer;
+    struct transfer_step step = {.id = 0};
     const struct command import = {.op = COMMAND_TRANSFER,
                                    .flags = COMMAND_FORM_0_4,
                                    .number = (int64_t)t->id,
                                    .second = result_message(t->job.result)};
     if (error == OK) {
-        error = transfer_step_decode(import.second, &t->receipts_step);
+        error = transfer_step_decode(import.second, &step);
     }
     if (error != OK || plan->id != t->id) {
         failed(a, t, error);
         return;
     }
+    t->receipts_proposed = step.through;
     multi_job_propose(&t->job, plan->target, &import, a->now_us + TRANSFER_STEP_US, receipts_imported);
 }
 
@@ -237,8 +240,8 @@ static void copy(struct multi_actor *a, struct multi_transfer *t, const struct p
     const struct member *full = lacks_room(a, t, plan);
     if (full != NULL) {
         give_up(a, t, full->name);
-    } else if (t->receipts_left) {
-        read_step(a, t, plan->source, TRANSFER_READ_RECEIPTS, t->receipts_through);
+    } else if (t->receipts_copied < t->receipts_newest) {
+        read_step(a, t, plan->source, TRANSFER_READ_RECEIPTS, t->receipts_copied);
     } else if (t->caught_up || a->now_us - t->since_us >= TRANSFER_PROGRESS_US) {
         report(a, t, t->caught_up);
     } else if (!t->scanned && a->state->feature_level >= FEATURE_LEVEL_0_3) {
@@ -254,8 +257,8 @@ static void switch_over(struct multi_actor *a, struct multi_transfer *t, const s
         propose(a, t, plan->source, TRANSFER_GIVE, 0);
     } else if (t->target.role == TRANSFER_EXPECTS) {
         read_step(a, t, plan->source, TRANSFER_READ_ROWS, t->target.imported);
-    } else if (t->target.role == TRANSFER_HAS_ALL && t->receipts_left) {
-        read_step(a, t, plan->source, TRANSFER_READ_RECEIPTS, t->receipts_through);
+    } else if (t->target.role == TRANSFER_HAS_ALL && t->receipts_copied < t->receipts_newest) {
+        read_step(a, t, plan->source, TRANSFER_READ_RECEIPTS, t->receipts_copied);
     } else if (t->target.role == TRANSFER_HAS_ALL) {
         propose(a, t, plan->target, TRANSFER_ADOPT, t->source.compact_revision);
     } else {
@@ -310,7 +313,7 @@ static void enter_phase(struct multi_actor *a, struct multi_transfer *t, const s
         t->id = plan->id;
         t->source = t->target = (struct transfer_state){.id = 0};
         t->caught_up = t->scanned = false;
-        t->receipts_through = 0;
+        t->receipts_newest = t->receipts_copied = 0;
         t->rooms.count = 0;
     }
     t->phase = plan->phase;

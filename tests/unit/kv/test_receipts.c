@@ -147,14 +147,14 @@ static void a_transfer_copies_them_in_steps_that_may_come_twice(void)
 {
     const int64_t count = 5000;
     struct fixture source, target;
-    struct transfer_step step = {.last = false};
+    struct transfer_step step = {.after = 0};
     size_t steps = 0;
     start(&source);
     start(&target);
     for (int64_t i = 1; i <= count; i++) {
         CU_ASSERT_EQUAL_FATAL(add(&source, (uint64_t)i), i);
     }
-    for (; !step.last; step.after = step.through, steps++) {
+    for (; step.after < receipts_newest(source.kv); step.after = step.through, steps++) {
         struct buffer rows = {0};
         receipts_export(source.kv, &step, &rows);
         CU_ASSERT_EQUAL(receipts_import(target.kv, view_of(rows.data, rows.size - 1)), ERR_MALFORMED);

@@ -18,6 +18,7 @@
 #include "api/web/web_routes.h"
 #include "node/client/rpc/key_write.h"
 #include "shared_lease.h"
+#include "text.h"
 
 #include <stdio.h>
 
@@ -263,6 +264,10 @@ static int parse(const struct web_request *request, struct view key, struct rest
                             view_of(none_match.data, none_match.size), out, problem);
     buffer_free(&match);
     buffer_free(&none_match);
+    if (status == 0 && out->verb == REST_ADD && request->body_size > 0 && request->body_size != HTTP1_LENGTH_UNKNOWN) {
+        text_copy(problem, REST_PROBLEM_MAX, "a POST has no body: the number to add is that of ?add=N");
+        return 400;
+    }
     size_t at = 0;
     struct view field;
     while (status == 0 && out->verb != REST_GET && http_fields_next(request->fields, "idempotency-key", &at, &field)) {
