@@ -20,10 +20,10 @@ import jinja2
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
+import clicks
 import links
 import sessions
-from board import Board
-from clicks import TOTAL, Clicks
+from board import PREFIXES, Board
 from store import Refused, Store
 
 HERE = Path(__file__).parent
@@ -64,7 +64,7 @@ async def prepare(request: web.Request, handler: Handler) -> web.StreamResponse:
     try:
         async with asyncio.timeout(request.app["options"].timeout):
             if COOKIE in request.cookies and request.match_info.handler is not follow:
-                request["user"] = await sessions.resume(request.app["store"], request.cookies[COOKIE])
+                request["user"] = await sessions.resume(request.app["store"], request.cookies[COOKIE], request.app["options"].session)
             return await handler(request)
     except web.HTTPNotFound:
         return page(request, "base.html", 404, error="There is no such page.")
@@ -87,7 +87,7 @@ async def events(request: web.Request) -> web.StreamResponse:
         await response.prepare(request)
         while True:
             changed = board.changed
-            data = "" if board.values is None else "data: " + json.dumps(board.view(request.query.get("q", "")))
+            data = "" if len(board.values) < len(PREFIXES) else "data: " + json.dumps(board.view(request.query.get("q", "")))
             await response.write(f"{data}\n\n".encode())
             await asyncio.sleep(FRAME_S)
             with contextlib.suppress(TimeoutError):
@@ -104,11 +104,11 @@ async def icon(request: web.Request) -> web.Response:
 async def follow(request: web.Request) -> web.Response:
     """go/bugs/42?a=b leads to the address of "bugs", with /42 added to its path and a=b to its query."""
     name = request.match_info["name"].lower()
-    link = (await request.app["store"].get(links.LINKS + name)).value
+    link, _ = await request.app["store"].get(links.LINKS + name)
     if link is None:
         return redirect(f"/-/links/{name}")
     if request.method == "GET":
-        await request.app["clicks"].count(request["id"], name)
+        await clicks.count(request.app["store"], request["id"], name)
     target, rest = urlsplit(link["url"]), request.rel_url.raw_path[1:].partition("/")[2]
     return redirect(target._replace(path=f"{target.path.rstrip('/')}/{rest}" if rest else target.path,
                                     query="&".join(filter(None, (target.query, request.rel_url.raw_query_string)))).geturl())
@@ -116,9 +116,9 @@ async def follow(request: web.Request) -> web.Response:
 
 async def link_page(request: web.Request, name: str, status: int = 200, **values: Any) -> web.Response:
     store = request.app["store"]
-    link, total, history = await asyncio.gather(store.get(links.LINKS + name), store.get(TOTAL + name), links.history(store, name))
-    return page(request, "link.html", status, name=name, link=link.value, total=total.value or 0, history=history,
-                **{"seen": link.revision, **values})
+    (link, seen), (total, _), history = await asyncio.gather(store.get(links.LINKS + name), store.get(clicks.TOTAL + name),
+                                                             links.history(store, name))
+    return page(request, "link.html", status, name=name, link=link, total=total or 0, history=history, **{"seen": seen, **values})
 
 
 @routes.get("/-/links/{name:%s}" % links.NAME)
@@ -172,11 +172,11 @@ async def sign_out(request: web.Request) -> web.Response:
 async def connect(app: web.Application) -> AsyncIterator[None]:
     user, _, password = os.environ.get("GOLINKS_STORE_USER", "").partition(":")
     async with aiohttp.ClientSession(auth=aiohttp.BasicAuth(user, password, "utf-8") if user else None) as http:
-        store = Store(http, app["options"].nodes)
-        app.update(store=store, clicks=Clicks(store), board=Board())
-        watching = asyncio.create_task(app["board"].run(store))
+        app.update(store=Store(http, app["options"].nodes), board=Board())
+        watches = [asyncio.create_task(app["board"].run(app["store"], prefix)) for prefix in PREFIXES]
         yield
-        watching.cancel()
+        for watch in watches:
+            watch.cancel()
 
 
 def node_url(text: str) -> str:

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-Sessions. Each has a lease, so the store ends an unused session by itself.
+Sessions. Each key has a TTL, so the store ends an unused session by itself.
 
     go/sessions/HASH    the user's name. The key has only a hash of the cookie, so a reader of the store cannot use the session.
 """
 import hashlib
 import secrets
 
-from store import Store, delete, put
+from store import Store
 
 
 def key_of(cookie: str) -> str:
@@ -17,18 +17,19 @@ def key_of(cookie: str) -> str:
 async def begin(store: Store, user: str, idle_s: int) -> str:
     """Returns the cookie."""
     cookie = secrets.token_urlsafe(32)
-    await store.txn([], [put(key_of(cookie), user, await store.grant(idle_s))])
+    await store.call("PUT", f"/kv/{key_of(cookie)}?ttl={idle_s}", json=user)
     return cookie
 
 
-async def resume(store: Store, cookie: str) -> str | None:
-    """Returns the user and renews the lease. None: the session has ended."""
-    session = await store.get(key_of(cookie))
-    if session.value is None:
+async def resume(store: Store, cookie: str, idle_s: int) -> str | None:
+    """Returns the user and starts the TTL again. None: the session has ended."""
+    user, _ = await store.get(key_of(cookie))
+    if user is None:
         return None
-    await store.call("lease/keepalive", {"ID": str(session.lease)})
-    return str(session.value)
+    # Without the condition, this put could bring back a session that has just ended.
+    await store.call("PUT", f"/kv/{key_of(cookie)}?ttl={idle_s}", json=user, headers={"If-Match": "*"})
+    return str(user)
 
 
 async def end(store: Store, cookie: str) -> None:
-    await store.txn([], [delete(key_of(cookie))])
+    await store.call("DELETE", f"/kv/{key_of(cookie)}")

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """examples/golinks over HTTP: races between the two backends, repeated requests, sessions, and bad input."""
+import hashlib
 import json
 import re
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from deployment import Deployment, Visitor, e2e
+import web
+from web import b64
 
 PATIENT = ("--timeout", str(e2e.LIMIT_S))
 
@@ -57,15 +60,46 @@ class Golinks(unittest.TestCase):
         for visitor in (self.one, self.two):
             e2e.wait_until(lambda: [(row["recent"], row["total"]) for row in visitor.board("popular").values()] == [(40, 40)], "40 clicks")
 
-    def test_a_stray_value_and_a_revoked_lease_break_nothing(self):
+    def test_a_stray_value_breaks_nothing(self):
         store = self.site.cluster["n1"].client
         store.put("go/links/stray", "no JSON")
+        store.put("go/clicks/total/tough", "no number")
         save(self.one, "tough")
-        self.one.send("GET", "/tough")
-        revoke = store.rpc.LeaseRevokeRequest(ID=store.prefix("go/clicks/recent/tough/").kvs[0].lease)
-        store.call("/etcdserverpb.Lease/LeaseRevoke", revoke, store.rpc.LeaseRevokeResponse)
-        self.assertEqual((self.one.send("GET", "/tough").status, self.total("tough")), (303, 2))
-        e2e.wait_until(lambda: "tough" in self.one.board(), "the link is on the board")
+        self.assertEqual(self.one.send("GET", "/tough").location, "https://example.com/")
+        self.assertEqual(self.one.send("GET", "/stray").location, "/-/links/stray")
+        e2e.wait_until(lambda: [row["recent"] for row in self.one.board("tough").values()] == [1], "the link is on the board")
+
+    def call(self, path, **request):
+        answer = web.post(self.site.cluster["n1"].client_address, f"/v3/{path}", request)
+        self.assertEqual(answer.status, 200, answer)
+        return answer.json
+
+    def test_the_data_of_golinks_0_3_stays_in_use(self):
+        """That version gave sessions and recent clicks ordinary leases."""
+        lease = self.call("lease/grant", TTL=3600)["ID"]
+        link = {"url": "https://example.com/old", "note": "", "author": "Mei", "time": "2026-01-02 03:04 UTC"}
+        session = "go/sessions/" + hashlib.sha256(b"old").hexdigest()
+        for key, value, its_lease in (("go/links/old", link, 0), ("go/versions/old/1", link, 0), ("go/clicks/total/old", 7, 0),
+                                      ("go/clicks/recent/old/2", "old", lease), (session, "Mei", lease)):
+            self.call("kv/put", key=b64(key), value=b64(json.dumps(value)), lease=its_lease)
+        visitor = Visitor(self.one.address, "golinks=old")
+        self.addCleanup(visitor.send, "POST", "/-/sign-out")
+        self.assertEqual(visitor.send("GET", "/old").location, link["url"])
+        self.assertEqual(save(visitor, "old", seen=self.seen("old")).status, 303)
+        self.assertEqual(self.history("old"), ["https://example.com/", link["url"]])
+        e2e.wait_until(lambda: [(row["recent"], row["total"]) for row in visitor.board("old").values()] == [(2, 8)], "both clicks")
+        self.call("lease/revoke", ID=lease)
+        self.assertIn('id="user">Mei', visitor.send("GET", "/").text)  # its use has given the session a new TTL
+        e2e.wait_until(lambda: visitor.board()["old"]["recent"] == 1, "the old click is no longer recent")
+
+    def test_a_new_backend_reads_all_pages(self):
+        save(self.one, "paged")
+        for batch in range(21):
+            puts = [{"key": b64(f"go/clicks/recent/paged/{batch} &+%2F{i}"), "value": b64('"paged"')} for i in range(100)]
+            self.call("kv/txn", success=[{"request_put": put} for put in puts])
+        backend = self.site.start_backend(*PATIENT)
+        self.addCleanup(backend.kill9)
+        e2e.wait_until(lambda: Visitor(backend.address).board()["paged"]["recent"] == 2100, "the board has all keys")
 
     def test_a_repeated_request_counts_once(self):
         same = {"X-Request-Id": "again"}
@@ -117,8 +151,7 @@ class Golinks(unittest.TestCase):
         backend = self.site.start_backend(*PATIENT, "--session", "3", GOLINKS_PASSWORD="sesame")
         visitor = Visitor(backend.address)
         self.assertEqual(visitor.send("POST", "/-/sign-in", user="Jonas", password="other").status, 403)
-        # On a stalled machine the short lease may end before the session is written.
-        e2e.wait_until(lambda: visitor.send("POST", "/-/sign-in", user="Jonas", password="sesame").status == 303, "signed in")
+        self.assertEqual(visitor.send("POST", "/-/sign-in", user="Jonas", password="sesame").status, 303)
         backend.kill9()
 
         def users():
