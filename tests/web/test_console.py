@@ -14,6 +14,7 @@ from console import ConsoleTest
 
 import cluster as e2e
 import odd_machine
+import web
 from web import b64, unb64
 
 NAMES = "#list tbody th"
@@ -409,6 +410,76 @@ class Console(ConsoleTest, e2e.ClusterTest):
                      "skip a level", "takes only clicks", '"low" does not show the focus', '"high", against the order',
                      '"a long label" is cut off', '"figure" overflows'):
             self.assertIn(text, found)
+
+
+class Expiry(ConsoleTest):
+    """Each test has its own node, because a test cannot remove the leases of keys with a TTL."""
+
+    def setUp(self):
+        super().setUp()
+        self.new_cluster(1).start()
+        self.load()
+        self.addCleanup(self.browser.get, "about:blank")
+
+    def put_for(self, key, value, ttl_s):
+        answer = web.ask(self.node.client_address, "PUT", f"/kv/{key}?ttl={ttl_s}", value)
+        self.assertEqual(answer.status, 200, answer)
+        return answer.json["revision"]
+
+    def lease_of(self, key):
+        return self.call("kv/range", key=b64(key))["kvs"][0].get("lease")
+
+    def time_left(self):
+        return [line.removeprefix("Time left ") for line in self.lines("#value .facts div") if line.startswith("Time left")]
+
+    def test_the_time_runs_and_the_lease_cannot_be_revoked(self):
+        b = self.browser
+        self.put_for("session", "Amara", 3000)
+        self.go("key", key="session")
+        first = e2e.wait_until(self.time_left, "the page shows the time")
+        self.assertRegex(first[0], r"^(50|[34]\d) min")
+        e2e.wait_until(lambda: self.time_left() != first, "the time runs")
+        self.check_looks("expiring-key")
+        b.press(f"{int(self.lease_of('session')):x}")
+        b.wait_text("shared by keys with a TTL", "#leases")
+        self.assertEqual(b.texts("#leases button"), [])
+        self.check_looks("shared-lease")
+        self.go("key", key="session")
+        e2e.wait_until(self.time_left, "the page shows the time")
+        self.put("session", "permanent")
+        self.wait_equal(lambda: (self.lines("pre.value"), self.time_left()), (["permanent"], []))
+
+    def test_an_edit_and_a_restore_keep_the_end(self):
+        b = self.browser
+        revision = self.put_for("session", "first", 3000)
+        lease = self.lease_of("session")
+        self.go("key", key="session")
+        b.press("Edit")
+        b.fill("Value", "mine")
+        b.press("Save")
+        self.wait_lines("dialog, pre.value", ["mine"])
+        self.assertEqual(self.lease_of("session"), lease)
+        self.confirm(f"Restore revision {revision}", "Restore")
+        self.assertEqual((self.stored("session"), self.lease_of("session")), (b"first", lease))
+
+    def test_the_page_says_when_a_key_returns_without_its_ttl(self):
+        b = self.browser
+        revision = self.put_for("session", "first", 3000)
+        self.go("key", key="session")
+        b.press("Edit")
+        self.put_for("session", "last", 1)
+        e2e.wait_until(lambda: self.stored("session") is None, "the key expires")
+        b.press("Save")
+        b.wait_text("This key has expired or was deleted.", "dialog")
+        b.wait_text("the key does not expire", "dialog")
+        b.press("Cancel")
+        b.press(f"Restore revision {revision}")
+        b.wait_text("The restored key does not expire.", "dialog")
+        b.press("Cancel")
+        self.assertIsNone(self.stored("session"))
+        b.press("Undo delete of session")
+        b.wait_text("Restored session. It no longer expires.", "body")
+        self.assertEqual((self.stored("session"), self.lease_of("session")), (b"last", None))
 
 
 class WrongClock(ConsoleTest):

@@ -541,12 +541,13 @@ class Access(ConsoleTest):
             b.wait_text(text)
             self.assertEqual(b.texts("main > .heading button, :is(td, #replicas) button, form.fields:not(.search), .problem, ul.note"),
                              ["Copy as command"])
-        for method, path in [("PUT", "/kv/a"), ("DELETE", "/kv/a"), ("POST", "/v3/kv/txn"), ("POST", "/v3beta/kv/put"),
+        for method, path in [("PUT", "/kv/a"), ("DELETE", "/kv/a"), ("POST", "/kv/n?add=1"),
+                             ("POST", "/v3/kv/txn"), ("POST", "/v3beta/kv/put"),
                              ("POST", "/v3/cluster/wish"), ("POST", "/v3/lease/revoke"), ("POST", "/v3/cluster/clients/close"),
                              ("POST", "/v3/cluster/partitions/change"), ("POST", "/v3/auth/user/add"), ("POST", "/v3/cluster/member/tell")]:
             answer = b.execute_script("return (await fetch(arguments[0], {method: arguments[1], body: '{}'})).text()", path, method)
             self.assertIn("403 the console is read-only", answer)
-        self.assertEqual(self.stored("a"), b"kept")
+        self.assertEqual([self.stored("a"), self.stored("n")], [b"kept", None])
 
     def test_turned_off(self):
         self.new_cluster(1, extra="web = { console = false; };").start()

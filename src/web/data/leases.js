@@ -5,6 +5,7 @@
 // leading zeros. The oldest of these keys is the holder. The keys of an election have values.
 
 import {parseKey, prefixEnd} from "../lib/bytes.js";
+import {hexId} from "../lib/format.js";
 import {Code, hasCode, read} from "./api.js";
 import {readable} from "./session.js";
 import {bounds, pairOf} from "./store.js";
@@ -15,6 +16,16 @@ import {bounds, pairOf} from "./store.js";
 const CONTESTS_MAX = 100;
 const QUEUE_MAX = 6;
 const KEYS_SEARCHED_MAX = 1000;
+const SHARED_MARK = "54544c00"; // SHARED_LEASE_MARK of include/shared_lease.h
+
+/**
+ * Keys with a TTL that end at nearly the same time share a lease. No client can renew or revoke it.
+ * @param {string | undefined} id
+ */
+export const isShared = id => id !== undefined && hexId(id).startsWith(SHARED_MARK);
+
+/** @param {Lease} lease */
+export const secondsLeft = lease => Math.max(0, Math.round((lease.endsAt - performance.now()) / 1000));
 
 /**
  * @param {unknown} error
@@ -35,12 +46,13 @@ function unlessDenied(error) {
 const contestOf = (key, lease) => lease && key.endsWith(`/${BigInt(lease).toString(16)}`) ? [key.slice(0, key.lastIndexOf("/"))] : [];
 
 /**
+ * A shared lease comes without its keys, because it can have very many, and of all users.
  * @param {string} id
  * @param {AbortSignal} signal
  * @returns {Promise<Lease[]>} nothing if it has ended, or is not the user's to see
  */
-async function loadLease(id, signal) {
-    const {TTL = 0, grantedTTL, keys = []} = await read("lease/timetolive", {ID: id, keys: true}, signal).catch(unlessDenied);
+export async function loadLease(id, signal) {
+    const {TTL = 0, grantedTTL, keys = []} = await read("lease/timetolive", {ID: id, keys: !isShared(id)}, signal).catch(unlessDenied);
     return grantedTTL ? [{id, granted: Number(grantedTTL), endsAt: performance.now() + 1000 * TTL, keys: keys.map(atob).sort()}] : [];
 }
 

@@ -158,12 +158,14 @@ export async function compareAndSet(key, seen, value) {
  * Write the value from before a deletion again, without a lease.
  * @param {string} key
  * @param {number} revision  of the deletion
+ * @returns {Promise<Pair>} the key as it was before the deletion
  */
 export async function undoDelete(key, revision) {
     const {pair} = await get(key, revision - 1);
     if (!pair || !(await compareAndSet(key, undefined, pair.value)).done) {
         throw new Error("The key exists again. Nothing was changed.");
     }
+    return pair;
 }
 
 /**

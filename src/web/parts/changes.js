@@ -25,7 +25,8 @@ export function changeBadge({version}) {
 
 /** @param {Pair} deletion */
 export function undoButton({key, revision}) {
-    const undo = () => undoDelete(key, revision).then(() => `Restored ${showKey(key)}.`, message).then(notify);
+    const restored = (/** @type {Pair} */ old) => `Restored ${showKey(key)}.${old.lease ? " It no longer expires." : ""}`;
+    const undo = () => undoDelete(key, revision).then(restored, message).then(notify);
     return mayWrite(key) && button("Undo delete", undo, {kind: "small", label: `Undo delete of ${showKey(key)}`});
 }
 

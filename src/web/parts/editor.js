@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The form that creates or changes a key. It saves with compare-and-set, and shows a change that came between.
 
+import {isShared} from "../data/leases.js";
 import {compareAndSet} from "../data/store.js";
 import {fromArray, fromHex, fromText, parseKey, showKey, toHex, toText} from "../lib/bytes.js";
 import {h, input} from "../lib/dom.js";
@@ -24,10 +25,12 @@ const editableText = value => value.includes("\r") ? null : toText(value);
  * @param {Pair | undefined} found
  */
 function conflictNote(seen, found) {
-    const what = !found ? "Another client has deleted this key." :
+    const hadTtl = isShared(seen?.lease);
+    const what = !found ? hadTtl ? "This key has expired or was deleted." : "Another client has deleted this key." :
         seen ? `Another client has changed this key at revision ${found.revision}:` : "This key exists already:";
     return h("div.note", {role: "alert"}, h("p", {}, h("strong", {}, "Not saved. "), what),
-        found && showDifference(seen?.value ?? "", found.value));
+        found && showDifference(seen?.value ?? "", found.value),
+        hadTtl && !found?.lease && h("p", {}, "If you overwrite that change, the key does not expire."));
 }
 
 /**

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // #/key?key=&revision=: the value of a key and its history.
 
-import {greatest} from "../data/cluster.js";
+import {greatest, onStatus} from "../data/cluster.js";
+import {isShared, loadLease, secondsLeft} from "../data/leases.js";
 import {loader} from "../data/loader.js";
 import {mayWrite} from "../data/session.js";
 import {compareAndSet, get, history, watch} from "../data/store.js";
 import {timeOf} from "../data/times.js";
 import {showKey, toArray} from "../lib/bytes.js";
 import {h} from "../lib/dom.js";
-import {hexId, moment, number, size} from "../lib/format.js";
+import {duration, hexId, moment, number, size} from "../lib/format.js";
 import {changeBadge, undoButton} from "../parts/changes.js";
 import {asArgument, commandButton, inPath} from "../parts/commands.js";
 import {confirmAction} from "../parts/dialog.js";
@@ -65,8 +66,9 @@ function askToDelete(pair) {
  */
 function restoreButton(old, present) {
     const label = `Restore revision ${old.revision}`;
-    const ask = () => confirmAction({title: `${label}?`, text: showDifference(present?.value ?? "", old.value), verb: "Restore"},
-        () => change(old.key, present, old.value));
+    const text = () => h("div", {}, showDifference(present?.value ?? "", old.value),
+        isShared(old.lease) && !present?.lease && h("p.note", {}, "This revision had a TTL. The restored key does not expire."));
+    const ask = () => confirmAction({title: `${label}?`, text: text(), verb: "Restore"}, () => change(old.key, present, old.value));
     return button("Restore", ask, {kind: "small.last", label});
 }
 
@@ -134,11 +136,14 @@ export function key({parameters, signal, draw}) {
         const past = await history({key: place.key, revision, limit: limit + 1, deletions, known}, signal);
         known = past.changes;
         known.filter(one => !times.has(one.revision)).forEach(one => learnTime(one.revision));
-        return {pair, ...past};
+        const [expiry] = pair?.lease && isShared(pair.lease) && !place.revision ? await loadLease(pair.lease, signal) : [];
+        return {pair, expiry, ...past};
     });
+    onStatus(() => loaded.value?.expiry && draw(), signal);
 
     /** @param {Pair} pair */
     function valueCard(pair) {
+        const expiry = loaded.value?.expiry;
         const forms = formsOf(pair.value);
         const form = forms.includes(chosenForm) ? chosenForm : forms[0];
         const choose = (/** @type {string} */ name) => {
@@ -153,6 +158,7 @@ export function key({parameters, signal, draw}) {
                 "Created": `revision ${pair.created}`,
                 "Changed": `revision ${pair.revision}`,
                 "Lease": pair.lease ? h("a.mono", {href: address("leases", {find: hexId(pair.lease)})}, hexId(pair.lease)) : "none",
+                ...expiry && {"Time left": duration(secondsLeft(expiry))},
             }));
     }
 

@@ -3,7 +3,7 @@
 
 import {write} from "../data/api.js";
 import {greatest, onStatus} from "../data/cluster.js";
-import {loadLeases} from "../data/leases.js";
+import {isShared, loadLeases, secondsLeft} from "../data/leases.js";
 import {loader} from "../data/loader.js";
 import {readOnly} from "../data/page.js";
 import {mayWrite} from "../data/session.js";
@@ -28,7 +28,7 @@ function remaining(lease) {
     if (!lease) {
         return "–";
     }
-    const seconds = Math.max(0, Math.round((lease.endsAt - performance.now()) / 1000));
+    const seconds = secondsLeft(lease);
     return row(h("progress", {max: lease.granted, value: seconds, "aria-hidden": "true"}),
         h("span", {}, duration(seconds), h("span.quiet", {}, ` of ${duration(lease.granted)}`)));
 }
@@ -68,7 +68,7 @@ function revokeButton({id, keys}, done) {
         done();
         return `Revoked lease ${hexId(id)}.`;
     });
-    return !readOnly && keys.every(key => mayWrite(key)) && button("Revoke", ask, {kind: "small", label});
+    return !readOnly && !isShared(id) && keys.every(key => mayWrite(key)) && button("Revoke", ask, {kind: "small", label});
 }
 
 /**
@@ -106,7 +106,9 @@ export function leases({parameters, signal, draw}) {
         const elections = contests.filter(contest => contest.queue[0].value);
         const keysMax = shown.length === 1 ? KEYS_SHOWN_ALONE : KEYS_SHOWN;
         const rows = shown.map(lease => ({key: lease.id, cells: [leaseLink(lease.id),
-            some(lease.keys.slice(0, keysMax).map(keyLink), lease.keys.length), remaining(lease), revokeButton(lease, loaded.reload)]}));
+            isShared(lease.id) ? h("span.quiet", {}, "shared by keys with a TTL; ends only by itself") :
+                some(lease.keys.slice(0, keysMax).map(keyLink), lease.keys.length),
+            remaining(lease), revokeButton(lease, loaded.reload)]}));
         return [
             !complete && h("p.note", {}, "These are only locks and elections of the leases on this page. Find others by their name."),
             locks.length > 0 &&
