@@ -239,6 +239,10 @@ $(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(LIBRARY_FILES)
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS_ALL) -fsanitize=fuzzer -o $@ $(filter %.o,$^) $(LIBRARY_FILES) $(PKG_LIBS)
 
+# The parts of holdfastctl are in no library.
+$(OUT)/tests/fuzz/fuzz_import: $(patsubst %,$(OUT)/src/cli/%.o,files/pair_json files/tree_layout restore/pair_list \
+    output/listing output/table output/escape)
+
 fuzz-programs: $(addprefix $(OUT)/tests/,$(FUZZ_SOURCES))
 
 fuzz:

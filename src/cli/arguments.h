@@ -56,7 +56,7 @@ struct cli_arguments {
     /* Options that several commands share. The row of a command in commands.c says what they mean for it. */
     bool prefix, from_key, keys_only, value_only, serializable, previous, once, plan, force;
     size_t prefix_at; /* the number of words before --prefix */
-    int64_t revision, limit;
+    int64_t revision, seen_revision, limit;
     const char *at; /* for wall_time_parse */
     const char *file;
     uint32_t ttl_s, wait_ms;

@@ -71,6 +71,8 @@ static const struct usage_option options[] = {
      .text = "All keys that begin with KEY"},
     OPTION_FLAG(cli_arguments, from_key, "from-key", "All keys from KEY on"),
     OPTION_NUMBER(cli_arguments, revision, "rev", "REVISION", "As of this revision of the store"),
+    OPTION_NUMBER(cli_arguments, seen_revision, "seen-rev", "REVISION",
+                  "Leave alone what clients changed after this revision, which --plan prints"),
     OPTION_TEXT(cli_arguments, at, "at", USAGE_TEXT, "TIME", NULL,
                 "As of this time: 14:05, 'yesterday 14:05:30', '2026-12-28 14:05 UTC', '10 minutes ago'"),
     OPTION_NUMBER(cli_arguments, limit, "limit", "N", "At most N keys"),
@@ -112,7 +114,7 @@ static const struct usage_set *const sets[] = {
     &elect_options,         &partition_options,
     &archive_options,       &backup_restore_options,
     &check_options,         &snapshot_restore_options,
-    &export_options,        &undo_options,
+    &export_options,        &files_options,
     &sql_options,           &config_options,
     &certs_options,         &user_get_options,
     &bench_options,
@@ -222,6 +224,33 @@ static const struct usage_command commands[] = {
      .example = "holdfastctl watch config/ --prefix\n"
                 "holdfastctl watch config/ --prefix --rev 17 -o json\n"
                 "holdfastctl watch config/ --prefix -- ./reload.sh"},
+    {.group = KEYS,
+     .name = "export",
+     .arguments = "PREFIX [DIRECTORY]",
+     .run = command_export,
+     .text = "Print the keys that begin with PREFIX as JSON Lines, or write a file for each",
+     .options = {"prune=Delete the files in DIRECTORY that are no keys"},
+     .details = "All keys are of one revision. Keys with a lease or a time to live are left out. The PREFIX '' means "
+                "all keys.\n\n"
+                "DIRECTORY is new, empty, or from an earlier export. The path of a file is its key without PREFIX, "
+                "with %XX for each byte that is not safe in a name. Names that begin with a dot are left alone.",
+     .example = "holdfastctl export config/ >config.jsonl\n"
+                "holdfastctl export config/ config --prune"},
+    {.group = KEYS,
+     .name = "import",
+     .arguments = "PREFIX FILE",
+     .run = command_import,
+     .text = "Write the keys of a file or directory that differ from those in the cluster",
+     .options = {"plan=Print what would change; change nothing", "prune", "seen-rev"},
+     .details = "FILE is a file or directory as export writes it, or the output of etcdctl get -w json or of consul kv "
+                "export; - is standard input. All keys must begin with PREFIX. After a mistake in a file, nothing is "
+                "written.\n\n"
+                "Up to 128 changes with 512 KiB are one transaction, which fails if a client changes one of these keys "
+                "meanwhile. In a larger import only that key is left out. The exit code is then 1.\n\n"
+                "--prune needs a PREFIX that ends with a separator such as /. It deletes no key that has a lease or a "
+                "time to live.",
+     .example = "holdfastctl import config/ config.jsonl --plan\n"
+                "holdfastctl import config/ config --prune"},
 
     {.group = HOLDS,
      .name = "lease grant",

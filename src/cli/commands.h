@@ -18,6 +18,8 @@ int command_get(const struct cli_arguments *arguments);
 int command_add(const struct cli_arguments *arguments);
 int command_del(const struct cli_arguments *arguments);
 int command_du(const struct cli_arguments *arguments);
+int command_export(const struct cli_arguments *arguments);
+int command_import(const struct cli_arguments *arguments);
 int command_sql(const struct cli_arguments *arguments);
 int command_txn(const struct cli_arguments *arguments);
 int command_watch(const struct cli_arguments *arguments);
@@ -98,7 +100,7 @@ int command_bench(const struct cli_arguments *arguments);
 /* The options of single commands or groups (options.h). */
 extern const struct usage_set get_options, put_options, compact_options, du_options, top_options, txn_options,
     watch_command_options, lease_options, elect_options, partition_options, archive_options, backup_restore_options,
-    check_options, snapshot_restore_options, export_options, undo_options, sql_options, config_options, certs_options,
+    check_options, snapshot_restore_options, export_options, files_options, sql_options, config_options, certs_options,
     user_get_options, bench_options;
 
 #endif

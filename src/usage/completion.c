@@ -140,7 +140,7 @@ static void offer_argument(const struct usage_line *line, const char *typed)
         }
         if (argument.choices) {
             offer_choices("", argument.name, typed);
-        } else if (strcmp(argument.name, "FILE") == 0) {
+        } else if (strcmp(argument.name, "FILE") == 0 || strcmp(argument.name, "DIRECTORY") == 0) {
             printf(":files\n");
         }
         return;

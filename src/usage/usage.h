@@ -9,7 +9,7 @@
  *   KEY             a required word
  *   [RANGE_END]     an optional word
  *   1|3|auto        one of these words (also in brackets)
- *   FILE            a file name, which shells complete
+ *   FILE            a file name, which shells complete; so is DIRECTORY
  *   --plan|--force  required options: shown here, checked by the command
  *   [-- COMMAND...] a command to run follows "--"; for commands without this, arguments that begin with "-" may
  *                   follow "--"

@@ -68,6 +68,12 @@ class Examples(unittest.TestCase):
         self.assertIn("config/a\nfirst", printed)
         self.assertEqual(self.node.client.prefix("config/").count, 0)
 
+    def test_export_and_import(self):
+        for example in examples("export and import"):
+            self.finish(example)
+        self.assertEqual((self.folder / "config" / "a").read_bytes(), b"first")
+        self.assertIn('{"key":"config/a","value":"first"}\n', (self.folder / "config.jsonl").read_text(encoding="utf-8"))
+
     def test_txn(self):
         for example in examples("txn"):
             self.finish(example)

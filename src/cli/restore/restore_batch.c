@@ -10,8 +10,9 @@
 
 #include <string.h>
 
-#define LEASE_TRIES_MAX 3 /* a lease may end between its grant and the write */
-#define PUT_BACKS_MAX   8 /* a client may write again while its value is put back */
+#define LEASE_TRIES_MAX   3   /* a lease may end between its grant and the write */
+#define PUT_BACKS_MAX     8   /* a client may write again while its value is put back */
+#define ALWAYS_FITS_BYTES 512 /* of a key and its value: half of the least client.request_bytes_max */
 
 /* ---- shared with restore_keys.c ------------------------------------------------------------------- */
 
@@ -53,6 +54,30 @@ enum cli_exit restore_read_page(struct cli_session *session, Etcdserverpb__Range
     session->waits_for = NULL;
     explain_refusal(session, code);
     return code;
+}
+
+/* Whether the last call has failed because of its size. */
+static bool is_too_large(const struct cli_session *session)
+{
+    /* gRPC refuses a message far above the limit before the node decodes it. */
+    return session->result == CLI_FAILED && (cli_session_refused_with(session, ERR_TOO_LARGE) ||
+                                             strstr(session->answer.message, "message larger than max") != NULL);
+}
+
+/* A put with a lease that does not exist writes nothing, and the node checks its size first. */
+enum cli_exit restore_probe_size(struct cli_session *session, struct view key, struct view value, bool *fits)
+{
+    *fits = true;
+    if (key.size + value.size <= ALWAYS_FITS_BYTES) {
+        return CLI_OK;
+    }
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = cli_binary(key);
+    put.value = cli_binary(value);
+    put.lease = (int64_t)(random_id() >> 1 | 1);
+    enum cli_exit code = cli_call(session, METHOD_PUT, &put.base, smallest, NULL);
+    *fits = !is_too_large(session);
+    return code == CLI_FAILED ? CLI_OK : code; /* the writes will report any other refusal */
 }
 
 /* The key as text without control characters. It may point into `quoted`. */
@@ -98,9 +123,14 @@ void restore_batch_init(struct restore_batch *batch, struct restore_job *job, st
  * Estimates the bytes of one change. A request has its key three times: in the comparison, the write and the read after
  * a failed comparison. The old value counts too, because watchers with prev_kv get it.
  */
+size_t restore_change_bytes(size_t key_bytes, size_t value_bytes, size_t seen_bytes)
+{
+    return 3 * key_bytes + value_bytes + seen_bytes;
+}
+
 static size_t bytes_of(const struct restore_change *change)
 {
-    return 3 * change->key.size + change->value.size + change->seen_bytes;
+    return restore_change_bytes(change->key.size, change->value.size, change->seen_bytes);
 }
 
 static bool has_lease(const struct restore_change *changes, size_t count, int64_t lease)
@@ -322,9 +352,7 @@ static enum cli_exit write_alone(struct restore_batch *batch, const struct resto
         batch->job->written++;
         return CLI_OK;
     }
-    /* gRPC refuses a message far above the limit before the node decodes it. */
-    bool too_large = code == CLI_FAILED && (cli_session_refused_with(session, ERR_TOO_LARGE) ||
-                                            strstr(session->answer.message, "message larger than max") != NULL);
+    bool too_large = is_too_large(session);
     if (code != CLI_OK && !too_large) {
         return code;
     }
@@ -436,6 +464,55 @@ enum cli_exit restore_batch_write(struct restore_batch *batch)
     for (size_t at = 0; code == CLI_OK && at < batch->count;) {
         code = write_next(batch, &at);
     }
+    empty(batch);
+    return code;
+}
+
+/* ---- all keys or none ----------------------------------------------------------------------------- */
+
+/* The comparisons did not hold, so the answer has the present state of each key. */
+static enum cli_exit note_conflicts(struct restore_batch *batch, const Etcdserverpb__TxnResponse *response)
+{
+    if (response->n_responses != batch->count) {
+        return cli_unreadable();
+    }
+    for (size_t i = 0; i < batch->count; i++) {
+        const Etcdserverpb__ResponseOp *look = response->responses[i];
+        if (look->response_case != ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE) {
+            return cli_unreadable();
+        }
+        const Mvccpb__KeyValue *kv = first_pair(look->response_range);
+        if (!is_as_seen(&batch->changes[i], kv)) {
+            note_kept(batch->job, &batch->changes[i], kv == NULL);
+        }
+    }
+    return batch->job->kept > 0 ? CLI_OK : cli_unreadable();
+}
+
+enum cli_exit restore_batch_write_atomically(struct restore_batch *batch)
+{
+    /* A second try would take the first for a client's change, and report that nothing was written. */
+    const struct cli_policy once = {.repeat = REPEAT_IF_NOT_DONE, .expected_refusal = ""};
+    struct cli_session *session = batch->session;
+    ASSERT(batch->job->is_atomic);
+    ASSERT(batch->leases == 0);
+    Etcdserverpb__TxnRequest *request = restore_txn_create_atomic(batch->changes, batch->count);
+    Etcdserverpb__TxnResponse *response = NULL;
+    enum cli_exit code = cli_call(session, METHOD_TXN, &request->base, once, &response);
+    mem_free(request);
+    if (is_too_large(session) || (code == CLI_FAILED && cli_session_refused_with(session, ERR_TOO_MANY_OPS))) {
+        fprintf(stderr, "holdfastctl: the node refuses one transaction (%s), so the keys are written in parts\n",
+                escape_line(session->answer.message).text);
+        batch->job->is_atomic = false;
+        return CLI_OK;
+    }
+    explain_refusal(session, code);
+    if (code == CLI_OK && response->succeeded) {
+        batch->job->written += batch->count;
+    } else if (code == CLI_OK) {
+        code = note_conflicts(batch, response);
+    }
+    cli_free(response);
     empty(batch);
     return code;
 }

@@ -22,7 +22,8 @@
 
 #define RESTORE_BATCH_KEYS   1024
 #define RESTORE_BATCH_BYTES  (512 << 10) /* a third of the default of client.request_bytes_max */
-#define RESTORE_BATCH_LEASES 64 /* leases are granted one by one, and the first must not end before the write */
+#define RESTORE_BATCH_LEASES 64  /* leases are granted one by one, and the first must not end before the write */
+#define RESTORE_ATOMIC_KEYS  128 /* the default of client.txn_ops_max */
 
 struct restore_change {
     struct bytes key, value; /* owned */
@@ -52,7 +53,18 @@ bool restore_batch_is_full(const struct restore_batch *batch, const struct resto
  * written.
  */
 enum cli_exit restore_batch_write(struct restore_batch *batch);
+/*
+ * Write a batch of 1 to RESTORE_ATOMIC_KEYS changes without leases in one transaction. If clients have changed some of
+ * the keys, these count as kept, and none is written. If the transaction is beyond the node's limits, job->is_atomic
+ * becomes false, and the batch is left for restore_batch_write. Any result but CLI_OK has been explained on stderr.
+ */
+enum cli_exit restore_batch_write_atomically(struct restore_batch *batch);
 void restore_batch_free(struct restore_batch *batch);
+
+/* How much a change counts towards RESTORE_BATCH_BYTES. seen_bytes: as in struct restore_change. */
+size_t restore_change_bytes(size_t key_bytes, size_t value_bytes, size_t seen_bytes);
+/* Find out whether the node accepts a put of this size, without a write. A failure has been printed. */
+enum cli_exit restore_probe_size(struct cli_session *session, struct view key, struct view value, bool *fits);
 
 /*
  * Read a range with a limit, and print a failure. It waits for a leader, and lowers the limit while the node has no

@@ -16,12 +16,16 @@
  *     forever. A backup has the lease's time to live. The history does not, so --ttl gives it.
  *   - A key that the cluster refuses is named and skipped, and the job fails after it has written the others.
  *   - Clients may see some batches and not yet the others. A job that is interrupted can be started again.
+ *
+ * If the source is a list, it also promises:
+ *   - Few differences are one transaction, which writes all or none. Only a node with low limits refuses that.
+ *   - Nothing is written if a pair is too large for the node.
+ *   - No key with a lease is deleted, because a list never has such keys.
  */
 #include "restore_keys.h"
 
 #include "restore_batch.h"
 #include "cli/connection/failure.h"
-#include "cli/connection/pager.h"
 #include "cli/keys/key_range.h"
 #include "cli/restore/restore_node.h"
 #include "cli/output/progress.h"
@@ -35,8 +39,11 @@
 struct restoring {
     struct restore_job *job;
     struct cli_session session;
-    struct pager present; /* the keys below the prefix, at the revision of the cluster that is compared */
-    struct pager history; /* those at job->history_revision, if the source is the history */
+    struct pager present;       /* the keys below the prefix, at the revision of the cluster that is compared */
+    struct pager history;       /* those at job->history_revision, if the source is the history */
+    size_t listed;              /* how many pairs of job->list are read */
+    const struct pair *largest; /* of those that differ, or NULL */
+    size_t difference_bytes;    /* as a batch counts them */
     FILE *differences;
     struct restore_batch batch;
     uint64_t reported_ms;
@@ -64,13 +71,15 @@ static enum cli_exit read_page(struct pager *p, Etcdserverpb__RangeResponse **ou
     return (*out)->header != NULL ? CLI_OK : cli_unreadable();
 }
 
-static void start_pager(struct restoring *r, struct pager *p, struct view first, struct view end, int64_t revision)
+void restore_start_pager(struct pager *p, struct cli_session *session, struct view first, struct view end,
+                         int64_t revision)
 {
     const struct pager_settings settings = {.first_page_keys = FIRST_PAGE_KEYS,
                                             .page_bytes = PAGE_BYTES,
                                             .page_keys_max = PAGE_KEYS_MAX,
+                                            .in_windows = true,
                                             .read = read_page};
-    pager_start(p, &r->session, first, end, &settings);
+    pager_start(p, session, first, end, &settings);
     p->request.revision = revision;
 }
 
@@ -104,6 +113,14 @@ static enum cli_exit start_source(struct restoring *r)
 /* The next key of the source, valid until the next call. *found is false after the last. */
 static enum cli_exit next_there(struct restoring *r, struct backup_key *out, bool *found)
 {
+    if (r->job->list != NULL) {
+        *found = r->listed < r->job->list->count;
+        if (*found) {
+            const struct pair *pair = &r->job->list->pairs[r->listed++];
+            *out = (struct backup_key){.key = bytes_view(&pair->key), .value = pair->value};
+        }
+        return CLI_OK;
+    }
     if (r->job->backup != NULL) {
         enum err error = backup_scan_next(r->job->backup, out);
         *found = error == OK;
@@ -139,6 +156,20 @@ static bool save(struct restoring *r, struct view bytes)
     return bytes.size == 0 || fwrite(bytes.data, bytes.size, 1, r->differences) == 1;
 }
 
+static size_t size_of_pair(const struct pair *pair)
+{
+    return pair != NULL ? pair->key.size + pair->value.size : 0;
+}
+
+/* The pair of the list that was read last is a difference. */
+static void note_size(struct restoring *r)
+{
+    const struct pair *pair = &r->job->list->pairs[r->listed - 1];
+    if (size_of_pair(pair) > size_of_pair(r->largest)) {
+        r->largest = pair;
+    }
+}
+
 /* seen: the key in the cluster; NULL: it does not exist. */
 static enum cli_exit note(struct restoring *r, enum restore_kind kind, const struct backup_key *wanted,
                           const Mvccpb__KeyValue *seen)
@@ -148,6 +179,11 @@ static enum cli_exit note(struct restoring *r, enum restore_kind kind, const str
     ASSERT(kind != RESTORE_DELETE || r->job->deletes);
     r->job->counts[kind]++;
     r->job->leased += wanted->lease != 0;
+    size_t seen_bytes = seen != NULL ? seen->value.len : 0;
+    r->difference_bytes += restore_change_bytes(wanted->key.size, wanted->value.size, seen_bytes);
+    if (r->job->list != NULL && kind != RESTORE_DELETE) {
+        note_size(r);
+    }
     if (r->job->arguments->plan) {
         restore_list_key(r->job->keys, words[kind], wanted->key, "");
         return CLI_OK;
@@ -156,7 +192,7 @@ static enum cli_exit note(struct restoring *r, enum restore_kind kind, const str
     const struct difference d = {.kind = kind,
                                  .key_size = (uint32_t)wanted->key.size,
                                  .value_size = (uint32_t)value.size,
-                                 .seen_bytes = seen != NULL ? (uint32_t)seen->value.len : 0,
+                                 .seen_bytes = (uint32_t)seen_bytes,
                                  .seen_revision = seen != NULL ? seen->mod_revision : 0,
                                  .lease = wanted->lease};
     return save(r, view_of(&d, sizeof(d))) && save(r, wanted->key) && save(r, value) ? CLI_OK : file_problem();
@@ -179,12 +215,12 @@ static void compare_without_value(struct restoring *r, struct view key, const Mv
 /* Compare one key, which the source, the cluster or both have. */
 static enum cli_exit compare(struct restoring *r, const struct backup_key *there, const Mvccpb__KeyValue *here)
 {
-    if (there == NULL && !r->job->deletes) {
-        r->job->only_here++;
-        return CLI_OK;
-    }
     if (there == NULL) {
         ASSERT(here != NULL);
+        if (!r->job->deletes || (r->job->list != NULL && here->lease != 0)) {
+            r->job->only_here++;
+            return CLI_OK;
+        }
         return note(r, RESTORE_DELETE, &(struct backup_key){.key = cli_view(&here->key)}, here);
     }
     if (r->history.request.keys_only) {
@@ -308,11 +344,40 @@ static enum cli_exit write_one(struct restoring *r, const struct difference *d)
     return code;
 }
 
+/* Whether the differences are few enough for one transaction. Then they also fit into one batch. */
+static bool is_small(const struct restoring *r)
+{
+    uint64_t count = count_differences(r->job);
+    return count > 0 && count <= RESTORE_ATOMIC_KEYS && (count == 1 || r->difference_bytes <= RESTORE_BATCH_BYTES);
+}
+
+/* Fail if the node would refuse the largest pair that differs. */
+static enum cli_exit check_largest(struct restoring *r)
+{
+    const struct pair *pair = r->largest;
+    bool fits = true;
+    enum cli_exit code =
+        pair != NULL ? restore_probe_size(&r->session, bytes_view(&pair->key), pair->value, &fits) : CLI_OK;
+    if (code != CLI_OK || fits) {
+        return code;
+    }
+    struct problem problem;
+    (void)pair_mistake(&problem, pair->origin,
+                       "the key %s and its value are too large for client.request_bytes_max: %zu bytes",
+                       pair_quote(bytes_view(&pair->key)).text, size_of_pair(pair));
+    fprintf(stderr, "holdfastctl: %s\n  nothing was written\n", problem.text);
+    return CLI_FAILED;
+}
+
 static enum cli_exit write_all(struct restoring *r)
 {
     ASSERT(!r->job->arguments->plan);
     struct difference d;
-    enum cli_exit code = fseek(r->differences, 0, SEEK_SET) == 0 ? start_source(r) : file_problem();
+    enum cli_exit code = check_largest(r);
+    if (code != CLI_OK) {
+        return code;
+    }
+    code = fseek(r->differences, 0, SEEK_SET) == 0 ? start_source(r) : file_problem();
     while (code == CLI_OK && fread(&d, sizeof(d), 1, r->differences) == 1) {
         code = write_one(r, &d);
     }
@@ -320,6 +385,13 @@ static enum cli_exit write_all(struct restoring *r)
         code = file_problem();
     }
     if (code != CLI_OK) {
+        return code;
+    }
+    if (r->job->is_atomic) {
+        ASSERT(r->batch.count == count_differences(r->job));
+        code = restore_batch_write_atomically(&r->batch);
+    }
+    if (r->job->is_atomic) { /* still: the node has not refused the size of the transaction */
         return code;
     }
     code = write_batch(r);
@@ -334,16 +406,17 @@ enum cli_exit restore_job_run(struct restore_job *job)
     struct restoring r = {.job = job, .session.arguments = job->arguments, .reported_ms = grpc_channel_clock_ms()};
     struct view first = job->prefix;
     struct bytes end = {0};
-    ASSERT(job->backup != NULL || job->history_revision > 0);
+    ASSERT(job->list != NULL || job->backup != NULL || job->history_revision > 0);
     r.differences = tmpfile();
     if (r.differences == NULL) {
         return file_problem();
     }
     (void)cli_key_end(&first, NULL, true, false, &end);
-    start_pager(&r, &r.present, first, bytes_view(&end), job->seen_revision);
-    start_pager(&r, &r.history, first, bytes_view(&end), job->history_revision);
+    restore_start_pager(&r.present, &r.session, first, bytes_view(&end), job->seen_revision);
+    restore_start_pager(&r.history, &r.session, first, bytes_view(&end), job->history_revision);
     restore_batch_init(&r.batch, job, &r.session);
     enum cli_exit code = look(&r);
+    job->is_atomic = job->list != NULL && is_small(&r);
     if (code == CLI_OK && !job->arguments->plan) {
         code = write_all(&r);
     }

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * restore_keys.h: makes the keys below a prefix of a running cluster what they are in a source. The source is a backup,
- * or an older revision of the cluster itself. `snapshot restore --prefix` and `undo` use it. restore_keys.c has the
- * promises.
+ * an older revision of the cluster itself, or a list of pairs. `snapshot restore --prefix`, `undo` and `import` use it.
+ * restore_keys.c has the promises.
  */
 #ifndef HOLDFAST_CLI_RESTORE_KEYS_H
 #define HOLDFAST_CLI_RESTORE_KEYS_H
 
+#include "pair_list.h"
 #include "cli/arguments.h"
+#include "cli/connection/pager.h"
 #include "cli/output/listing.h"
 
 #include "restore.h"
@@ -18,9 +20,10 @@ enum restore_kind { RESTORE_CREATE, RESTORE_REPLACE, RESTORE_DELETE, RESTORE_KIN
 struct restore_job {
     const struct cli_arguments *arguments; /* the job uses `output`, `plan` and `ttl_s` */
     struct view prefix;
-    struct backup *backup;    /* NULL: the source is the cluster's history ... */
-    int64_t history_revision; /* ... at this revision */
-    const char *path;         /* of the backup, for errors */
+    const struct pair_list *list; /* the source, sorted; or NULL ... */
+    struct backup *backup;        /* ... then this is the source; or NULL ... */
+    int64_t history_revision;     /* ... then it is the cluster's history at this revision */
+    const char *path;             /* of the backup, for errors */
     int64_t seen_revision; /* the revision of the cluster that is compared; 0: the newest, which is then stored here */
     bool deletes;          /* also delete the keys that the source does not have */
     bool compares_leases;  /* else a key with the same value and another lease counts as the same */
@@ -35,7 +38,8 @@ struct restore_job {
     uint64_t granted; /* leases that had ended and were granted again */
     uint64_t written, kept;
     uint64_t skipped; /* keys that the cluster has refused */
-    bool finished;    /* each difference is listed, written, kept or skipped */
+    bool is_atomic;   /* the differences are one transaction, which writes none if a key is kept */
+    bool finished;    /* each difference is listed, written, kept or skipped, or that transaction has failed */
 };
 
 /*
@@ -43,6 +47,10 @@ struct restore_job {
  * there. A job that has skipped keys is finished, but returns CLI_FAILED.
  */
 enum cli_exit restore_job_run(struct restore_job *job);
+
+/* Start to read a range as a job does: in linear time, and with restore_read_page. revision 0: the newest. */
+void restore_start_pager(struct pager *p, struct cli_session *session, struct view first, struct view end,
+                         int64_t revision);
 
 /* Print the counts: as fields of the open object if the listing is JSON, and else as the line "compared". */
 void restore_job_print(const struct restore_job *job, struct listing *l);

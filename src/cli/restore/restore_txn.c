@@ -111,3 +111,31 @@ const Etcdserverpb__TxnResponse *restore_txn_answer(const Etcdserverpb__TxnRespo
 {
     return nested_answer(nested_answer(response, index / BUNDLE_KEYS), index % BUNDLE_KEYS);
 }
+
+struct atomic_request {
+    Etcdserverpb__TxnRequest txn; /* must be first: the caller frees the whole struct through its address */
+    Etcdserverpb__Compare *compares[RESTORE_ATOMIC_KEYS];
+    Etcdserverpb__RequestOp *success[RESTORE_ATOMIC_KEYS], *failure[RESTORE_ATOMIC_KEYS];
+    struct key_request keys[];
+};
+
+Etcdserverpb__TxnRequest *restore_txn_create_atomic(const struct restore_change *changes, size_t count)
+{
+    ASSERT(count > 0);
+    ASSERT(count <= RESTORE_ATOMIC_KEYS);
+    struct atomic_request *r = mem_alloc(sizeof(*r) + count * sizeof(r->keys[0]));
+    for (size_t i = 0; i < count; i++) {
+        struct key_request *key = &r->keys[i];
+        restore_txn_fill_key(key, &changes[i]);
+        key->range.keys_only = true;
+        r->compares[i] = &key->unchanged;
+        r->success[i] = &key->write;
+        r->failure[i] = &key->look;
+    }
+    etcdserverpb__txn_request__init(&r->txn);
+    r->txn.n_compare = r->txn.n_success = r->txn.n_failure = count;
+    r->txn.compare = r->compares;
+    r->txn.success = r->success;
+    r->txn.failure = r->failure;
+    return &r->txn;
+}

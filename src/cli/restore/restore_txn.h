@@ -24,4 +24,10 @@ Etcdserverpb__TxnRequest *restore_txn_create(const struct restore_change *change
 /* The answer to the transaction of the change with this index. NULL: the response is malformed. */
 const Etcdserverpb__TxnResponse *restore_txn_answer(const Etcdserverpb__TxnResponse *response, size_t index);
 
+/*
+ * One request for 1 to RESTORE_ATOMIC_KEYS changes, which it borrows. It writes all keys if none has changed, and else
+ * reads them without their values. Free it with mem_free.
+ */
+Etcdserverpb__TxnRequest *restore_txn_create_atomic(const struct restore_change *changes, size_t count);
+
 #endif

@@ -10,22 +10,11 @@
 #include "cli/connection/failure.h"
 #include "cli/keys/key_range.h"
 #include "cli/keys/past.h"
-#include "cli/options.h"
 #include "cli/output/wall_time.h"
 #include "holdfast.pb-c.h"
 #include "text.h"
 
 #include <unistd.h>
-
-struct undo_options {
-    int64_t seen_revision; /* 0: not given */
-};
-
-static const struct usage_option option_rows[] = {
-    OPTION_NUMBER(undo_options, seen_revision, "seen-rev", "REVISION",
-                  "Leave alone what clients changed after this revision, which --plan prints"),
-};
-const struct usage_set undo_options = OPTION_SET(undo_options, option_rows);
 
 struct undo {
     const struct cli_arguments *arguments;
@@ -191,11 +180,10 @@ static void print_outcome(struct undo *u)
 
 static enum cli_exit run(struct undo *u)
 {
-    const struct undo_options *options = CLI_OPTIONS(u->arguments, undo_options);
     struct restore_job *job = &u->job;
     ASSERT(u->past.kept == (job->backup == NULL)); /* the source is either the history or the archive */
     job->history_revision = u->past.revision;
-    job->seen_revision = options->seen_revision != 0 ? options->seen_revision : u->present_revision;
+    job->seen_revision = u->arguments->seen_revision != 0 ? u->arguments->seen_revision : u->present_revision;
     print_start(u);
     enum cli_exit code = restore_job_run(job);
     if (job->finished) {
@@ -267,7 +255,6 @@ static enum cli_exit run_from_archive(struct undo *u, uint64_t cluster_id)
 
 int command_undo(const struct cli_arguments *arguments)
 {
-    const struct undo_options *options = CLI_OPTIONS(arguments, undo_options);
     struct undo u = {.arguments = arguments, .listing.json = arguments->output == OUTPUT_JSON};
     u.job = (struct restore_job){.arguments = arguments,
                                  .prefix = view_of_text(arguments->words[1]),
@@ -286,7 +273,7 @@ int command_undo(const struct cli_arguments *arguments)
     if (code != CLI_OK) {
         return code;
     }
-    if (chosen_id == 0 && options->seen_revision != 0 && options->seen_revision < u.past.revision) {
+    if (chosen_id == 0 && arguments->seen_revision != 0 && arguments->seen_revision < u.past.revision) {
         return cli_misuse(arguments,
                           "--seen-rev is before the revision to return to; expected the one that --plan prints");
     }

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * import_command.c: import PREFIX FILE makes the keys below a prefix what they are in files. It reads and checks all
+ * files first (import_source.h). restore_keys.h then compares and writes, as for `undo`.
+ */
+#include "files_options.h"
+#include "import_source.h"
+#include "cli/commands.h"
+#include "cli/restore/restore_keys.h"
+
+#include <ctype.h>
+
+static const struct usage_option option_rows[] = {
+    OPTION_FLAG(files_options, prunes, "prune", "Delete the keys with PREFIX that FILE does not have"),
+};
+const struct usage_set files_options = OPTION_SET(files_options, option_rows);
+
+/* The prefix "app" would also cover the keys of "apple/", and an empty one often is a variable that was not set. */
+static bool ends_with_separator(struct view prefix)
+{
+    return prefix.size > 0 && ispunct(prefix.data[prefix.size - 1]);
+}
+
+static enum cli_exit read_source(const struct restore_job *job, struct pair_list *list, const char *path)
+{
+    struct problem problem;
+    enum err error = import_source_read(list, path, &problem);
+    if (error == OK && job->deletes && list->count == 0) {
+        /* A command that has failed leaves an empty file or pipe. */
+        error = pair_mistake(&problem, (struct pair_origin){.file = path},
+                             "it has no keys, so --prune would delete all; del --prefix does that");
+    }
+    if (error != OK) {
+        fprintf(stderr, "holdfastctl: %s\n  nothing was written\n", problem.text);
+        return CLI_FAILED;
+    }
+    if (list->leased > 0) {
+        fprintf(stderr, "holdfastctl: %" PRIu64 " keys with a lease are left out\n", list->leased);
+    }
+    if (list->flagged > 0) {
+        fprintf(stderr, "holdfastctl: %" PRIu64 " keys lose their flags, which only Consul has\n", list->flagged);
+    }
+    return CLI_OK;
+}
+
+static void print_outcome(const struct restore_job *job, struct listing *l)
+{
+    listing_close(l); /* the keys */
+    restore_job_print(job, l);
+    if (l->json) {
+        listing_flag(l, "one_transaction", NULL, job->is_atomic);
+        return;
+    }
+    if (job->only_here > 0) {
+        printf("stay           %" PRIu64 " keys that only the cluster has (%s)\n", job->only_here,
+               job->deletes ? "they have a lease" : "--prune deletes those without a lease");
+    }
+    if (job->arguments->plan) {
+        printf("next           nothing was changed; the same with --seen-rev %" PRId64
+               " instead of --plan does this%s\n",
+               job->seen_revision, job->is_atomic ? " in one transaction" : "");
+    } else if (job->written > 0) {
+        printf("done           %" PRIu64 " keys are written%s\n", job->written,
+               job->is_atomic ? " in one transaction" : "");
+    } else {
+        printf("done           nothing was written\n");
+    }
+}
+
+static enum cli_exit run(struct restore_job *job)
+{
+    struct listing l = {.json = job->arguments->output == OUTPUT_JSON};
+    job->keys = &l;
+    listing_object(&l, NULL);
+    listing_array(&l, job->arguments->plan ? "changes" : "kept_keys");
+    enum cli_exit code = restore_job_run(job);
+    job->keys = NULL;
+    if (job->finished) {
+        print_outcome(job, &l);
+    }
+    if (l.json) {
+        listing_end(&l);
+    }
+    (void)fflush(stdout);
+    if (!job->finished && job->written > 0) {
+        fprintf(stderr,
+                "holdfastctl: %" PRIu64 " keys were written before that; run the command again for the others\n",
+                job->written);
+    } else if (job->finished && job->kept > 0) {
+        fprintf(stderr,
+                "holdfastctl: clients have changed %" PRIu64 " keys since revision %" PRId64
+                ", so %s; a new --plan shows the differences\n",
+                job->kept, job->seen_revision, job->is_atomic ? "nothing was written" : "these were not written");
+        code = CLI_FAILED;
+    }
+    return code;
+}
+
+int command_import(const struct cli_arguments *arguments)
+{
+    struct pair_list list = {.prefix = view_of_text(arguments->words[1])};
+    struct restore_job job = {.arguments = arguments,
+                              .prefix = list.prefix,
+                              .list = &list,
+                              .seen_revision = arguments->seen_revision,
+                              .deletes = CLI_OPTIONS(arguments, files_options)->prunes};
+    if (job.deletes && !ends_with_separator(list.prefix)) {
+        return cli_misuse(arguments, "--prune needs a PREFIX that ends with a separator, such as config/");
+    }
+    enum cli_exit code = read_source(&job, &list, arguments->words[2]);
+    if (code == CLI_OK) {
+        code = run(&job);
+    }
+    pair_list_free(&list);
+    return code;
+}

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* import_source.c: see import_source.h. */
+#include "import_source.h"
+
+#include "pair_json.h"
+#include "tree_layout.h"
+#include "tree_walk.h"
+#include "cli/output/escape.h"
+#include "text.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+struct tree_reading {
+    struct pair_list *list;
+    struct buffer key, content;
+};
+
+static enum err read_file(struct tree_reading *r, const struct tree_item *item, struct problem *problem)
+{
+    bool has_long_keys = strcmp(item->path, TREE_LONG_KEYS) == 0;
+    if (!tree_read_file(item->folder, item->name, has_long_keys ? PAIR_JSON_BYTES_MAX : PAIR_BYTES_MAX, &r->content)) {
+        return tree_problem(problem, item->shown);
+    }
+    struct view content = view_of(r->content.data, r->content.size);
+    if (has_long_keys) {
+        return pair_json_read(r->list, item->shown, content, r->list->prefix, problem);
+    }
+    const struct pair_origin origin = {.file = pair_list_keep_name(r->list, item->shown)};
+    r->key.size = 0;
+    buffer_append(&r->key, r->list->prefix.data, r->list->prefix.size);
+    if (!tree_layout_key_of(item->path, &r->key)) {
+        return pair_mistake(problem, origin, "expected two hexadecimal digits after %%; a percent sign is %%25");
+    }
+    return pair_list_add(r->list, view_of(r->key.data, r->key.size), content, origin, problem);
+}
+
+static enum err read_item(void *context, const struct tree_item *item, struct problem *problem)
+{
+    switch (item->kind) {
+    case TREE_FILE:
+        return read_file(context, item, problem);
+    case TREE_OTHER:
+        return pair_mistake(problem, (struct pair_origin){.file = item->shown},
+                            "it is a symbolic link or a special file; expected a plain file or a folder");
+    case TREE_HIDDEN:
+        if (text_after(item->name, ".git") == NULL && text_after(item->name, ".holdfast-") == NULL) {
+            fprintf(stderr, "holdfastctl: %s is left out; for a key, write %%2E instead of the first dot\n",
+                    escape_line(item->shown).text);
+        }
+        break;
+    case TREE_FOLDER:
+        break;
+    }
+    return OK;
+}
+
+static enum err read_tree(struct pair_list *list, int root, const char *directory, struct problem *problem)
+{
+    struct tree_reading r = {.list = list};
+    enum err error = tree_walk(root, directory, read_item, &r, problem);
+    buffer_free(&r.key);
+    buffer_free(&r.content);
+    return error;
+}
+
+static enum err read_json(struct pair_list *list, int file, const char *name, struct problem *problem)
+{
+    struct buffer text = {0};
+    enum err error = tree_read_all(file, PAIR_JSON_BYTES_MAX, &text)
+                         ? pair_json_read(list, name, view_of(text.data, text.size), view_of_text(""), problem)
+                         : tree_problem(problem, name);
+    buffer_free(&text);
+    return error;
+}
+
+static enum err read_path(struct pair_list *list, const char *path, struct problem *problem)
+{
+    struct stat facts;
+    int file = open(path, O_RDONLY | O_CLOEXEC);
+    if (file < 0) {
+        return tree_problem(problem, path);
+    }
+    bool is_tree = fstat(file, &facts) == 0 && S_ISDIR(facts.st_mode);
+    enum err error = is_tree ? read_tree(list, file, path, problem) : read_json(list, file, path, problem);
+    (void)close(file);
+    return error;
+}
+
+enum err import_source_read(struct pair_list *list, const char *path, struct problem *problem)
+{
+    enum err error = strcmp(path, "-") == 0 ? read_json(list, STDIN_FILENO, "standard input", problem)
+                                            : read_path(list, path, problem);
+    if (error != OK) {
+        return error;
+    }
+    return pair_list_sort(list, problem);
+}

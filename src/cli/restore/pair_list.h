@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * pair_list.h: keys with their values in memory, as a source for restore_keys.h. Each pair knows the file and line that
+ * it comes from, so that a mistake can be named at any later step.
+ */
+#ifndef HOLDFAST_CLI_PAIR_LIST_H
+#define HOLDFAST_CLI_PAIR_LIST_H
+
+#include "base.h"
+
+#define PAIR_BYTES_MAX ((size_t)16 << 20) /* of a key and its value; far more than a node accepts */
+
+struct pair_origin {
+    const char *file; /* from pair_list_keep_name; NULL: the pair comes from the cluster */
+    size_t line;      /* 0: the whole file */
+};
+
+struct pair {
+    struct bytes key; /* owned; the value follows it in the same block */
+    struct view value;
+    struct pair_origin origin;
+};
+
+/* The caller sets `prefix`, and all other fields start as zero. Each key begins with the prefix, and is not empty. */
+struct pair_list {
+    struct view prefix; /* borrowed */
+    struct pair *pairs;
+    size_t count, capacity;
+    char **names;
+    size_t name_count, name_capacity;
+
+    /* What the files have and the list does not. */
+    uint64_t leased;  /* pairs that are left out because they have a lease */
+    uint64_t flagged; /* pairs of Consul whose flags are not 0 */
+};
+
+/* A copy of the name of a file, valid as long as the list. */
+const char *pair_list_keep_name(struct pair_list *list, const char *name);
+/* Copy a pair into the list. ERR_INVALID: the key is empty or outside the prefix, or the pair is too large. */
+MUST_USE enum err pair_list_add(struct pair_list *list, struct view key, struct view value, struct pair_origin origin,
+                                struct problem *problem);
+/* Sort the pairs by key. ERR_INVALID: two pairs have the same key. */
+MUST_USE enum err pair_list_sort(struct pair_list *list, struct problem *problem);
+void pair_list_free(struct pair_list *list);
+
+/* Set the problem to "FILE:LINE: " and the text, and return ERR_INVALID. Control characters become escapes. */
+enum err pair_mistake(struct problem *problem, struct pair_origin origin, const char *format, ...) PRINTF_LIKE(3, 4);
+
+/* A key in quotes, for an argument of printf. The end of a long key is cut off. */
+struct quoted_key {
+    char text[512];
+};
+struct quoted_key pair_quote(struct view key);
+
+#endif
