@@ -147,8 +147,8 @@ class Lines(Base):
             list(self.client.channel.stream_stream("/etcdserverpb.KV/Txn")(requests))
             context.abort(grpc.StatusCode.UNAVAILABLE, "the answer is lost")
 
-        fake = ctl.Fake({"/etcdserverpb.KV/Txn": lose_answer,
-                         "/etcdserverpb.KV/Range": lambda requests, _: self.client.channel.stream_stream("/etcdserverpb.KV/Range")(requests)})
+        read = self.client.channel.stream_stream("/etcdserverpb.KV/Range")
+        fake = ctl.Fake({"/etcdserverpb.KV/Txn": lose_answer, "/etcdserverpb.KV/Range": lambda requests, _: read(requests)})
         self.addCleanup(fake.close)
         self.load({"p/a": "1"}, code=ctl.UNKNOWN, address=fake.address)
         self.assertEqual(self.load({"p/a": "1"})["same"], 1)
@@ -187,9 +187,9 @@ class Lines(Base):
     def test_nothing_is_written_after_a_mistake(self):
         file = self.folder / "p.jsonl"
         self.refused("p.jsonl: No such file", "import", "p/", file)
+        large = [(lines({"p/z": "v" * size}), 'the key "p/z" and its value are too large') for size in (1572864, 5 << 20, 17 << 20)]
         for last, text in [('{"key":"p/0","value":""}', f'the key "p/0" is also in {file}:1'),
-                           ('{"key":"q","value":""}', 'the key "q" does not begin'), ('{"key":"p/z","val', "premature end"),
-                           *[(lines({"p/z": "v" * size}), 'the key "p/z" and its value are too large') for size in (1572864, 5 << 20, 17 << 20)]]:
+                           ('{"key":"q","value":""}', 'the key "q" does not begin'), ('{"key":"p/z","val', "premature end"), *large]:
             file.write_text(lines({f"p/{i}": "" for i in range(2000)}) + last, encoding="utf-8")
             self.refused(f"{file}:2001: {text}", "import", "p/", file)
 
@@ -247,7 +247,8 @@ class Tree(Base):
         self.refused("has no keys", "export", "mistyped/", self.tree, "--prune")
         self.assertEqual(contents(self.tree), before)
         out = self.run_ctl("export", "p/", self.tree, "--prune")[0]
-        self.assertEqual([line.split() for line in out.splitlines()[:-1]], [["delete", name] for name in strangers] + [["change", "secret"]])
+        named = [line.split() for line in out.splitlines()[:-1]]
+        self.assertEqual(named, [["delete", name] for name in strangers] + [["change", "secret"]])
         self.assertEqual(contents(self.tree), {".git/HEAD": b"main", ".holdfast-export": before[".holdfast-export"], "same": b"1",
                                                "secret": b"new", "file/a": b"2", "folder": b"2"})
         self.assertEqual(((self.tree / "secret").stat().st_mode & 0o777, (self.tree / "same").stat().st_ino), (0o600, same))

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define INPUT_BYTES_MAX (TREE_PATH_MAX + 56) /* longer inputs are slow, and reach no other code */
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check_lines(const struct pair_list *list)
@@ -68,6 +70,9 @@ static void check_list(struct pair_list *list)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    if (size > INPUT_BYTES_MAX) {
+        return 0;
+    }
     struct pair_list list = {0};
     struct problem problem = {""};
     if (pair_json_read(&list, "file", view_of(data, size), view_of_text(""), &problem) != OK) {

@@ -27,6 +27,12 @@ void pair_json_write(FILE *out, struct view key, struct view value)
     listing_end(&l);
 }
 
+struct list_counts {
+    size_t pairs;
+    size_t with_value; /* that is not empty */
+    size_t of_consul;
+};
+
 struct reading {
     struct pair_list *list;
     struct view base;
@@ -34,7 +40,7 @@ struct reading {
     struct view rest;      /* the text that is not read yet */
     struct pair_origin at; /* of its first byte */
     struct buffer key, value;
-    size_t etcd_pairs, etcd_values; /* etcdctl leaves an empty value out */
+    struct list_counts counts; /* of the list that was begun last */
 };
 
 /* ---- UTF-16, which the operator > of Windows PowerShell writes ----------------------------------------------- */
@@ -262,14 +268,15 @@ static enum err add_pair(struct reading *r, const struct parsed_pair *pair, bool
     if (error == OK) {
         error = take_bytes(r, pair, "key", "key_base64", is_of_etcd, &r->key);
     }
-    if (error == OK && (has_value || !is_of_etcd)) {
+    if (error == OK && (has_value || !is_of_etcd)) { /* etcdctl leaves an empty value out */
         error = take_bytes(r, pair, "value", "value_base64", is_of_etcd || flags != NULL, &r->value);
     }
     if (error != OK) {
         return error;
     }
-    r->etcd_pairs += is_of_etcd;
-    r->etcd_values += is_of_etcd && has_value;
+    r->counts.pairs++;
+    r->counts.with_value += r->value.size > 0;
+    r->counts.of_consul += flags != NULL;
     if (is_set(json_object_get(pair->object, "lease"))) {
         r->list->leased++;
         return OK;
@@ -301,10 +308,17 @@ static enum err read_list(struct reading *r, bool is_of_etcd)
     if (!skip(r, '[')) {
         return unexpected(r, "[");
     }
+    r->counts = (struct list_counts){0};
     while (!skip(r, ']')) {
+        const struct pair_origin origin = r->at;
         enum err error = read_pair(r, is_of_etcd);
         if (error != OK) {
             return error;
+        }
+        if (r->counts.of_consul != 0 && r->counts.of_consul != r->counts.pairs) {
+            return pair_mistake(
+                r->problem, origin,
+                "expected \"flags\" in all pairs of the list or in none; with it, the value is in base64");
         }
         if (!skip(r, ',') && peek(r) != ']') {
             return unexpected(r, "a comma or ]");
@@ -365,7 +379,6 @@ static enum err read_answer(struct reading *r)
 {
     struct answer answer = {0};
     const struct pair_origin origin = r->at;
-    r->etcd_pairs = r->etcd_values = 0;
     advance(r, 1);
     do {
         if (peek(r) != '"') {
@@ -384,10 +397,10 @@ static enum err read_answer(struct reading *r)
     if (!skip(r, '}')) {
         return unexpected(r, "a comma or }");
     }
-    if (r->etcd_pairs > 0 && r->etcd_values == 0) {
+    if (answer.has_kvs && r->counts.pairs > 0 && r->counts.with_value == 0) {
         return pair_mistake(r->problem, origin,
-                            "no key has a value; expected the output of etcdctl without --keys-only. If all values "
-                            "are empty, read them from etcd with holdfastctl export");
+                            "no key has a value; expected the output of get without --keys-only. If all values "
+                            "are empty, use holdfastctl export, which also reads etcd");
     }
     return OK;
 }

@@ -29,7 +29,7 @@ struct pair_list {
     char **names;
     size_t name_count, name_capacity;
 
-    /* What the files have and the list does not. */
+    /* These count the parts of the files that the list leaves out. */
     uint64_t leased;  /* pairs that are left out because they have a lease */
     uint64_t flagged; /* pairs of Consul whose flags are not 0 */
 };

@@ -85,6 +85,7 @@ static void incomplete_answers_are_refused(void)
 {
     expect("{\"header\":{},\"kvs\":[],\n\"more\":true}", "f:2: a limit has cut this list");
     expect("{\"header\":{},\"kvs\":[{\"key\":\"cC9h\"}]}", "f:1: no key has a value");
+    expect("{\"revision\":2,\"kvs\":[{\"key\":\"p/a\",\"value\":\"\"}]}", "f:1: no key has a value");
     expect("{\"kvs\":[],\"header\":{}}", "f:1: expected \"header\" before \"kvs\"");
     expect("{\"revision\":2,\"key\":\"p/a\",\"value\":\"1\"}", "f:1: this pair has a field of an answer");
     expect("{\"header\":{},\"kvs\":[]", "f:1: the text ends; expected a comma or }");
@@ -113,6 +114,7 @@ static void mistakes_name_their_line(void)
     expect("\n{\"key\":\"p/a\",\"value\":\"\xfc\"}", "f:2: the text is no UTF-8");
     expect("\n{\"key\":\u201cp/a\u201d}", "f:2: \u201c (U+201C) is a typographic quote");
     expect("\n\u00a0" A_1, "f:2: \u00a0 (U+00A0) is a no-break space");
+    expect("[{\"key\":\"p/b\",\"flags\":0,\"value\":\"\"},\n" A_1 "]", "f:2: expected \"flags\" in all pairs");
     expect("\n# a comment", "f:2: JSON has no comments");
     expect(A_1 "\n<<<<<<< HEAD", "f:2: found \"<\"; expected a pair");
 }
