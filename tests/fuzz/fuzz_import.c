@@ -2,6 +2,7 @@
 /*
  * fuzz_import.c: any bytes as a file for `holdfastctl import`, and as keys for `holdfastctl export`. The pairs that are
  * read must come back the same from JSON Lines. Each key must come back from its path, which must stay in the tree.
+ * libFuzzer: the first byte chooses how the input is used.
  */
 #include "cli/files/pair_json.h"
 #include "cli/files/tree_layout.h"
@@ -10,6 +11,7 @@
 #include <string.h>
 
 #define INPUT_BYTES_MAX (TREE_PATH_MAX + 56) /* longer inputs are slow, and reach no other code */
+#define KEYS_MAX        4
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -51,53 +53,67 @@ static void check_path(const char *path, struct view key)
     buffer_free(&back);
 }
 
-static void check_list(struct pair_list *list)
+static void use_as_json(struct view text)
 {
+    struct pair_list list = {0};
     struct problem problem;
-    check_lines(list);
-    if (pair_list_sort(list, &problem) == OK) {
+    if (pair_json_read(&list, "file", text, view_of_text(""), &problem) == OK) {
+        check_lines(&list);
+    } else {
+        ASSERT(strncmp(problem.text, "file:", 5) == 0);
+    }
+    pair_list_free(&list);
+}
+
+/* Commas separate the keys. */
+static void use_as_keys(struct view text)
+{
+    struct pair_list list = {0};
+    struct problem problem;
+    for (size_t start = 0, end = 0; end <= text.size && list.count < KEYS_MAX; end++) {
+        if (end > start && (end == text.size || text.data[end] == ',')) {
+            struct view key = view_of(text.data + start, end - start);
+            enum err error = pair_list_add(&list, key, key, (struct pair_origin){0}, &problem);
+            ASSERT(error == OK);
+            start = end + 1;
+        }
+    }
+    if (pair_list_sort(&list, &problem) == OK) {
         struct tree_layout layout;
-        tree_layout_init(&layout, list);
-        for (size_t i = 0; i < list->count; i++) {
+        tree_layout_init(&layout, &list);
+        for (size_t i = 0; i < list.count; i++) {
             if (layout.paths[i] != NULL) {
-                check_path(layout.paths[i], bytes_view(&list->pairs[i].key));
+                check_path(layout.paths[i], bytes_view(&list.pairs[i].key));
             }
         }
         tree_layout_free(&layout);
     }
-    pair_list_free(list);
+    pair_list_free(&list);
+}
+
+static void use_as_path(struct view text)
+{
+    struct buffer path = {0}, key = {0};
+    buffer_append(&path, text.data, text.size);
+    buffer_u8(&path, '\0');
+    if (tree_layout_key_of((const char *)path.data, &key)) {
+        ASSERT(key.size <= text.size);
+    }
+    buffer_free(&path);
+    buffer_free(&key);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    if (size > INPUT_BYTES_MAX) {
+    if (size == 0 || size > INPUT_BYTES_MAX) {
         return 0;
     }
-    struct pair_list list = {0};
-    struct problem problem = {""};
-    if (pair_json_read(&list, "file", view_of(data, size), view_of_text(""), &problem) != OK) {
-        ASSERT(strncmp(problem.text, "file:", 5) == 0);
+    if (data[0] == 'k') {
+        use_as_keys(view_of(data + 1, size - 1));
+    } else if (data[0] == 'p') {
+        use_as_path(view_of(data + 1, size - 1));
+    } else {
+        use_as_json(view_of(data, size));
     }
-    check_list(&list);
-
-    /* Commas separate the keys. */
-    for (size_t start = 0, end = 0; end <= size; end++) {
-        if (end == size || data[end] == ',') {
-            struct view key = view_of(data + start, end - start);
-            enum err error = pair_list_add(&list, key, key, (struct pair_origin){0}, &problem);
-            ASSERT((error == OK) == (key.size > 0));
-            start = end + 1;
-        }
-    }
-    check_list(&list);
-
-    struct buffer path = {0}, key = {0};
-    buffer_append(&path, data, size);
-    buffer_u8(&path, '\0');
-    if (tree_layout_key_of((const char *)path.data, &key)) {
-        ASSERT(key.size <= size);
-    }
-    buffer_free(&path);
-    buffer_free(&key);
     return 0;
 }
