@@ -177,6 +177,15 @@ test-apps:
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,$(wildcard tests/apps/test_*.py))
 
+# The programs of docs/clients.md. It needs Go, Node.js with npm, and Java with Maven, which fetch the libraries.
+CLIENT_LIBRARIES ?= $(abspath $(BUILD))/clients
+.PHONY: test-clients
+test-clients:
+	@.ci/deps clients
+	@tests/clients/install.sh $(CLIENT_LIBRARIES)
+	@$(MAKE) -j$(CORES) all
+	@tests/run $(call script_items,tests/clients/test_programs.py,CLIENT_LIBRARIES=$(CLIENT_LIBRARIES))
+
 # Kubernetes moves from etcd to holdfast and back, and works on a slow disk. KUBERNETES=FOLDER has its programs; otherwise micromamba
 # installs them from conda-forge. kubeadm's flags need a newer etcd than Debian's, which Go builds.
 KUBERNETES ?= $(BUILD)/kubernetes/bin
