@@ -168,8 +168,8 @@ $(OUT)/gen/%.pb-c.o: $(OUT)/gen/%.pb-c.c $(PROTO_H)
 	$(call say,CC,$<)
 	$(Q)$(CC) -std=c11 $(MODE_$(MODE)) $(CPPFLAGS_ALL) -c -o $@ $<
 
-# The files of the web console become a table in libapi. Their folders change when a file is removed.
-WEB_FILES := $(sort $(wildcard $(addprefix src/web/,*.html *.css *.svg *.js */*.js)))
+# The files of the web console and the OpenAPI file become a table in libapi. Their folders change when a file is removed.
+WEB_FILES := $(sort $(wildcard $(addprefix src/web/,*.html *.css *.svg *.js *.json */*.js)))
 $(OUT)/gen/web_files.o: src/web/embed.sh src/api/web/web_console.h $(WEB_FILES) $(dir $(WEB_FILES))
 	@mkdir -p $(@D)
 	$(call say,GEN,src/web)

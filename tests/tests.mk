@@ -186,6 +186,17 @@ test-clients:
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,tests/clients/test_programs.py,CLIENT_LIBRARIES=$(CLIENT_LIBRARIES))
 
+# schemathesis sends requests that it makes of the OpenAPI file to real nodes, and compares their answers with the file.
+SCHEMATHESIS_VERSION := 4.32.5
+SCHEMATHESIS         := $(abspath $(BUILD))/schemathesis-$(SCHEMATHESIS_VERSION)
+.PHONY: test-openapi
+test-openapi:
+	@.ci/deps clients
+	@test -x $(SCHEMATHESIS)/bin/schemathesis || { /usr/bin/python3 -m venv $(SCHEMATHESIS) && \
+	    $(SCHEMATHESIS)/bin/pip install --quiet schemathesis==$(SCHEMATHESIS_VERSION); }
+	@$(MAKE) -j$(CORES) all
+	@tests/run "openapi/test_schemathesis=$(SCHEMATHESIS)/bin/python3 tests/openapi/test_schemathesis.py"
+
 # Kubernetes moves from etcd to holdfast and back, and works on a slow disk. KUBERNETES=FOLDER has its programs; otherwise micromamba
 # installs them from conda-forge. kubeadm's flags need a newer etcd than Debian's, which Go builds.
 KUBERNETES ?= $(BUILD)/kubernetes/bin

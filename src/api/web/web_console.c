@@ -78,6 +78,7 @@ static const char *type_of(const char *name)
         {".html", "text/html; charset=utf-8"},
         {".css", "text/css; charset=utf-8"},
         {".js", "text/javascript; charset=utf-8"},
+        {".json", WEB_JSON},
         {".svg", "image/svg+xml"},
     };
     const char *extension = strrchr(name, '.');
@@ -112,8 +113,11 @@ struct web_answer web_console_answer(const struct web_console_request *request, 
         return web_not_found();
     }
     struct web_answer answer = {.status = 200, .content_type = type_of(file->name)};
-    write_policy(request->members, policy);
-    web_add_header(&answer, "content-security-policy", view_of(policy->data, policy->size));
+    /* The policy names the members. A node whose console is off serves the OpenAPI file, and must not show them. */
+    if (strcmp(file->name, WEB_OPENAPI_FILE) != 0) {
+        write_policy(request->members, policy);
+        web_add_header(&answer, "content-security-policy", view_of(policy->data, policy->size));
+    }
     web_add_header(&answer, "cache-control", view_of_text("no-cache"));
     if (strcmp(file->name, PAGE) == 0) {
         write_page(request, file->plain, body);

@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * web_console.h: the files of the web console (src/web) as answers, and what a read-only console may ask. Pure
- * functions.
+ * web_console.h: the files of src/web as answers, and what a read-only console may ask. The files are the web console
+ * and the OpenAPI file. Pure functions.
  */
 #ifndef HOLDFAST_API_WEB_CONSOLE_H
 #define HOLDFAST_API_WEB_CONSOLE_H
 
 #include "web.h"
 
+#define WEB_OPENAPI_FILE "openapi.json"
+
 struct configuration;
 
 struct web_file {
-    const char *name; /* the path after "/ui/" */
+    const char *name; /* the path below src/web */
     const char *etag;
     struct view plain, gzip;
 };
@@ -22,7 +24,7 @@ extern const size_t web_file_count;
 
 /* All borrowed. */
 struct web_console_request {
-    struct view name;                           /* the path after "/ui/"; empty: the page */
+    struct view name;                           /* of a file; empty: the console's page */
     struct view accept_encoding, if_none_match; /* fields of the request; empty: absent */
     const struct configuration *members;        /* the page may connect to their client addresses */
     bool read_only;

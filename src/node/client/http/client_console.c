@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_console.c: the files of the web console under /ui/. They need no log-in. A request is a call without a step,
- * so that answers which a client does not read count against the limits.
+ * client_console.c: the files of the web console under /ui/, and /openapi.json. They need no log-in. A request is a
+ * call without a step, so that answers which a client does not read count against the limits.
  */
 #include "client_web.h"
 
@@ -45,6 +45,20 @@ static void send_file(struct client_actor *a, const struct web_request *request,
     }
     buffer_free(&policy);
     buffer_free(&body);
+}
+
+bool handle_openapi_request(struct client_actor *a, const struct web_request *request)
+{
+    if (!view_equal(request->target.path, view_of_text("/" WEB_OPENAPI_FILE))) {
+        return false;
+    }
+    if (web_method_is(request, "GET") || web_method_is(request, "HEAD")) {
+        send_file(a, request, view_of_text(WEB_OPENAPI_FILE));
+    } else {
+        struct web_answer answer = web_not_allowed("GET");
+        web_answer_request(request, &answer);
+    }
+    return true;
 }
 
 bool handle_console_request(struct client_actor *a, const struct web_request *request)

@@ -133,7 +133,7 @@ static void take_request(struct client_actor *a, const struct web_request *reque
         return;
     }
     if (handle_json_request(a, request) || handle_rest_request(a, request) || handle_events_request(a, request) ||
-        handle_console_request(a, request)) {
+        handle_console_request(a, request) || handle_openapi_request(a, request)) {
         return;
     }
     answer = web_not_found();

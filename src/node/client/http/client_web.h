@@ -5,7 +5,7 @@
  *   client_web.c     reads requests from both engines, checks Origin and Host, finds the handler
  *   web_answer.c     answers, over HTTP/1.1 or HTTP/2
  *   client_health.c  /version, /health, /livez, /readyz, /metrics
- *   client_console.c /ui/...: the files of the web console
+ *   client_console.c /ui/...: the files of the web console; /openapi.json
  *   client_json.c    /v3/...: etcd's JSON gateway
  *   client_rest.c    /kv/...: keys as files
  *   client_list.c    /kv/...?prefix: lists, pages and folders
@@ -24,6 +24,7 @@
 /* False: the path is not the handler's, and it did nothing. */
 bool handle_health_request(struct client_actor *a, const struct web_request *request);
 bool handle_console_request(struct client_actor *a, const struct web_request *request);
+bool handle_openapi_request(struct client_actor *a, const struct web_request *request);
 bool handle_json_request(struct client_actor *a, const struct web_request *request);
 bool handle_rest_request(struct client_actor *a, const struct web_request *request);
 bool handle_events_request(struct client_actor *a, const struct web_request *request);
