@@ -39,8 +39,8 @@ class OpenApi(e2e.ClusterTest):
         self.assertEqual(API["info"]["version"], self.ask("GET", "/version").json["holdfast"])
 
     def accepts(self, method, path, name):
-        """A parameter may need another one beside it, and `type` takes no number."""
-        for other, value in itertools.product(("", "prefix&", "add=1&"), ("1", "text")):
+        """A parameter may need another one beside it, `type` needs a name, and `after` must begin with the key."""
+        for other, value in itertools.product(("", "prefix&", "add=1&"), ("1", "text", "key")):
             target = path.format(key="key") + f"?{other}{name}={value}"
             with web.Stream(self.cluster["n1"].client_address, method.upper(), target) as answer:
                 if answer.status != 400:

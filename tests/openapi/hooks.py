@@ -2,16 +2,17 @@
 """
 hooks.py: tells schemathesis what the OpenAPI file can say only in words, and adds a check.
 
- 1. Some parameters need or exclude each other. A request that breaks such a rule gets 400, which hides all other faults.
+ 1. Some parameters need or exclude each other, and `after` begins with the prefix. A request that breaks such a rule gets
+    400, which hides all other faults.
  2. A request that waits for a change must end. So it starts at a compacted revision.
- 3. An empty header counts as absent.
+ 3. An empty header counts as absent, except for Idempotency-Key.
 """
 from __future__ import annotations
 
 import re
 from collections.abc import MutableMapping
 from typing import Any
-from urllib.parse import parse_qs, urlsplit
+from urllib.parse import parse_qs, unquote, urlsplit
 
 import requests
 import schemathesis
@@ -57,7 +58,7 @@ def number_in(parameters: MutableMapping[str, Any], name: str) -> int | None:
 @schemathesis.hook
 def before_call(_context: Any, case: Any, _options: Any) -> None:
     query, headers = case.query, case.headers
-    for name in [name for name, value in headers.items() if not str(value).strip()]:
+    for name in [name for name, value in headers.items() if not str(value).strip() and name != "Idempotency-Key"]:
         del headers[name]
     if case.path == "/kv/{key}":
         # The coverage phase makes headers only of letters and digits. It finds no entity tag, and sends 0 as a valid one.
@@ -65,6 +66,8 @@ def before_call(_context: Any, case: Any, _options: Any) -> None:
             if str(headers.get(name)) == "0":
                 del headers[name]
         keep_rules(query, headers)
+        if isinstance(query.get("after"), str) and query["after"]:
+            query["after"] = unquote(str(case.path_parameters["key"])) + query["after"]
         if "wait" in query and number_in(query, "wait") is not None:
             query["wait"] = 0
         if revision := number_in(query, "rev"):
