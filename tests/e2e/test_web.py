@@ -3,7 +3,9 @@
 Plain HTTP on the client port of three real nodes: etcd's JSON gateway beside a real etcd's, the store as files
 with curl, server-sent events, who is turned away, health and metrics.
 """
+import contextlib
 import hashlib
+import http.client
 import json
 import os
 import re
@@ -288,6 +290,18 @@ class Rest(HttpTest):
         self.assertEqual(answers["now"].text, "two")
         # what has happened since is answered at once
         self.assertEqual(ask(b, "GET", f"/kv/wait?wait={known}").text, "two")
+
+    def test_wait_for_the_greatest_revision(self):
+        """The revision after it does not exist. The request waits, as for any other future revision."""
+        address = self.addresses()[2]
+
+        def has_watchers(count):
+            return f"\netcd_debugging_mvcc_watcher_total {count}\n" in ask(address, "GET", "/metrics").text
+
+        e2e.wait_until(lambda: has_watchers(0), "the watchers of other tests have ended")
+        with contextlib.closing(http.client.HTTPConnection(address)) as connection:
+            connection.request("GET", f"/kv/wait?wait={2**63 - 1}")
+            e2e.wait_until(lambda: has_watchers(1), "the request waits")
 
 
 def read_event(stream):

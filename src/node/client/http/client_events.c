@@ -387,7 +387,7 @@ static void start(struct client_actor *a, const struct web_request *request, str
 void events_wait(struct client_actor *a, const struct web_request *request, struct rest_request *parsed)
 {
     const struct call_request what = {.transport = &wait_transport, .ops = &wait_ops, .timeout_us = UINT64_MAX};
-    int64_t from = parsed->wait_revision >= 0 ? parsed->wait_revision + 1 : 0;
+    int64_t from = parsed->wait_revision >= 0 ? MIN(parsed->wait_revision, INT64_MAX - 1) + 1 : 0;
     start(a, request, parsed, &what, from);
 }
 
