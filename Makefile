@@ -204,7 +204,7 @@ SOURCES := $(wildcard src/*.c src/*/*.c src/*/*/*.c src/*/*/*/*.c)
 LINT     = BUILD=$(BUILD) OUT=$(OUT) WARNINGS="$(WARNINGS)" .ci/lint
 lint:
 	@.ci/deps build lint
-	@$(MAKE) -j$(CORES) all layers build/load build/steady
+	@$(MAKE) -j$(CORES) all layers build/load build/steady build/web_load
 	@$(LINT)
 
 format:

@@ -17,6 +17,7 @@ ETCD compares with another etcd than Debian's. BENCH passes options to the bench
   pages       processor time and memory of pages, counts and very large lists
   reads       what linearizable reads cost the leader
   tls         handshakes, calls and memory with TLS
+  http        counters, keys with a TTL, Idempotency-Key, folders and imports
   rights      what users and the audit log add
   partitions  what Raft groups cost
   capacity    what more machines gain; needs root
@@ -27,11 +28,11 @@ ETCD compares with another etcd than Debian's. BENCH passes options to the bench
   all         all that have tables in docs/benchmarks.md, which they replace; about 90 minutes
 endef
 BENCH_BESIDE_ETCD := requests rented tail start growth curves scale sick pages tls
-BENCH_ON_PAGE     := capacity partitions backup requests rented tail start growth scale sick
-BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads rights partitions capacity snapshot scan backup etcd-files
+BENCH_ON_PAGE     := capacity partitions backup requests rented tail start growth scale sick http
+BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)
-BENCH_SCRIPT := tests/bench/$(subst -,_,$(patsubst requests,targets,$(BENCH_NAME))).py
+BENCH_SCRIPT := tests/bench/$(subst -,_,$(patsubst http,plain_http,$(patsubst requests,targets,$(BENCH_NAME)))).py
 BENCH_ETCD   := $(and $(ETCD),$(filter $(BENCH_NAME),$(BENCH_BESIDE_ETCD)),--etcd "$(ETCD)")
 
 .PHONY: bench $(BENCH_NAMES:%=bench-%)
@@ -45,7 +46,7 @@ else ifneq ($(words $(filter $(BENCH_NAME),$(BENCH_NAMES))),1)
 	$(error there is no benchmark "$(BENCH_NAME)"; make bench NAME=list shows them)
 else
 	@.ci/deps bench
-	@$(MAKE) -j$(CORES) all build/load build/steady $(OUT)/tests/bench/sequencer
+	@$(MAKE) -j$(CORES) all build/load build/steady build/web_load $(OUT)/tests/bench/sequencer
 	@/usr/bin/python3 $(BENCH_SCRIPT) $(BENCH_ETCD) $(BENCH)
 endif
 
@@ -53,9 +54,11 @@ endif
 $(BENCH_NAMES:%=bench-%):
 	@$(MAKE) bench NAME=$(@:bench-%=%)
 
-# Compiler and libraries are Debian's. `make lint` builds both programs, too, for the checks.
+# Compiler and libraries are Debian's. `make lint` builds these programs, too, for the checks.
 DEBIAN_GO := env -u GOROOT GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS= /usr/bin/go
 build/load: $(wildcard tests/bench/load/*.go)
+build/web_load: tests/bench/web_load/main.go
+build/load build/web_load:
 	$(call say,GO,$@)
 	$(Q)! /usr/bin/gofmt -d $^ | grep .
 	$(Q)$(DEBIAN_GO) vet $^

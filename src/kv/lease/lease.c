@@ -103,6 +103,10 @@ static enum err grant_shared(struct kv *kv, const struct command *c, struct resu
     }
     uint64_t now_us = kv->cluster_time_us;
     struct lease_share share = lease_sharing_choose(&kv->leases, now_us, c->ttl_s, (uint32_t)c->group);
+    if (share.id == 0) {
+        /* A client may have granted all these ids in advance, but it cannot foresee the stamp. */
+        share = lease_sharing_choose(&kv->leases, now_us, c->ttl_s, (uint32_t)now_us);
+    }
     if (!share.exists) {
         if (share.id == 0 || kv->leases.leases.count >= LEASES_MAX) {
             return ERR_OVERLOAD;

@@ -96,6 +96,19 @@ static void a_lease_with_the_id_but_another_deadline_is_not_used(void)
     fixture_end(&f);
 }
 
+static void a_client_that_takes_all_ids_stops_no_put(void)
+{
+    struct fixture f;
+    start(&f);
+    struct lease_share wanted = lease_sharing_choose(&f.kv->leases, SECOND_US, 30, 0);
+    for (; wanted.id != 0; wanted = lease_sharing_choose(&f.kv->leases, SECOND_US, 30, 0)) {
+        const struct command other = {.op = COMMAND_LEASE_GRANT, .lease_id = wanted.id, .ttl_s = 1000};
+        CU_ASSERT_EQUAL_FATAL(fixture_error(&f, &other), OK);
+    }
+    CU_ASSERT_EQUAL(end_us(&f, granted(&f, 30, SECOND_US)), wanted.deadline_us);
+    fixture_end(&f);
+}
+
 static void only_its_expiry_ends_or_moves_it(void)
 {
     struct fixture f;
@@ -137,4 +150,5 @@ static void below_its_feature_level_the_id_means_nothing(void)
 
 SUITE("kv: shared leases", TEST(a_deadline_is_never_early_and_leaves_time_for_the_expiry),
       TEST(a_read_finds_the_lease_of_its_own_stamp), TEST(a_lease_with_the_id_but_another_deadline_is_not_used),
-      TEST(only_its_expiry_ends_or_moves_it), TEST(below_its_feature_level_the_id_means_nothing))
+      TEST(a_client_that_takes_all_ids_stops_no_put), TEST(only_its_expiry_ends_or_moves_it),
+      TEST(below_its_feature_level_the_id_means_nothing))
