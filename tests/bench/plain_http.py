@@ -125,7 +125,7 @@ def importing(keys: int) -> list[str]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="the rates are medians over the rounds")
-    parser.add_argument("--requests", type=int, default=100000, help="of each kind in a round")
+    parser.add_argument("--requests", type=int, default=40000, help="of each kind in a round")
     parser.add_argument("--keys", type=int, default=1000000, help="that expire, and that are imported; also a quarter as many")
     parser.add_argument("--write", action="store_true", help="into docs/benchmarks.md; needs a quiet machine")
     options = parser.parse_args()
@@ -133,7 +133,7 @@ def main() -> None:
     sizes = (options.keys // 4, options.keys)
     tables = [rates(options),
               table(("keys with a TTL", "put, s", "nodes' processor s", "a node's MiB", "leases", "late, median s", "late, most s"),
-                    [expiring(keys, 10 + keys // 10000) for keys in sizes]),
+                    [expiring(keys, 10 + keys // 4500) for keys in sizes]),
               table(("keys in a file", "import, s", "MiB", "the same again, s", "export, s", "list of the folders, ms"),
                     [importing(keys) for keys in sizes])]
     share = foreign.share()
