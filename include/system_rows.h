@@ -14,8 +14,8 @@
 
 /* The name ends with a number of 20 digits. The value is the receipt of a write, in binary (src/kv/receipts.c). */
 #define KV_RECEIPT_ROW_PREFIX "receipt/"
-/* The marks that tell the age of the receipts, in binary. */
-#define KV_RECEIPT_MARKS_ROW "receipt_marks"
+/* The cutoffs that tell the age of the receipts, in binary. */
+#define KV_RECEIPT_CUTOFFS_ROW "receipt_cutoffs"
 
 /* ---- in group 0 of any cluster --------------------------------------------------------------------- */
 

@@ -4,7 +4,7 @@
  *
  *   receipt  its name, u8 outcome, u8 txn_op_kind, i64 revision, i64 count, and perhaps a pair
  *   pair     i64 create_revision, mod_revision, version and lease, then the value of a counter
- *   marks    u64 number and u64 cluster time of each, oldest first
+ *   cutoffs  u64 number and u64 cluster time of each, oldest first
  */
 #include "receipts.h"
 
@@ -15,12 +15,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define KEEP_US        (RECEIPT_KEEP_S * UINT64_C(1000000))
-#define MARK_EVERY_US  UINT64_C(4000000)
-#define MARK_BYTES     16
-#define EXPIRED_MAX    65536 /* by one entry. That is more than a group at RECEIPTS_MAX makes between two marks */
-#define RECEIPT_BYTES  (RECEIPT_NAME_BYTES + 18) /* without a pair */
-#define ROW_NAME_BYTES (sizeof(KV_RECEIPT_ROW_PREFIX) + SYSTEM_NUMBER_MAX)
+#define KEEP_US         (RECEIPT_KEEP_S * UINT64_C(1000000))
+#define CUTOFF_EVERY_US UINT64_C(4000000)
+#define CUTOFF_BYTES    16
+#define EXPIRED_MAX     65536 /* by one entry. That is more than a group at RECEIPTS_MAX makes between two cutoffs */
+#define RECEIPT_BYTES   (RECEIPT_NAME_BYTES + 18) /* without a pair */
+#define ROW_NAME_BYTES  (sizeof(KV_RECEIPT_ROW_PREFIX) + SYSTEM_NUMBER_MAX)
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define EXPORTED_MAX 4096 /* in one step of a transfer */
 #else
@@ -218,55 +218,55 @@ uint64_t kv_receipt_count(const struct kv *kv)
 
 /* ---- time --------------------------------------------------------------------------------------------- */
 
-struct mark {
+struct cutoff {
     uint64_t number, time_us;
 };
 
-static struct view marks_of(const struct kv *kv)
+static struct view cutoffs_of(const struct kv *kv)
 {
-    struct view marks = {0};
-    (void)kv_system_get(kv, view_of_text(KV_RECEIPT_MARKS_ROW), &marks);
-    return marks;
+    struct view cutoffs = {0};
+    (void)kv_system_get(kv, view_of_text(KV_RECEIPT_CUTOFFS_ROW), &cutoffs);
+    return cutoffs;
 }
 
-static struct mark mark_at(struct view marks, size_t at)
+static struct cutoff cutoff_at(struct view cutoffs, size_t at)
 {
-    ASSERT(at < marks.size / MARK_BYTES);
-    struct reader in = {.data = marks.data + at * MARK_BYTES, .size = MARK_BYTES};
-    struct mark mark;
-    mark.number = reader_u64(&in);
-    mark.time_us = reader_u64(&in);
-    return mark;
+    ASSERT(at < cutoffs.size / CUTOFF_BYTES);
+    struct reader in = {.data = cutoffs.data + at * CUTOFF_BYTES, .size = CUTOFF_BYTES};
+    struct cutoff cutoff;
+    cutoff.number = reader_u64(&in);
+    cutoff.time_us = reader_u64(&in);
+    return cutoff;
 }
 
 void receipts_age(struct kv *kv)
 {
     struct receipts *t = &kv->receipts;
     uint64_t now_us = kv->cluster_time_us;
-    if (t->count == 0 || now_us < t->marked_us + MARK_EVERY_US) {
+    if (t->count == 0 || now_us < t->cutoff_us + CUTOFF_EVERY_US) {
         return;
     }
-    struct view marks = marks_of(kv);
-    size_t count = marks.size / MARK_BYTES;
+    struct view cutoffs = cutoffs_of(kv);
+    size_t count = cutoffs.size / CUTOFF_BYTES;
     size_t old = 0;
-    while (old < count && mark_at(marks, old).time_us + KEEP_US <= now_us) {
+    while (old < count && cutoff_at(cutoffs, old).time_us + KEEP_US <= now_us) {
         old++;
     }
-    uint64_t last_old = old > 0 ? mark_at(marks, old - 1).number : 0;
+    uint64_t last_old = old > 0 ? cutoff_at(cutoffs, old - 1).number : 0;
     for (size_t i = 0; i < EXPIRED_MAX && t->count > 0 && t->items[t->first]->number <= last_old; i++) {
         remove_oldest(kv);
     }
-    /* The newest of the old marks stays, because some of its receipts may be left. */
+    /* The newest of the old cutoffs stays, because some of its receipts may be left. */
     struct buffer next = {0};
-    size_t dropped = old > 0 ? (old - 1) * MARK_BYTES : 0;
+    size_t dropped = old > 0 ? (old - 1) * CUTOFF_BYTES : 0;
     if (count > 0) {
-        buffer_append(&next, marks.data + dropped, marks.size - dropped);
+        buffer_append(&next, cutoffs.data + dropped, cutoffs.size - dropped);
     }
     buffer_u64(&next, t->last_number);
     buffer_u64(&next, now_us);
-    system_put(kv, view_of_text(KV_RECEIPT_MARKS_ROW), view_of(next.data, next.size));
+    system_put(kv, view_of_text(KV_RECEIPT_CUTOFFS_ROW), view_of(next.data, next.size));
     buffer_free(&next);
-    t->marked_us = now_us;
+    t->cutoff_us = now_us;
 }
 
 /* ---- transfers ---------------------------------------------------------------------------------------- */
@@ -344,14 +344,14 @@ enum err receipts_load_row(struct kv *kv, struct view row_name, struct view valu
 
 enum err receipts_load(struct kv *kv)
 {
-    struct view marks = marks_of(kv);
-    if (marks.size % MARK_BYTES != 0) {
+    struct view cutoffs = cutoffs_of(kv);
+    if (cutoffs.size % CUTOFF_BYTES != 0) {
         return ERR_CORRUPT;
     }
-    if (marks.size > 0) {
-        struct mark newest = mark_at(marks, marks.size / MARK_BYTES - 1);
+    if (cutoffs.size > 0) {
+        struct cutoff newest = cutoff_at(cutoffs, cutoffs.size / CUTOFF_BYTES - 1);
         kv->receipts.last_number = MAX(newest.number, kv->receipts.last_number);
-        kv->receipts.marked_us = newest.time_us;
+        kv->receipts.cutoff_us = newest.time_us;
     }
     return OK;
 }

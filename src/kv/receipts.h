@@ -7,7 +7,7 @@
  * for the rows in memory (system.h). So they have a queue and a hash table of their own.
  *
  * A receipt has no time, because most entries have no stamp. Instead, an entry that advances the cluster time leaves a
- * *mark* every few seconds: all receipts up to this number were made before this time. They are removed when the mark
+ * *cutoff* every few seconds: all receipts up to this number were made before this time. They are removed when the cutoff
  * is RECEIPT_KEEP_S old. While a group has receipts, its leader sees to it that stamps come (node/apply/lease_expiry.h).
  *
  * Invariants
@@ -38,7 +38,7 @@ struct receipts {
     size_t first, count, capacity;
     struct hash_table by_name;
     uint64_t last_number; /* that a receipt has got */
-    uint64_t marked_us;   /* the time of the newest mark */
+    uint64_t cutoff_us;   /* the time of the newest cutoff */
 };
 
 /*
@@ -57,7 +57,7 @@ enum err receipts_refusal(const struct kv *kv, const struct receipt_name *name);
 /* Leaves the receipt of such a delete. count: the keys that it has deleted in all groups. */
 void receipts_add_delete(struct kv *kv, const struct receipt_name *name, int64_t revision, int64_t count);
 
-/* The entry that is being applied has advanced the cluster time. Leaves a mark, and removes old receipts. */
+/* The entry that is being applied has advanced the cluster time. Leaves a cutoff, and removes old receipts. */
 void receipts_age(struct kv *kv);
 
 /* For a split or merge: the number of the newest receipt; 0: there is none. */
@@ -69,7 +69,7 @@ MUST_USE enum err receipts_import(struct kv *kv, struct view rows);
 
 /* Takes a row of kv.db that begins with KV_RECEIPT_ROW_PREFIX, in the order of the names. ERR_CORRUPT. */
 MUST_USE enum err receipts_load_row(struct kv *kv, struct view row_name, struct view value);
-/* Reads the marks, after system_load. ERR_CORRUPT. */
+/* Reads the cutoffs, after system_load. ERR_CORRUPT. */
 MUST_USE enum err receipts_load(struct kv *kv);
 void receipts_free(struct kv *kv);
 /* Adds all receipts to the input of a hash. */

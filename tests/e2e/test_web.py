@@ -268,7 +268,7 @@ class Rest(HttpTest):
         self.assertNotIn("value", keys.json[0])
         for path in ["/kv/", "/kv/a?prefx", "/kv/a%2", "/kv/a?rev=0"]:
             self.assertEqual(ask(a, "GET", path).status, 400, path)
-        self.assertEqual(ask(a, "POST", "/kv/a").status, 405)
+        self.assertEqual(ask(a, "PATCH", "/kv/a").status, 405)
 
     def test_a_stored_page_is_not_run(self):
         address = self.addresses()[0]

@@ -34,7 +34,7 @@ struct lease_share lease_sharing_choose(const struct lease_table *t, uint64_t no
     ASSERT(share.deadline_us >= now_us + ttl_us);
     for (uint64_t tries = 0; tries < TRIES_MAX; tries++) {
         uint32_t lower = (uint32_t)(share.deadline_us / STEP_MIN_US + group * GROUP_STRIDE + tries * TRY_STRIDE);
-        int64_t id = (int64_t)(SHARED_LEASE_MARK << 32 | lower);
+        int64_t id = (int64_t)(SHARED_LEASE_TAG << 32 | lower);
         const struct lease *lease = lease_table_find(t, id);
         if (lease == NULL || lease->deadline_us == share.deadline_us) {
             share.id = id;

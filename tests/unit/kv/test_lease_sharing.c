@@ -140,7 +140,7 @@ static void only_its_expiry_ends_or_moves_it(void)
 static void below_its_feature_level_the_id_means_nothing(void)
 {
     struct fixture f;
-    const int64_t id = (int64_t)(SHARED_LEASE_MARK << 32 | 7);
+    const int64_t id = (int64_t)(SHARED_LEASE_TAG << 32 | 7);
     fixture_start(&f);
     fixture_agree_on(&f, FEATURE_LEVEL_0_3);
     CU_ASSERT_EQUAL(fixture_error(&f, &(struct command){.op = COMMAND_LEASE_GRANT, .lease_id = id, .ttl_s = 9}), OK);

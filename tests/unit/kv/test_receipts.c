@@ -124,7 +124,7 @@ static void a_receipt_stays_five_minutes_and_then_goes(void)
     restart(&f);
     CU_ASSERT_EQUAL(kv_receipt_count(f.kv), 0);
     CU_ASSERT_EQUAL(add(&f, 1), 3);
-    CU_ASSERT_EQUAL(f.kv->receipts.last_number, 3); /* an old mark must not cover it */
+    CU_ASSERT_EQUAL(f.kv->receipts.last_number, 3); /* an old cutoff must not cover it */
     clock_to(&f, made_us + 2 * KEEP_US + 5 * SECOND_US);
     CU_ASSERT_EQUAL(add(&f, 1), 3);
     fixture_end(&f);
