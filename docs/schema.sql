@@ -201,7 +201,7 @@ CREATE TABLE removed_members(
     member_id INTEGER NOT NULL UNIQUE                -- the id of the former member
 );
 
--- What the group remembers beside its keys: users and roles, partitions, and times of revisions.
+-- What the group remembers beside its keys: users and roles, partitions, times of revisions, and receipts of writes.
 CREATE TABLE system(
     name BLOB PRIMARY KEY,                           -- one of the names in include/system_rows.h
     value BLOB NOT NULL,                             -- depends on the name
@@ -249,7 +249,7 @@ CREATE TABLE wish(
 -- The position of the file in the log, and its revisions.
 -- VIEW status: cluster_id_hex, applied_index, applied_term, revision, compact_revision, member_count, note
 
--- The system rows, without users and times.
+-- The system rows, without users, times and receipts.
 -- VIEW system_readable: name, value
 
 -- When the cluster had which revision (docs/decisions/0160-times-of-revisions.md).
