@@ -18,7 +18,8 @@
  *   cancelling         END                             READ_WINDOW, DROP ...
  *
  * The leader of group 0 proposes the steps (node/multi/multi_transfer.c). Each step is answered with the state of its
- * group and the number of its newest receipt, and has no effect if it comes twice or late. So a new leader begins the phase from its first step.
+ * group and the number of its newest receipt. It has no effect if it comes twice or late. So a new leader begins the
+ * phase from its first step.
  */
 #ifndef HOLDFAST_TRANSFER_H
 #define HOLDFAST_TRANSFER_H
@@ -46,8 +47,8 @@ enum transfer_kind {
     /* Since 0.3, also for backups. Has no pair, and gets ERR_OVERLOAD until the replica has scanned its kv.db for this
      * question. */
     TRANSFER_READ_SCANNED,
-    /* Since 0.4, and only if the source has receipts (receipt.h). A query for the next IMPORT_RECEIPTS, and that command.
-     * `after` and `through` are numbers of receipts in the source. */
+    /* Since 0.4, and only if the source has receipts (receipt.h). A query for the next IMPORT_RECEIPTS, and that
+     * command. `after` and `through` are numbers of receipts in the source. */
     TRANSFER_READ_RECEIPTS,
     TRANSFER_IMPORT_RECEIPTS,
 };

@@ -558,11 +558,10 @@ static const struct usage_command commands[] = {
      .arguments = "PREFIX",
      .run = command_undo,
      .text = "Make the keys that begin with PREFIX what they were at a time or revision",
-     .options =
-         {"at", "rev", "plan=Print what would change; change nothing", "seen-rev",
-          "ttl=Time to live of an ended lease that is granted again (default 10s), unless the keys come from the archive",
-          ("file=Configuration that names the archive (default: " CLI_CONFIG_DEFAULT ")"), "cluster-id",
-          "identity-file", "s3-credentials-file", "s3-ca-file"},
+     .options = {"at", "rev", "plan=Print what would change; change nothing", "seen-rev",
+                 "ttl=TTL of an ended lease that is granted again (default 10s), unless the keys come from the archive",
+                 ("file=Configuration that names the archive (default: " CLI_CONFIG_DEFAULT ")"), "cluster-id",
+                 "identity-file", "s3-credentials-file", "s3-ca-file"},
      .details =
          "It creates, changes and deletes keys by ordinary writes. The old keys come from the cluster's "
          "history, or from the "

@@ -12,7 +12,6 @@
 #include "kv/write/counter.h"
 #include "kv/write/txn.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #define KEEP_US         (RECEIPT_KEEP_S * UINT64_C(1000000))
@@ -20,7 +19,8 @@
 #define CUTOFF_BYTES    16
 #define EXPIRED_MAX     65536 /* by one entry. That is more than a group at RECEIPTS_MAX makes between two cutoffs */
 #define RECEIPT_BYTES   (RECEIPT_NAME_BYTES + 18) /* without a pair */
-#define ROW_NAME_BYTES  (sizeof(KV_RECEIPT_ROW_PREFIX) + SYSTEM_NUMBER_MAX)
+#define PREFIX_BYTES    (sizeof(KV_RECEIPT_ROW_PREFIX) - 1)
+#define ROW_NAME_BYTES  (PREFIX_BYTES + SYSTEM_NUMBER_MAX)
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define EXPORTED_MAX 4096 /* in one step of a transfer */
 #else
@@ -89,15 +89,19 @@ static void append(struct receipts *t, uint64_t number, struct view encoded)
 }
 
 /* The number has all its digits, so that the order of the rows is that of the numbers. */
-static struct view row_name_of(uint64_t number, char room[ROW_NAME_BYTES])
+static struct view row_name_of(uint64_t number, uint8_t room[ROW_NAME_BYTES])
 {
-    (void)snprintf(room, ROW_NAME_BYTES, KV_RECEIPT_ROW_PREFIX "%020" PRIu64, number);
-    return view_of(room, ROW_NAME_BYTES - 1);
+    memcpy(room, KV_RECEIPT_ROW_PREFIX, PREFIX_BYTES);
+    for (size_t at = ROW_NAME_BYTES; at > PREFIX_BYTES; at--) {
+        room[at - 1] = (uint8_t)('0' + number % 10);
+        number /= 10;
+    }
+    return view_of(room, ROW_NAME_BYTES);
 }
 
 static void add(struct kv *kv, struct view encoded)
 {
-    char room[ROW_NAME_BYTES];
+    uint8_t room[ROW_NAME_BYTES];
     append(&kv->receipts, kv->receipts.last_number + 1, encoded);
     system_write_row(kv, row_name_of(kv->receipts.last_number, room), encoded, false);
 }
@@ -105,7 +109,7 @@ static void add(struct kv *kv, struct view encoded)
 static void remove_oldest(struct kv *kv)
 {
     struct receipts *t = &kv->receipts;
-    char room[ROW_NAME_BYTES];
+    uint8_t room[ROW_NAME_BYTES];
     ASSERT(t->count > 0);
     struct receipt *r = t->items[t->first++];
     t->count--;
@@ -331,10 +335,9 @@ enum err receipts_import(struct kv *kv, struct view rows)
 enum err receipts_load_row(struct kv *kv, struct view row_name, struct view value)
 {
     struct receipts *t = &kv->receipts;
-    size_t prefix_size = sizeof(KV_RECEIPT_ROW_PREFIX) - 1;
     uint64_t number = 0;
-    ASSERT(row_name.size >= prefix_size);
-    bool named = system_number(view_of(row_name.data + prefix_size, row_name.size - prefix_size), &number);
+    ASSERT(row_name.size >= PREFIX_BYTES);
+    bool named = system_number(view_of(row_name.data + PREFIX_BYTES, row_name.size - PREFIX_BYTES), &number);
     if (!named || number <= t->last_number || value.size < RECEIPT_BYTES) {
         return ERR_CORRUPT;
     }

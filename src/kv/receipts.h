@@ -7,8 +7,8 @@
  * for the rows in memory (system.h). So they have a queue and a hash table of their own.
  *
  * A receipt has no time, because most entries have no stamp. Instead, an entry that advances the cluster time leaves a
- * *cutoff* every few seconds: all receipts up to this number were made before this time. They are removed when the cutoff
- * is RECEIPT_KEEP_S old. While a group has receipts, its leader sees to it that stamps come (node/apply/lease_expiry.h).
+ * *cutoff* every few seconds: all receipts up to this number were made before this time. They are removed when the
+ * cutoff is RECEIPT_KEEP_S old. While a group has receipts, its leader proposes stamps (node/apply/lease_expiry.h).
  *
  * Invariants
  *  1. The numbers in the queue ascend, and none is above `last_number`.

@@ -95,7 +95,8 @@ def expiring(keys: int, ttl_s: int) -> list[str]:
     spent_s = bench.processor_s(system.pids) - began_s
     system.stop()
     assert min(late_s) >= 0, "a key has expired early"
-    return [f"{keys:,}", number(keys / rate), number(spent_s), number(mib), str(leases), number(statistics.median(late_s)), number(max(late_s))]
+    return [f"{keys:,}", number(keys / rate), number(spent_s), number(mib), str(leases),
+            number(statistics.median(late_s)), number(max(late_s))]
 
 
 def holdfastctl(system: bench.System, words: Sequence[str]) -> list[str]:

@@ -51,7 +51,8 @@ class Counters(Writes):
             self.assertEqual(self.ask("POST", "c/n?add=1").json, 8)
 
     def test_other_text_and_overflows_are_refused(self):
-        for value, number in (("", 1), ("ten", 1), ("1.0", 1), (" 1", 1), ("1\n2", 1), (str(MOST + 1), -1), (str(MOST), 1), ("-1", -MOST - 1)):
+        for value, number in (("", 1), ("ten", 1), ("1.0", 1), (" 1", 1), ("1\n2", 1), (str(MOST + 1), -1),
+                              (str(MOST), 1), ("-1", -MOST - 1)):
             self.ask("PUT", "c/bad", value)
             answer = self.ask("POST", f"c/bad?add={number}", at="n2")
             self.assertEqual((answer.status, self.ask("GET", "c/bad").text), (409, value), answer)
@@ -113,7 +114,8 @@ class Counters(Writes):
 
     def test_another_request_with_the_same_name_is_refused(self):
         self.assertEqual(self.ask("PUT", "c/same", "1", once("same")).status, 200)
-        for method, path, body in (("PUT", "c/same", "2"), ("PUT", "c/same?ttl=5", "1"), ("DELETE", "c/same", None), ("POST", "c/same?add=1", None)):
+        for method, path, body in (("PUT", "c/same", "2"), ("PUT", "c/same?ttl=5", "1"),
+                                   ("DELETE", "c/same", None), ("POST", "c/same?add=1", None)):
             self.assertEqual(self.ask(method, path, body, once("same"), at="n2").status, 422, (method, path))
         self.assertEqual(self.ask("PUT", "c/other", "2", once("same")).status, 200)
         for name in ("", "x" * 256, "\xe4"):
@@ -233,7 +235,8 @@ class Kills(unittest.TestCase):
         self.storm("")
 
     def test_also_while_its_partition_is_split_and_merged(self):
-        self.storm(groups.listed(["m"]), [{"action": "SPLIT", "name": "new", "at": b"x"}, {"action": "MERGE", "name": "new", "other": "p1"}])
+        self.storm(groups.listed(["m"]),
+                   [{"action": "SPLIT", "name": "new", "at": b"x"}, {"action": "MERGE", "name": "new", "other": "p1"}])
 
 
 if __name__ == "__main__":

@@ -66,7 +66,8 @@ class Pages(e2e.ClusterTest):
     def test_any_key_can_end_a_page(self):
         self.fill(ODD)
         self.assertEqual(self.names("/kv/o/?prefix&keys&limit=1"), sorted(ODD))
-        for prefix, separator in ((b"o/", b"/"), (b"o", b"/"), (b"o/a", b"/"), (b"o/", b"\xff"), (b"o/", b"a/"), (b"o/..", b"/"), (b"o/none/", b"/")):
+        for prefix, separator in ((b"o/", b"/"), (b"o", b"/"), (b"o/a", b"/"), (b"o/", b"\xff"), (b"o/", b"a/"),
+                                  (b"o/..", b"/"), (b"o/none/", b"/")):
             for limit in ("", "&limit=1", "&limit=3"):
                 target = f"/kv/{urllib.parse.quote(prefix)}?prefix&{urllib.parse.urlencode({'separator': separator})}{limit}"
                 self.assertEqual(self.names(target), level_of(ODD, prefix, separator), target)
@@ -120,7 +121,8 @@ class Users(e2e.ClusterTest):
         for key in ("ann/a/1", "ann/b/1", "bob/a/1"):
             root.put(key, "v")
         root.enable()
-        self.assertEqual(web.ask(address, "GET", "/kv/ann/?prefix&separator=/&after=ann/a/", None, users.basic("ann")).json, [{"folder": "ann/b/"}])
+        page = web.ask(address, "GET", "/kv/ann/?prefix&separator=/&after=ann/a/", None, users.basic("ann"))
+        self.assertEqual(page.json, [{"folder": "ann/b/"}])
         self.assertEqual(web.ask(address, "GET", "/kv/?prefix&separator=/", None, users.basic("ann")).status, 403)
 
 

@@ -42,9 +42,12 @@ class NewWrites(unittest.TestCase):
         self.assertEqual(n3.terminate(), 0)
         n3.program = e2e.HOLDFASTD
         n3.start()
-        e2e.wait_until(lambda: ask(n1, "POST", "/kv/z/first?add=1", {"Idempotency-Key": "0"}).json == 1, "the first counter raises the version")
+        e2e.wait_until(lambda: ask(n1, "POST", "/kv/z/first?add=1", {"Idempotency-Key": "0"}).text == "1\n", "the version rises")
+        cluster.wait_healthy()
         for node in cluster:
-            self.assertEqual([ask(node, *request).status for request in NEW_WRITES], [200] * len(NEW_WRITES))
+            for request in NEW_WRITES:
+                answer = ask(node, *request)
+                self.assertEqual(answer.status, 200, answer)
         self.assertEqual(ask(n2, "GET", "/kv/z/sum").json, 2)  # the prefix was deleted once
         cluster.check_logs()
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rpc_keys.h: the messages of holdfast.v1.Keys. A request is read as the one of the REST interface that does the same. */
+/* rpc_keys.h: the messages of holdfast.v1.Keys. A request is read as its equal in the REST interface. */
 #ifndef HOLDFAST_API_RPC_KEYS_H
 #define HOLDFAST_API_RPC_KEYS_H
 

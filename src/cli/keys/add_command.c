@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* add_command.c: `add` adds to a counter. The request asks for a receipt, so it may be sent again to other endpoints. */
+/* add_command.c: `add` adds to a counter. The request asks for a receipt, so it may be sent again. */
 #include "holdfast.pb-c.h"
 #include "cli/commands.h"
 #include "cli/connection/session.h"

@@ -2,8 +2,6 @@
 /* counter.c: see counter.h. */
 #include "counter.h"
 
-#include <stdio.h>
-
 static struct view without_last(struct view text, char byte)
 {
     return text.size > 0 && text.data[text.size - 1] == (uint8_t)byte ? view_of(text.data, text.size - 1) : text;
@@ -20,6 +18,14 @@ static bool parse(struct view line, int64_t *out)
     }
     *out = (int64_t)(negative ? 0 - magnitude : magnitude);
     return true;
+}
+
+static void format(int64_t number, struct buffer *out)
+{
+    if (number < 0) {
+        buffer_u8(out, '-');
+    }
+    system_number_text(out, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
 }
 
 struct sum {
@@ -59,15 +65,15 @@ enum err counter_check(struct kv *kv, const struct put *p, enum err *refusal)
 enum err counter_add(struct write *w, const struct put *p, struct result *answer)
 {
     struct sum sum = {0};
-    char text[COUNTER_TEXT_MAX + 1];
+    struct buffer text = {0};
     enum err error = sum_of(w->kv, p, &sum);
     if (error != OK || sum.refusal != OK) {
         return error; /* the check has passed, so an earlier operation of the transaction has put the same key */
     }
-    (void)snprintf(text, sizeof(text), "%" PRId64, sum.number);
+    format(sum.number, &text);
     const struct kv_current *before = &sum.newest.current;
     bool alive = is_alive(before);
-    const struct key_value after = {.value = view_of_text(text),
+    const struct key_value after = {.value = view_of(text.data, text.size),
                                     .create_revision = alive ? before->create_revision : w->revision,
                                     .mod_revision = w->revision,
                                     .version = alive ? before->version + 1 : 1,
@@ -76,5 +82,7 @@ enum err counter_add(struct write *w, const struct put *p, struct result *answer
         result_add(answer, &after, false);
     }
     const struct put plain = {.key = p->key, .value = after.value, .lease = after.lease};
-    return write_put(w, &plain, &sum.newest, NULL);
+    error = write_put(w, &plain, &sum.newest, NULL);
+    buffer_free(&text);
+    return error;
 }
