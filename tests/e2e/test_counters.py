@@ -58,6 +58,7 @@ class Counters(Writes):
             self.assertEqual((answer.status, self.ask("GET", "c/bad").text), (409, value), answer)
         for target in ("c/bad", "c/bad?add", "c/bad?add=x", f"c/bad?add={MOST + 1}", "c/bad?add=1&prefix", "c/bad?add=1&lease=7", "?add=1"):
             self.assertEqual(self.ask("POST", target).status, 400, target)
+        self.assertEqual(self.ask("POST", "c/bad?add=1", iter([b"5"])).status, 400)  # in chunks
         self.assertEqual([self.ask(method, "c/bad?add=1", "5").status for method in ("PUT", "POST")], [400, 400])
 
     def test_with_a_ttl_it_counts_in_a_fixed_window(self):

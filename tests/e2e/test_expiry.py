@@ -2,9 +2,11 @@
 """Keys with a TTL: ?ttl and `put --ttl`. A slow machine can only make a key late, so the tests look for early ones."""
 import json
 import os
+import pathlib
 import time
 import unittest
 
+import archive
 import cluster as e2e
 import ctl
 import groups
@@ -101,6 +103,8 @@ class Expiry(e2e.ClusterTest):
         self.assertRegex(err, r"expires in 3\d\d\d s")
         self.assertEqual(run("put", "c/ctl", "--ttl", "48h", "--ignore-value", "--prev-kv")[:2], (0, "OK\nc/ctl\none\n"))
         self.assertGreater(json.loads(run("get", "c/ctl", "--prefix", "-o", "json")[1])["kvs"][0]["ttl_s"], 170000)
+        pairs = run("get", "c/ctl", "-o", "json")[1]
+        self.assertEqual(ctl.ctl(self.cluster.endpoints, "import", "c/", "-", "--plan", input_text=pairs)[0], 0)
         self.assertRegex(run("get", "c/ctl", "-o", "table")[1], r"(?s)TTL.* 17\d{4} s")
         for words in (["--ttl", "1500ms"], ["--ttl", "0"], ["--ttl", "soon"], ["--ttl", "5", "--lease", "7"]):
             self.assertEqual(run("put", "c/ctl", "two", *words)[0], ctl.USAGE, words)
@@ -166,6 +170,42 @@ class Backups(unittest.TestCase):
         put(restored, "new", 10_000)  # its id is probably that of the restored lease, which has another deadline now
         self.assertLessEqual(int(get(restored, "new").headers["x-holdfast-ttl"]), 10_100)
         self.assertEqual(len(restored.client.range(b"\0", range_end=rpc.prefix_end(b"")).kvs), 3)
+
+    def test_a_key_from_the_archive_keeps_its_ttl_although_the_service_was_behind(self):
+        cluster = archive.Archived(1)
+        self.addCleanup(cluster.close)
+        node = cluster.start_all()["n1"]
+        cluster.wait_archived(node.client.put("first", "v").header.revision)
+        e2e.wait_until(lambda: cluster.backup("restore", "--plan", node=cluster.empty_node())[0] == 0, "there is a full copy")
+        cluster.stop_services()
+        revision = put(node, "session", 3600).json["revision"]
+        for i in range(80):  # several files of the archive
+            last = node.client.put("large", bytes([i]) * 1_000_000).header.revision
+        cluster.start_service(node)
+        cluster.wait_archived(last)
+        cluster.stop_services()
+
+        restored = cluster.empty_node()
+        self.addCleanup(restored.close)
+        cluster.restored(restored, "--rev", str(revision))
+        restored.start()
+        restored.wait_healthy()
+        headers = get(restored, "session").headers
+        self.assertGreater(int(headers["x-holdfast-ttl"]), 3000)
+        with users.User(restored.client_address) as client:
+            self.assertIn("cannot be revoked", users.refusal(client.ask, "Lease", "LeaseRevoke", ID=int(headers["x-holdfast-lease"])))
+
+
+class Audit(unittest.TestCase):
+    def test_a_put_with_a_ttl_has_one_line(self):
+        cluster = e2e.Cluster(1)
+        self.addCleanup(cluster.close)
+        node, path = cluster["n1"], pathlib.Path(cluster.directory, "audit.log")
+        node.write_config(extra=f'auth = {{ audit_log = "{path}"; }};')
+        cluster.start()
+        put(node, "session", 100)
+        lines = e2e.wait_until(lambda: "session" in path.read_text() and path.read_text().splitlines(), "the line is written")
+        self.assertEqual([(line["method"], line.get("key")) for line in map(json.loads, lines)], [("PUT", "session")])
 
 
 if __name__ == "__main__":

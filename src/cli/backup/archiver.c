@@ -232,6 +232,10 @@ static enum err make_file(struct archiver *a, int64_t revision, struct side_stat
         side_state_difference(a->state_known ? &a->state : &(struct side_state){0}, now, &next->records);
         next->state = *now;
         *now = (struct side_state){0};
+    } else {
+        /* The side state is newer than the end of this file. But a restore would end the keys of a lease that it lacks
+         * at once, and most keys with a TTL have a lease that is as new as they are. */
+        side_state_shared_leases(now, &next->records);
     }
     a->prepared_ms = grpc_channel_clock_ms();
     return OK;

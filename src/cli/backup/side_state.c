@@ -2,6 +2,8 @@
 /* side_state.c: see side_state.h. */
 #include "side_state.h"
 
+#include "shared_lease.h"
+
 #include <stdlib.h>
 
 static int compare_records(const void *left, const void *right)
@@ -68,6 +70,17 @@ void side_state_difference(const struct side_state *from, const struct side_stat
         has_new = order >= 0 ? record_next(&new_records, &new) : has_new;
     }
     ASSERT(!old_records.failed && !new_records.failed); /* side_state_set has written them */
+}
+
+void side_state_shared_leases(const struct side_state *s, struct buffer *out)
+{
+    struct reader records = {.data = s->records.data, .size = s->records.size};
+    struct record r;
+    while (record_next(&records, &r) && r.kind == RECORD_LEASE) {
+        if (shared_lease_has_id(r.numbers[0])) {
+            record_append(out, &r);
+        }
+    }
 }
 
 void side_state_free(struct side_state *s)

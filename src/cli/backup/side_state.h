@@ -20,6 +20,8 @@ struct side_state {
 void side_state_set(struct side_state *s, Holdfast__V1__GetBackupStateResponse *response);
 /* Appends the records that lead from one state to another. `from` may be unknown. */
 void side_state_difference(const struct side_state *from, const struct side_state *to, struct buffer *out);
+/* Appends the records of the shared leases (shared_lease.h). */
+void side_state_shared_leases(const struct side_state *s, struct buffer *out);
 void side_state_free(struct side_state *s);
 
 #endif

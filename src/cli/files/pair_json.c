@@ -205,7 +205,7 @@ struct parsed_pair {
 static enum err check_fields(const struct reading *r, const struct parsed_pair *pair)
 {
     static const char *const known[] = {"key",   "key_base64",      "value",        "value_base64", "lease",
-                                        "flags", "create_revision", "mod_revision", "version"};
+                                        "flags", "create_revision", "mod_revision", "version",      "ttl_s"};
     for (void *at = json_object_iter(pair->object); at != NULL; at = json_object_iter_next(pair->object, at)) {
         struct view name = view_of_text(json_object_iter_key(at));
         if (!is_one_of(name, known, ARRAY_COUNT(known))) {

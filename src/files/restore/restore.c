@@ -15,6 +15,7 @@
  */
 #include "restore.h"
 
+#include "shared_lease.h"
 #include "feature.h"
 #include "files/backup/backup.h"
 #include "store/host_files.h"
@@ -92,9 +93,13 @@ static enum err remove_old_rows(struct kv_reader *reader, struct kv_batch *batch
     return error;
 }
 
-/* Starts each lease again at the cluster time of the backup, and removes the rows about the old cluster. */
-static enum err renew_rows(const char *data_dir, const struct kv_meta *kv, struct kv_batch *batch,
-                           struct problem *problem)
+/*
+ * Starts each lease again at the cluster time of the backup, and removes the rows about the old cluster.
+ *
+ * A table that was made from an archive or from a file of etcd has FEATURE_LEVEL_0_3. If it has a shared lease, the new
+ * cluster begins at the level that knows them. Otherwise clients could revoke that lease.
+ */
+static enum err renew_rows(const char *data_dir, struct kv_meta *kv, struct kv_batch *batch, struct problem *problem)
 {
     struct kv_reader *reader = NULL;
     struct kv_lease *leases = NULL;
@@ -111,6 +116,9 @@ static enum err renew_rows(const char *data_dir, const struct kv_meta *kv, struc
     for (size_t i = 0; error == OK && i < count; i++) {
         leases[i].deadline_us = kv->cluster_time_us + (uint64_t)leases[i].ttl_s * 1000000;
         kv_batch_add_lease(batch, &leases[i], false);
+        if (shared_lease_has_id(leases[i].id) && kv->configuration.feature_level == FEATURE_LEVEL_0_3) {
+            kv->configuration.feature_level = FEATURE_LEVEL_0_4;
+        }
     }
 out:
     mem_free(leases);

@@ -94,12 +94,17 @@ void access_audit_login(struct client_actor *a, struct client_call *call, const 
     }
 }
 
+static bool grants_shared_lease(const struct command *command)
+{
+    return command->op == COMMAND_LEASE_GRANT && (command->flags & COMMAND_FORM_0_4) != 0;
+}
+
 static void add_subjects(struct buffer *line, const struct command *command)
 {
     struct auth_change change;
     char lease[24];
     add_key(line, command->key);
-    if (command->op == COMMAND_LEASE_GRANT || command->op == COMMAND_LEASE_REVOKE) {
+    if ((command->op == COMMAND_LEASE_GRANT && !grants_shared_lease(command)) || command->op == COMMAND_LEASE_REVOKE) {
         (void)snprintf(lease, sizeof(lease), "%016" PRIx64, (uint64_t)command->lease_id);
         add_text(line, "lease", view_of_text(lease));
     } else if (command->op == COMMAND_AUTH && auth_change_decode(command->second, &change) == OK) {
@@ -120,6 +125,9 @@ void access_audit_write(struct client_actor *a, struct client_call *call, enum e
     bool reports = call->method != NULL && call->method->kind == METHOD_REPORT_BACKUP && !access_is_refusal(error);
     if (is_audited(a, call) && !call->access->changes_cluster && !logs_in && !reports) {
         struct command command = access_command(call);
+        if (error == ERR_REPEATED || (grants_shared_lease(&command) && !access_is_refusal(error))) {
+            return; /* the write itself follows, and gets the line (rpc/key_write.h) */
+        }
         struct buffer line = line_begin(a, &call->access->caller, call->access->caller.login.user);
         add_subjects(&line, &command);
         line_send(a, &line, error == ERR_TIMEOUT ? AUDIT_UNKNOWN : err_text(error));

@@ -18,7 +18,6 @@
 #include "api/web/web_routes.h"
 #include "node/client/rpc/key_write.h"
 #include "shared_lease.h"
-#include "text.h"
 
 #include <stdio.h>
 
@@ -189,6 +188,15 @@ static void put_data(struct client_actor *a, struct client_call *call, struct vi
     }
 }
 
+static void refuse_body(struct client_actor *a, struct client_call *call, struct view piece)
+{
+    static const struct rpc_error has_body = {GRPC_INVALID_ARGUMENT,
+                                              "a POST has no body: the number to add is that of ?add=N"};
+    if (piece.size > 0) {
+        call_fail(a, call, has_body);
+    }
+}
+
 /* ---- requests ------------------------------------------------------------------------------------- */
 
 static void carrier_free(struct rest_carrier *carrier)
@@ -227,6 +235,9 @@ static void start(struct client_actor *a, const struct web_request *request, str
         }
         carrier->base.data = put_data;
         carrier->base.ended = write_now;
+    } else if (verb == REST_ADD) {
+        carrier->base.data = refuse_body;
+        carrier->base.ended = write_now;
     }
     struct client_call *call = web_admit(a, request, &what, &carrier->base, &error);
     if (call == NULL) {
@@ -234,7 +245,7 @@ static void start(struct client_actor *a, const struct web_request *request, str
         carrier_free(carrier);
     } else if (verb == REST_GET) {
         read_now(a, call);
-    } else if (verb != REST_PUT) {
+    } else if (verb == REST_DELETE) {
         write_now(a, call);
     }
 }
@@ -264,10 +275,6 @@ static int parse(const struct web_request *request, struct view key, struct rest
                             view_of(none_match.data, none_match.size), out, problem);
     buffer_free(&match);
     buffer_free(&none_match);
-    if (status == 0 && out->verb == REST_ADD && request->body_size > 0 && request->body_size != HTTP1_LENGTH_UNKNOWN) {
-        text_copy(problem, REST_PROBLEM_MAX, "a POST has no body: the number to add is that of ?add=N");
-        return 400;
-    }
     size_t at = 0;
     struct view field;
     while (status == 0 && out->verb != REST_GET && http_fields_next(request->fields, "idempotency-key", &at, &field)) {
