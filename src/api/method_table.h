@@ -162,7 +162,7 @@
       holdfast__v1__get_config_request, holdfast__v1__get_config_response)                                             \
     X(GET_SIZES, "/holdfast.v1.Cluster/GetSizes", UNARY, RULE_STEPS, "cluster/sizes", client_get_sizes_ops,            \
       holdfast__v1__get_sizes_request, holdfast__v1__get_sizes_response)                                               \
-    X(SHARE_LEASE, "/holdfast.v1.Keys/ShareLease", UNARY, RULE_STEPS, NULL, client_share_lease_ops,                    \
+    X(SHARE_LEASE, "/holdfast.v1.Keys/ShareLease", UNARY, RULE_USER, NULL, client_share_lease_ops,                     \
       holdfast__v1__share_lease_request, holdfast__v1__share_lease_response)                                           \
     X(ADD, "/holdfast.v1.Keys/Add", UNARY, RULE_STEPS, NULL, client_add_ops, holdfast__v1__add_request,                \
       holdfast__v1__add_response)                                                                                      \

@@ -256,7 +256,7 @@ class Maintenance(CtlTest):
 
     def test_no_option_is_ignored(self):
         for words in (("snapshot", "save", self.file, "--rev", "2"), ("snapshot", "save", self.file, "--prefix"),
-                      ("put", "a", "b", "--ttl", "5"), ("del", "a", "--plan"), ("del", "a", "--count-only"),
+                      ("del", "a", "--ttl", "5"), ("del", "a", "--plan"), ("del", "a", "--count-only"),
                       ("del", "a", "-i")):
             self.fails(USAGE, "does not use --", *words)
         self.assertEqual(os.listdir(self.directory), [])

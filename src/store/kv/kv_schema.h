@@ -284,7 +284,7 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     "DROP VIEW IF EXISTS history_times;" \
     "DROP VIEW IF EXISTS times_readable;" \
     KV_TIMES(KV_MARK_MS) \
-    "DROP VIEW system_readable;" \
+    "DROP VIEW IF EXISTS system_readable;" \
     KV_SYSTEM_READABLE(" AND NOT (" KV_IS_MARK ") AND substr(name, 1, 7) <> CAST('receipt' AS BLOB)") \
     \
     "DROP VIEW IF EXISTS users_readable;" \

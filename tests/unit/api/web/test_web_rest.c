@@ -107,7 +107,7 @@ static void unknown_parameters_are_refused(void)
         CU_ASSERT_EQUAL(parse(bad[i][0], "a", bad[i][1], &r), 400);
         CU_ASSERT_TRUE(problem[0] != 0);
     }
-    CU_ASSERT_EQUAL(parse("POST", "a", "", &r), 405);
+    CU_ASSERT_EQUAL(parse("PATCH", "a", "", &r), 405);
     CU_ASSERT_EQUAL(parse("GET", "a", "x%0a<b>\n=1", &r), 400);
     CU_ASSERT_PTR_NULL(strchr(problem, '\n'));
 }
