@@ -16,7 +16,7 @@ import groups
 import web
 from test_fairness import OTHER_ADDRESS, Shared
 
-TTL_S = 5
+TTL_S = 12  # about two request timeouts. On a busy machine a call may take one, which must not end the lease
 
 
 class Flood(Shared):
