@@ -5,7 +5,7 @@ FROM debian:bookworm-slim AS build
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
     build-essential pkg-config libsqlite3-dev libconfig-dev libnghttp2-dev libhttp-parser-dev \
     libprotobuf-c-dev protobuf-c-compiler protobuf-compiler libjansson-dev libc-ares-dev \
-    libsystemd-dev libxxhash-dev libssl-dev libcrypt-dev libjwt-dev zlib1g-dev \
+    libxxhash-dev libssl-dev libcrypt-dev libjwt-dev zlib1g-dev \
     libzstd-dev libcurl4-openssl-dev libexpat1-dev libedit-dev libyaml-dev && rm -rf /var/lib/apt/lists/*
 COPY . /source
 RUN make -C /source -j2 BUILD=/tmp/build install DESTDIR=/image PREFIX=/usr && \
@@ -15,7 +15,7 @@ RUN make -C /source -j2 BUILD=/tmp/build install DESTDIR=/image PREFIX=/usr && \
 FROM debian:bookworm-slim AS as-root
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
     libsqlite3-0 sqlite3 libconfig9 libnghttp2-14 libhttp-parser2.9 libprotobuf-c1 libjansson4 \
-    libc-ares2 libsystemd0 libxxhash0 libssl3 libjwt0 zlib1g \
+    libc-ares2 libxxhash0 libssl3 libjwt0 zlib1g \
     libzstd1 libcurl4 libexpat1 libedit2 libyaml-0-2 etcd-client ca-certificates && rm -rf /var/lib/apt/lists/* && \
     useradd --system --home-dir /var/lib/holdfast --shell /usr/sbin/nologin holdfast && \
     install -d -o holdfast -g holdfast -m 0750 /var/lib/holdfast /var/log/holdfast /etcd /etcd-data /var/lib/etcd && \

@@ -11,7 +11,7 @@ OUT     := $(BUILD)/$(MODE)
 PREFIX  ?= /usr
 VERSION := $(shell sed -n '1p' VERSION 2>/dev/null || echo 0.0.0)
 
-PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libsystemd libxxhash libssl libcrypto libxcrypt libjwt zlib yaml-0.1
+PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libxxhash libssl libcrypto libxcrypt libjwt zlib yaml-0.1
 PKG_CONFIG ?= pkg-config
 PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lhttp_parser

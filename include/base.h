@@ -166,6 +166,8 @@ enum err {
 
 /* The text of an error for operators; a static string. */
 const char *err_text(enum err error);
+/* As strerror, for any thread. The text is valid until this thread calls the function again. */
+const char *errno_text(int number);
 
 /* Tells an operator what went wrong and what to do. A function that takes one fills it when it returns an error. */
 struct problem {

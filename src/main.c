@@ -29,6 +29,7 @@
 #include "node/peer/own_address.h"
 #include "node/process/reload.h"
 #include "node/service/audit_actor.h"
+#include "node/service/notify.h"
 #include "node/service/password_actor.h"
 #include "node/multi/multi_actor.h"
 #include "data_dir.h"
@@ -45,7 +46,6 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <systemd/sd-daemon.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -249,12 +249,6 @@ static void create_groups(struct daemon *d)
     d->actors.groups = groups_actor_create(&settings);
 }
 
-static uint64_t watchdog_us(void)
-{
-    uint64_t interval_us = 0;
-    return sd_watchdog_enabled(0, &interval_us) > 0 ? interval_us : 0;
-}
-
 static void build(struct daemon *d)
 {
     d->boot_id = random_id();
@@ -274,7 +268,7 @@ static void build(struct daemon *d)
     create_peers(d);
     create_clients(d);
     create_groups(d);
-    d->actors.supervisor = supervisor_actor_create(watchdog_us(), d->as_etcd, &d->actors);
+    d->actors.supervisor = supervisor_actor_create(notify_watchdog_us(), d->as_etcd, &d->actors);
     d->actors.space = space_actor_create(&d->space, &d->actors);
     struct discovery_actor_settings discovery = {.config = &d->config, .actors = &d->actors};
     d->actors.discovery = discovery_actor_create(&discovery);
@@ -481,15 +475,14 @@ static void announce_reloading(void)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    (void)sd_notifyf(0, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64,
-                     (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000);
+    notify_send("RELOADING=1\nMONOTONIC_USEC=%" PRIu64, (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000);
 }
 
 /* The node has started itself again. For systemd it still runs, so the watchdog would end a long start. */
 static void announce_new_start(void)
 {
     announce_reloading();
-    (void)sd_notifyf(0, "STATUS=Starting again\nEXTEND_TIMEOUT_USEC=%" PRIu64, START_TIMEOUT_US);
+    notify_send("STATUS=Starting again\nEXTEND_TIMEOUT_USEC=%" PRIu64, START_TIMEOUT_US);
 }
 
 /* Reloads the configuration. It sends READY=1 even if the file is refused, because systemd waits for that. */
@@ -497,7 +490,7 @@ static void reload(struct daemon *d, const siginfo_t *signal)
 {
     announce_reloading();
     enum reload_result result = reload_node(d->config_path, &d->config, d->connections_max, &d->actors);
-    (void)sd_notify(0, "READY=1");
+    notify_send("READY=1");
     if (signal->si_code == SI_QUEUE && signal->si_value.sival_int == RELOAD_QUESTION) {
         (void)sigqueue(signal->si_pid, SIGHUP, (union sigval){.sival_int = (int)result});
     }
@@ -550,7 +543,7 @@ static int wait_for_signal(struct daemon *d, const sigset_t *stopping)
             log_event(LOG_NOTICE, "signal ignored",
                       "signal=SIG%s next=\"new certificates and a rotated audit log need "
                       "no signal; SIGHUP reloads the configuration\"",
-                      sigabbrev_np(number));
+                      number == SIGUSR1 ? "USR1" : "USR2");
         }
         tell_wall_clock(&d->actors);
         own_address_check(&d->config, d->config_path);
@@ -656,7 +649,7 @@ static enum exit_code listen_on(const char *address, const sigset_t *stopping, i
             logged = true;
             log_event(LOG_WARNING, "waiting for name servers",
                       "address=%s reason=\"%s\" next=\"trying again every second\"", address, problem.text);
-            (void)sd_notifyf(0, "STATUS=Waiting for name servers to resolve %s", address);
+            notify_send("STATUS=Waiting for name servers to resolve %s", address);
         }
         const struct timespec pause = {.tv_sec = LISTEN_RETRY_S};
         *fd = -1;
@@ -713,7 +706,7 @@ static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, st
             log_event(LOG_ERROR, "waiting for disk space",
                       "data_dir=%s reason=\"%s\" next=\"trying again every second\"", d->config.data_dir,
                       problem->text);
-            (void)sd_notifyf(0, "STATUS=Waiting for disk space in %s", d->config.data_dir);
+            notify_send("STATUS=Waiting for disk space in %s", d->config.data_dir);
         }
         const struct timespec pause = {.tv_sec = ROOM_RETRY_S};
         if (sigtimedwait(stopping, NULL, &pause) > 0) {
@@ -805,13 +798,13 @@ static enum exit_code run(struct daemon *d)
     d->spare_descriptors = apply_limits(&d->config, &d->limits);
     build(d);
     start(d);
-    (void)sd_notify(0, "READY=1");
-    if (watchdog_us() > 0) {
-        (void)sd_notify(0, "WATCHDOG=1"); /* ends the time that announce_new_start has asked for */
+    notify_send("READY=1");
+    if (notify_watchdog_us() > 0) {
+        notify_send("WATCHDOG=1"); /* ends the time that announce_new_start has asked for */
     }
 
     int number = wait_for_signal(d, &stopping);
-    (void)sd_notify(0, "STOPPING=1");
+    notify_send("STOPPING=1");
     log_event(LOG_NOTICE, "stopping", "signal=%s", strsignal(number));
     archive_check_end(&d->archive);
     stop(d);

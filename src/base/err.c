@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 void problem_set(struct problem *problem, const char *format, ...)
 {
@@ -29,6 +30,12 @@ const char *err_text(enum err error)
         return "unknown error";
     }
     return texts[error];
+}
+
+const char *errno_text(int number)
+{
+    static _Thread_local char unknown[sizeof("Unknown error -2147483648")];
+    return strerror_r(number, unknown, sizeof(unknown));
 }
 
 #define ASSERT_LINE_MAX 512

@@ -153,7 +153,7 @@ static int listen_on(const struct addrinfo *at)
 
 static enum err refuse_listening(const char *address, int error_number, struct problem *problem)
 {
-    problem_set(problem, "cannot listen on '%s': %s%s", address, strerrordesc_np(error_number),
+    problem_set(problem, "cannot listen on '%s': %s%s", address, errno_text(error_number),
                 error_number == EADDRINUSE ? "; is another holdfastd running?" : "");
     return ERR_ADDRESS;
 }

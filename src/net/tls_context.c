@@ -32,7 +32,7 @@ static bool has(const struct tls_files *files, enum tls_file which)
 static const char *read_whole(int fd, struct stat *facts, struct bytes *out)
 {
     if (fd < 0 || fstat(fd, facts) != 0) {
-        return strerrordesc_np(errno);
+        return errno_text(errno);
     }
     if (!S_ISREG(facts->st_mode) || facts->st_size > FILE_BYTES_MAX) {
         return "expected a regular file of at most 1 MiB";
@@ -40,7 +40,7 @@ static const char *read_whole(int fd, struct stat *facts, struct bytes *out)
     out->data = mem_alloc((size_t)facts->st_size);
     ssize_t got = read(fd, out->data, (size_t)facts->st_size);
     out->size = got > 0 ? (size_t)got : 0;
-    return got < 0 ? strerrordesc_np(errno) : NULL;
+    return got < 0 ? errno_text(errno) : NULL;
 }
 
 enum err tls_files_read(struct tls_files *files, struct problem *problem)

@@ -75,7 +75,7 @@ static bool make_directory(const char *data_dir)
     if (made && geteuid() == 0 && fstatat(fd, "..", &facts, 0) == 0 && facts.st_uid != 0 &&
         fchown(fd, facts.st_uid, facts.st_gid) != 0) {
         log_event(LOG_WARNING, "the data directory stays with root", "data_dir=%s reason=\"%s\"", data_dir,
-                  strerrordesc_np(errno));
+                  errno_text(errno));
     }
     /* If this user may not read the parent, the whole file system is synced instead. */
     bool synced = host_folder_sync(parent) == OK || syncfs(fd) == 0;
@@ -94,7 +94,7 @@ static void close_to_others(DIR *dir, const char *name)
         (facts.st_mode & S_IRWXO) != 0 &&
         fchmodat(dirfd(dir), name, facts.st_mode & ALLPERMS & ~(mode_t)S_IRWXO, AT_SYMLINK_NOFOLLOW) != 0) {
         log_event(LOG_WARNING, "all users of this machine have access to a file in the data directory",
-                  "file=\"%s\" reason=\"%s\" next=\"chmod o-rwx\"", name, strerrordesc_np(errno));
+                  "file=\"%s\" reason=\"%s\" next=\"chmod o-rwx\"", name, errno_text(errno));
     }
 }
 
@@ -139,7 +139,7 @@ enum err data_dir_take(const char *data_dir, bool make, struct problem *problem)
 {
     (void)umask(umask(FILES_UMASK) | FILES_UMASK);
     if (make && !make_directory(data_dir)) {
-        problem_set(problem, "data_dir %s cannot be made: %s", data_dir, strerrordesc_np(errno));
+        problem_set(problem, "data_dir %s cannot be made: %s", data_dir, errno_text(errno));
         return ERR_IO;
     }
     char path[LOCK_PATH_MAX];
@@ -147,7 +147,7 @@ enum err data_dir_take(const char *data_dir, bool make, struct problem *problem)
     int flags = O_RDWR | O_CLOEXEC | (make ? O_CREAT : 0);
     int fd = openat(AT_FDCWD, path, flags, LOCK_FILE_MODE);
     if (fd < 0) {
-        problem_set(problem, "%s cannot be opened: %s", path, strerrordesc_np(errno));
+        problem_set(problem, "%s cannot be opened: %s", path, errno_text(errno));
         return ERR_IO;
     }
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};

@@ -93,6 +93,11 @@ class FirstStart(unittest.TestCase):
         node.wait_log("holdfastctl cannot be run")
         node.wait_log(WAITS)
 
+    def test_the_child_gets_no_file_that_the_node_has_inherited(self):
+        node, = self.begin(f"[ -e /proc/$PPID/fd/7 ] && [ ! -e /proc/$$/fd/7 ] && {EMPTY}; {BACKUPS}")
+        node.launcher = ["sh", "-c", 'exec "$@" 7</dev/null', "sh"]
+        self.cluster.start()
+
     def test_a_signal_ends_the_wait_for_the_answer(self):
         node, = self.begin("exec sleep 1000")
         node.start()

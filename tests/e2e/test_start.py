@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The format that raft.db has after a start, however the node got its data, and a node that starts itself again."""
+"""The format that raft.db has after a start, however the node got its data, a node that starts itself again, and systemd."""
 import contextlib
 import glob
 import os
 import pathlib
+import signal
 import socket
 import sqlite3
 import unittest
@@ -94,6 +95,39 @@ class StartsAgain(unittest.TestCase):
         self.assertEqual(pathlib.Path(f"/proc/{node.pid}/comm").read_text(encoding="ascii"), "holdfastd\n")
         unit = pathlib.Path(e2e.ROOT, "systemd", "holdfastd.service").read_text(encoding="utf-8")
         self.assertIn("\nTimeoutStartSec=600\n", unit)
+
+
+class Notifications(unittest.TestCase):
+    def start(self, watched_pid):
+        """A node that reports to an abstract socket. A shell expands watched_pid, and then becomes the node."""
+        cluster = e2e.Cluster(1)
+        self.addCleanup(cluster.close)
+        self.systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        self.systemd.bind(f"\0{cluster.directory}")
+        self.systemd.settimeout(e2e.LIMIT_S)
+        node = cluster["n1"]
+        node.launcher = ["sh", "-c", f'WATCHDOG_PID={watched_pid} exec "$@"', "sh"]
+        with mock.patch.dict(os.environ, NOTIFY_SOCKET=f"@{cluster.directory}", WATCHDOG_USEC="30000"):
+            node.start()
+        return node
+
+    def read_until(self, beginning):
+        said = [""]
+        while not said[-1].startswith(beginning):
+            said.append(self.systemd.recv(4096).decode())
+        return said
+
+    def test_the_watchdog_is_reset_again_and_again(self):
+        self.start("$$")
+        self.read_until("READY=1")
+        for _ in range(3):
+            self.read_until("WATCHDOG=1")
+
+    def test_the_watchdog_of_another_process_is_left_alone(self):
+        node = self.start(os.getpid())
+        said = self.read_until("READY=1")
+        node.signal(signal.SIGTERM)
+        self.assertNotIn("WATCHDOG=1", said + self.read_until("STOPPING=1"))
 
 
 if __name__ == "__main__":

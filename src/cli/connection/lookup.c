@@ -2,6 +2,8 @@
 /* lookup.c: see lookup.h. */
 #include "lookup.h"
 
+#include "base/descriptors.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -52,7 +54,7 @@ NO_RETURN static void be_child(int fd, const char *host, uint16_t port, struct l
     if (dup2(fd, RESULT_FD) < 0) {
         _exit(EXIT_CODE_FAILURE);
     }
-    closefrom(RESULT_FD + 1);
+    descriptors_close_from(RESULT_FD + 1);
     find_addresses(host, port, 0, result);
     _exit(write(RESULT_FD, result, sizeof(*result)) < 0 ? EXIT_CODE_FAILURE : EXIT_CODE_OK);
 }

@@ -365,7 +365,7 @@ static enum err open_file(struct backup *b, const char *path, struct problem *pr
     uint64_t size = 0;
     char *full = realpath(path, NULL); /* resolve links: the -wal file has the name of the real file */
     if (full == NULL) {
-        problem_set(problem, "%s cannot be opened: %s", path, strerrordesc_np(errno));
+        problem_set(problem, "%s cannot be opened: %s", path, errno_text(errno));
         return errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
     }
     b->path = mem_strdup(full);

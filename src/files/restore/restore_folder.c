@@ -156,7 +156,7 @@ enum err restore_folder_check_empty(const char *data_dir, struct problem *proble
         if (errno == ENOENT) {
             return OK;
         }
-        problem_set(problem, "data_dir %s cannot be read: %s", data_dir, strerrordesc_np(errno));
+        problem_set(problem, "data_dir %s cannot be read: %s", data_dir, errno_text(errno));
         return ERR_IO;
     }
     for (const struct dirent *e = readdir(dir); error == OK && e != NULL; e = readdir(dir)) {

@@ -96,7 +96,7 @@ const char *peer_closed_reason(const struct tls *tls)
     if (tls_reason(tls)[0] != '\0') {
         return tls_reason(tls);
     }
-    return errno == 0 ? "closed by the peer" : strerrordesc_np(errno);
+    return errno == 0 ? "closed by the peer" : errno_text(errno);
 }
 
 /* ---- what is known of the peer ------------------------------------------------------------------ */

@@ -160,7 +160,7 @@ static void outbound_write(struct peer *p, uint64_t now_us)
         size_t done = 0;
         const uint8_t *data = offered > 0 ? out->unsent.data + out->unsent_start : NULL;
         if (tls_write(out->tls, out->fd, data, offered, &done) != OK) {
-            outbound_fail(p, now_us, "%s", strerrordesc_np(errno));
+            outbound_fail(p, now_us, "%s", errno_text(errno));
             return;
         }
         out->unsent_start += done;
@@ -267,7 +267,7 @@ static void dial_next(struct peer *p, uint64_t now_us, const char *reason)
             out->deadline_us = now_us + p->dial_timeout_us;
             return;
         }
-        reason = strerrordesc_np(errno);
+        reason = errno_text(errno);
     }
     out->tls_unanswered = false; /* the peer is down, and may return with TLS */
     out->unanswered_count = 0;
@@ -355,7 +355,7 @@ static void dial_connected(struct peer *p, uint64_t now_us)
     case SOCKET_CONNECTING:
         return;
     case SOCKET_REFUSED:
-        dial_address_failed(p, now_us, strerrordesc_np(error_number));
+        dial_address_failed(p, now_us, errno_text(error_number));
         return;
     case SOCKET_CONNECTED:
         break;

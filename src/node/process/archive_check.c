@@ -2,6 +2,7 @@
 /* archive_check.c: see archive_check.h. */
 #include "archive_check.h"
 
+#include "base/descriptors.h"
 #include "files/restore/restore_folder.h"
 
 #include <errno.h>
@@ -37,6 +38,14 @@ static void find_program(char *out, size_t size)
     }
 }
 
+/* The node opens its own files with close-on-exec. Those that it has inherited lack that flag. */
+static void close_in_child(int fd, void *files)
+{
+    if (fcntl(fd, F_GETFD) == 0) {
+        (void)posix_spawn_file_actions_addclose(files, fd);
+    }
+}
+
 /* Returns 0 or a value of errno. */
 static int start_list(const char *config_path, int errors_fd, pid_t *pid)
 {
@@ -52,7 +61,7 @@ static int start_list(const char *config_path, int errors_fd, pid_t *pid)
     (void)posix_spawn_file_actions_adddup2(&files, errors_fd, STDERR_FILENO);
     (void)posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
     (void)posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    (void)posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+    descriptors_visit(STDERR_FILENO + 1, close_in_child, &files);
     (void)posix_spawnattr_init(&attributes);
     (void)posix_spawnattr_setsigmask(&attributes, &none);
     (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
@@ -94,7 +103,7 @@ static enum answer start_child(struct archive_check *check)
         check->until_us = stopwatch_us() + ANSWER_S * UINT64_C(1000000);
         return NOT_YET;
     }
-    (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, PROGRAM " cannot be run: %s", strerrordesc_np(number));
+    (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, PROGRAM " cannot be run: %s", errno_text(number));
     if (check->errors_fd >= 0) {
         (void)close(check->errors_fd);
     }

@@ -34,7 +34,7 @@ static int dial(const char *address, const char **why)
     int fd = -1;
     const char *path = address_socket_path(address);
     if (path != NULL) {
-        *why = socket_connect_path(path, &fd) == OK ? NULL : strerrordesc_np(errno);
+        *why = socket_connect_path(path, &fd) == OK ? NULL : errno_text(errno);
         return fd;
     }
     char host[MEMBER_ADDRESS_MAX + 1];
@@ -55,10 +55,10 @@ static int dial(const char *address, const char **why)
         memcpy(&to.any, info->ai_addr, info->ai_addrlen);
         int number = 0;
         if (socket_connect_start(&to, &fd) != OK) {
-            *why = strerrordesc_np(errno);
+            *why = errno_text(errno);
             fd = -1;
         } else if (!wait_for(fd, POLLOUT) || socket_connect_finish(fd, &number) != SOCKET_CONNECTED) {
-            *why = strerrordesc_np(number != 0 ? number : ETIMEDOUT);
+            *why = errno_text(number != 0 ? number : ETIMEDOUT);
             (void)close(fd);
             fd = -1;
         }

@@ -104,8 +104,7 @@ enum err audit_open(const struct audit *audit, const char *path, const char *con
     struct audit_file *m = MSG_NEW(struct audit_file, AUDIT_FILE, release_file);
     int error = open_file(path, &m->fd, &m->kind);
     if (error != 0) {
-        problem_set(problem, "%s: auth.audit_log \"%s\" cannot be written: %s", config_path, path,
-                    strerrordesc_np(error));
+        problem_set(problem, "%s: auth.audit_log \"%s\" cannot be written: %s", config_path, path, errno_text(error));
         MSG_FREE(m);
         return ERR_CONFIG;
     }
@@ -169,7 +168,7 @@ static void drop_rest(struct audit_actor *a, int error)
     if (!a->failing) {
         log_event(LOG_WARNING, "audit log cannot be written",
                   "path=\"%s\" reason=\"%s\" next=\"check the file and its disk; lines are dropped until then\"",
-                  a->path, strerrordesc_np(error));
+                  a->path, errno_text(error));
     }
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * supervisor_actor.c: reports to the program that has started the node. It talks to systemd through sd_notify, which
+ * supervisor_actor.c: reports to the program that has started the node. It talks to systemd through notify.h, which
  * does nothing without a service manager. Other programs wait for a line in the log.
  *
  * The watchdog is reset only when a probe has gone through raft and log. So systemd restarts a node whose consensus or
@@ -8,10 +8,11 @@
  */
 #include "supervisor_actor.h"
 
+#include "notify.h"
+
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #define SUPERVISOR_TIMER 1
@@ -45,8 +46,7 @@ static void started(void *self, uint64_t now_us)
 
 static void report_status(const struct supervisor_actor *a)
 {
-    (void)sd_notifyf(0, "STATUS=%s%s%s", a->role, a->restart_keys[0] != '\0' ? "; needs a restart for " : "",
-                     a->restart_keys);
+    notify_offer("STATUS=%s%s%s", a->role, a->restart_keys[0] != '\0' ? "; needs a restart for " : "", a->restart_keys);
 }
 
 static void take_state(struct supervisor_actor *a, const struct client_state *state)
@@ -120,7 +120,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         }
         break;
     case SUPERVISOR_PROBED:
-        (void)sd_notify(0, "WATCHDOG=1");
+        notify_offer("WATCHDOG=1");
         break;
     }
     msg_free_base(&m);
