@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * supervisor_actor.c: reports to the program that has started the node. It talks to systemd through notify.h, which
+ * supervisor_actor.c: reports to the program that has started the node. It talks to systemd through notify.c, which
  * does nothing without a service manager. Other programs wait for a line in the log.
  *
  * The watchdog is reset only when a probe has gone through raft and log. So systemd restarts a node whose consensus or
