@@ -4,7 +4,7 @@
  * sockets, creates and starts the actors, and waits for signals. At SIGHUP it reloads the configuration. At SIGTERM it
  * stops them in the order of the work: first the listener, then the clients, last the databases.
  *
- * Only this file of the daemon calls random_id and handles signals. A second SIGTERM or SIGINT ends the
+ * Only this file of the node calls random_id and handles signals. A second SIGTERM or SIGINT ends the
  * process at once; all acknowledged writes are on disk.
  */
 #include "actor/limits.h"
@@ -22,6 +22,7 @@
 #include "node/relay/relay_actor.h"
 #include "api/rpc/rpc_kv.h"
 #include "node/process/archive_check.h"
+#include "node/process/dev.h"
 #include "node/process/exposure.h"
 #include "node/process/health_check.h"
 #include "node/node.h"
@@ -859,6 +860,17 @@ static enum exit_code finish_check(const struct config *config, const char *path
     return EXIT_CODE_OK;
 }
 
+static void say_how_to_start(void)
+{
+    fprintf(stderr,
+            "holdfastd: there is no configuration: %s does not exist. To start:\n"
+            "  holdfastd --dev                try one node on this machine; its data is not kept\n"
+            "  holdfastctl config new --help  write the configuration of a new cluster\n"
+            "  holdfastd -c FILE              run a node with another configuration file\n"
+            "The manual pages holdfastd(8) and holdfast.conf(5) say more.\n",
+            daemon_default_config);
+}
+
 int main(int argc, char **argv)
 {
     struct daemon_arguments arguments = {0};
@@ -872,6 +884,9 @@ int main(int argc, char **argv)
         announce_new_start();
     }
     int code = usage_parse(&daemon_program, argc, argv, &arguments, &line);
+    if (code == USAGE_GO_ON && arguments.dev) {
+        code = dev_run(argc, argv, &arguments.config_path);
+    }
     if (code != USAGE_GO_ON) {
         return code;
     }
@@ -879,6 +894,10 @@ int main(int argc, char **argv)
         return (int)ask_to_reload((pid_t)arguments.reload_pid);
     }
     const char *config_path = arguments.check_path != NULL ? arguments.check_path : arguments.config_path;
+    if (config_path == daemon_default_config && access(config_path, F_OK) != 0 && errno == ENOENT) {
+        say_how_to_start();
+        return EXIT_CODE_CONFIG;
+    }
     static struct daemon daemon; /* too large for the stack */
     struct problem problem = {""};
     enum err error = config_load(config_path, &daemon.config, &problem);
@@ -888,7 +907,7 @@ int main(int argc, char **argv)
         return error == ERR_NOT_FOUND && arguments.check_path == NULL ? EXIT_CODE_FAILURE : EXIT_CODE_CONFIG;
     }
     if (arguments.check_health) {
-        bool alive = health_check(&daemon.config, &problem);
+        bool alive = health_check(&daemon.config, "/livez", &problem);
         fprintf(alive ? stdout : stderr, "holdfastd: %s\n", problem.text);
         return alive ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
     }

@@ -2,14 +2,20 @@
 /* holdfastd.c: the table of holdfastd's options, one row each. usage.h explains the columns. */
 #include "usage/holdfastd.h"
 
+const char daemon_default_config[] = "/etc/holdfast/holdfast.conf";
+
 static const struct usage_option options[] = {
     {.name = "config",
      .letter = 'c',
      .kind = USAGE_FILE,
      .offset = offsetof(struct daemon_arguments, config_path),
      .value = "FILE",
-     .fallback = "/etc/holdfast/holdfast.conf",
+     .fallback = daemon_default_config,
      .text = "Configuration file"},
+    {.name = "dev",
+     .kind = USAGE_FLAG,
+     .offset = offsetof(struct daemon_arguments, dev),
+     .text = "Try holdfast: run one node on loopback, in a temporary directory that is removed at the end"},
     {.name = "check-config",
      .kind = USAGE_FILE,
      .offset = offsetof(struct daemon_arguments, check_path),
@@ -70,6 +76,7 @@ static const struct usage_term files[] = {
 
 static const struct usage_term environment[] = {
     {"HOLDFAST_NODE", "The name of this node, if the configuration has no key node"},
+    {"TMPDIR", "Where --dev makes its directory, instead of /tmp"},
     {0},
 };
 
@@ -86,13 +93,17 @@ const struct usage_program daemon_program = {
         "or none if the file has a mistake. It logs each change, and the keys that need a restart.\n\n"
         "SIGTERM and SIGINT stop the node in order: a leader hands over first, and requests under way are answered. A "
         "second signal ends it at once; acknowledged writes are on the disk by then. SIGUSR1 and SIGUSR2 "
-        "are logged and ignored.",
+        "are logged and ignored.\n\n"
+        "--dev needs no configuration, and takes no other option. The node serves clients at 127.0.0.1:2379, or at a "
+        "free port if that one is taken. When it is ready, it prints its address and some commands to try. It logs "
+        "only warnings and errors. SIGINT, SIGTERM and SIGHUP end it at once, and remove all its data.",
     .options = options,
     .option_count = ARRAY_COUNT(options),
     .exits = exits,
     .environment = environment,
     .files = files,
-    .example = "holdfastd --check-config /etc/holdfast/holdfast.conf\n"
+    .example = "holdfastd --dev\n"
+               "holdfastd --check-config /etc/holdfast/holdfast.conf\n"
                "holdfastd -c /etc/holdfast/holdfast.conf",
     .also = "holdfastctl(1), holdfast.conf(5), sqlite3(1)",
 };

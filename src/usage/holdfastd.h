@@ -9,9 +9,11 @@ struct daemon_arguments {
     const char *config_path;
     const char *check_path; /* NULL: run the daemon */
     uint32_t reload_pid;    /* 0: not given */
-    bool print_config, check_health, accept_damaged_log, as_etcd, strict_reconfig;
+    bool dev, print_config, check_health, accept_damaged_log, as_etcd, strict_reconfig;
 };
 
+/* config_path points to this very text if the command line names no file. */
+extern const char daemon_default_config[];
 extern const struct usage_program daemon_program;
 
 #endif

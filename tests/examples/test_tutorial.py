@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-docs/tutorial.md, step by step, with other ports. Python blocks go line by line into an interactive interpreter, as a reader
+docs/tutorial.md, step by step. Python blocks go line by line into an interactive interpreter, as a reader
 pastes them. A block must print the "text" block that follows it, or nothing.
 """
 import code
@@ -9,7 +9,6 @@ import io
 import os
 import pathlib
 import re
-import tempfile
 import unittest
 
 from deployment import e2e
@@ -19,17 +18,15 @@ import isolation
 @isolation.required
 class Tutorial(unittest.TestCase):
     def test_each_step_prints_what_the_page_says(self):
-        ports = {port: str(e2e.free_port()) for port in ("2379", "2380", "8080")}
-        page = re.sub("|".join(ports), lambda found: ports[found.group()], pathlib.Path(e2e.ROOT, "docs", "tutorial.md").read_text())
+        page = pathlib.Path(e2e.ROOT, "docs", "tutorial.md").read_text()
         blocks = re.findall(r"^```(sh|python)\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", page, re.S | re.M)
         self.assertEqual(sum(4 if printed else 2 for _, _, printed in blocks), page.count("```"), "a block is not tested")
         os.environ["no_proxy"] = "127.0.0.1"
 
-        directory = self.enterContext(tempfile.TemporaryDirectory())
-        node = e2e.start_process(["sh", "-ec", blocks[0][1].replace("build/release/holdfastd", f"exec {e2e.HOLDFASTD}")], cwd=directory)
+        node = e2e.start_process(["sh", "-ec", blocks[0][1].replace("holdfastd", f"exec {e2e.HOLDFASTD}")])
         self.addCleanup(node.wait)
-        self.addCleanup(node.kill)
-        e2e.wait_until(lambda: e2e.http_get(f"127.0.0.1:{ports['2379']}", "/health")[0] == 200, "the node is healthy")
+        self.addCleanup(node.terminate)
+        e2e.wait_until(lambda: e2e.http_get("127.0.0.1:2379", "/health")[0] == 200, "the node is healthy")
 
         python = code.InteractiveConsole()
         python.write = self.fail  # gets the text of an exception

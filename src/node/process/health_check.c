@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #define PATIENCE_MS 10000 /* for each step */
-#define REQUEST     "GET /livez HTTP/1.0\r\n\r\n"
+#define REQUEST_MAX 64
 #define HEALTHY     "HTTP/1.1 200"
 
 static bool wait_for(int fd, short events)
@@ -68,13 +68,15 @@ static int dial(const char *address, const char **why)
 }
 
 /* NULL: the node is alive. Else why not. */
-static const char *ask(struct tls *tls, int fd)
+static const char *ask(struct tls *tls, int fd, const char *path)
 {
+    char request[REQUEST_MAX];
+    (void)snprintf(request, sizeof(request), "GET %s HTTP/1.0\r\n\r\n", path);
     char answer[TLS_READ_BYTES + sizeof(HEALTHY)];
     size_t sent = 0, got = 0;
     while (got < strlen(HEALTHY)) {
         size_t done = 0;
-        enum err broken = tls_write(tls, fd, &REQUEST[sent], strlen(REQUEST) - sent, &done);
+        enum err broken = tls_write(tls, fd, &request[sent], strlen(request) - sent, &done);
         UNUSED(broken); /* the read reports it */
         sent += done;
         if (!wait_for(fd, tls_is_blocked(tls) ? POLLIN | POLLOUT : POLLIN)) {
@@ -90,10 +92,10 @@ static const char *ask(struct tls *tls, int fd)
         }
         got += done;
     }
-    return memcmp(answer, HEALTHY, strlen(HEALTHY)) == 0 ? NULL : "/livez fails";
+    return memcmp(answer, HEALTHY, strlen(HEALTHY)) == 0 ? NULL : "its check fails";
 }
 
-bool health_check(const struct config *config, struct problem *said)
+bool health_check(const struct config *config, const char *path, struct problem *said)
 {
     const struct config_tls *port = &config->client_tls;
     bool has_metrics_port = config->listen_metrics[0] != '\0';
@@ -116,7 +118,7 @@ bool health_check(const struct config *config, struct problem *said)
     int fd = dial(address.text, &why);
     if (fd >= 0) {
         struct tls *tls = context.ssl != NULL ? tls_connect(&context, NULL) : NULL;
-        why = ask(tls, fd);
+        why = ask(tls, fd, path);
         tls_free(&tls);
         (void)close(fd);
     }

@@ -6,11 +6,12 @@
 #include "config.h"
 
 /*
- * Ask the node of this configuration for /livez: at the first address of listen_metrics, or else of listen_client.
- * It waits for the answer.
+ * Ask the node of this configuration, at the first address of listen_metrics, or else of listen_client. It waits for
+ * the answer.
  *
+ * path  "/livez" or "/readyz"
  * said  gets a sentence about the result
  */
-bool health_check(const struct config *config, struct problem *said);
+bool health_check(const struct config *config, const char *path, struct problem *said);
 
 #endif
