@@ -60,7 +60,8 @@ int main(int argc, char **argv)
         usage_print_program(&dropin_program, stdout);
         dropin_print_flags(stdout);
     } else if (request == DROPIN_VERSION) { /* installers read the first line */
-        printf("etcd Version: " API_VERSION_SERVER "\nholdfast Version: " HOLDFAST_VERSION "\n");
+        printf("etcd Version: " API_VERSION_SERVER "\n");
+        usage_print_version("holdfast Version:", stdout);
     } else {
         code = start(d, argc > 0 ? argv[0] : (char[]){DAEMON});
     }

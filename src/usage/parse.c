@@ -352,7 +352,7 @@ static int refuse(const struct parse *p)
 static int answer_question(const struct parse *p)
 {
     if (p->version) {
-        printf("%s " HOLDFAST_VERSION "\n", p->program->name);
+        usage_print_version(p->program->name, stdout);
         return EXIT_CODE_OK;
     }
     if (p->help) {

@@ -179,6 +179,10 @@ const struct usage_command *usage_command_find(const struct usage_program *progr
 
 /* ---- texts ----------------------------------------------------------------------------------------------- */
 
+/* The commit that the program was built from. It ends in "-modified" if files differed from it. */
+extern const char *usage_commit;
+/* Print one line: `name`, the version, the commit, and the versions of the SQLite and the OpenSSL that are in use. */
+void usage_print_version(const char *name, FILE *out);
 /* The short --help of a program with commands: the commands of daily use, and only the first words of the others. */
 void usage_print_overview(const struct usage_program *program, FILE *out);
 /* Print all commands, one in each line, the common options and the exit codes. */
