@@ -3,6 +3,7 @@
 #include "tls_context.h"
 
 #include "pem.h"
+#include "system_cas.h"
 #include "text.h"
 #include "tls.h"
 #include "tls_sessions.h"
@@ -13,6 +14,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -297,6 +299,17 @@ static void find_expiry(struct tls_context *context)
     }
 }
 
+/* OpenSSL's own places count first, and so does SSL_CERT_FILE. */
+static void trust_system(struct tls_context *context)
+{
+    (void)SSL_CTX_set_default_verify_paths(context->ssl);
+    bool has_file = getenv(X509_get_default_cert_file_env()) != NULL || access(X509_get_default_cert_file(), R_OK) == 0;
+    const char *path = has_file ? NULL : system_cas_file();
+    if (path != NULL && SSL_CTX_load_verify_file(context->ssl, path) != 1) {
+        ERR_clear_error(); /* the handshake will say that the server's CA is not trusted */
+    }
+}
+
 /* Loads the own certificate and the trusted CAs. A caller without a CA file trusts the CAs of the system. */
 static enum err use_files(struct tls_context *context, const struct tls_files *files, struct problem *problem)
 {
@@ -307,7 +320,7 @@ static enum err use_files(struct tls_context *context, const struct tls_files *f
     if (has(files, TLS_CA_FILE)) {
         error = trust(context, files, problem);
     } else if (context->use == TLS_FOR_CALLING) {
-        (void)SSL_CTX_set_default_verify_paths(context->ssl);
+        trust_system(context);
     }
     if (error != OK || !has(files, TLS_CERT_FILE)) {
         return error;

@@ -57,8 +57,8 @@ class Document(unittest.TestCase):
                                  "-keyout", f"{server.directory}/.key", "-out", f"{server.directory}/.certificate"])
         self.assertEqual(code, 0, said)
         for machine in (self.site.desk, *self.site):
-            (machine.root / "etc/ssl/certs").mkdir(parents=True)
-            shutil.copy(server.directory / ".certificate", machine.root / "etc/ssl/certs/ca-certificates.crt")
+            (machine.root / "etc/pki/ca-trust/extracted/pem").mkdir(parents=True)  # as on RHEL, which Debian's libcurl does not know
+            shutil.copy(server.directory / ".certificate", machine.root / "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem")
             with open(machine.root / "etc/hosts", "a", encoding="ascii") as hosts:
                 print(netns.SERVER, S3_HOST, file=hosts)
         self.addCleanup(server.start().kill)

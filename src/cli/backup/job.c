@@ -2,6 +2,8 @@
 /* job.c: see job.h. */
 #include "job.h"
 
+#include "base/descriptors.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -45,7 +47,7 @@ NO_RETURN static void be_child(const struct job *j, pid_t parent, int fd, const 
         fcntl(RESULT_FD, F_SETFD, FD_CLOEXEC) != 0) {
         _exit(1);
     }
-    closefrom(RESULT_FD + 1);
+    descriptors_close_from(RESULT_FD + 1);
     int niceness = nice(j->gives_way ? NICENESS : 0);
     UNUSED(niceness);
     outcome.error = job_do(archive, work, context, &outcome.problem);

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * s3_http.c: see s3_http.h. It loads libcurl at the first request. libcurl needs about 30 other libraries, and linking
- * it would double the start time of every holdfastctl command.
+ * it would double the start time of every holdfastctl command. A release has a small libcurl linked in, whose build
+ * defines CURL_STATICLIB.
  */
 #include "s3_http.h"
+
+#include "net/system_cas.h"
 
 #include <curl/curl.h>
 #include <dlfcn.h>
@@ -26,6 +29,15 @@ static struct {
 #undef FIELD
 } curl;
 
+#ifdef CURL_STATICLIB
+static bool find_functions(void)
+{
+#define LINK(name) curl.name = curl_##name;
+    CURL_FUNCTIONS(LINK)
+#undef LINK
+    return true;
+}
+#else
 static bool find(void *library, const char *name, void *function)
 {
     void *address = dlsym(library, name);
@@ -33,16 +45,24 @@ static bool find(void *library, const char *name, void *function)
     return address != NULL;
 }
 
-static enum err open_connection(void **connection, struct problem *why)
+static bool find_functions(void)
 {
     void *library = dlopen(LIBRARY, RTLD_NOW);
 #define FIND(name) &&find(library, "curl_" #name, &curl.name)
-    bool loaded = library != NULL CURL_FUNCTIONS(FIND);
+    return library != NULL CURL_FUNCTIONS(FIND);
 #undef FIND
-    *connection = loaded ? curl.easy_init() : NULL;
+}
+#endif
+
+static enum err open_connection(void **connection, struct problem *why)
+{
+    if (!find_functions()) {
+        problem_set(why, "S3 needs libcurl; install the package libcurl4 (%s)", dlerror());
+        return ERR_IO;
+    }
+    *connection = curl.easy_init();
     if (*connection == NULL) {
-        problem_set(why, "S3 needs libcurl; install the package libcurl4 (%s)",
-                    loaded ? "it does not start" : dlerror());
+        problem_set(why, "S3 needs libcurl, which does not start");
         return ERR_IO;
     }
     return OK;
@@ -108,9 +128,12 @@ enum err s3_http_send(void **connection, const struct s3_request *request, struc
         (void)curl.easy_setopt(c, CURLOPT_POSTFIELDS,
                                request->content.size > 0 ? (const char *)request->content.data : "");
     }
+    const char *system_cas = system_cas_file();
     if (ca_file[0] != '\0') {
         (void)curl.easy_setopt(c, CURLOPT_CAINFO, ca_file);
         (void)curl.easy_setopt(c, CURLOPT_CAPATH, (const char *)NULL);
+    } else if (system_cas != NULL) {
+        (void)curl.easy_setopt(c, CURLOPT_CAINFO, system_cas);
     }
     CURLcode code = curl.easy_perform(c);
     (void)curl.easy_getinfo(c, CURLINFO_RESPONSE_CODE, status);
