@@ -667,12 +667,13 @@ static const struct usage_command commands[] = {
      .run = command_config_new,
      .offline = true,
      .text = "Write the configuration of a new cluster, and a bundle for each machine and for the operator",
-     .options = {"cluster", "nodes", "dns", "expect", "tls", "partitions", "days", "hosts"},
+     .options = {"cluster", "nodes", "dns", "expect", "tls", "partitions", "release", "days", "hosts"},
      .details = "DIR must not exist; its default is the name of the cluster. A bundle is a shell script that has all "
                 "its files in it. "
                 "node-NAME.sh installs them in /etc/holdfast and starts holdfastd. operator.sh installs them in "
                 "~/.config/holdfast. "
                 "With --dns there is one node.sh for all machines, which also serves as user data of cloud-init. "
+                "With --release the machines need no holdfast beforehand, but a bundle is too large for user data. "
                 "Without --partitions the cluster has one Raft group, and every machine has all keys.",
      .example = "holdfastctl config new --cluster prod --nodes host1,host2,host3 --tls"},
     {.group = CERTS,
@@ -681,6 +682,9 @@ static const struct usage_command commands[] = {
      .run = command_config_bundle,
      .offline = true,
      .text = "Write the bundles of config new again, from DIR/holdfast.conf and the present certificates",
+     .options = {"release"},
+     .details = "DIR keeps one release for amd64 and one for arm64, and the bundles carry both. --release adds one, or "
+                "replaces that of the same architecture.",
      .example = "holdfastctl config bundle prod"},
     {.group = CERTS,
      .name = "config from-etcd",

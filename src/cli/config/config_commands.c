@@ -8,6 +8,7 @@
  *   operator.sh     the bundle of the operator: it installs the file of holdfastctl and the certificate of root, and
  *                   waits for the cluster
  *   certs/          the CA, as `holdfastctl certs` keeps it. Its key is in no bundle
+ *   release-*       with --release: the tar files that the bundles of the machines install first (bundle_release.h)
  *
  * `config bundle` writes the bundles again. They follow from the other files alone. Both commands write all their files
  * or none.
@@ -15,6 +16,7 @@
  * A bundle is a shell script that has its files in it. So one command both copies and runs it: ssh HOST sh <BUNDLE. Its
  * work is in a function that the last line calls, so a bundle that was cut off on its way does nothing.
  */
+#include "bundle_release.h"
 #include "cli/certs/certs_commands.h"
 #include "cli/certs/certs_files.h"
 #include "cli/commands.h"
@@ -38,7 +40,7 @@
 #define WAIT_TRIES  "20" /* of the operator's bundle, while the nodes create the cluster */
 
 struct config_options {
-    const char *cluster, *nodes, *dns; /* NULL: not given */
+    const char *cluster, *nodes, *dns, *release; /* NULL: not given */
     uint32_t expect;
     bool tls, partitions;
 };
@@ -55,6 +57,8 @@ static const struct usage_option option_rows[] = {
                 "Also make a private CA, and certificates for the machines and for the user root"),
     OPTION_FLAG(config_options, partitions, "partitions",
                 "Keep each key on three machines, in partitions that split as they grow"),
+    OPTION_TEXT(config_options, release, "release", USAGE_FILE, "FILE", NULL,
+                "Let the bundles of the machines carry and install this tar file of a release"),
 };
 const struct usage_set config_options = OPTION_SET(config_options, option_rows);
 
@@ -66,6 +70,8 @@ struct setup {
     size_t text_size;
     struct config config;
     struct file_set files;
+    const char *release_path; /* of --release, or NULL */
+    struct bundle_release release;
     char *bundle; /* the one that is being made; from malloc */
     size_t bundle_size;
 };
@@ -88,6 +94,7 @@ static void add_file(struct setup *s, const char *name, struct view content, mod
 static void setup_free(struct setup *s)
 {
     file_set_free(&s->files);
+    bundle_release_free(&s->release);
     config_free(&s->config);
     free(s->text);
     mem_free(s);
@@ -271,10 +278,12 @@ static bool add_node_bundle(struct setup *s, const char *node)
     (void)snprintf(usage, sizeof(usage), "ssh root@%s sh <%s%s", node != NULL ? node : "HOST", name,
                    node != NULL ? "" : ", or as user data of cloud-init");
     FILE *out = begin_bundle(s, usage);
+    fprintf(out, "PATH=$PATH:/usr/local/bin\n" /* where the tar file installs; sudo and cloud-init may leave it out */
+                 "[ \"$(id -u)\" = 0 ] || refuse 'run this as root'\n"
+                 "[ ! -e " CONFIG_DATA_DIR "/raft.db ] || refuse '" CONFIG_DATA_DIR " has the data of a node'\n");
+    bundle_release_print(&s->release, out);
     fprintf(out,
-            "[ \"$(id -u)\" = 0 ] || refuse 'run this as root'\n"
             "command -v holdfastd >/dev/null && id holdfast >/dev/null || refuse 'install holdfast first'\n"
-            "[ ! -e " CONFIG_DATA_DIR "/raft.db ] || refuse '" CONFIG_DATA_DIR " has the data of a node'\n"
             "install -d /etc/holdfast\nput 644 " CLI_CONFIG_DEFAULT " <<'END'\n%sEND\n",
             s->text);
     bool good = true;
@@ -329,6 +338,9 @@ static bool add_operator_bundle(struct setup *s)
 
 static bool add_bundles(struct setup *s)
 {
+    if (!bundle_release_read(s->directory, s->release_path, &s->files, &s->release)) {
+        return false;
+    }
     bool good = s->config.member_count > 0 || add_node_bundle(s, NULL);
     for (size_t i = 0; good && i < s->config.member_count; i++) {
         good = add_node_bundle(s, s->config.members[i].name);
@@ -370,6 +382,7 @@ int command_config_new(const struct cli_arguments *arguments)
     struct setup *s = mem_zalloc(sizeof(*s));
     struct problem problem = {""};
     s->certs = *CLI_OPTIONS(arguments, certs_options);
+    s->release_path = CLI_OPTIONS(arguments, config_options)->release;
     const char *mistake = plan(s, arguments, &problem);
     int code = mistake != NULL ? cli_misuse(arguments, mistake) : CLI_USAGE;
     if (mistake == NULL && certs_check_hosts(s->certs.hosts)) {
@@ -409,6 +422,7 @@ int command_config_bundle(const struct cli_arguments *arguments)
     struct setup *s = mem_zalloc(sizeof(*s));
     struct problem problem = {""};
     s->directory = arguments->words[2];
+    s->release_path = CLI_OPTIONS(arguments, config_options)->release;
     if (snprintf(s->certs_dir, sizeof(s->certs_dir), "%s/certs", s->directory) > PATH_TEXT_MAX) {
         problem_set(&problem, "DIR is too long");
     }
