@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A small image with holdfastd and holdfastctl, which can also stand in for that of etcd. Configuration at /etc/holdfast/holdfast.conf, data in
+# An image with holdfastd, holdfastctl, a shell and tools, which can also stand in for that of etcd. Configuration at /etc/holdfast/holdfast.conf, data in
 # the volume /var/lib/holdfast. Build: docker build -t holdfast .   or: podman build -t holdfast .
 FROM debian:bookworm-slim AS build
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
@@ -8,7 +8,9 @@ RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
     libxxhash-dev libssl-dev libcrypt-dev libjwt-dev zlib1g-dev \
     libzstd-dev libcurl4-openssl-dev libexpat1-dev libedit-dev libyaml-dev && rm -rf /var/lib/apt/lists/*
 COPY . /source
-RUN make -C /source -j2 BUILD=/tmp/build install DESTDIR=/image PREFIX=/usr && \
+# For --version: --build-arg COMMIT=$(git rev-parse --short=12 HEAD)
+ARG COMMIT=unknown
+RUN make -C /source -j2 COMMIT="$COMMIT" BUILD=/tmp/build install DESTDIR=/image PREFIX=/usr && \
     strip /image/usr/bin/*
 
 # etcd's image runs as root. So kubeadm's keys, and most directories that are mounted for etcd, need --target as-root.

@@ -15,13 +15,15 @@ PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libxxhash li
 PKG_CONFIG ?= pkg-config
 PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lhttp_parser
-# Only holdfastctl has these. It loads libcurl when it needs it (src/cli/backup/storage/s3_http.c), so the build takes only its headers.
+# Only holdfastctl has these. It loads a shared libcurl when it needs it (src/cli/backup/storage/s3_http.c), so only a static one is linked.
 CTL_PKGS     := libzstd expat libedit
 PKG_CFLAGS   += $(shell $(PKG_CONFIG) --cflags $(CTL_PKGS) libcurl 2>/dev/null)
-CTL_PKG_LIBS := $(shell $(PKG_CONFIG) --libs $(CTL_PKGS) 2>/dev/null)
-ifeq ($(shell $(PKG_CONFIG) --atleast-version=2 libjwt 2>/dev/null && echo newer),newer)
-$(error holdfast needs libjwt 1.x: with libjwt $(shell $(PKG_CONFIG) --modversion libjwt) it would refuse every JSON Web Token)
-endif
+CTL_PKG_LIBS := $(shell $(PKG_CONFIG) --libs $(CTL_PKGS) $(if $(filter -DCURL_STATICLIB,$(PKG_CFLAGS)),libcurl) 2>/dev/null)
+
+# With some older versions the build would succeed, and the programs would fail later. SQLite 3.34 lacks syntax of the views,
+# xxHash 0.7 computes other checksums, and libjwt 2 would refuse every token.
+VERSIONS := 'sqlite3 >= 3.35' 'libssl >= 3.0' 'libxxhash >= 0.8' 'libcares >= 1.16' 'libconfig >= 1.5' 'libjwt >= 1.10' 'libjwt < 2' \
+	'libzstd >= 1.4'
 
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wredundant-decls -Wvla -Wcast-qual -Wformat=2 -Wundef -Wwrite-strings \
@@ -78,12 +80,14 @@ define HELP
 make               build holdfastd, holdfastctl and holdfast-etcd in $(OUT)
 make demo          show a cluster of real processes at work
 make install       install the programs, units and manual pages below PREFIX=$(PREFIX)
-make deb           build the Debian packages
+make deb           build Debian packages that use the libraries of this machine
+make dist          build a release for amd64 and arm64: tar files, packages, images
 make deps          install what the build, the tests and the linters need
 
 make quick         unit tests, for the edit loop
 make test          unit tests, simulator and real processes; run it before a commit
 make test-long     long searches and mutants; PART="1 2" after a large change
+make soak HOURS=8  fresh seeds, fuzzers and a cluster under faults; run it before a release
 make sim SEED=17   one seed of the simulator; SEEDS=1-1000 for many
 make lint          linters and the rules of this project; make format mends the layout
 make instructions  compare the instructions for each request with the baseline
@@ -123,16 +127,27 @@ $(OUT)/layers/store-without-%: $(call folder_objects,store) $(filter-out %/libst
 .PHONY: layers
 layers: $(addprefix $(OUT)/layers/,$(LIBRARIES) store-without-log store-without-kv)
 
-$(OUT)/holdfastd: $(OUT)/src/main.o $(LIBRARY_FILES)
+# For --version. The file changes only when its text does. A copy of the tree without git needs COMMIT=.
+COMMIT ?= $(shell test -e .git && git describe --always --abbrev=12 --exclude='*' --dirty=-modified 2>/dev/null)
+.PHONY: always
+$(OUT)/gen/commit.c: always
+	@mkdir -p $(@D)
+	@commit='$(COMMIT)'; text="const char *usage_commit = \"$${commit:-unknown}\";"; \
+	    if [ ! -e $@ ] || { [ -n "$$commit" ] && [ "$$text" != "$$(cat $@)" ]; }; then echo "$$text" >$@; fi
+
+$(OUT)/gen/commit.o: $(OUT)/gen/commit.c
+	$(Q)$(CC) $(CFLAGS_ALL) -c -o $@ $<
+
+$(OUT)/holdfastd: $(OUT)/src/main.o $(OUT)/gen/commit.o $(LIBRARY_FILES)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_NODE) -o $@ $< $(LIBRARY_FILES) $(PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_NODE) -o $@ $^ $(PKG_LIBS)
 
 CTL_LIBS := $(filter-out $(patsubst %,$(OUT)/lib%.a,node pilot kv actor),$(LIBRARY_FILES))
-$(OUT)/holdfastctl: $(call folder_objects,cli) $(CTL_LIBS) $(call folders_of,src/cli)
+$(OUT)/holdfastctl: $(call folder_objects,cli) $(OUT)/gen/commit.o $(CTL_LIBS) $(call folders_of,src/cli)
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(call folder_objects,cli) $(CTL_LIBS) $(PKG_LIBS) $(CTL_PKG_LIBS)
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(filter %.o %.a,$^) $(PKG_LIBS) $(CTL_PKG_LIBS)
 
-$(OUT)/holdfast-etcd: $(OUT)/src/holdfast_etcd.o $(CTL_LIBS)
+$(OUT)/holdfast-etcd: $(OUT)/src/holdfast_etcd.o $(OUT)/gen/commit.o $(CTL_LIBS)
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS)
 
@@ -159,7 +174,13 @@ $(OUT)/completions/%.$(1): src/usage/shell/complete.$(1)
 endef
 $(foreach shell,bash zsh fish,$(eval $(call completion_rule,$(shell))))
 
-$(OUT)/gen/%.pb-c.c $(OUT)/gen/%.pb-c.h: src/api/proto/%.proto
+# All objects wait for the generated headers, and these for this check.
+.PHONY: library-versions
+library-versions:
+	@$(PKG_CONFIG) --print-errors --short-errors --exists $(PKGS) $(CTL_PKGS) libcurl $(VERSIONS) || { \
+	    echo "holdfast needs these libraries: run make deps on Debian 12 or 13, or install a release (docs/install.md)" >&2; exit 1; }
+
+$(OUT)/gen/%.pb-c.c $(OUT)/gen/%.pb-c.h: src/api/proto/%.proto | library-versions
 	@mkdir -p $(OUT)/gen
 	$(call say,GEN,$<)
 	$(Q)protoc --proto_path=src/api/proto --c_out=$(OUT)/gen $<
@@ -249,7 +270,13 @@ uninstall:
 .PHONY: deb
 deb:
 	@.ci/deps build deb
-	@.ci/deb "$(BUILD)/deb"
+	@COMMIT=$(COMMIT) .ci/deb "$(BUILD)/deb"
+
+# A release, in $(BUILD)/dist (docs/releasing.md). INPUTS=FOLDER has the packages of an earlier build.
+.PHONY: dist
+dist:
+	@.ci/deps dist
+	@.ci/dist/run "$(BUILD)/dist" $(INPUTS)
 
 clean:
 	rm -rf $(BUILD)

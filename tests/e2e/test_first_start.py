@@ -340,7 +340,8 @@ class CommandLine(WithCluster):
         self.assertIn("flush_interval_ms", first)
         code, out, _ = daemon("--version")
         with open(os.path.join(e2e.ROOT, "VERSION"), encoding="utf-8") as file:
-            self.assertEqual((code, out.strip()), (0, f"holdfastd {file.read().strip()}"))
+            self.assertEqual((code, out.split()[:2]), (0, ["holdfastd", file.read().strip()]))
+        self.assertRegex(out, r"\A\S+ \S+ \(commit ([0-9a-f]{12,}(-modified)?|unknown), SQLite 3\.[\d.]+, OpenSSL 3\.[\d.]+\)\n\Z")
         code, out, _ = daemon("--help")
         self.assertEqual(code, 0)
         for word in ("--config", "--check-config", "--print-config", "78 the configuration is wrong"):

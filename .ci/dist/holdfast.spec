@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+# The rpm packages, of files that .ci/dist/rpm has staged. They require nothing, not even a shell: rpm itself runs their Lua.
+Name: holdfast
+Version: %{holdfast_version}
+Release: 1
+Summary: Replicated key-value store with etcd's v3 API
+License: Apache-2.0
+AutoReqProv: no
+Conflicts: glibc < %{holdfast_glibc}
+Recommends: holdfast-client
+
+%description
+holdfast keeps keys on one, three or five machines and agrees on every write
+with Raft. Unmodified etcd v3 clients talk to any node. This package has the
+daemon, and holdfast-etcd, which starts it with the flags of etcd.
+
+%package client
+Summary: Command line client for holdfast and etcd v3
+AutoReqProv: no
+Conflicts: glibc < %{holdfast_glibc}
+Recommends: ca-certificates
+
+%description client
+holdfastctl reads, writes and watches keys, saves backups, and looks after the
+members of a holdfast cluster.
+
+%install
+cp -a %{holdfast_stage}/. %{buildroot}
+
+%post -p <lua>
+if posix.access("/usr/bin/systemd-sysusers", "x") then
+    os.execute("systemd-sysusers holdfast.conf")
+end
+
+# The argument counts the versions that stay: 0 at a removal.
+%preun -p <lua>
+if tonumber(arg[2]) == 0 and posix.access("/run/systemd/system") then
+    os.execute("systemctl stop holdfast-backup.service holdfastd.service 'holdfastd@*.service'")
+    os.execute("systemctl --quiet disable holdfast-backup.service holdfastd.service holdfastd@.service")
+end
+
+%postun -p <lua>
+if posix.access("/run/systemd/system") then
+    os.execute("systemctl daemon-reload")
+end
+
+# By now both packages of an upgrade are in place. The backup service runs the client's program.
+%posttrans -p <lua>
+if posix.access("/run/systemd/system") then
+    os.execute("systemctl daemon-reload && systemctl try-restart holdfastd.service holdfast-backup.service")
+end
+
+%files
+%dir /etc/holdfast
+%config(noreplace) /etc/holdfast/holdfast.conf
+/usr/bin/holdfastd
+/usr/bin/holdfast-etcd
+/usr/lib/systemd/system/*
+/usr/lib/sysusers.d/*
+/usr/share/bash-completion/completions/holdfastd
+/usr/share/fish/vendor_completions.d/holdfastd.fish
+/usr/share/zsh/site-functions/_holdfastd
+/usr/share/holdfast
+%doc /usr/share/doc/holdfast
+%doc /usr/share/man/man[58]/*
+%license /usr/share/licenses/holdfast
+
+%files client
+/usr/bin/holdfastctl
+/usr/share/bash-completion/completions/holdfastctl
+/usr/share/fish/vendor_completions.d/holdfastctl.fish
+/usr/share/zsh/site-functions/_holdfastctl
+%doc /usr/share/man/man1/*
+%license /usr/share/licenses/holdfast-client
