@@ -49,16 +49,12 @@ class Readme(Shell):
         The first commands of a new user start a node, write a key, and read it in three ways. The last one reads kv.db, which
         gets the key a moment later: it is repeated until then.
         """
-        (_, lines), = document.shell_blocks(os.path.join(e2e.ROOT, "README.md"), "One node")
+        (_, lines), = document.shell_blocks(os.path.join(e2e.ROOT, "README.md"), "Without a compiler")
         self.assertTrue(lines[-1].startswith("sqlite3 "))
-        client, peer = e2e.free_port(), e2e.free_port()
         text = "\n".join(lines[:-1]) + f"\nuntil {lines[-1].partition('  #')[0]} | grep hello; do :; done"
-        member = f'{{ peer = "127.0.0.1:{peer}"; client = "127.0.0.1:{client}"; }}'
-        for theirs, ours in (("2379", str(client)), ('"127.0.0.1"', member), ("/tmp/holdfast-demo", f"{self.folder}/data")):
-            self.assertIn(theirs, text)
-            text = text.replace(theirs, ours)
-        out, _ = self.run_script("trap 'kill %1 && wait %1' EXIT\n" + text, f"127.0.0.1:{client}")
-        self.assertEqual(out.count("hello"), 3, out)
+        text = text.replace("/tmp/", f"{self.folder}/")
+        out, _ = self.run_script(f"export TMPDIR={self.folder}\ntrap 'kill %1 && wait %1' EXIT\n" + text, "127.0.0.1:2379")
+        self.assertEqual(out.replace("-d hello", "").count("hello"), 3, out)  # the node prints a curl with that word
 
 
 @isolation.required
