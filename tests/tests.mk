@@ -241,13 +241,7 @@ test-etcd-files:
 	    $(foreach etcd,etcd-3.5 etcd-3.6 etcd-3.7,$(foreach t,test_etcd_files test_foreign_files,\
 	        "$(etcd)/$(t)=ETCD_PROGRAMS=$(GO_PROGRAMS)/$(etcd) /usr/bin/python3 tests/e2e/$(t).py"))
 
-# Both programs for arm64, and a node under qemu. It adds that architecture to dpkg, so a chroot or a container suits it best.
-.PHONY: test-arm64
-test-arm64:
-	@.ci/deps arm64
-	@$(MAKE) -j$(CORES) BUILD=$(BUILD)/arm64 CC=aarch64-linux-gnu-gcc AR=aarch64-linux-gnu-gcc-ar \
-	    PKG_CONFIG=aarch64-linux-gnu-pkg-config $(BUILD)/arm64/$(MODE)/holdfastd $(BUILD)/arm64/$(MODE)/holdfastctl
-	@tests/e2e/arm64.sh $(BUILD)/arm64/$(MODE)
+-include tests/dist/dist.mk
 
 # libFuzzer (which needs clang) sends hostile bytes through the decoders. The number of inputs and the seed are fixed, but two
 # runs can still differ. It starts from the inputs in tests/fuzz/corpus: add each input that fails.

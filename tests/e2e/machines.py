@@ -111,8 +111,8 @@ class Site(e2e.Cluster):
         self.network.names_start()
         e2e.wait_until(lambda: self.desk.must("getent", "hosts", "desk"), "the name server answers")
 
-    def add(self, name: str) -> Machine:
-        self.machines.append(Machine(self, name, self.network, f"10.77.1.{len(self.machines) + 1}"))
+    def add(self, name: str, kind: type[Machine] = Machine) -> Machine:
+        self.machines.append(kind(self, name, self.network, f"10.77.1.{len(self.machines) + 1}"))
         self.nodes[name] = self.machines[-1]
         return self.machines[-1]
 

@@ -4,6 +4,9 @@
 # own apt sources name, and a boot of it. Source it; it defines functions and changes nothing by itself.
 #
 # HOLDFAST_BASE=FILE.tar keeps the base between runs (made on first use); without it each run makes its own.
+# HOLDFAST_SUITE=bullseye or trixie takes Debian 11 or 13 from the same mirror.
+suite=${HOLDFAST_SUITE:-bookworm}
+architecture=$(dpkg --print-architecture)
 
 say() { printf '%4d s  %s\n' "$SECONDS" "$*"; }
 fail() {
@@ -30,7 +33,7 @@ mirror() {
     } | sed -n 1p
 }
 
-# make_base DIRECTORY: a minimal Debian 12 there, with this machine's apt sources.
+# make_base DIRECTORY: a minimal Debian there, with this machine's apt sources.
 make_base() {
     local directory=$1
     mkdir -p "$directory"
@@ -38,12 +41,14 @@ make_base() {
         tar -C "$directory" -xf "$HOLDFAST_BASE"
         return
     fi
-    say "making a Debian 12 root with debootstrap"
-    debootstrap --variant=minbase bookworm "$directory" "$(mirror)" >"$WORK/debootstrap.log" 2>&1 ||
+    say "making a root of Debian $suite with debootstrap"
+    debootstrap --variant=minbase "$suite" "$directory" "$(mirror)" >"$WORK/debootstrap.log" 2>&1 ||
         { tail -n 20 "$WORK/debootstrap.log" >&2; fail "debootstrap"; }
-    rm -f "$directory/etc/apt/sources.list"
-    cp /etc/apt/sources.list "$directory/etc/apt/" 2>/dev/null || true
-    cp /etc/apt/sources.list.d/debian.sources "$directory/etc/apt/sources.list.d/" 2>/dev/null || true
+    if [ "$suite" = bookworm ]; then
+        rm -f "$directory/etc/apt/sources.list"
+        cp /etc/apt/sources.list "$directory/etc/apt/" 2>/dev/null || true
+        cp /etc/apt/sources.list.d/debian.sources "$directory/etc/apt/sources.list.d/" 2>/dev/null || true
+    fi
     cp -r /etc/apt/apt.conf.d/. "$directory/etc/apt/apt.conf.d/"
     rm -rf "$directory"/var/cache/apt/archives/*.deb
     if [ -n "${HOLDFAST_BASE:-}" ]; then
@@ -81,14 +86,18 @@ find_packages() {
 install_packages() {
     find_packages
     mkdir "$1/packages"
-    cp "$debs"/holdfast_*.deb "$debs"/holdfast-client_*.deb "$1/packages/"
+    cp "$debs"/holdfast{,-client}_*_"$architecture".deb "$1/packages/"
     say "installing the packages"
-    # shellcheck disable=SC2016  # the inner shell expands it
+    apt_in "$1" '/packages/*.deb' "${@:2}"
+}
+
+# apt_in DIRECTORY WORD...: apt-get install in that root, without starting services. The shell there expands the words.
+apt_in() {
+    # shellcheck disable=SC2016
     env -u TMPDIR chroot "$1" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
         printf "#!/bin/sh\nexit 101\n" >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d &&
-        apt-get update -qq && apt-get install -y -qq --no-install-recommends /packages/*.deb "$@" &&
-        apt-get clean && rm /usr/sbin/policy-rc.d' sh "${@:2}" >"$WORK/apt.log" 2>&1 ||
-        { tail -n 20 "$WORK/apt.log" >&2; fail "apt-get in the root"; }
+        apt-get update -qq && apt-get install -y -qq --no-install-recommends $* && rm /usr/sbin/policy-rc.d' sh "${@:2}" \
+        >"$WORK/apt.log" 2>&1 || { tail -n 20 "$WORK/apt.log" >&2; fail "apt-get in the root"; }
 }
 
 # listing FILE HEADING OPENING: the blocks of that section of a document which begin with ```OPENING.

@@ -3,6 +3,7 @@
 # image.sh: the Dockerfile built by podman on a base made from Debian's packages, and three containers of it
 # that know each other by name. A container that is made again has another address under its old name; the others
 # must find it. Needs root, podman, runc, netavark, aardvark-dns, iptables, debootstrap, git and Debian's packages.
+# With HOLDFAST_DIST=FOLDER it tests the small image of that release instead.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 source_tree=$(cd "$here/../../.." && pwd)
@@ -44,15 +45,23 @@ finish() {
 }
 trap finish EXIT
 
-make_base "$WORK/base"
-tar -C "$WORK/base" -c . | podman import -q - localhost/debian:bookworm-slim >/dev/null
-rm -rf "$WORK/base"
+build_image() {
+    make_base "$WORK/base"
+    tar -C "$WORK/base" -c . | podman import -q - localhost/debian:bookworm-slim >/dev/null
+    rm -rf "$WORK/base"
 
-say "building the image"
-mkdir "$WORK/context"
-(cd "$source_tree" && git ls-files -z | tar --null -T - -c) | tar -C "$WORK/context" -x
-podman build --format docker --ulimit nofile=1024:1024 --ulimit nproc=1024:1024 --pull=never -q -t localhost/holdfast "$WORK/context" >"$WORK/build.log" 2>&1 ||
-    { tail -n 40 "$WORK/build.log" >&2; fail "podman build"; }
+    say "building the image"
+    mkdir "$WORK/context"
+    (cd "$source_tree" && git ls-files -z | tar --null -T - -c) | tar -C "$WORK/context" -x
+    podman build --format docker --ulimit nofile=1024:1024 --ulimit nproc=1024:1024 --pull=never -q -t localhost/holdfast "$WORK/context" >"$WORK/build.log" 2>&1 ||
+        { tail -n 40 "$WORK/build.log" >&2; fail "podman build"; }
+}
+
+if [ -n "${HOLDFAST_DIST:-}" ]; then
+    podman tag "$(podman load -q -i "$HOLDFAST_DIST"/holdfast-*-image-"$architecture".tar.gz | sed 's/.*: //')" localhost/holdfast
+else
+    build_image
+fi
 say "built: $(podman image inspect localhost/holdfast --format '{{.Size}}' | awk '{printf "%.0f MB with its base", $1 / 1e6}')"
 
 # --internal: no way out, so names that are gone are not asked for at a name server far away
@@ -107,7 +116,7 @@ eventually 60 "three containers are one cluster, by their names" ctl 1 status
 for i in 1 2 3; do eventually 60 "n$i serves" ctl $i get nothing --prefix; done
 check "put through n1" ctl 1 put image works
 check "get through n3" gets 3 image works
-check "the process is not root" bash -c "[ \"\$(podman exec $network-n1 stat -c %U /var/lib/holdfast/data)\" = holdfast ]"
+check "the process has the id that the manual names" test "$(stat -c %u "$(podman volume inspect -f '{{.Mountpoint}}' "$network-n1")/data")" = 999
 check "a member is healthy" podman healthcheck run "$network-n1"
 
 # ---- another address under the same name
@@ -116,7 +125,7 @@ check "n2 stops in order when the container is stopped" podman stop -t 30 "$netw
 check "with exit code 0" test "$(podman inspect -f '{{.State.ExitCode}}' "$network-n2")" = 0
 podman rm "$network-n2" >/dev/null
 podman run -d --health-interval=disable --network "$network" --name "$network-squatter" --ip "$old" --ulimit nofile=1024:1024 --ulimit nproc=1024:1024 \
-    --entrypoint /bin/sleep localhost/holdfast 600 >/dev/null # so that n2 cannot get its old address back
+    localhost/holdfast --dev >/dev/null # so that n2 cannot get its old address back
 ctl 1 put meanwhile 1 >/dev/null
 start 2
 new=$(address 2)
@@ -125,6 +134,7 @@ if [ -z "$old" ] || [ "$old" = "$new" ]; then
 fi
 eventually 60 "n2, now $new instead of $old, serves again" gets 2 meanwhile 1
 eventually 60 "the others found it under its name" bash -c "podman exec $network-n1 holdfastctl --endpoints 127.0.0.1:2379 status -o json | grep -qv unreachable"
+eventually 60 "--dev works in a container" podman exec "$network-squatter" holdfastctl -e 127.0.0.1:2379 put a b
 podman rm -f -t 0 "$network-squatter" >/dev/null
 
 # ---- crash, freeze, cut
@@ -151,6 +161,13 @@ for i in 1 2 3; do start $i; done
 eventually 60 "all containers replaced on their old volumes: everything is there" gets 1 image works
 
 # ---- in the place of etcd's image
+if [ -n "${HOLDFAST_DIST:-}" ]; then
+    podman run -d --no-healthcheck --ulimit nofile=1024:1024 --ulimit nproc=1024:1024 --network "$network" --name "$network-etcd" \
+        --entrypoint etcd localhost/holdfast --data-dir /etcd >/dev/null
+    eventually 60 "it starts as etcd" podman exec "$network-etcd" holdfastctl -e 127.0.0.1:2379 put a b
+    say "passed"
+    exit
+fi
 as_etcd() { # as_etcd WHAT "etcdctl's options" podman's words...
     local options
     read -ra options <<<"$2"

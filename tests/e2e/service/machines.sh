@@ -7,6 +7,7 @@
 #   manual   the first commands of docs/security.md make a cluster with TLS and users; then a reload and a reboot
 #   backup   docs/backups.md with the Debian packages, and with MinIO as its S3. MINIO names the folder with minio and mc
 #   cloud-init   the bundle of docs/autoscaling.md is the user data of four machines; then one of them leaves
+#   release  the files of `make dist` are installed, upgraded and removed (release.sh). It needs MINIO, too
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 source_tree=$(cd "$here/../../.." && pwd)
@@ -152,18 +153,23 @@ prints() { grep -E "$1" <<<"$("${@:2}" 2>&1 | tee -a /dev/stderr)"; }
 
 hosts=(host1 host2 host3)
 
-secure_cluster() {
-    local name line commands
+boot_with_ssh() {
+    local name
     # shellcheck disable=SC2016  # the inner shell expands it
     chroot "$template" /bin/sh -c 'mkdir -p /root/.ssh && cd /root/.ssh && ssh-keygen -q -t ed25519 -N "" -f id_ed25519 &&
         cp id_ed25519.pub authorized_keys && echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >known_hosts'
     for name in desk "${hosts[@]}"; do add_machine "$name"; done
     boot desk "${hosts[@]}"
+}
 
+# run_first_commands [OPTION...]: those of docs/security.md. The first one gets the options.
+run_first_commands() {
+    local line commands
     # shellcheck disable=SC2016  # the backquotes are those of Markdown
     mapfile -t commands < <(sed -n '/^```sh$/,/^```$/{/^```sh$/d;/^```$/q;p}' "$source_tree/docs/security.md")
     check "the manual has ${#commands[@]} commands, which is at most ten" test "${#commands[@]}" -le 10
     check "no line of it hides a second command" not grep -E '[;&|`]|\$\(' <(printf '%s\n' "${commands[@]}")
+    commands[0]+=" $*"
     for line in "${commands[@]}"; do
         check "$line" inside desk sh -c "$line"
     done
@@ -171,7 +177,8 @@ secure_cluster() {
 
 mode_manual() {
     local name line
-    secure_cluster
+    boot_with_ssh
+    run_first_commands
     check "three members vote" prints '; 3 vote;' inside desk holdfastctl cluster status
     check "the operator writes" inside desk holdfastctl put greeting hello
     check "a client without a certificate is refused" not inside desk holdfastctl -e "https://${address[host1]}:2379" get greeting
@@ -319,7 +326,8 @@ mount_a_share_late() {
 mode_backup() {
     local name
     make_bucket
-    secure_cluster
+    boot_with_ssh
+    run_first_commands
     listing "$page" "Turn it on" ini | sed s/SECRET/long-secret/ >"$WORK/desk/root/prod/s3"
     section "Turn it on"
     put_and_archive shop/a apple
@@ -409,6 +417,9 @@ mode_cloud_init() {
     check "the data is there" prints hello inside vm4 holdfastctl get greeting
 }
 
+# shellcheck source=tests/e2e/service/release.sh
+. "$here/release.sh"
+
 mode=${1:-manual}
 declare -F "mode_${mode//-/_}" >/dev/null || fail "there is no mode $mode"
 WORK=$(mktemp -d "${TMPDIR:-/var/tmp}/holdfast-machines-XXXXXX")
@@ -417,10 +428,11 @@ trap finish EXIT
 make_base "$template"
 case $mode in
 backup) install_packages "$template" systemd systemd-sysv dbus openssh-server openssh-client ca-certificates age cron awscli ;;
+release) prepare_release ;;
 cloud-init) install_holdfast "$template" cloud-init ;;
 *) install_holdfast "$template" openssh-server openssh-client ;;
 esac
-chroot "$template" systemd-sysusers
+[ "$mode" = release ] || chroot "$template" systemd-sysusers
 start_network
 "mode_${mode//-/_}"
 say "passed"

@@ -18,7 +18,7 @@ make_base "$root"
 echo "127.0.0.1 localhost" >"$root/etc/hosts" # etcd listens on that name
 rm -f "$root/etc/apt/apt.conf.d/docker-clean" # it would delete the downloaded packages after the first installation
 mkdir -p "$root/packages/next"
-cp "$debs"/holdfast_*.deb "$debs"/holdfast-etcd_*.deb "$debs"/holdfast-client_*.deb "$root/packages/"
+cp "$debs"/holdfast{,-etcd,-client}_*_"$architecture".deb "$root/packages/"
 for package in "$root"/packages/*.deb; do # the same again as a later version
     dpkg-deb -R "$package" "$WORK/next"
     sed -i 's/^Version: .*/&+next/' "$WORK/next/DEBIAN/control"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # arm64.sh FOLDER: runs the arm64 programs in FOLDER under qemu. A node with TLS and two partitions takes writes, is killed,
-# and still has them. Then its backup is checked. `make test-arm64` builds the programs and calls this script.
+# and still has them. Then its backup is checked. `make test-arm64` calls it with the programs of a release.
 set -eu
 programs=$(realpath "$1")
 work=$(mktemp -d)
