@@ -508,6 +508,11 @@ static void report(const struct outcome *sum, uint64_t seeds, uint64_t failures,
                ", watchers ended %" PRIu64 "\n",
                sum->rights_changes, sum->allowed, sum->refused, sum->watchers_ended);
     }
+    /* `make soak` adds up this line. */
+    printf("figures: simulated_ms=%" PRIu64 " operations=%" PRIu64 " crashes=%" PRIu64 " disk_faults=%" PRIu64
+           " damaged_tables=%" PRIu64 " lost_messages=%" PRIu64 "\n",
+           sum->virtual_us / 1000, sum->operations, sum->machines.crashes, sum->injected, sum->damage.made,
+           sum->net.lost);
 }
 
 static void print_outcome(const struct outcome *out)

@@ -476,6 +476,7 @@ static void one_fault(const bool *allowed)
     }
     if (chosen != NULL) {
         say("fault: %s", chosen->name);
+        world.faults++;
         world.calm_since_ms = world.working_since_ms = INT64_MAX;
         chosen->happen();
     }

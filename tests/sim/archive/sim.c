@@ -71,7 +71,8 @@ static void take_log_line(void *context, enum log_level level, const char *line,
 NO_RETURN static void run_seed(const struct options *o, uint64_t seed)
 {
     world.seed = world.random = seed;
-    world.now_ms = START_MS + pick(0, 7 * DAY_MS);
+    int64_t began_ms = START_MS + pick(0, 7 * DAY_MS);
+    world.now_ms = began_ms;
     log_set_sink(take_log_line, NULL);
     log_set_level(world.verbose ? LOG_INFO : LOG_ERROR);
     stderr = world.verbose ? report : fopen("/dev/null", "we"); /* lines of progress */
@@ -79,6 +80,10 @@ NO_RETURN static void run_seed(const struct options *o, uint64_t seed)
     if (o->first == o->last) {
         fprintf(report, "seed %" PRIu64 ": %zu clusters, %" PRIu64 " restores, %" PRIu64 " of them refused\n", seed,
                 world.cluster_count, world.restores, world.refusals);
+        /* `make soak` adds up this line. */
+        fprintf(report,
+                "figures: simulated_ms=%" PRId64 " values=%" PRIu64 " restores=%" PRIu64 " faults=%" PRIu64 "\n",
+                world.now_ms - began_ms, world.next_value, world.restores, world.faults);
     }
     (void)fflush(report);
     _exit(0);

@@ -123,7 +123,7 @@ struct world {
     int64_t rival_since_ms;
     int64_t calm_since_ms;    /* no fault since then; INT64_MAX: there is one */
     int64_t working_since_ms; /* a service has run with storage that is at worst slow; INT64_MAX: none does */
-    uint64_t next_value, restores, refusals;
+    uint64_t next_value, restores, refusals, faults;
 };
 
 extern struct world world;
