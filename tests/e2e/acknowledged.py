@@ -42,7 +42,7 @@ class Choice:
 
     def __init__(self, cluster: e2e.Cluster, seed: int) -> None:
         self.draw = random.Random(seed)
-        self.clients = [rpc.Client(n.client_address, CALL_LIMIT_S) for n in cluster]
+        self.clients = [rpc.Client(n.client_address, CALL_LIMIT_S, n.tls and n.tls.credentials()) for n in cluster]
         for client in self.clients:
             # Python's gRPC works on a connection only while a thread polls the channel. Calls that fail at once
             # never poll for long enough, so a channel whose server came back would stay broken for ever.
@@ -67,11 +67,13 @@ class Choice:
 class Load:
     """What the clients did and were told. Each key has one writer; lists are appended by one thread."""
 
-    def __init__(self, cluster: e2e.Cluster) -> None:
+    def __init__(self, cluster: e2e.Cluster, prefix: str = "crash", inspects: bool = True) -> None:
+        """inspects: whether rule 5 is checked, which keeps a processor busy."""
         self.cluster = cluster
+        self.prefix = prefix
         self.stop = threading.Event()
         self.problems: list[str] = []
-        self.keys = [f"crash/{w}/{k}" for w in range(WRITERS) for k in range(KEYS_PER_WRITER)]
+        self.keys = [f"{prefix}/{w}/{k}" for w in range(WRITERS) for k in range(KEYS_PER_WRITER)]
         self.attempts: dict[str, list[str]] = {key: [] for key in self.keys}  # value, in the order tried
         self.acknowledged: dict[str, list[tuple[int, str]]] = {key: [] for key in self.keys}  # (revision, value)
         self.refused: set[str] = set()  # values that certainly did not happen
@@ -83,7 +85,8 @@ class Load:
         self.lock = threading.Lock()
         self.threads = [threading.Thread(target=self._guard, args=(self._write, i)) for i in range(WRITERS)]
         self.threads += [threading.Thread(target=self._guard, args=(self._read, i)) for i in range(READERS)]
-        self.threads.append(threading.Thread(target=self._guard, args=(self._inspect, 0)))
+        if inspects:
+            self.threads.append(threading.Thread(target=self._guard, args=(self._inspect, 0)))
         self.inspections = 0
         self.inspections_missed: dict[str, int] = {}
 
@@ -106,6 +109,71 @@ class Load:
     def puts(self) -> int:
         return sum(len(v) for v in self.acknowledged.values())
 
+    def check_history(self) -> int:
+        """Walk every key back through its revisions, over all nodes in turn. Returns the number of puts found."""
+        nodes = list(self.cluster)
+        found_count = [0]
+        problems = []
+
+        def walk(number: int, key: str) -> None:
+            client = nodes[number % len(nodes)].client
+            history = []
+            revision = 0
+            while True:
+                answer = client.range(key, revision=revision)
+                if not answer.kvs:
+                    break
+                kv = answer.kvs[0]
+                history.append((kv.mod_revision, kv.version, kv.value.decode(), kv.create_revision))
+                revision = kv.mod_revision - 1
+                if revision < 2:
+                    break
+            history.reverse()
+            values = [v for _, _, v, _ in history]
+            if len(set(values)) != len(values):
+                problems.append(f"{key}: a put happened twice")
+            if [v for _, v, _, _ in history] != list(range(1, len(history) + 1)):
+                problems.append(f"{key}: versions do not count up: {history}")
+            if len({c for _, _, _, c in history}) > 1:
+                problems.append(f"{key}: more than one create_revision: {history}")
+            # A put without an answer may happen late (its node was frozen), but never before one that was
+            # acknowledged before it was tried.
+            revision_of = {v: r for r, _, v, _ in history}
+            acknowledged = {v for _, v in self.acknowledged[key]}
+            strange = set(values) - set(self.attempts[key])
+            if strange:
+                problems.append(f"{key}: values that no client wrote: {strange}")
+            newest = 0
+            for value in self.attempts[key]:
+                if revision_of.get(value, newest) < newest:
+                    problems.append(f"{key}: {value} is older than what was acknowledged before it: {history}")
+                if value in acknowledged:
+                    newest = revision_of.get(value, newest)
+            wrong = [v for v in values if v in self.refused]
+            if wrong:
+                problems.append(f"{key}: refused for sure, yet there: {wrong}")
+            there = {(r, v) for r, _, v, _ in history}
+            lost = [pair for pair in self.acknowledged[key] if pair not in there]
+            if lost:
+                problems.append(f"{key}: acknowledged and lost: {lost}")
+            found_count[0] += len(history)
+
+        def walk_some(number: int) -> None:
+            for key in self.keys[number::3]:
+                try:
+                    walk(number, key)
+                except grpc.RpcError as problem:
+                    problems.append(f"{key}: {problem!r}")
+
+        walkers = [threading.Thread(target=walk_some, args=(i,)) for i in range(3)]
+        for walker in walkers:
+            walker.start()
+        for walker in walkers:
+            walker.join(2 * e2e.LIMIT_S)
+            assert not walker.is_alive(), "walking the history takes too long"
+        assert not problems, problems
+        return found_count[0]
+
     def _guard(self, work: Callable[[int], None], number: int) -> None:
         try:
             work(number)
@@ -114,7 +182,7 @@ class Load:
 
     def _write(self, number: int) -> None:
         choice = Choice(self.cluster, number)
-        keys = [k for k in self.keys if k.startswith(f"crash/{number}/")]
+        keys = [k for k in self.keys if k.startswith(f"{self.prefix}/{number}/")]
         count = 0
         last_revision = 0
         while not self.stop.wait(PAUSE_S):
@@ -212,72 +280,11 @@ class AcknowledgedTest(unittest.TestCase):
         e2e.say(f"    {what}: {load.puts()} puts acknowledged, {load.reads} reads, {load.inspections} looks inside")
 
     def check_history(self, load: Load) -> None:
-        """Walk every key back through its revisions, over all nodes in turn."""
         newest_revision = self.cluster.wait_equal_revision()
-        nodes = list(self.cluster)
-        found_count = [0]
-        problems = []
-
-        def walk(number: int, key: str) -> None:
-            client = nodes[number % len(nodes)].client
-            history = []
-            revision = 0
-            while True:
-                answer = client.range(key, revision=revision)
-                if not answer.kvs:
-                    break
-                kv = answer.kvs[0]
-                history.append((kv.mod_revision, kv.version, kv.value.decode(), kv.create_revision))
-                revision = kv.mod_revision - 1
-                if revision < 2:
-                    break
-            history.reverse()
-            values = [v for _, _, v, _ in history]
-            if len(set(values)) != len(values):
-                problems.append(f"{key}: a put happened twice")
-            if [v for _, v, _, _ in history] != list(range(1, len(history) + 1)):
-                problems.append(f"{key}: versions do not count up: {history}")
-            if len({c for _, _, _, c in history}) > 1:
-                problems.append(f"{key}: more than one create_revision: {history}")
-            # A put without an answer may happen late (its node was frozen), but never before one that was
-            # acknowledged before it was tried.
-            revision_of = {v: r for r, _, v, _ in history}
-            acknowledged = {v for _, v in load.acknowledged[key]}
-            strange = set(values) - set(load.attempts[key])
-            if strange:
-                problems.append(f"{key}: values that no client wrote: {strange}")
-            newest = 0
-            for value in load.attempts[key]:
-                if revision_of.get(value, newest) < newest:
-                    problems.append(f"{key}: {value} is older than what was acknowledged before it: {history}")
-                if value in acknowledged:
-                    newest = revision_of.get(value, newest)
-            wrong = [v for v in values if v in load.refused]
-            if wrong:
-                problems.append(f"{key}: refused for sure, yet there: {wrong}")
-            there = {(r, v) for r, _, v, _ in history}
-            lost = [pair for pair in load.acknowledged[key] if pair not in there]
-            if lost:
-                problems.append(f"{key}: acknowledged and lost: {lost}")
-            found_count[0] += len(history)
-
-        def walk_some(number: int) -> None:
-            for key in load.keys[number::3]:
-                try:
-                    walk(number, key)
-                except grpc.RpcError as problem:
-                    problems.append(f"{key}: {problem!r}")
-
-        walkers = [threading.Thread(target=walk_some, args=(i,)) for i in range(3)]
         began = time.monotonic()
-        for walker in walkers:
-            walker.start()
-        for walker in walkers:
-            walker.join(2 * e2e.LIMIT_S)
-            self.assertFalse(walker.is_alive(), "walking the history takes too long")
-        self.assertEqual(problems, [])
-        self.assertEqual(found_count[0], newest_revision - 1, "one revision for each put found, none beside them")
-        e2e.say(f"    {found_count[0]} revisions of {len(load.keys)} keys checked in {time.monotonic() - began:.1f} s")
+        found = load.check_history()
+        self.assertEqual(found, newest_revision - 1, "one revision for each put found, none beside them")
+        e2e.say(f"    {found} revisions of {len(load.keys)} keys checked in {time.monotonic() - began:.1f} s")
 
     def full_ranges(self) -> dict[str, tuple[int, list[bytes]]]:
         self.cluster.wait_equal_revision()
