@@ -39,6 +39,7 @@ $(OUT)/tests/%: $(OUT)/tests/%.o $(TEST_LIB_O) $(LIBRARY_FILES)
 	$(link_test)
 
 -include tests/sim/sim.mk
+-include tests/soak/soak.mk
 
 # The test files of a folder and the folders below it, as tests/unit/raft/test_election
 tests_in = $(patsubst %.c,%,$(sort $(wildcard $(addprefix $(1)/,test_*.c */test_*.c */*/test_*.c))))
@@ -92,7 +93,7 @@ E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_
     groups_long_reads large_delete tls_peers damage_random backup_faults fleet autoscaling_many) web/test_console_cluster examples/test_golinks_browser \
     upgrade/test_rolling upgrade/test_tls_fallback upgrade/test_export e2e/test_flood)
 E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(patsubst %,tests/e2e/test_%.py,doctor members groups lease repeats crash)
-E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade e2e)))
+E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade soak e2e)))
 # These need more than `all`: the released versions, or the programs with AddressSanitizer.
 E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -lE '^import (partitioned|conditions)' $(E2E_SCRIPTS) /dev/null)
 # End-to-end tests mostly wait for elections, so more of them run at a time than there are cores.
