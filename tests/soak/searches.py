@@ -25,7 +25,8 @@ import cluster as e2e
 
 SIM_MODES = ("", "--users", "--whole", "--groups", "--whole --groups", "--damage", "--damage --whole --groups")
 FUZZ_S = 20  # for one seed. The next seed begins with the inputs that this one has found
-RUN_LIMIT_S = 1800  # a run that takes longer hangs
+SCENARIO_PARTS = 9  # a run has one part of the written scenarios
+RUN_LIMIT_S = 3600  # a run that takes longer hangs
 FAILURES_MAX = 3  # of one search. It then gets no more seeds, so a frequent failure cannot fill the disk
 
 
@@ -52,6 +53,8 @@ def all_searches(build: str, scratch: str, folder: str) -> list[Search]:
     sims = os.path.join(build, "release/tests/sim")
     simulators = [Search(f"sim {mode}".strip(), "simulator", [f"{sims}/sim", "--seed", "{seed}", *mode.split()]) for mode in SIM_MODES]
     simulators.append(Search("archive", "archive", [f"{sims}/archive/sim", "--seed", "{seed}"]))
+    scenarios = [Search(f"scenarios {part}", "simulator", [f"{sims}/sim", "--seed", "{seed}", "--scenario", f"{part}/{SCENARIO_PARTS}"],
+                        share=1 / SCENARIO_PARTS) for part in range(1, SCENARIO_PARTS + 1)]
     names = sorted(path.stem for path in pathlib.Path("tests/fuzz").glob("fuzz_*.c"))
     fuzzers = []
     for name in names:
@@ -59,8 +62,8 @@ def all_searches(build: str, scratch: str, folder: str) -> list[Search]:
         found.mkdir()
         words = [f"{build}/fuzz/tests/fuzz/{name}", "-seed={seed}", f"-max_total_time={FUZZ_S}", "-timeout=60", "-print_final_stats=1",
                  f"-artifact_prefix={folder}/{name}-", str(found), *([str(known)] if known.exists() else [])]
-        fuzzers.append(Search(name, "fuzzers", words, share=len(simulators) / 2 / len(names)))
-    return simulators + fuzzers
+        fuzzers.append(Search(name, "fuzzers", words, share=(len(simulators) + 1) / 2 / len(names)))
+    return simulators + fuzzers + scenarios
 
 
 def figures_in(output: str) -> dict[str, int]:
@@ -73,7 +76,9 @@ def figures_in(output: str) -> dict[str, int]:
 
 
 def repeat_command(words: list[str], output: str) -> str:
-    """A fuzzer's seed depends on its earlier inputs, so its command has the input that failed."""
+    """The run of a fuzzer depends on what earlier runs have found, so its command has the input that failed."""
+    if line := re.search(r"^  replay: (.*)", output, re.M):
+        return line[1]
     if line := re.search(r"Test unit written to (.*)", output):
         return shlex.join([words[0], "-timeout=60", line[1]])
     return shlex.join(words)
@@ -116,7 +121,7 @@ class Searches:
                 if code == 0 and figures:
                     return
                 search.failures += 1
-                kept = shutil.copy(log, f"{self.folder}/{search.name.replace(' --', '-')}-{seed}.log")
+                kept = shutil.copy(log, f"{self.folder}/{re.sub(' -*', '-', search.name)}-{seed}.log")
                 self.failures.append(Failure(f"{search.name}, seed {seed}: {reason(code, output)}", repeat_command(words, output), kept))
                 e2e.say(f"FAILED {self.failures[-1].what}")
 

@@ -89,8 +89,8 @@ class Soak:
         wanted = [] if options.only else searches.all_searches(options.build, scratch, self.folder)
         self.searches = searches.Searches(wanted, options.seed, self.folder, self.ended)
 
-    def command(self, only: str) -> list[str]:
-        return ["env", f"HOLDFAST_BIN={e2e.BIN}", sys.executable, "tests/soak/soak.py", "--build", self.options.build,
+    def command(self, only: str, build: str = "") -> list[str]:
+        return ["env", f"HOLDFAST_BIN={e2e.BIN}", sys.executable, "tests/soak/soak.py", "--build", build or self.options.build,
                 "--hours", f"{self.options.hours:g}", "--seed", str(self.options.seed), "--only", only]
 
     def fail(self, what: str, only: str, kept: str) -> None:
@@ -124,7 +124,7 @@ class Soak:
 
     def prove_detection(self) -> None:
         """A second soak gets the planted fault. It must fail, and its record must name the lost write and this very command."""
-        words = self.command("planted")
+        words = self.command("planted", build=f"{self.folder}/planted")
         process = e2e.start_process(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         output = process.communicate()[0]
         log = pathlib.Path(self.folder, "planted.log")
@@ -162,7 +162,7 @@ class Soak:
                     self.fail(f"{name} grows: {trend}", only, f"{self.folder}/samples.csv")
 
     def write_samples(self) -> None:
-        lines = [",".join(["node", "round", *leaks.SLACK])]
+        lines = [",".join(["node", "round", *leaks.FIGURES])]
         for name, samples in self.rounds.samples.items():
             lines += [",".join(map(str, [name, number, *sample.values()])) for number, sample in enumerate(samples, 1)]
         pathlib.Path(self.folder, "samples.csv").write_text("\n".join(lines) + "\n", encoding="utf-8")

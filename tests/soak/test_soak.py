@@ -23,7 +23,7 @@ def growing(samples):
 
 
 def memory(mebibytes):
-    return [dict.fromkeys(leaks.SLACK, 7) | {"KiB of memory": round(value * 1024)} for value in mebibytes]
+    return [dict.fromkeys(leaks.FIGURES, 7) | {"KiB of memory": round(value * 1024)} for value in mebibytes]
 
 
 class Growth(unittest.TestCase):
@@ -37,6 +37,11 @@ class Growth(unittest.TestCase):
                              "one step": [30] * 60 + [90] * 40}.items():
             with self.subTest(name):
                 self.assertEqual(growing(memory(values)), [])
+
+    def test_a_wal_may_rise_up_to_its_limit(self):
+        for most_mib, expected in ((250, []), (400, [leaks.WAL])):
+            samples = [sample | {leaks.WAL: most_mib * 1024 * number // 100} for number, sample in enumerate(memory([30] * 100))]
+            self.assertEqual(growing(samples), expected)
 
     def test_few_samples_get_no_verdict(self):
         self.assertEqual(leaks.trends(memory(range(leaks.SAMPLES_MIN - 1))), [])
