@@ -34,4 +34,5 @@ test-arm64: unpack-dist
 test-dist-e2e: unpack-dist
 	@.ci/deps build test
 	@$(MAKE) -j$(CORES) all released-programs
-	@$(MAKE) e2e HOLDFAST_BIN=$(UNPACKED)/amd64/bin
+	@HOLDFAST_BIN=$(UNPACKED)/amd64/bin HOLDFAST_PARTITIONS_BIN=$(UNPACKED)/amd64/bin \
+	    tests/run --jobs $(TEST_JOBS) $(call script_items,$(E2E_SCRIPTS))
