@@ -21,7 +21,8 @@ from collections.abc import Sequence
 
 SAMPLES_MIN = 20
 # A node opens some connections to its files only when it needs them. One more descriptor or file in each round exceeds the slack.
-SLACK = {"KiB of memory": 2048, "descriptors": 4, "threads": 0, "files": 3, "KiB in files": 2048}
+# The heap of each thread and each file keep the room of their busiest moment. That adds up to 4 MiB to a quarter of a short run.
+SLACK = {"KiB of memory": 8192, "descriptors": 4, "threads": 0, "files": 3, "KiB in files": 8192}
 WAL = "KiB in the largest WAL"
 WAL_KIB_MAX = 272 << 10  # WAL_BYTES_MAX of log_upkeep.c, and what checkpoint.c adds to it
 FIGURES = (*SLACK, WAL)
@@ -37,7 +38,7 @@ def measure(pid: int, data_dir: str) -> Sample:
     for folder, _, names in os.walk(data_dir):
         for name in names:
             with contextlib.suppress(FileNotFoundError):  # the node has just removed it
-                (wal_sizes if name.endswith("-wal") else sizes).append(os.path.getsize(os.path.join(folder, name)))
+                (wal_sizes if name.endswith("-wal") else sizes).append(os.lstat(os.path.join(folder, name)).st_size)
     return {"KiB of memory": sum(int(status[name].split()[0]) for name in ("RssAnon", "RssShmem", "VmSwap")),
             "descriptors": len(os.listdir(f"/proc/{pid}/fd")),
             "threads": int(status["Threads"]),

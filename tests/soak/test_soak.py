@@ -28,7 +28,7 @@ def memory(mebibytes):
 
 class Growth(unittest.TestCase):
     def test_a_steady_rise_is_growth(self):
-        self.assertEqual(growing(memory(30 + number / 10 + number % 3 * 5 for number in range(200))), ["KiB of memory"])
+        self.assertEqual(growing(memory(30 + number / 4 + number % 3 * 5 for number in range(200))), ["KiB of memory"])
 
     def test_warm_up_peaks_and_one_step_are_no_growth(self):
         for name, values in {"warm-up": [min(number * 4, 200) for number in range(100)],
