@@ -894,7 +894,8 @@ int main(int argc, char **argv)
         return (int)ask_to_reload((pid_t)arguments.reload_pid);
     }
     const char *config_path = arguments.check_path != NULL ? arguments.check_path : arguments.config_path;
-    if (config_path == daemon_default_config && access(config_path, F_OK) != 0 && errno == ENOENT) {
+    bool starts_by_default = config_path == daemon_default_config && !arguments.check_health && !arguments.print_config;
+    if (starts_by_default && access(config_path, F_OK) != 0 && errno == ENOENT) {
         say_how_to_start();
         return EXIT_CODE_CONFIG;
     }

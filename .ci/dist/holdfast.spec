@@ -4,7 +4,7 @@ Name: holdfast
 Version: %{holdfast_version}
 Release: 1
 Summary: Replicated key-value store with etcd's v3 API
-License: Apache-2.0
+License: %{holdfast_licences}
 AutoReqProv: no
 Conflicts: glibc < %{holdfast_glibc}
 Recommends: holdfast-client
@@ -27,13 +27,24 @@ members of a holdfast cluster.
 %install
 cp -a %{holdfast_stage}/. %{buildroot}
 
+%global refuse_beside_tar_file \
+if posix.access("/usr/local/share/holdfast/files") then \
+    error("holdfast is installed from a tar file, which would hide this package; run holdfast-uninstall first") \
+end
+
+%pre -p <lua>
+%{refuse_beside_tar_file}
+
+%pre client -p <lua>
+%{refuse_beside_tar_file}
+
 %post -p <lua>
 if posix.access("/usr/bin/systemd-sysusers", "x") then
     os.execute("systemd-sysusers holdfast.conf")
 end
 
-# The argument counts the versions that stay: 0 at a removal.
 %preun -p <lua>
+-- The argument counts the versions that stay: 0 at a removal.
 if tonumber(arg[2]) == 0 and posix.access("/run/systemd/system") then
     os.execute("systemctl stop holdfast-backup.service holdfastd.service 'holdfastd@*.service'")
     os.execute("systemctl --quiet disable holdfast-backup.service holdfastd.service holdfastd@.service")
@@ -44,8 +55,8 @@ if posix.access("/run/systemd/system") then
     os.execute("systemctl daemon-reload")
 end
 
-# By now both packages of an upgrade are in place. The backup service runs the client's program.
 %posttrans -p <lua>
+-- By now both packages of an upgrade are in place. The backup service runs the client's program.
 if posix.access("/run/systemd/system") then
     os.execute("systemctl daemon-reload && systemctl try-restart holdfastd.service holdfast-backup.service")
 end

@@ -17,12 +17,12 @@ refuse() {
 }
 
 check_machine() {
-    [ $# = 0 ] || refuse "install takes no arguments; the top of that file says what it does"
+    [ $# = 0 ] || refuse "install takes no arguments, but got: $*"
     [ "$(id -u)" = 0 ] || refuse "run this as root. The programs in $PWD/bin also work where they are"
     [ -s $list ] || refuse "$PWD/$list is missing; unpack the whole tar file"
     for program in /usr/bin/holdfastd /usr/bin/holdfastctl; do
         [ ! -e $program ] || refuse "a package or make install has put $program here, and these files would hide it." \
-            "Upgrade it in the same way, or remove it without a purge"
+            "Upgrade it in the same way, or remove it: with apt remove, rpm -e or make uninstall"
     done
 }
 
@@ -78,6 +78,6 @@ if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     systemctl try-restart holdfastd.service holdfast-backup.service
 fi
-if [ ! -e /etc/holdfast/holdfast.conf ]; then
+if [ -t 1 ] && [ ! -e /etc/holdfast/holdfast.conf ]; then
     echo "Try it with holdfastd --dev. $prefix/share/doc/holdfast/docs/install.md starts a cluster."
 fi

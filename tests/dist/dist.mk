@@ -9,6 +9,8 @@ $(DIST)/SHA256SUMS:
 	@$(MAKE) dist
 
 unpack-dist: $(DIST)/SHA256SUMS
+	@test "$(origin DIST)" != file || grep -qx "commit $$(git rev-parse HEAD)" $(DIST)/holdfast-*-inputs || \
+	    { echo "$(DIST) is of another commit; run make dist, or name that folder with DIST=" >&2; exit 1; }
 	@rm -rf $(UNPACKED)
 	@set -e; for name in amd64 arm64; do \
 	    mkdir -p $(UNPACKED)/$$name; tar -xf $(DIST)/holdfast-*-linux-$$name.tar.gz -C $(UNPACKED)/$$name --strip-components 1; \

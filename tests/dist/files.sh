@@ -39,7 +39,9 @@ lintian --allow-root --fail-on=error,warning --suppress-tags embedded-library "$
 cd "$WORK/$architecture"
 cp -a image/lib* rpm/
 said=$(chroot rpm /usr/bin/holdfastd --version)
-chroot rpm /usr/bin/holdfastd --check-config /etc/holdfast/holdfast.conf
+mkdir -p rpm/usr/lib/ssl
+printf 'openssl_conf = a\n[a]\nalg_section = b\n[b]\ndefault_properties = fips=yes\n' >rpm/usr/lib/ssl/openssl.cnf
+env -u OPENSSL_CONF chroot rpm /usr/bin/holdfastd --check-config /etc/holdfast/holdfast.conf || fail "the machine's openssl.cnf counts"
 say "ok: the rpm's root with glibc alone runs $said"
 commit=$(sed -n 's/^commit \(.\{12\}\).*/\1/p' "$dist"/holdfast-*-inputs)
 listed() { grep -A1 "\"name\": \"$1\"" "$dist"/holdfast-*-"$architecture".cdx.json | sed -n 's/.*"version": "\([0-9.]*\).*/\1/p'; }

@@ -137,11 +137,12 @@ class Release(unittest.TestCase):
         bundle = (self.folder / "prod/node-a.sh").read_text()
         self.assertIn("\nx86_64) ", bundle)
         self.assertIn("\naarch64) ", bundle)
-        self.assertNotEqual(bare[0].run("sh", input_text=bundle[:-2000])[0], 0)
+        for shell in ("sh", "bash"):
+            self.assertNotEqual(bare[0].run(shell, input_text=bundle[:-2000])[0], 0)
         self.assertEqual(bare[0].files(), set(), "a bundle that is cut off does nothing")
 
-        for machine in bare:
-            machine.must("env", "HOLDFAST_UID=2379", "sh", input_text=(self.folder / f"prod/node-{machine.name}.sh").read_text())
+        for machine, shell in zip(bare, ("sh", "bash", "sh")):
+            machine.must("env", "HOLDFAST_UID=2379", shell, input_text=(self.folder / f"prod/node-{machine.name}.sh").read_text())
             self.assertEqual((machine.root / "etc/holdfast/tls/node.key").stat().st_uid, 2379)
             machine.obey_systemctl()
         self.desk.must("sh", "prod/operator.sh")
@@ -167,7 +168,7 @@ class Release(unittest.TestCase):
     def test_the_cas_of_the_system_are_found_where_rhel_has_them(self):
         machine = self.add("a")
         self.desk.must("holdfastctl", "config", "new", "--cluster", "prod", "--nodes", "a", "--tls", "--release", TARS[OWN])
-        machine.must("sh", input_text=(self.folder / "prod/node-a.sh").read_text())
+        machine.must("bash", "prod/node-a.sh", input_text="exit 1")  # it reads its input only if that is the bundle
         machine.obey_systemctl()
         user_files = "prod/certs/clients/root/client"
         ask = ["env", "-u", "SSL_CERT_FILE", "-u", "SSL_CERT_DIR", "holdfastctl", "-e", "https://a:2379",

@@ -120,7 +120,8 @@ class Soak:
                 self.ended.set()
         for worker in workers:
             if problem := worker.exception():
-                self.failures.append(Failure(f"the searches broke off: {problem!r}", f"make soak SEED={self.options.seed}", self.folder))
+                repeat = f"make soak HOURS={self.options.hours:g} SEED={self.options.seed} HOLDFAST_BIN={shlex.quote(e2e.BIN)}"
+                self.failures.append(Failure(f"the searches broke off: {problem!r}", repeat, self.folder))
 
     def prove_detection(self) -> None:
         """A second soak gets the planted fault. It must fail, and its record must name the lost write and this very command."""

@@ -4,6 +4,7 @@
 #   1. Bundles carry the tar file to three machines. The cluster has TLS and users, backs up to S3, is upgraded and removed.
 #   2. A cluster of the packages of 0.3.0 is upgraded: host1 to the debs, host2 to the tar file, host3 to the rpms. All are removed.
 #      Debian 11 cannot build or run 0.3.0, so the new debs make that cluster there. HOLDFAST_OLD_DEBS=FOLDER keeps the old packages.
+#   3. The debs and the rpms are installed where holdfast has never been.
 OLD_COMMIT=90a18a51
 
 # Builds the packages of 0.3.0 for this Debian, in a copy of the bare template.
@@ -84,6 +85,7 @@ from_the_tar_file() {
         is_upgraded "$name" /usr/local/bin
         is_whole apple
     done
+    check "a deb is refused beside it" prints 'run holdfast-uninstall first' inside host1 sh -c 'dpkg -i /release/*.deb'
     put_and_archive shop/b bread
     can_be_restored
     for name in "${hosts[@]}"; do
@@ -106,13 +108,13 @@ from_packages() {
     check "host2: the tar file is refused beside the packages" prints 'nothing was installed' \
         inside host2 sh -c 'holdfast-*/install'
     check "host2: the tar file in their place" inside host2 sh -ec 'apt-get remove -y holdfast holdfast-client; holdfast-*/install
-        systemctl reenable --now holdfastd holdfast-backup'
+        systemctl reenable holdfastd holdfast-backup; systemctl start holdfastd holdfast-backup'
     is_upgraded host2 /usr/local/bin
     is_whole apple
 
     check "host3: the rpms in their place" inside host3 sh -ec 'apt-get remove -y holdfast holdfast-client
         apt-get install -y --no-install-recommends rpm; rpm -U --force-debian /release/*.rpm
-        systemctl reenable --now holdfastd holdfast-backup'
+        systemctl reenable holdfastd holdfast-backup; systemctl start holdfastd holdfast-backup'
     check "host3: and again, as in an upgrade" inside host3 sh -c 'rpm -U --force-debian --replacepkgs /release/*.rpm'
     is_upgraded host3 /usr/bin
     is_whole apple
@@ -124,10 +126,22 @@ from_packages() {
     remove_with host3 'rpm -e --force-debian holdfast holdfast-client'
 }
 
+# as_first_installation NAME COMMAND
+as_first_installation() {
+    inside "$1" sh -c 'rm -rf /etc/holdfast /var/lib/holdfast /var/log/holdfast && userdel holdfast'
+    check "$1, without the user: $2" inside "$1" sh -c "$2"
+    eventually "its single node takes a write" inside "$1" holdfastctl put first installation
+}
+
 mode_release() {
     local clusters=0
     make_bucket
     boot_with_ssh
     from_the_tar_file
     from_packages
+    as_first_installation host1 'apt-get install -y --no-install-recommends /release/*.deb'
+    inside host3 sh -c 'holdfast-*/install'
+    check "an rpm is refused beside the tar file" prints 'run holdfast-uninstall first' inside host3 sh -c 'rpm -U --force-debian /release/*.rpm'
+    inside host3 /usr/local/sbin/holdfast-uninstall
+    as_first_installation host3 'rpm -U --force-debian /release/*.rpm && systemctl enable --now holdfastd'
 }
