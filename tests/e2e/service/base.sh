@@ -35,7 +35,7 @@ mirror() {
 
 # make_base DIRECTORY: a minimal Debian there, with this machine's apt sources.
 make_base() {
-    local directory=$1
+    local directory=$1 file
     mkdir -p "$directory"
     if [ -n "${HOLDFAST_BASE:-}" ] && [ -s "$HOLDFAST_BASE" ]; then
         tar -C "$directory" -xf "$HOLDFAST_BASE"
@@ -49,7 +49,9 @@ make_base() {
         cp /etc/apt/sources.list "$directory/etc/apt/" 2>/dev/null || true
         cp /etc/apt/sources.list.d/debian.sources "$directory/etc/apt/sources.list.d/" 2>/dev/null || true
     fi
-    cp -r /etc/apt/apt.conf.d/. "$directory/etc/apt/apt.conf.d/"
+    for file in /etc/apt/apt.conf.d/*; do # such as a proxy. The files of packages would collide with those of another Debian
+        dpkg-query --search "$file" >/dev/null 2>&1 || cp "$file" "$directory$file"
+    done
     rm -rf "$directory"/var/cache/apt/archives/*.deb
     if [ -n "${HOLDFAST_BASE:-}" ]; then
         tar -C "$directory" -cf "$HOLDFAST_BASE.part" .
