@@ -20,7 +20,7 @@ for pair in amd64:x86_64 arm64:aarch64; do
     cd "$WORK/$name"
     tar -xf "$dist"/holdfast-*-linux-"$name".tar.gz -C tar --strip-components 1
     tar -xf "$dist"/holdfast-*-linux-"$name"-symbols.tar.gz -C symbols
-    tar -xOf "$dist"/holdfast-*-image-"$name".tar.gz layer.tar | tar -x -C image
+    tar -xOf "$dist"/holdfast-*-image-"$name".tar layer.tar | tar -x -C image
     for package in "$dist"/*_"$name".deb; do dpkg-deb --extract "$package" deb; done
     rpm --root "$PWD/rpm" --install --ignorearch "$dist"/*."${pair#*:}".rpm || fail "$name: rpm needs more than an empty root"
     for program in holdfastd holdfastctl holdfast-etcd; do

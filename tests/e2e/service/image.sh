@@ -58,7 +58,7 @@ build_image() {
 }
 
 if [ -n "${HOLDFAST_DIST:-}" ]; then
-    podman tag "$(podman load -q -i "$HOLDFAST_DIST"/holdfast-*-image-"$architecture".tar.gz | sed 's/.*: //')" localhost/holdfast
+    podman tag "$(podman load -q -i "$HOLDFAST_DIST"/holdfast-*-image-"$architecture".tar | sed 's/.*: //')" localhost/holdfast
 else
     build_image
 fi
