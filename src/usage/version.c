@@ -5,7 +5,7 @@
 #include <openssl/crypto.h>
 #include <sqlite3.h>
 
-/* The Makefile links another definition into the programs. Tests keep this one, so a commit does not link them again. */
+/* The Makefile links another definition into the programs. Tests keep this one, so a commit does not relink them. */
 __attribute__((weak)) const char *usage_commit = "unknown";
 
 void usage_print_version(const char *name, FILE *out)
