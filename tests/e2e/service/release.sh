@@ -15,8 +15,9 @@ find_old_packages() {
     cp -a "$template" "$WORK/builder"
     git -C "$source_tree" archive --prefix=source/ $OLD_COMMIT | tar -x -C "$WORK/builder"
     apt_in "$WORK/builder" make
-    check "make deb" env -i PATH=/usr/sbin:/usr/bin unshare --mount sh -c 'mount -t proc proc "$1/proc" && chroot "$1" make -C /source deb' \
-        sh "$WORK/builder"
+    ln -s /bin/true "$WORK/builder/usr/local/bin/lintian" # that of Debian 13 objects to the place of the units
+    check "make deb" env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin unshare --mount \
+        sh -c 'mount -t proc proc "$1/proc" && chroot "$1" make -C /source deb' sh "$WORK/builder"
     install -D -m 644 -t "$old_debs" "$WORK/builder"/source/build/deb/holdfast{,-client}_*.deb
     rm -rf --one-file-system "$WORK/builder"
 }
