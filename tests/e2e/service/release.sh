@@ -114,9 +114,9 @@ from_packages() {
     is_whole apple
 
     check "host3: the rpms in their place" inside host3 sh -ec 'apt-get remove -y holdfast holdfast-client
-        apt-get install -y --no-install-recommends rpm; rpm -U --force-debian /release/*.rpm
+        apt-get install -y --no-install-recommends rpm; rpm -U /release/*.rpm
         systemctl reenable holdfastd holdfast-backup; systemctl start holdfastd holdfast-backup'
-    check "host3: and again, as in an upgrade" inside host3 sh -c 'rpm -U --force-debian --replacepkgs /release/*.rpm'
+    check "host3: and again, as in an upgrade" inside host3 sh -c 'rpm -U --replacepkgs /release/*.rpm'
     is_upgraded host3 /usr/bin
     is_whole apple
 
@@ -124,7 +124,7 @@ from_packages() {
     can_be_restored
     remove_with host1 'apt-get purge -y holdfast holdfast-client'
     remove_with host2 /usr/local/sbin/holdfast-uninstall
-    remove_with host3 'rpm -e --force-debian holdfast holdfast-client'
+    remove_with host3 'rpm -e holdfast holdfast-client'
 }
 
 # as_first_installation NAME COMMAND
@@ -142,7 +142,7 @@ mode_release() {
     from_packages
     as_first_installation host1 'apt-get install -y --no-install-recommends /release/*.deb'
     inside host3 sh -c 'holdfast-*/install'
-    check "an rpm is refused beside the tar file" prints 'run holdfast-uninstall first' inside host3 sh -c 'rpm -U --force-debian /release/*.rpm'
+    check "an rpm is refused beside the tar file" prints 'run holdfast-uninstall first' inside host3 sh -c 'rpm -U /release/*.rpm'
     inside host3 /usr/local/sbin/holdfast-uninstall
-    as_first_installation host3 'rpm -U --force-debian /release/*.rpm && systemctl enable --now holdfastd'
+    as_first_installation host3 'rpm -U /release/*.rpm && systemctl enable --now holdfastd'
 }
