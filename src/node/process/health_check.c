@@ -67,8 +67,8 @@ static int dial(const char *address, const char **why)
     return fd;
 }
 
-/* NULL: the node is alive. Else why not. */
-static const char *ask(struct tls *tls, int fd, const char *path)
+/* NULL: the node is alive. Else why not, which may be a text in `verdict`. */
+static const char *ask(struct tls *tls, int fd, const char *path, struct problem *verdict)
 {
     char request[REQUEST_MAX];
     (void)snprintf(request, sizeof(request), "GET %s HTTP/1.0\r\n\r\n", path);
@@ -92,7 +92,11 @@ static const char *ask(struct tls *tls, int fd, const char *path)
         }
         got += done;
     }
-    return memcmp(answer, HEALTHY, strlen(HEALTHY)) == 0 ? NULL : "its check fails";
+    if (memcmp(answer, HEALTHY, strlen(HEALTHY)) == 0) {
+        return NULL;
+    }
+    problem_set(verdict, "%s fails", path);
+    return verdict->text;
 }
 
 bool health_check(const struct config *config, const char *path, struct problem *said)
@@ -114,11 +118,12 @@ bool health_check(const struct config *config, const char *path, struct problem 
             return false;
         }
     }
+    struct problem verdict;
     const char *why = NULL;
     int fd = dial(address.text, &why);
     if (fd >= 0) {
         struct tls *tls = context.ssl != NULL ? tls_connect(&context, NULL) : NULL;
-        why = ask(tls, fd, path);
+        why = ask(tls, fd, path, &verdict);
         tls_free(&tls);
         (void)close(fd);
     }
