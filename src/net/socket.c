@@ -203,6 +203,30 @@ void socket_unlisten(int listening_fd)
     (void)close(listening_fd);
 }
 
+uint16_t socket_reserve_port(struct socket_address address)
+{
+    bool ipv6 = address.any.sa_family == AF_INET6;
+    ASSERT(ipv6 || address.any.sa_family == AF_INET);
+    in_port_t *port = ipv6 ? &address.v6.sin6_port : &address.v4.sin_port;
+    int fd = socket(address.any.sa_family, SOCK_STREAM, 0);
+    if (fd < 0) {
+        return 0;
+    }
+    if (ipv6) {
+        set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 0);
+    }
+    /* A named port may have connections in TIME_WAIT. A free port must not be one that another socket has reserved. */
+    set_option(fd, SOL_SOCKET, SO_REUSEADDR, *port != 0);
+    if (bind(fd, &address.any, address.size) != 0 || getsockname(fd, &address.any, &address.size) != 0) {
+        int error_number = errno;
+        (void)close(fd);
+        errno = error_number;
+        return 0;
+    }
+    set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+    return ntohs(*port);
+}
+
 enum err socket_listen(const char *address, int *out, struct problem *problem)
 {
     const char *path = address_socket_path(address);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * socket.h: TCP and Unix sockets: listen, accept, connect, read, write. Every descriptor made here is non-blocking and
- * close-on-exec.
+ * socket.h: TCP and Unix sockets: listen, accept, connect, read, write. Every descriptor returned here is non-blocking
+ * and close-on-exec.
  *
  * Invariants
  *  1. SO_REUSEPORT is never set. With it a second daemon could silently take a share of the first one's connections. A
@@ -56,6 +56,11 @@ struct view socket_remote_host(const char *remote);
 MUST_USE enum err socket_listen(const char *address, int *out, struct problem *problem);
 /* Close a listening socket, and remove its file if it has one. */
 void socket_unlisten(int listening_fd);
+/*
+ * Reserve the port of `address`, or a free one for port 0. Returns the port, or 0 with errno set. The socket stays
+ * open, also across exec, and never listens. socket_listen can then take its port, because both have SO_REUSEADDR.
+ */
+MUST_USE uint16_t socket_reserve_port(struct socket_address address);
 
 enum socket_accepted {
     SOCKET_ACCEPTED,  /* *out is a connection */

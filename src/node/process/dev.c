@@ -4,12 +4,12 @@
 
 #include "actor.h"
 #include "health_check.h"
+#include "net/socket.h"
 #include "usage/holdfastd.h"
 
 #include <errno.h>
 #include <ftw.h>
 #include <limits.h>
-#include <netinet/in.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,25 +32,12 @@ struct dev {
 
 /* ---- ports ------------------------------------------------------------------------------------------- */
 
-/*
- * Reserve a port of loopback, or any free one for 0. Returns the port, or 0 with errno set. The socket stays open and
- * never listens. The node can then listen on its port, because both have SO_REUSEADDR.
- */
+/* As socket_reserve_port, on loopback. */
 static uint16_t reserve_port(uint16_t port)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(port)};
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof(address);
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        return 0;
-    }
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0 ||
-        bind(fd, (struct sockaddr *)&address, size) != 0 || getsockname(fd, (struct sockaddr *)&address, &size) != 0) {
-        (void)close(fd);
-        return 0;
-    }
-    return ntohs(address.sin_port);
+    const struct sockaddr_in loopback = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    return socket_reserve_port((struct socket_address){.v4 = loopback, .size = sizeof(loopback)});
 }
 
 /*
