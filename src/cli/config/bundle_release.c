@@ -93,8 +93,7 @@ static bool read_given(const char *directory, const char *given, struct file_set
     }
     char path[PATH_MAX];
     kept_path(directory, architecture, path);
-    file_set_report(files, "%s %s", file_set_exists(files, path) ? "replaced" : "created", path);
-    file_set_add(files, path, view_of(tar.data, tar.size), 0644);
+    file_set_add_reported(files, path, view_of(tar.data, tar.size), 0644);
     out->tars[architecture] = tar;
     return true;
 }
@@ -133,9 +132,19 @@ static void print_base64(const struct buffer *tar, FILE *out)
     buffer_free(&line);
 }
 
+static bool is_empty(const struct bundle_release *release)
+{
+    for (size_t i = 0; i < BUNDLE_ARCHITECTURES; i++) {
+        if (release->tars[i].size > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void bundle_release_print(const struct bundle_release *release, FILE *out)
 {
-    if (release->tars[0].size == 0 && release->tars[1].size == 0) {
+    if (is_empty(release)) {
         return;
     }
     fprintf(out, "release=$(mktemp -d)\ntrap 'rm -rf \"$release\"' EXIT\n"

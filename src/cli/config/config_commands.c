@@ -87,8 +87,7 @@ static void add_file(struct setup *s, const char *name, struct view content, mod
 {
     char path[CERTS_PATH_SIZE];
     (void)snprintf(path, sizeof(path), "%s/%s", s->directory, name);
-    file_set_report(&s->files, "%s %s", file_set_exists(&s->files, path) ? "replaced" : "created", path);
-    file_set_add(&s->files, path, content, mode);
+    file_set_add_reported(&s->files, path, content, mode);
 }
 
 static void setup_free(struct setup *s)

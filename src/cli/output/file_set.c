@@ -62,6 +62,12 @@ void file_set_report(struct file_set *set, const char *format, ...)
     buffer_u8(&set->report, '\n');
 }
 
+void file_set_add_reported(struct file_set *set, const char *path, struct view content, mode_t mode)
+{
+    file_set_report(set, "%s %s", file_set_exists(set, path) ? "replaced" : "created", path);
+    file_set_add(set, path, content, mode);
+}
+
 bool file_set_exists(const struct file_set *set, const char *path)
 {
     return find(set, path) != NULL || access(path, F_OK) == 0;

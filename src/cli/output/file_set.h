@@ -25,6 +25,8 @@ struct file_set {
 void file_set_add(struct file_set *set, const char *path, struct view content, mode_t mode);
 /* Add a line for standard error, without its line end. */
 void file_set_report(struct file_set *set, const char *format, ...) PRINTF_LIKE(2, 3);
+/* As file_set_add, with the line "created PATH" or "replaced PATH". */
+void file_set_add_reported(struct file_set *set, const char *path, struct view content, mode_t mode);
 
 /* Whether the set or the disk has the file. */
 bool file_set_exists(const struct file_set *set, const char *path);
