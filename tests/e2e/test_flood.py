@@ -65,6 +65,7 @@ class Flood(Shared):
         """By gRPC, and as Patroni does it: with a new request through the JSON gateway."""
         [ttl] = self.timed("keepalive", self.polite.renew, lease)
         answer = web.post(self.address, "/v3/lease/keepalive", {"ID": lease}, {"Authorization": self.polite.token})
+        self.assertIn("result", answer.json, answer)
         return ttl, int(answer.json["result"]["TTL"])
 
     def see_the_flood(self, source):
