@@ -64,15 +64,27 @@ class Flood(Shared):
     def renew(self, lease):
         """By gRPC, and as Patroni does it: with a new request through the JSON gateway."""
         [ttl] = self.timed("keepalive", self.polite.renew, lease)
-        answer = web.post(self.address, "/v3/lease/keepalive", {"ID": lease}, {"Authorization": self.polite.token})
+        request = (self.address, "/v3/lease/keepalive", {"ID": lease}, {"Authorization": self.polite.token})
+        answer = web.post(*request)
+        if "request timed out" in answer.text:  # that is no refusal, and the next answer shows whether the lease lives
+            e2e.say("a keepalive has timed out")
+            answer = web.post(*request)
         self.assertIn("result", answer.json, answer)
         return ttl, int(answer.json["result"]["TTL"])
 
     def see_the_flood(self, source):
         self.assertIn("n3", self.timed("status", self.ok, "status"))
-        rates = json.loads(self.ok("top", "--last", "5m", "-o", "json"))["rates"]
+        rates = e2e.wait_until(self.rates_of_all, "all nodes answer top")
         by = "user" if self.login else "address"
         self.assertEqual([row["name"] for row in rates if row["by"] == by and row["refused"] > 0], ["flood" if self.login else source])
+
+    def rates_of_all(self):
+        """On a busy machine the flooded node may answer too late. top then names it as missing."""
+        top = json.loads(self.ok("top", "--last", "5m", "-o", "json"))
+        if top["missing"]:
+            e2e.say(f"top lacks {top['missing']}")
+            return None
+        return top["rates"]
 
     def refused(self):
         lines = e2e.http_get(self.address, "/metrics", e2e.LIMIT_S)[1].splitlines()
