@@ -11,9 +11,7 @@ import unittest
 
 import cluster as e2e
 
-BUILT = os.path.dirname(e2e.HOLDFASTCTL)
-SCRIPTS = os.path.join(BUILT, "completions")
-ENVIRONMENT = dict(os.environ, PATH=BUILT + ":" + os.environ["PATH"])
+ENVIRONMENT = dict(os.environ, PATH=e2e.BIN + ":" + os.environ["PATH"])
 
 CASES = (
     ("holdfastctl stat", {"status"}),
@@ -26,13 +24,18 @@ CASES = (
 )
 
 
+def text_file(built, installed):
+    """A build has its texts beside the programs, and a release has them in ../share."""
+    return f"{e2e.BIN}/{built}" if os.path.exists(f"{e2e.BIN}/man") else f"{e2e.BIN}/../share/{installed}"
+
+
 class ManualPage(unittest.TestCase):
     def test_every_key(self):
         """Each key of --print-config has its entry, in its group, and a reason from the sample."""
         sample = os.path.join(e2e.ROOT, "etc", "holdfast.conf")
         code, printed, err = e2e.run([e2e.HOLDFASTD, "-c", sample, "--print-config"])
         self.assertEqual(code, 0, err)
-        with open(os.path.join(BUILT, "man", "holdfast.conf.5"), encoding="utf-8") as file:
+        with open(text_file("man/holdfast.conf.5", "man/man5/holdfast.conf.5"), encoding="utf-8") as file:
             page = file.read()
         sections = {part.split("\n", 1)[0]: part for part in page.split("\n.SH ")}
         group, count = "THE NODE AND ITS CLUSTER", 0
@@ -55,7 +58,8 @@ class Completion(unittest.TestCase):
         return out.splitlines()
 
     def test_bash(self):
-        script = f"source {SCRIPTS}/holdfastctl.bash; compopt() {{ :; }}; _holdfastctl; printf '%s\\n' \"${{COMPREPLY[@]}}\""
+        path = text_file("completions/holdfastctl.bash", "bash-completion/completions/holdfastctl")
+        script = f"source {path}; compopt() {{ :; }}; _holdfastctl; printf '%s\\n' \"${{COMPREPLY[@]}}\""
         for line, expected in CASES:
             # bash takes words apart at "=" and ":", and puts what is offered in the place of the last piece
             pieces = [piece for word in line.split(" ") for piece in re.split("([=:])", word) if piece]
@@ -67,9 +71,9 @@ class Completion(unittest.TestCase):
 
     @unittest.skipUnless(shutil.which("fish"), "fish is not installed")
     def test_fish(self):
+        path = text_file("completions/holdfastctl.fish", "fish/vendor_completions.d/holdfastctl.fish")
         for line, expected in CASES:
-            offered = self.offered("fish", "--no-config", "-c",
-                                   f"source {SCRIPTS}/holdfastctl.fish; complete -C '{line}'")
+            offered = self.offered("fish", "--no-config", "-c", f"source {path}; complete -C '{line}'")
             self.assertEqual({word.split("\t")[0] for word in offered}, expected, line)
 
 
