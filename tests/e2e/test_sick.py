@@ -16,6 +16,10 @@ def readiness(node):
     return e2e.http_get(node.client_address, "/readyz?exclude=non_learner", e2e.LIMIT_S, node.tls and node.tls.context())[:2]
 
 
+def measured_links(node):
+    return e2e.http_get(node.client_address, "/metrics", e2e.LIMIT_S)[1].count("\nholdfast_link_round_trip_seconds{")
+
+
 def member_id(node):
     return node.client.status().header.member_id
 
@@ -127,6 +131,8 @@ class Sick(unittest.TestCase):
     def test_if_all_are_slow_nothing_changes_and_elections_succeed(self):
         leader, *others = self.start(weather.Cluster(3))
         term = leader.client.status().raftTerm
+        # The others remember fast round trips for three seconds. A node that has never seen one would seem slower than they.
+        e2e.wait_until(lambda: all(measured_links(node) == 2 for node in self.cluster), "each node has measured its links")
         for node in self.cluster:
             node.syncs.take(500)
             node.links(self.cluster, delay_ms=30)
