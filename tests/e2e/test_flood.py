@@ -14,9 +14,21 @@ import cluster as e2e
 import flood
 import groups
 import web
+from rpc import grpc
 from test_fairness import OTHER_ADDRESS, Shared
 
 TTL_S = 12  # about two request timeouts. On a busy machine a call may take one, which must not end the lease
+
+
+def patiently(call, *words):
+    """On a busy machine a call may time out. That is no refusal, so it gets a second try."""
+    try:
+        return call(*words)
+    except (grpc.RpcError, AssertionError) as error:
+        if "request timed out" not in str(error):
+            raise
+    e2e.say(f"{call.__name__} has timed out once")
+    return call(*words)
 
 
 class Flood(Shared):
@@ -43,7 +55,8 @@ class Flood(Shared):
                 while end is None or time.monotonic() < end:
                     revision = self.timed("put", self.polite.put, "polite/key", "v").header.revision
                     key, lock = self.timed("list", self.polite.prefix, "polite/").kvs
-                    self.assertEqual((key.mod_revision, lock.value), (revision, b"held"))
+                    self.assertGreaterEqual(key.mod_revision, revision)  # a put that timed out may be applied later
+                    self.assertEqual(lock.value, b"held")
                     self.assertIsNone(flooder.poll())
                     if end is None and self.refused() > 0:
                         end = time.monotonic() + 2 * TTL_S
@@ -57,20 +70,19 @@ class Flood(Shared):
 
     def timed(self, what, call, *words):
         began = time.monotonic()
-        result = call(*words)
+        result = patiently(call, *words)
         self.seconds[what].append(time.monotonic() - began)
         return result
 
     def renew(self, lease):
-        """By gRPC, and as Patroni does it: with a new request through the JSON gateway."""
         [ttl] = self.timed("keepalive", self.polite.renew, lease)
-        request = (self.address, "/v3/lease/keepalive", {"ID": lease}, {"Authorization": self.polite.token})
-        answer = web.post(*request)
-        if "request timed out" in answer.text:  # that is no refusal, and the next answer shows whether the lease lives
-            e2e.say("a keepalive has timed out")
-            answer = web.post(*request)
-        self.assertIn("result", answer.json, answer)
-        return ttl, int(answer.json["result"]["TTL"])
+        return ttl, patiently(self.renew_by_json, lease)
+
+    def renew_by_json(self, lease):
+        """As Patroni does it: with a new request through the JSON gateway."""
+        answer = web.post(self.address, "/v3/lease/keepalive", {"ID": lease}, {"Authorization": self.polite.token})
+        self.assertIn("result", answer.json)
+        return int(answer.json["result"]["TTL"])
 
     def see_the_flood(self, source):
         self.assertIn("n3", self.timed("status", self.ok, "status"))
