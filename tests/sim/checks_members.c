@@ -137,6 +137,13 @@ static void check_commit(struct checks *c, size_t node, const struct raft_status
     uint64_t index = s->commit_index;
     uint64_t term = term_in(&n->told, index);
     term = term == 0 ? s->current_term : term;
+    /* A follower may commit before its leader (early_commit.c), also if it has lost the configuration with its table.
+     * Its log then has no configuration, so the leader's is the one that was applied last. */
+    struct checks_voters settled;
+    if (now->count == 0) {
+        voters_of(&c->settled, c->settled_index, 0, &settled);
+        before = now = &settled;
+    }
     if (!n->seen_any || before->index == 0) {
         before = now;
     }

@@ -8,6 +8,7 @@
 #define FOUND_MS         3000 /* "within seconds", at an election timeout of 200 ms */
 #define START_WRITES_MAX 40   /* and syncs, of a start */
 #define REPAIR_MS        20000
+#define FAR_HOP_US       10000 /* longer than a sync, so that a leader makes offers (early_commit.c) */
 
 static const char *const trees[] = {"history", "current", "current_lease", "leases",        "meta",
                                     "members", "system",  "wish",          "sqlite_schema", "history_tails"};
@@ -257,6 +258,32 @@ static void repairs_are_limited(struct cluster *c)
     repaired(c);
 }
 
+static bool commits_first_without_configuration(const struct cluster *c, size_t node)
+{
+    const struct raft_status *own = &c->checks.nodes[node].seen;
+    size_t leader = cluster_leader(c);
+    return leader != SIZE_MAX && own->configuration_index == 0 &&
+           own->commit_index > c->checks.nodes[leader].seen.commit_index;
+}
+
+/* The configuration is lost with the table if the log no longer has it. The leader still makes offers to the node for
+ * one heartbeat interval after its last write, and those are valid. */
+static void early_commit_without_table(struct cluster *c)
+{
+    size_t leader = begin(c), node = (leader + 1) % 3, third = (leader + 2) % 3;
+    net_set_faults(c->net, &(struct net_faults){.delay_us_min = FAR_HOP_US, .delay_us_max = FAR_HOP_US});
+    stage_crash(c, third); /* or it might be the first to commit */
+    stage_pass(c, 3000);
+    c->machines[node].config.store.repairs_per_day = 0;
+    damage_stopped(c, node, HARM_PAGE, "meta");
+    stage_wait(c, commits_first_without_configuration, node, FOUND_MS, "the replica commits before its leader");
+    stage_crash(c, node);
+    c->machines[node].config.store.repairs_per_day = 1;
+    cluster_start_node(c, node);
+    cluster_start_node(c, third);
+    repaired(c);
+}
+
 static void only_voter_from_standby(struct cluster *c)
 {
     size_t leader = begin(c);
@@ -293,6 +320,7 @@ const struct scenario scenarios_damage[] = {
     SCENARIO("wrong_apply_without_majority", 3, 0, never_scans, wrong_apply_without_majority),
     SCENARIO("wrong_apply_does_not_spread", 3, 3000, never_scans, wrong_apply_does_not_spread),
     SCENARIO("repairs_are_limited", 3, 0, repairs_once, repairs_are_limited),
+    {"early_commit_without_table", 3, 3, 3, 600, 2000, 3000, false, never_scans, early_commit_without_table},
     SCENARIO("only_voter_from_standby", 1, 0, scans_often, only_voter_from_standby),
     SCENARIO("scans_meet_an_installation", 3, 3000, scans_often, scans_meet_an_installation),
 };
