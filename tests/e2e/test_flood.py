@@ -20,17 +20,6 @@ from test_fairness import OTHER_ADDRESS, Shared
 TTL_S = 12  # about two request timeouts. On a busy machine a call may take one, which must not end the lease
 
 
-def patiently(call, *words):
-    """On a busy machine a call may time out. That is no refusal, so it gets a second try."""
-    try:
-        return call(*words)
-    except (grpc.RpcError, AssertionError) as error:
-        if "request timed out" not in str(error):
-            raise
-    e2e.say(f"{call.__name__} has timed out once")
-    return call(*words)
-
-
 class Flood(Shared):
     """The nodes have their default limits."""
 
@@ -43,6 +32,7 @@ class Flood(Shared):
         words = (self.node.client_port, source, self.greedy.token, 1000, calls, value_bytes)
         flooder = self.enterContext(e2e.start_process([sys.executable, flood.__file__, *map(str, words)], stdin=subprocess.PIPE))
         self.seconds, end, renewals = collections.defaultdict(list), None, []
+        self.timed_out = set()
         with concurrent.futures.ThreadPoolExecutor(32) as pool:
             over = threading.Event()
 
@@ -55,8 +45,9 @@ class Flood(Shared):
                 while end is None or time.monotonic() < end:
                     revision = self.timed("put", self.polite.put, "polite/key", "v").header.revision
                     key, lock = self.timed("list", self.polite.prefix, "polite/").kvs
-                    self.assertGreaterEqual(key.mod_revision, revision)  # a put that timed out may be applied later
-                    self.assertEqual(lock.value, b"held")
+                    if self.polite.put in self.timed_out:  # that put may be applied after a later one
+                        revision = max(revision, key.mod_revision)
+                    self.assertEqual((key.mod_revision, lock.value), (revision, b"held"))
                     self.assertIsNone(flooder.poll())
                     if end is None and self.refused() > 0:
                         end = time.monotonic() + 2 * TTL_S
@@ -68,15 +59,26 @@ class Flood(Shared):
         for what, seconds in self.seconds.items():
             e2e.say(f"{what}: {len(seconds)} calls, median {statistics.median(seconds):.2f} s, longest {max(seconds):.2f} s")
 
+    def patiently(self, call, *words):
+        """On a busy machine a call may time out. That is no refusal, so it gets a second try."""
+        try:
+            return call(*words)
+        except (grpc.RpcError, AssertionError) as error:
+            if "request timed out" not in str(error):
+                raise
+        e2e.say(f"{call.__name__} has timed out once")
+        self.timed_out.add(call)
+        return call(*words)
+
     def timed(self, what, call, *words):
         began = time.monotonic()
-        result = patiently(call, *words)
+        result = self.patiently(call, *words)
         self.seconds[what].append(time.monotonic() - began)
         return result
 
     def renew(self, lease):
         [ttl] = self.timed("keepalive", self.polite.renew, lease)
-        return ttl, patiently(self.renew_by_json, lease)
+        return ttl, self.patiently(self.renew_by_json, lease)
 
     def renew_by_json(self, lease):
         """As Patroni does it: with a new request through the JSON gateway."""
@@ -86,17 +88,14 @@ class Flood(Shared):
 
     def see_the_flood(self, source):
         self.assertIn("n3", self.timed("status", self.ok, "status"))
-        rates = e2e.wait_until(self.rates_of_all, "all nodes answer top")
+        words = ("top", "--last", "5m", "-o", "json")
+        top = json.loads(self.ok(*words))
+        if top["missing"]:  # on a busy machine the flooded node may answer too late
+            e2e.say(f"top has lacked {top['missing']} once")
+            top = json.loads(self.ok(*words))
+        rates = top["rates"]
         by = "user" if self.login else "address"
         self.assertEqual([row["name"] for row in rates if row["by"] == by and row["refused"] > 0], ["flood" if self.login else source])
-
-    def rates_of_all(self):
-        """On a busy machine the flooded node may answer too late. top then names it as missing."""
-        top = json.loads(self.ok("top", "--last", "5m", "-o", "json"))
-        if top["missing"]:
-            e2e.say(f"top lacks {top['missing']}")
-            return None
-        return top["rates"]
 
     def refused(self):
         lines = e2e.http_get(self.address, "/metrics", e2e.LIMIT_S)[1].splitlines()
