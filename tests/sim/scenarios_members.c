@@ -272,10 +272,11 @@ static void leader_removes_itself_of_two(struct cluster *c)
     stage_wait(c, stage_voters_are, 2, 10000, "there are two voters");
     size_t stays = other_than(c, leader, leader);
     stage_isolate(c, leader);
+    /* An entry that both nodes have received before the cut may still be committed, when its last sync ends. */
+    uint64_t before_cut = c->checks.nodes[leader].seen.last_log_index;
     stage_ask(c, leader, MEMBER_REMOVE, stage_id(c, leader));
-    uint64_t committed = c->checks.commit_greatest;
     stage_pass(c, 300);
-    stage_expect(c, c->checks.commit_greatest == committed, "one of two commits nothing");
+    stage_expect(c, c->checks.commit_greatest <= before_cut, "one of two commits no new entry");
     net_heal_all(c->net);
     stage_wait(c, stage_is_gone, leader, 10000, "the leader has removed itself");
     stage_wait(c, stage_leads, stays, 10000, "the remaining node leads");
