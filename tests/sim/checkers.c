@@ -282,6 +282,7 @@ void checks_node_started(struct checks *c, size_t node, const struct node_stores
     mem_free(log.terms);
     n->durable_term = found->current_term;
     n->durable_vote = found->voted_for;
+    n->durable_voting_suspended = found->may_not_vote;
     n->durable_sequence = found->persist_sequence;
     persists_clear(n);
     n->handed_index = found->applied_index;
@@ -360,6 +361,11 @@ void checks_excuse(struct checks *c, size_t node)
     c->nodes[node].excused = true;
 }
 
+bool checks_log_is_whole(const struct checks_node *n)
+{
+    return !n->excused && !n->durable_voting_suspended;
+}
+
 /* ---- messages ------------------------------------------------------------------------------------------ */
 
 /* RULE_LOG_MATCHING, for entries on disks only. A node that bootstraps a cluster may crash before its first entry is
@@ -417,6 +423,7 @@ static void on_persist(struct checks *c, size_t node, const struct raft_persist 
     struct checks_persist p = {.sequence = persist->sequence,
                                .term = persist->current_term,
                                .vote = persist->voted_for,
+                               .voting_suspended = persist->voting_suspended,
                                .truncate_from = persist->truncate_from,
                                .reset_index = reset};
     if (persist->entries != NULL) {
@@ -466,6 +473,7 @@ static void on_durable(struct checks *c, size_t node, uint64_t sequence)
         }
         n->durable_term = p->term;
         n->durable_vote = p->vote;
+        n->durable_voting_suspended = p->voting_suspended;
         n->durable_sequence = p->sequence;
         mem_free(p->terms);
         mem_free(p->contents);

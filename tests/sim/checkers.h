@@ -70,6 +70,7 @@ struct checks_persist {
     uint64_t *terms;
     uint64_t *contents;  /* checksum of each entry, mixed with the term before it */
     uint64_t cluster_id; /* of a configuration among them; 0: there is none */
+    bool voting_suspended;
 };
 
 /* A log as terms by index; terms[i-1] is index i. */
@@ -88,6 +89,7 @@ struct checks_node {
     struct checks_log told;    /* the log as the core has handed it to the log actor */
     struct checks_log durable; /* the part of it that the log actor has reported durable */
     uint64_t durable_term, durable_vote, durable_sequence;
+    bool durable_voting_suspended;
     struct checks_persist *persists;
     size_t persist_first, persist_count, persist_capacity;
     uint64_t handed_index;   /* last entry handed out for apply */
@@ -157,6 +159,8 @@ void checks_forgets(struct checks *c, size_t node, uint64_t now_us);
 void checks_goes_back(struct checks *c, size_t node);
 /* The simulator damaged raft.db, or failed a sync of it. From now on the node may call its log damaged. */
 void checks_excuse(struct checks *c, size_t node);
+/* True if the node may vote, now and after a restart. So a repair of its log counts only when it is durable. */
+bool checks_log_is_whole(const struct checks_node *n);
 /* A message between two actors of the node. */
 void checks_sent(struct checks *c, size_t node, const struct msg *m);
 /* The node's raft actor has handled a batch of messages. */

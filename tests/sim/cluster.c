@@ -789,9 +789,7 @@ size_t cluster_whole(const struct cluster *c)
     size_t count = 0;
     for (size_t i = 0; i < c->node_count; i++) {
         const struct checks_node *n = &c->checks.nodes[i];
-        bool voting_suspended = n->seen_any && n->seen.voting_suspended;
-        count +=
-            c->machines[i].state != MACHINE_LOST && !c->machines[i].spoiling_disk && !n->excused && !voting_suspended;
+        count += c->machines[i].state != MACHINE_LOST && !c->machines[i].spoiling_disk && checks_log_is_whole(n);
     }
     return count;
 }
@@ -812,8 +810,7 @@ bool cluster_may_damage(const struct cluster *c, size_t node)
     if (c->plan.on) {
         return members_may_destroy(c, node);
     }
-    const struct checks_node *target = &c->checks.nodes[node];
-    bool whole = !target->excused && !(target->seen_any && target->seen.voting_suspended);
+    bool whole = checks_log_is_whole(&c->checks.nodes[node]);
     /* Until the first configuration is committed, only the disk of the node that bootstrapped has it. A node whose
      * bits were flipped once may still be found damaged. A node that lost its files before it joined is a new member,
      * and does not vote at first. */

@@ -128,8 +128,7 @@ static bool is_whole(const struct cluster *c, size_t node)
 {
     const struct machine *m = &c->machines[node];
     const struct checks_node *n = &c->checks.nodes[node];
-    return machine_works(c, node) && !m->flipped && !m->spoiling_disk && !n->excused &&
-           !(n->seen_any && n->seen.voting_suspended);
+    return machine_works(c, node) && !m->flipped && !m->spoiling_disk && checks_log_is_whole(n);
 }
 
 static bool destroyed_lately(const struct cluster *c, size_t node)

@@ -247,8 +247,8 @@ static bool survives(const struct cluster *c, const struct checks *group, size_t
         if (n->force.index > group->settled_index) {
             return false; /* the voters may be changing */
         }
-        whole += i != node && configuration_is_voter(&group->settled, n->member_id) && !n->excused &&
-                 !n->seen.voting_suspended && !is_doubtful(&c->machines[i]) && !ending_is_out(c, i);
+        whole += i != node && configuration_is_voter(&group->settled, n->member_id) && checks_log_is_whole(n) &&
+                 !is_doubtful(&c->machines[i]) && !ending_is_out(c, i);
     }
     return !configuration_is_joint(&group->settled) && 2 * whole > configuration_voter_count(&group->settled);
 }
