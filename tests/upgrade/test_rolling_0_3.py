@@ -38,7 +38,7 @@ class From0_3(rolling.Rolling):
         self.progress(load, "n1 upgraded, the old version leads")
         self.lead(n1)
         self.progress(load, "n1 leads")
-        self.assertEqual([m["version"] for m in self.status(n1)["members"]], ["0.4.0", "0.3.0", "0.3.0"])
+        self.assertEqual([m["version"] for m in self.status(n1)["members"]], ["0.5.0", "0.3.0", "0.3.0"])
         self.waits_for("older version")
         self.both_commands_work()
         for node in (n2, n3):
