@@ -630,6 +630,16 @@ void net_set_link_delay(struct net *n, size_t from, size_t to, uint64_t delay_us
     n->links[from][to].delay_us = delay_us;
 }
 
+void net_reset(struct net *n, size_t from, size_t to)
+{
+    for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
+        struct sim_peer *p = n->slots[from][i];
+        if (p != NULL && p->peer == to) {
+            connection_break(p, NET_DIAL_RETRY_US);
+        }
+    }
+}
+
 /* The cut has lasted for longer than a stalled connection is kept. */
 static void call_give_up(void *context, uint64_t argument)
 {
@@ -639,12 +649,7 @@ static void call_give_up(void *context, uint64_t argument)
     if (!n->links[from][to].cut || n->links[from][to].cut_number != argument >> 16) {
         return;
     }
-    for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
-        struct sim_peer *p = n->slots[from][i];
-        if (p != NULL && p->peer == to) {
-            connection_break(p, NET_DIAL_RETRY_US);
-        }
-    }
+    net_reset(n, from, to);
 }
 
 void net_cut(struct net *n, size_t from, size_t to, bool hold)

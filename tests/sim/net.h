@@ -52,6 +52,8 @@ void net_set_link_loss(struct net *n, size_t from, size_t to, uint32_t parts);
 void net_cut(struct net *n, size_t from, size_t to, bool hold);
 void net_heal(struct net *n, size_t from, size_t to);
 void net_heal_all(struct net *n);
+/* Resets the connection that `from` has dialed. That node notices at once, and its messages in flight are lost. */
+void net_reset(struct net *n, size_t from, size_t to);
 
 /* A peer actor of `node`; settings as for the real one. Machine k is called n<k+1>, and its addresses begin with
  * that name. */
