@@ -2,7 +2,6 @@
 """The tests of python3-etcd3 on four partitions. Each bound lies between the keys that one test uses together."""
 import os
 import sys
-import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
 
@@ -15,5 +14,4 @@ class PythonEtcd3(plain.PythonEtcd3):
 
 
 if __name__ == "__main__":
-    threading.excepthook = plain._hook
     plain.e2e.main()

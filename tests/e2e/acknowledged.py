@@ -21,6 +21,7 @@ import threading
 import time
 import unittest
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 
@@ -29,6 +30,7 @@ import rpc
 
 WRITERS = 4
 READERS = 3
+WALKERS = 3  # threads that read the history
 KEYS_PER_WRITER = 4
 CALL_LIMIT_S = 3  # a frozen node does not answer; the outcome is then unknown
 AVOIDED_CALLS = 50  # a client goes elsewhere for so many calls after one node let it down
@@ -111,12 +113,11 @@ class Load:
 
     def check_history(self) -> int:
         """Walk every key back through its revisions, over all nodes in turn. Returns the number of puts found."""
-        nodes = list(self.cluster)
-        found_count = [0]
+        clients = [node.client for node in self.cluster]
         problems = []
 
-        def walk(number: int, key: str) -> None:
-            client = nodes[number % len(nodes)].client
+        def walk(number: int, key: str) -> int:
+            client = clients[number % len(clients)]
             history = []
             revision = 0
             while True:
@@ -124,7 +125,8 @@ class Load:
                 if not answer.kvs:
                     break
                 kv = answer.kvs[0]
-                history.append((kv.mod_revision, kv.version, kv.value.decode(), kv.create_revision))
+                assert revision == 0 or kv.mod_revision <= revision, f"{key}: a read at {revision} returned revision {kv.mod_revision}"
+                history.append((kv.mod_revision, kv.version, kv.value.decode(errors="backslashreplace"), kv.create_revision))
                 revision = kv.mod_revision - 1
                 if revision < 2:
                     break
@@ -156,23 +158,16 @@ class Load:
             lost = [pair for pair in self.acknowledged[key] if pair not in there]
             if lost:
                 problems.append(f"{key}: acknowledged and lost: {lost}")
-            found_count[0] += len(history)
+            return len(history)
 
-        def walk_some(number: int) -> None:
-            for key in self.keys[number::3]:
-                try:
-                    walk(number, key)
-                except grpc.RpcError as problem:
-                    problems.append(f"{key}: {problem!r}")
-
-        walkers = [threading.Thread(target=walk_some, args=(i,)) for i in range(3)]
-        for walker in walkers:
-            walker.start()
-        for walker in walkers:
-            walker.join(2 * e2e.LIMIT_S)
-            assert not walker.is_alive(), "walking the history takes too long"
+        with ThreadPoolExecutor(WALKERS) as pool:
+            walks = {key: pool.submit(walk, number, key) for number, key in enumerate(self.keys)}
+        problems += [f"{key}: {done.exception()!r}" for key, done in walks.items() if done.exception()]
         assert not problems, problems
-        return found_count[0]
+        found = sum(done.result() for done in walks.values())
+        assert self.puts() > 0, "no put was acknowledged, so the history proves nothing"
+        assert found >= self.puts(), f"only {found} revisions were read for {self.puts()} acknowledged puts"
+        return found
 
     def _guard(self, work: Callable[[int], None], number: int) -> None:
         try:

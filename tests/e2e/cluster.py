@@ -13,6 +13,7 @@ Rules
     node's port again and again may be given that very port as its own and be connected to itself;
     the node then cannot come back.
  4. When a test fails, the end of every node's log is printed.
+ 5. A failure in a thread, a future or a helper process fails the test (uncaught.py).
 
 HOLDFAST_BIN names the directory of the binaries (default: build/release in the source tree).
 """
@@ -38,6 +39,10 @@ import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import IO, Any, TypeVar
+
+import uncaught
+
+uncaught.install()
 
 T = TypeVar("T")
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -512,6 +517,18 @@ class Result(unittest.TextTestResult):
             if not cluster.closed:
                 cluster.failed = True
 
+    def startTest(self, test: Any) -> None:
+        super().startTest(test)
+        test.addCleanup(self._check_uncaught, len(_clusters))  # it runs last, when the test has joined its threads
+
+    def _check_uncaught(self, first_cluster: int) -> None:
+        try:
+            uncaught.check()
+        except AssertionError:
+            for cluster in _clusters[first_cluster:]:  # the test has closed its own clusters by now
+                cluster.failed = True
+            raise
+
     def addError(self, test: Any, err: Any) -> None:
         self._mark()
         super().addError(test, err)
@@ -530,6 +547,7 @@ def main() -> None:
     """Run the tests of the calling script; on failure print the nodes' logs. Exit code 1 on failure."""
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(number, _leave)
+    uncaught.include_helpers()
     atexit.register(close_all)
     runner = unittest.TextTestRunner(verbosity=2, resultclass=Result)
     program = unittest.main(module="__main__", exit=False, testRunner=runner)

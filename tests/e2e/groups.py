@@ -110,6 +110,7 @@ class Writer(threading.Thread):
     def check(self, stored: dict[bytes, Any]) -> None:
         """Each transaction happened as a whole and at most once; an acknowledged one at the revision of its answer."""
         revisions = list(self.acknowledged.values())
+        assert revisions, f"writer {self.number} has no acknowledged transaction"
         assert revisions == sorted(set(revisions)), f"the revisions of writer {self.number} do not rise"
         for attempt in range(1, self.tried + 1):
             found = {(stored[key].mod_revision, stored[key].version) if key in stored else None for key in self.keys(attempt)}

@@ -36,6 +36,7 @@ if __name__ == "__main__":
     sys.path.insert(0, HERE)
 
 import cluster as e2e  # noqa: E402
+import uncaught  # noqa: E402
 
 KINDS = {"put": 4, "get": 3, "txn": 2, "lease": 1, "watch": 2}  # clients of each
 PACE_S = 0.008   # between two operations of a client
@@ -323,6 +324,7 @@ def main() -> int:
     shared.ended.set()
     for client in everyone:
         client.join(10)
+    uncaught.check()
     if not shared.wrong.empty():
         print(shared.wrong.get(), flush=True)
         return 1

@@ -96,6 +96,7 @@ class Watchers(threading.Thread):
 
     def check(self, stored: Sequence[Any]) -> None:
         """Each watcher gets every event once and in order."""
+        assert any(watcher.expected(stored) for watcher in self.watchers), f"the watchers at {self.node.name} have no event to check"
         for watcher in self.watchers:
             expected = watcher.expected(stored)
             e2e.wait_until(lambda: self.problems or not expected or watcher.through >= expected[-1][0],

@@ -38,6 +38,7 @@ from typing import Any
 from xml.sax.saxutils import escape
 
 import cluster as e2e
+import uncaught
 
 REGION = "us-east-1"
 PAGE_KEYS = 7
@@ -220,7 +221,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 class Server(http.server.ThreadingHTTPServer):
     def handle_error(self, request: Any, client_address: Any) -> None:
-        if not isinstance(sys.exc_info()[1], ConnectionError):  # tests kill their clients
+        problem = sys.exc_info()[1]
+        if problem is not None and not isinstance(problem, OSError):
+            uncaught.record("a request handler", problem)
+        elif not isinstance(problem, ConnectionError):  # tests kill their clients
             super().handle_error(request, client_address)
 
 

@@ -3,6 +3,7 @@
 holdfastctl as a person and a script use it: what it prints, how it goes on over several endpoints, and
 its exit codes: 0 done, 1 refused, 2 key not found, 3 outcome unknown, 4 no endpoint answered, 64 usage.
 """
+import contextlib
 import json
 import os
 import re
@@ -43,17 +44,18 @@ class Silent:
             except OSError:
                 return
             self.accepted.append(connection)
-            if self.greets:
-                connection.sendall(self.SETTINGS)
-            if self.cuts:
-                self._wait_for_call(connection)
-                connection.close()
+            with contextlib.suppress(OSError):  # the client may have left already
+                if self.greets:
+                    connection.sendall(self.SETTINGS)
+                if self.cuts:
+                    self._wait_for_call(connection)
+                    connection.close()
 
     def _wait_for_call(self, connection):
         connection.settimeout(e2e.LIMIT_S)
         seen = b""
-        while self.greets and b"silent/" not in seen:
-            seen += connection.recv(4096)
+        while self.greets and b"silent/" not in seen and (more := connection.recv(4096)):
+            seen += more
 
     def close(self):
         self.socket.shutdown(socket.SHUT_RDWR)

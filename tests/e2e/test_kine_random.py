@@ -50,4 +50,4 @@ class RandomKine(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    e2e.main()

@@ -132,4 +132,4 @@ class Listen(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    e2e.main()

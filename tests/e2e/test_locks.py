@@ -4,7 +4,6 @@ The Lock and Election services on three real nodes: mutual exclusion over nodes,
 clients and leases, leaders killed meanwhile, and the fencing token (trap 54, docs/clients.md).
 """
 import threading
-import unittest
 
 import grpc
 
@@ -247,4 +246,4 @@ class Locks(e2e.ClusterTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    e2e.main()

@@ -65,4 +65,4 @@ class AddedIdWithPartitions(AddedId):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    e2e.main()

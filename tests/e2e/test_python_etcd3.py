@@ -214,13 +214,6 @@ class PythonEtcd3(unittest.TestCase):
             self.assertEqual(hashlib.sha256(content[:-32]).digest(), content[-32:])
 
 
-def _hook(what, usual=threading.excepthook):
-    """This client's watch thread does not end with its client; it ends in this error."""
-    if not (what.exc_type is ValueError and "Channel closed" in str(what.exc_value)):
-        usual(what)
-
-
 if __name__ == "__main__":
-    threading.excepthook = _hook
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")
     e2e.main()

@@ -63,4 +63,4 @@ class NameIsUser(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    e2e.main()

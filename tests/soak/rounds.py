@@ -26,6 +26,7 @@ import groups
 import leaks
 import promises
 import secured
+import uncaught
 import users
 import weather
 
@@ -193,6 +194,7 @@ class Rounds:
                 self.lose_all_data()
             self.doing = "the checks"
             self.check_answers()
+        uncaught.check()
         self.check_leases()
         self.check_members()
         self.check_logs()
@@ -248,7 +250,8 @@ class Rounds:
         answer = self.ask("KV", "Range", key=ALL_KEYS[0], range_end=ALL_KEYS[1], keys_only=True)
         for writer in self.writers:
             writer.check({kv.key: kv for kv in answer.kvs})
-        self.load.check_history()
+        assert self.load.reads > 0, "no linearizable read has succeeded"
+        self.operations["revisions read back"] += self.load.check_history()
         for stream in self.streams:
             self.check_watchers(stream, answer)
 

@@ -93,6 +93,7 @@ class Record(unittest.TestCase):
         process.stdout.close()
         self.assertEqual(process.wait(), 0, out)
         self.assertRegex(self.record(), "\ncluster +1 rounds: .* puts")
+        self.assertRegex(self.record(), r" [1-9][\d,]* revisions read back")
         self.assertRegex(self.record(), "\nresult +no failure, but incomplete: interrupted; .*too short to judge growth\n$")
 
     def test_a_search_that_fails_is_recorded_and_given_up(self):

@@ -87,9 +87,12 @@ class Client:
 
     def end(self) -> None:
         self.stop.set()
-        for stream in self.streams.values():
-            stream.close()
-        self.threads[0].join(e2e.LIMIT_S)
+
+        def all_ended() -> bool:
+            for stream in list(self.streams.values()):  # a watcher may just have opened another one
+                stream.close()
+            return not any(thread.is_alive() for thread in self.threads)
+        e2e.wait_until(all_ended, "the clients end")
         for user in self.users:
             user.close()
 
