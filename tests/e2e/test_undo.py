@@ -69,6 +69,12 @@ class Base(unittest.TestCase):
 
 
 class GetAt(Base):
+    def test_a_local_time_needs_a_known_zone(self):
+        for command in "get", "undo":
+            self.assertIn("unknown time zone", self.run_ctl(command, "a", "--at", "00:00", zone="No/Where", code=ctl.USAGE)[1])
+        words = [e2e.HOLDFASTCTL, "sql", "-f", self.cluster["n1"].config_path, "SELECT datetime('now', 'localtime')"]
+        self.assertIn("unknown time zone", e2e.run(words, env=dict(os.environ, TZ="No/Where"))[2])
+
     def test_the_answer_names_revision_and_zone(self):
         revision = self.put({"a": "old"})
         ms = self.time_of(revision)

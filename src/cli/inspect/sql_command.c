@@ -7,6 +7,7 @@
 #include "cli/commands.h"
 #include "cli/options.h"
 #include "cli/output/listing.h"
+#include "cli/output/local_zone.h"
 
 #include <editline/readline.h>
 #include <errno.h>
@@ -93,9 +94,22 @@ static void say_new_notes(struct shell *shell)
 
 /* ---- queries ---------------------------------------------------------------------------------------- */
 
+/* These modifiers of SQLite's date functions convert to and from local time. They may also be ordinary strings in a
+ * query, so this is only a warning. */
+static void warn_of_unknown_zone(const char *sql)
+{
+    struct problem problem;
+    bool converts = strcasestr(sql, "'localtime'") != NULL || strcasestr(sql, "'utc'") != NULL;
+    if (converts && !local_zone_is_known(&problem)) {
+        say(view_of_text(problem.text));
+        fputs("  warning: this query uses UTC as the local time\n", stderr);
+    }
+}
+
 static bool run_sql(struct shell *shell, const char *sql)
 {
     struct problem problem = {""};
+    warn_of_unknown_zone(sql);
     while (*sql != '\0') {
         if (inspect_run(shell->inspect, &sql, &problem) != OK) {
             say(view_of_text(problem.text));

@@ -2,6 +2,7 @@
 /* wall_time.c: see wall_time.h. */
 #include "wall_time.h"
 
+#include "local_zone.h"
 #include "time_text.h"
 
 #include <ctype.h>
@@ -22,8 +23,22 @@ int64_t wall_time_now_ms(void)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
+static struct tm utc_time(int64_t s)
+{
+    time_t time = (time_t)s;
+    struct tm utc = {0};
+    (void)gmtime_r(&time, &utc);
+    utc.tm_zone = "UTC";
+    return utc;
+}
+
+/* UTC if the local zone is unknown. The C library would label that time with a part of the zone's name. */
 static struct tm local_time(int64_t s)
 {
+    struct problem unknown;
+    if (!local_zone_is_known(&unknown)) {
+        return utc_time(s);
+    }
     time_t time = (time_t)s;
     struct tm local = {.tm_zone = ""};
     tzset();
@@ -82,14 +97,6 @@ static const struct named_zone *find_zone(const char *name)
 static bool is_local_name(const char *name, int64_t s)
 {
     return strcasecmp(name, local_time(s).tm_zone) == 0;
-}
-
-static struct tm utc_time(int64_t s)
-{
-    time_t time = (time_t)s;
-    struct tm utc = {0};
-    (void)gmtime_r(&time, &utc);
-    return utc;
 }
 
 /*
@@ -197,6 +204,11 @@ static bool resolve(const char *text, struct time_text *t, int64_t now_s, int64_
     }
     int64_t today_s = t->kind == TIME_YESTERDAY ? now_s - DAY_S : now_s;
     if (!settle_zone(text, t, t->kind == TIME_DATE ? date_s + t->clock_s : today_s, problem)) {
+        return false;
+    }
+    struct problem unknown;
+    if (!t->has_offset && !local_zone_is_known(&unknown)) {
+        problem_set(problem, "\"%s\": %s, or add UTC or an offset such as +01:00 to the time", text, unknown.text);
         return false;
     }
     int64_t shown_now_s = now_s + (t->has_offset ? t->offset_s : local_time(now_s).tm_gmtoff);

@@ -19,7 +19,8 @@
  * one meaning. Every wall_time_text is accepted. Fractions are rounded down to a millisecond.
  *
  * Return false, with a problem that quotes the text, if it is no time, or lies after now_ms or before 1970. A local
- * time that does not exist or exists twice, because clocks were changed, is refused too. *out_ms is greater than 0.
+ * time that does not exist or exists twice, because clocks were changed, is refused too, and so is any local time if
+ * the local zone is unknown (local_zone.h). *out_ms is greater than 0.
  */
 MUST_USE bool wall_time_parse(const char *text, int64_t now_ms, int64_t *out_ms, struct problem *problem);
 
@@ -29,7 +30,8 @@ struct wall_text {
     char text[64];
 };
 
-/* Local time, rounded down to a second: "2026-12-28 14:05:30 +0100 CET" or "2026-12-28 13:05:30 UTC". */
+/* Local time, rounded down to a second: "2026-12-28 14:05:30 +0100 CET" or "2026-12-28 13:05:30 UTC". It is UTC if
+ * the local zone is unknown. */
 struct wall_text wall_time_text(int64_t ms);
 
 #endif

@@ -202,5 +202,30 @@ static void a_local_zone_that_is_only_called_utc(void)
     (void)unsetenv("TZ");
 }
 
-SUITE("wall time", TEST(a_local_zone_that_is_only_called_utc), TEST(each_form_has_its_moment), TEST(refusals_say_why),
-      TEST(a_printed_time_means_the_same_in_every_zone))
+static void an_unknown_zone_is_not_taken_for_utc(void)
+{
+    static const char *const unknown[] = {"America/Bogota", ":Asia/Tokyo", "CET", "Etc/GMT+5",   "+02:00",
+                                          "UTC+0530",       "/dev/null",   "/",   "CET-1CEST,M3"};
+    static const char *const known[] = {"", ":", "UTC", "Etc/UTC", "GMT", "EST5EDT", BERLIN, SAO_PAULO, ST_JOHNS};
+    int64_t ms = 0;
+    struct problem problem = {""};
+    (void)setenv("TZDIR", "/dev/null", 1);
+    for (size_t i = 0; i < ARRAY_COUNT(unknown); i++) {
+        (void)setenv("TZ", unknown[i], 1);
+        CU_ASSERT_FALSE(wall_time_parse("2026-12-01", moment(NOW), &ms, &problem));
+        CU_ASSERT_FALSE(wall_time_parse("09:00", moment(NOW), &ms, &problem));
+        CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "unknown time zone: TZ="));
+        CU_ASSERT_TRUE(wall_time_parse("1h ago", moment(NOW), &ms, &problem));
+        CU_ASSERT_EQUAL(moment("2026-12-28 15:00 CET"), moment(NOW));
+        CU_ASSERT_STRING_EQUAL(wall_time_text(moment(NOW)).text, "2026-12-28 14:00:00 UTC");
+    }
+    for (size_t i = 0; i < ARRAY_COUNT(known); i++) {
+        (void)setenv("TZ", known[i], 1);
+        CU_ASSERT_TRUE(wall_time_parse("09:00", moment(NOW), &ms, &problem));
+    }
+    (void)unsetenv("TZDIR");
+    (void)unsetenv("TZ");
+}
+
+SUITE("wall time", TEST(an_unknown_zone_is_not_taken_for_utc), TEST(a_local_zone_that_is_only_called_utc),
+      TEST(each_form_has_its_moment), TEST(refusals_say_why), TEST(a_printed_time_means_the_same_in_every_zone))
