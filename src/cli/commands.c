@@ -247,8 +247,8 @@ static const struct usage_command commands[] = {
                 "written.\n\n"
                 "Up to 128 changes with 512 KiB are one transaction, which fails if a client changes one of these keys "
                 "meanwhile. In a larger import only that key is left out. The exit code is then 1.\n\n"
-                "--prune needs a PREFIX that ends with a separator such as /. It deletes no key that has a lease or a "
-                "time to live.",
+                "--prune needs a PREFIX that ends with a separator such as /, and rejects a truncated export. It "
+                "deletes no key that has a lease or a time to live.",
      .example = "holdfastctl import config/ config.jsonl --plan\n"
                 "holdfastctl import config/ config --prune"},
 

@@ -5,6 +5,7 @@ import functools
 import json
 import os
 import pathlib
+import signal
 import unittest
 
 import grpc
@@ -81,7 +82,7 @@ class Lines(Base):
     def test_export_has_only_keys_and_values(self):
         for key, value in ("p/b", "<ü>\n"), ("p/a", ""), (b"p/\xff", b"\xfe"), ("p0", "outside"):
             self.client.put(key, value)
-        expected = '{"key":"p/a","value":""}\n{"key":"p/b","value":"<ü>\\n"}\n{"key_base64":"cC//","value_base64":"/g=="}\n'
+        expected = '{"key":"p/a","value":""} \t \n{"key":"p/b","value":"<ü>\\n"}\n{"key_base64":"cC//","value_base64":"/g=="}\t \t\n'
         for output in "simple", "json", "table":
             self.assertEqual(self.run_ctl("export", "p/", "-o", output), (expected, ""))
         self.assertEqual(self.run_ctl("export", "")[0].count("\n"), 4)
@@ -98,6 +99,44 @@ class Lines(Base):
         exported = [json.loads(line) for line in self.run_ctl("export", "p/", address=address)[0].splitlines()]
         self.assertGreater(len(pages), 1)
         self.assertTrue(exported == [{"key": key, "value": value} for key, value in {**pairs, "p/05999": "page 0"}.items()])
+
+    def test_a_truncated_export_prunes_nothing(self):
+        self.load({"p/a": "1", "p/b": "2", "p/c": "3"})
+        first, second, last = self.run_ctl("export", "p/")[0].splitlines(keepends=True)
+        for text in first, first + second, first + second.rstrip(), (first + second).replace("\n", "\r\n"):
+            self.refused("input:1: the export that begins here is truncated", "import", "p/", "-", "--prune", input_text=text)
+        self.assertRegex(self.run_ctl("import", "p/", "-", text=first)[1], "warning: .* is truncated")
+        for edited in last + second + first, first + last + lines({"p/d": "4"}), first.rstrip() + "\n" + second:
+            self.assertEqual(self.run_ctl("import", "p/", "-", "--prune", text=edited)[1], "")
+        self.assertEqual(list(self.state()), [b"p/a", b"p/b"])
+
+    def test_the_output_of_a_failed_export_is_no_valid_json(self):
+        self.load({f"p/{i}": "v" for i in range(300)})
+        address = self.relay("Range", lambda: self.run_ctl("compact", self.client.put("other", "").header.revision))
+        text = self.run_ctl("export", "p/", address=address, code=ctl.REFUSED)[0]
+        self.refused("the export failed here", "import", "p/", "-", input_text=text)
+        self.assertEqual(json.loads(text.splitlines()[0])["key"], "p/0")
+        self.assertRaises(ValueError, json.loads, text.splitlines()[-1])
+
+    def test_nothing_is_silently_misread(self):
+        of_etcd = {"key": web.b64("p/a"), "value": web.b64("1"), "mod_revision": 2}
+        for content, text in [([{"key": "p/a", "value": web.b64("5432")}, {"key": "p/", "value": ""}], "all values look like base64"),
+                              ([{"key": "p/a", "value": web.b64("abc")}], "all values look like base64"),
+                              ([{"key": "p/a", "flags": 0, "value": "eu-west1"}], '"value" is no base64'),
+                              ([{"key": "p/a", "flags": 0, "value": "yes"}], '"value" is no base64'),
+                              *((form, "all keys and values look like base64") for form in (of_etcd, [of_etcd], {"kvs": [of_etcd]})),
+                              ({"header": {}, "prev_kvs": [of_etcd]}, 'unknown field "prev_kvs"'),
+                              ({"header": {}, "count": 3}, "without --count-only"),
+                              ({"key": "p/a", "value": "1", "ttl_s": 5}, 'cannot set "ttl_s"'),
+                              ({"key": "p/a", "value": "1", "lease": True}, "not the id of a lease")]:
+            with self.subTest(content):
+                self.refused(text, "import", "", "-", input_text=json.dumps(content))
+        for content, warning in [([{"key": "p/a", "value": "true"}], "if they are base64"),
+                                 ([{"key": "p/b", "value": "MQ=="}, {"key": "p/c", "value": "a b", "lease": "0000"}], "^$"),
+                                 ({"key": "p/d", "value": "MQ=="}, "^$"),
+                                 ({"header": {}, "kvs": [{"key": web.b64("p/e"), "value_base64": "MQ=="}]}, "^$")]:
+            self.assertRegex(self.run_ctl("import", "p/", "-", text=json.dumps(content))[1], warning)
+        self.assertEqual(list(self.state().values()), [b"true", b"MQ==", b"a b", b"MQ==", b"1"])
 
     def test_plan_import_and_prune(self):
         self.load({"p/same": "1", "p/changed": "old", "p/gone": "1"})
@@ -252,6 +291,16 @@ class Tree(Base):
         self.assertEqual(contents(self.tree), {".git/HEAD": b"main", ".holdfast-export": before[".holdfast-export"], "same": b"1",
                                                "secret": b"new", "file/a": b"2", "folder": b"2"})
         self.assertEqual(((self.tree / "secret").stat().st_mode & 0o777, (self.tree / "same").stat().st_ino), (0o600, same))
+
+    def test_the_tree_of_a_killed_export_is_rejected(self):
+        """The kernel kills the export with SIGXFSZ when it writes the large value."""
+        self.load({"p/in/a": "1", "p/in/b": "v" * 5000, "p/in/c": "3"})
+        words = ["prlimit", "--fsize=1000", "--core=0", e2e.HOLDFASTCTL, "-e", self.node.client_address, "export", "p/", self.tree]
+        self.assertEqual(e2e.run(words)[0], -signal.SIGXFSZ)
+        for prefix, directory in ("p/", self.tree), ("p/in/", self.tree / "in"), ("q/", self.folder):
+            self.refused("was interrupted", "import", prefix, directory, "--prune")
+        self.export()
+        self.assertIn("nothing was written", self.run_ctl("import", "p/", self.tree, "--prune")[0])
 
     def test_a_foreign_directory_is_left_alone(self):
         self.load({"p/Makefile": "theirs"})

@@ -23,12 +23,15 @@ static void check_lines(const struct pair_list *list)
     size_t size = 0;
     FILE *lines = open_memstream(&text, &size);
     ASSERT(lines != NULL);
+    struct pair_json_writer writer = {.out = lines};
     for (size_t i = 0; i < list->count; i++) {
-        pair_json_write(lines, bytes_view(&list->pairs[i].key), list->pairs[i].value);
+        pair_json_write(&writer, bytes_view(&list->pairs[i].key), list->pairs[i].value);
     }
+    pair_json_finish(&writer);
     (void)fclose(lines);
     enum err error = pair_json_read(&again, "again", view_of(text, size), view_of_text(""), &problem);
     ASSERT(error == OK);
+    ASSERT(again.truncated.file == NULL);
     ASSERT(again.count == list->count);
     for (size_t i = 0; i < list->count; i++) {
         ASSERT(view_equal(bytes_view(&again.pairs[i].key), bytes_view(&list->pairs[i].key)));

@@ -18,6 +18,7 @@ struct export_job {
     const char *directory; /* NULL: the pairs are printed while they are read */
     bool prunes;
     struct pair_list list;
+    struct pair_json_writer lines; /* used without a directory */
     int64_t revision;
 };
 
@@ -36,7 +37,7 @@ static enum cli_exit take_pair(struct export_job *job, const Mvccpb__KeyValue *k
         return CLI_FAILED;
     }
     if (job->directory == NULL) {
-        pair_json_write(stdout, key, cli_view(&kv->value));
+        pair_json_write(&job->lines, key, cli_view(&kv->value));
         return CLI_OK;
     }
     if (pair_list_add(&job->list, key, cli_view(&kv->value), (struct pair_origin){0}, &problem) != OK) {
@@ -62,6 +63,11 @@ static enum cli_exit read_prefix(struct export_job *job)
             code = take_pair(job, kv, !pager.request.keys_only);
         }
     } while (code == CLI_OK && kv != NULL && !ferror(stdout));
+    if (job->directory == NULL && code == CLI_OK && !ferror(stdout)) {
+        pair_json_finish(&job->lines);
+    } else if (job->directory == NULL) {
+        pair_json_abort(&job->lines);
+    }
     if (code == CLI_OK && (fflush(stdout) != 0 || ferror(stdout))) {
         fprintf(stderr, "holdfastctl: standard output cannot be written: %s\n", strerror(errno));
         code = CLI_FAILED;
@@ -134,6 +140,7 @@ int command_export(const struct cli_arguments *arguments)
     struct export_job job = {.arguments = arguments,
                              .directory = arguments->word_count > 2 ? arguments->words[2] : NULL,
                              .prunes = CLI_OPTIONS(arguments, files_options)->prunes,
+                             .lines.out = stdout,
                              .list.prefix = view_of_text(arguments->words[1])};
     if (job.directory != NULL && strcmp(job.directory, "-") == 0) {
         job.directory = NULL;

@@ -21,6 +21,19 @@ static bool ends_with_separator(struct view prefix)
     return prefix.size > 0 && ispunct(prefix.data[prefix.size - 1]);
 }
 
+/* Without --prune it is only a warning, because scripts import selected lines of an export. */
+static enum err reject_truncated(const struct restore_job *job, const struct pair_list *list, struct problem *problem)
+{
+    enum err error = pair_mistake(
+        problem, list->truncated,
+        "the export that begins here is truncated: its last line is missing. Export again; if you removed that line on purpose, delete the whitespace at the end of this one");
+    if (job->deletes) {
+        return error;
+    }
+    fprintf(stderr, "holdfastctl: warning: %s\n", problem->text);
+    return OK;
+}
+
 static enum cli_exit read_source(const struct restore_job *job, struct pair_list *list, const char *path)
 {
     struct problem problem;
@@ -30,9 +43,18 @@ static enum cli_exit read_source(const struct restore_job *job, struct pair_list
         error = pair_mistake(&problem, (struct pair_origin){.file = path},
                              "it has no keys, so --prune would delete all; del --prefix does that");
     }
+    if (error == OK && list->truncated.file != NULL) {
+        error = reject_truncated(job, list, &problem);
+    }
     if (error != OK) {
         fprintf(stderr, "holdfastctl: %s\n  nothing was written\n", problem.text);
         return CLI_FAILED;
+    }
+    if (list->may_be_base64.file != NULL) {
+        (void)pair_mistake(
+            &problem, list->may_be_base64,
+            "the values are stored as they are; if they are base64 for Consul, add \"flags\":0 to each pair");
+        fprintf(stderr, "holdfastctl: warning: %s\n", problem.text);
     }
     if (list->leased > 0) {
         fprintf(stderr, "holdfastctl: %" PRIu64 " keys with a lease are left out\n", list->leased);

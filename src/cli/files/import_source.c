@@ -9,6 +9,8 @@
 #include "text.h"
 
 #include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -18,8 +20,34 @@ struct tree_reading {
     struct buffer key, content;
 };
 
+static enum err reject_incomplete(const char *marker, struct problem *problem)
+{
+    return pair_mistake(problem, (struct pair_origin){.file = marker},
+                        "an export into this directory was interrupted or is still running; export again");
+}
+
+/* The directory may be a part of an exported tree, so this also looks at all directories above it. */
+static enum err check_complete(const char *directory, struct problem *problem)
+{
+    char path[PATH_MAX], marker[PATH_MAX + sizeof(TREE_INCOMPLETE)];
+    if (realpath(directory, path) == NULL) {
+        return OK; /* a parent is not accessible; read_file still finds a marker inside */
+    }
+    for (char *end = path + strlen(path); end != NULL; end = strrchr(path, '/')) {
+        *end = '\0';
+        (void)snprintf(marker, sizeof(marker), "%s/%s", path, TREE_INCOMPLETE);
+        if (access(marker, F_OK) == 0) {
+            return reject_incomplete(marker, problem);
+        }
+    }
+    return OK;
+}
+
 static enum err read_file(struct tree_reading *r, const struct tree_item *item, struct problem *problem)
 {
+    if (strcmp(item->name, TREE_INCOMPLETE) == 0) {
+        return reject_incomplete(item->shown, problem);
+    }
     bool has_long_keys = strcmp(item->path, TREE_LONG_KEYS) == 0;
     if (!tree_read_file(item->folder, item->name, has_long_keys ? PAIR_JSON_BYTES_MAX : PAIR_BYTES_MAX, &r->content)) {
         return tree_problem(problem, item->shown);
@@ -60,7 +88,10 @@ static enum err read_item(void *context, const struct tree_item *item, struct pr
 static enum err read_tree(struct pair_list *list, int root, const char *directory, struct problem *problem)
 {
     struct tree_reading r = {.list = list};
-    enum err error = tree_walk(root, directory, read_item, &r, problem);
+    enum err error = check_complete(directory, problem);
+    if (error == OK) {
+        error = tree_walk(root, directory, read_item, &r, problem);
+    }
     buffer_free(&r.key);
     buffer_free(&r.content);
     return error;

@@ -11,7 +11,7 @@
  *
  * path  a file, a directory, or "-" for standard input
  *
- * ERR_INVALID: a mistake in a file, or a symbolic link in the tree. ERR_IO: a file cannot be read.
+ * ERR_INVALID: a mistake in a file, an incomplete tree, or a symbolic link in it. ERR_IO: a file cannot be read.
  */
 MUST_USE enum err import_source_read(struct pair_list *list, const char *path, struct problem *problem);
 

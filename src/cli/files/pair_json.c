@@ -8,6 +8,7 @@
 #include "pair_json.h"
 
 #include "api/json/base64.h"
+#include "cli/output/escape.h"
 #include "cli/output/listing.h"
 #include "text.h"
 
@@ -17,20 +18,51 @@
 /* Of the text of one pair, in which a byte may take six. jansson counts them in an int. */
 #define VALUE_TEXT_BYTES_MAX (8 * PAIR_BYTES_MAX)
 #define END                  (-1)
+#define FIRST_LINE_MARK      " \t "
+#define LAST_LINE_MARK       "\t \t"
+#define ABORTED_LINE         "{\"error\":\"the export failed, so this output is incomplete\""
 
-void pair_json_write(FILE *out, struct view key, struct view value)
+static void end_inner_line(const struct pair_json_writer *writer)
 {
-    struct listing l = {.json = true, .out = out};
+    if (writer->count > 0) {
+        fputs(writer->count == 1 ? FIRST_LINE_MARK "\n" : "\n", writer->out);
+    }
+}
+
+void pair_json_write(struct pair_json_writer *writer, struct view key, struct view value)
+{
+    struct listing l = {.json = true, .out = writer->out};
+    end_inner_line(writer);
     listing_object(&l, NULL);
     listing_bytes(&l, "key", key);
     listing_bytes(&l, "value", value);
-    listing_end(&l);
+    listing_close(&l);
+    writer->count++;
+}
+
+void pair_json_finish(struct pair_json_writer *writer)
+{
+    if (writer->count > 0) {
+        fputs(writer->count > 1 ? LAST_LINE_MARK "\n" : "\n", writer->out);
+    }
+}
+
+void pair_json_abort(struct pair_json_writer *writer)
+{
+    end_inner_line(writer);
+    fputs(ABORTED_LINE "\n", writer->out);
 }
 
 struct list_counts {
     size_t pairs;
     size_t with_value; /* that is not empty */
     size_t of_consul;
+
+    /* Pairs that were read as text, but look like base64. See check_encoding. */
+    size_t like_etcd;   /* with a revision, and with key and value in base64 */
+    size_t like_consul; /* with nothing but a key, and a value in base64 */
+    size_t padded;      /* those of like_consul whose value ends with "=" */
+    size_t binary;      /* those of like_consul whose value would not decode to text */
 };
 
 struct reading {
@@ -40,7 +72,10 @@ struct reading {
     struct view rest;      /* the text that is not read yet */
     struct pair_origin at; /* of its first byte */
     struct buffer key, value;
-    struct list_counts counts; /* of the list that was begun last */
+    struct list_counts counts;      /* of the list that was begun last */
+    struct list_counts lines;       /* of the pairs outside of lists */
+    size_t first_lines, last_lines; /* of exports. A text may join several, or have their lines in another order */
+    struct pair_origin first_line;  /* of the earliest export that is still open */
 };
 
 /* ---- UTF-16, which the operator > of Windows PowerShell writes ----------------------------------------------- */
@@ -194,6 +229,80 @@ static bool is_one_of(struct view name, const char *const *names, size_t count)
     return false;
 }
 
+/* ---- base64 that a file does not declare --------------------------------------------------------------------- */
+
+/* Whether a field has the standard alphabet and padding, as from etcd and Consul. base64_read accepts much more. */
+static bool is_strict_base64(const json_t *field)
+{
+    if (!json_is_string(field)) {
+        return false;
+    }
+    const char *text = json_string_value(field);
+    size_t size = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/\r\n");
+    size += strspn(text + size, "=\r\n");
+    size_t letters = 0;
+    for (size_t i = 0; i < size; i++) {
+        letters += text[i] != '\r' && text[i] != '\n';
+    }
+    return size == json_string_length(field) && letters % 4 == 0;
+}
+
+static bool decodes_to_text(const json_t *string)
+{
+    size_t size = 0;
+    uint8_t *bytes = mem_alloc(base64_bytes_max(json_string_length(string)));
+    bool is_text = base64_read(string_view(string), bytes, &size) == OK &&
+                   !escape_is_needed(view_of(bytes, size), ESCAPE_KEEP_LINES);
+    mem_free(bytes);
+    return is_text;
+}
+
+/* For a pair whose key and value were read as text. */
+static void count_lookalike(struct list_counts *counts, const json_t *pair)
+{
+    const json_t *key = json_object_get(pair, "key");
+    const json_t *value = json_object_get(pair, "value");
+    if (key == NULL || !is_strict_base64(value)) {
+        return;
+    }
+    if (json_object_get(pair, "mod_revision") != NULL) {
+        counts->like_etcd += is_strict_base64(key) && decodes_to_text(key);
+    } else if (json_object_size(pair) == 2) {
+        counts->like_consul++;
+        counts->padded += strchr(json_string_value(value), '=') != NULL;
+        counts->binary += !decodes_to_text(value);
+    }
+}
+
+/*
+ * Only "flags" shows that a pair is Consul's, and only "header" that it is etcd's. Without them, the content is the
+ * only evidence. Plain values such as "true" and "5432" are valid base64 as well, but have no padding and hardly ever
+ * decode to text. They get a warning instead of an error.
+ *
+ * may_be_consul  false for the formats that holdfast itself writes, whose values may be any text
+ */
+static enum err check_encoding(struct reading *r, const struct list_counts *counts, struct pair_origin origin,
+                               bool may_be_consul)
+{
+    ASSERT(counts->like_etcd + counts->like_consul + counts->of_consul <= counts->pairs);
+    if (counts->like_etcd > 0 && counts->like_etcd == counts->pairs) {
+        return pair_mistake(
+            r->problem, origin,
+            "all keys and values look like base64; expected the whole output of etcdctl, with its \"header\". If they are text, remove \"mod_revision\"");
+    }
+    bool all_like_consul = counts->like_consul > 0 && counts->like_consul + counts->of_consul == counts->pairs;
+    if (!may_be_consul || !all_like_consul || counts->with_value == 0) {
+        return OK;
+    }
+    if (counts->padded > 0 || counts->binary == 0) {
+        return pair_mistake(
+            r->problem, origin,
+            "all values look like base64, as in a file for Consul; add \"flags\":0 to each pair to decode them, or write the pairs without [ ] and \"flags\" to store them as they are");
+    }
+    r->list->may_be_base64 = origin;
+    return OK;
+}
+
 /* ---- a pair -------------------------------------------------------------------------------------------------- */
 
 struct parsed_pair {
@@ -242,7 +351,8 @@ static enum err take_bytes(const struct reading *r, const struct parsed_pair *pa
         return OK;
     }
     size_t start = out->size, size = 0;
-    if (base64_read(text, buffer_extend(out, base64_bytes_max(text.size)), &size) != OK) {
+    bool is_well_formed = base64_field != NULL || is_strict_base64(field);
+    if (!is_well_formed || base64_read(text, buffer_extend(out, base64_bytes_max(text.size)), &size) != OK) {
         return pair_mistake(r->problem, pair->origin, "\"%s\" is no base64", name);
     }
     out->size = start + size;
@@ -253,18 +363,36 @@ static enum err take_bytes(const struct reading *r, const struct parsed_pair *pa
 static bool is_set(const json_t *field)
 {
     if (json_is_string(field)) {
-        return json_string_length(field) > 0 && !view_equal(string_view(field), view_of_text("0"));
+        return strspn(json_string_value(field), "0") < json_string_length(field);
     }
     return json_number_value(field) != 0;
 }
 
-static enum err add_pair(struct reading *r, const struct parsed_pair *pair, bool is_of_etcd)
+/* A key that is meant to expire must not become permanent. */
+static enum err check_expiry(const struct reading *r, const struct parsed_pair *pair)
+{
+    const json_t *lease = json_object_get(pair->object, "lease");
+    if (json_is_true(lease) || json_is_object(lease) || json_is_array(lease)) {
+        return pair_mistake(r->problem, pair->origin, "\"lease\" is not the id of a lease");
+    }
+    if (is_set(json_object_get(pair->object, "ttl_s")) && !is_set(lease)) {
+        return pair_mistake(r->problem, pair->origin,
+                            "import cannot set \"ttl_s\"; remove it for a permanent key, or use put --ttl");
+    }
+    return OK;
+}
+
+static enum err add_pair(struct reading *r, const struct parsed_pair *pair, bool is_of_etcd, struct list_counts *counts)
 {
     const json_t *flags = json_object_get(pair->object, "flags");
-    bool has_value = json_object_get(pair->object, "value") != NULL;
+    bool has_value =
+        json_object_get(pair->object, "value") != NULL || json_object_get(pair->object, "value_base64") != NULL;
     r->key.size = r->value.size = 0;
     buffer_append(&r->key, r->base.data, r->base.size);
     enum err error = check_fields(r, pair);
+    if (error == OK) {
+        error = check_expiry(r, pair);
+    }
     if (error == OK) {
         error = take_bytes(r, pair, "key", "key_base64", is_of_etcd, &r->key);
     }
@@ -274,9 +402,12 @@ static enum err add_pair(struct reading *r, const struct parsed_pair *pair, bool
     if (error != OK) {
         return error;
     }
-    r->counts.pairs++;
-    r->counts.with_value += r->value.size > 0;
-    r->counts.of_consul += flags != NULL;
+    counts->pairs++;
+    counts->with_value += r->value.size > 0;
+    counts->of_consul += flags != NULL;
+    if (!is_of_etcd && flags == NULL) {
+        count_lookalike(counts, pair->object);
+    }
     if (is_set(json_object_get(pair->object, "lease"))) {
         r->list->leased++;
         return OK;
@@ -286,7 +417,7 @@ static enum err add_pair(struct reading *r, const struct parsed_pair *pair, bool
                          pair->origin, r->problem);
 }
 
-static enum err read_pair(struct reading *r, bool is_of_etcd)
+static enum err read_pair(struct reading *r, bool is_of_etcd, struct list_counts *counts)
 {
     if (peek(r) != '{') {
         return unexpected(r, "a pair such as {\"key\":\"a\",\"value\":\"1\"}");
@@ -294,7 +425,7 @@ static enum err read_pair(struct reading *r, bool is_of_etcd)
     struct parsed_pair pair = {.origin = r->at};
     enum err error = take_json(r, &pair.object);
     if (error == OK) {
-        error = add_pair(r, &pair, is_of_etcd);
+        error = add_pair(r, &pair, is_of_etcd, counts);
     }
     json_decref(pair.object);
     return error;
@@ -311,7 +442,7 @@ static enum err read_list(struct reading *r, bool is_of_etcd)
     r->counts = (struct list_counts){0};
     while (!skip(r, ']')) {
         const struct pair_origin origin = r->at;
-        enum err error = read_pair(r, is_of_etcd);
+        enum err error = read_pair(r, is_of_etcd, &r->counts);
         if (error != OK) {
             return error;
         }
@@ -346,6 +477,8 @@ static bool is_answer_next(const struct reading *r)
 struct answer {
     bool has_header; /* only etcd's has one, so the keys are in base64 */
     bool has_kvs;
+    bool has_revision; /* only that of holdfastctl has one, so the keys are text */
+    bool counts_keys;  /* its "count" is not 0 */
 };
 
 static enum err read_field(struct reading *r, struct view name, struct answer *answer)
@@ -371,6 +504,13 @@ static enum err read_field(struct reading *r, struct view name, struct answer *a
     if (error == OK && view_equal(name, view_of_text("more")) && json_is_true(value)) {
         error = pair_mistake(r->problem, r->at, "a limit has cut this list; expected all keys of the prefix");
     }
+    bool is_nested = json_is_array(value) || json_is_object(value);
+    if (error == OK && is_nested && !view_equal(name, view_of_text("header"))) {
+        error =
+            pair_mistake(r->problem, r->at, "unknown field %s; expected the pairs in \"kvs\"", pair_quote(name).text);
+    }
+    answer->has_revision |= view_equal(name, view_of_text("revision"));
+    answer->counts_keys |= view_equal(name, view_of_text("count")) && is_set(value);
     json_decref(value);
     return error;
 }
@@ -379,6 +519,7 @@ static enum err read_answer(struct reading *r)
 {
     struct answer answer = {0};
     const struct pair_origin origin = r->at;
+    r->counts = (struct list_counts){0};
     advance(r, 1);
     do {
         if (peek(r) != '"') {
@@ -397,20 +538,43 @@ static enum err read_answer(struct reading *r)
     if (!skip(r, '}')) {
         return unexpected(r, "a comma or }");
     }
-    if (answer.has_kvs && r->counts.pairs > 0 && r->counts.with_value == 0) {
+    if (answer.counts_keys && !answer.has_kvs) {
+        return pair_mistake(r->problem, origin,
+                            "it counts keys, but has no \"kvs\"; expected the output of get without --count-only");
+    }
+    if (r->counts.pairs > 0 && r->counts.with_value == 0) {
         return pair_mistake(r->problem, origin,
                             "no key has a value; expected the output of get without --keys-only. If all values "
                             "are empty, use holdfastctl export, which also reads etcd");
     }
-    return OK;
+    return answer.has_revision ? OK : check_encoding(r, &r->counts, origin, false);
+}
+
+/* A pair outside of a list, as an export writes it. */
+static enum err read_line(struct reading *r)
+{
+    if (continues_with(r, ABORTED_LINE)) {
+        return pair_mistake(r->problem, r->at, "the export failed here, so the text is incomplete; export again");
+    }
+    enum err error = read_pair(r, false, &r->lines);
+    if (continues_with(r, FIRST_LINE_MARK)) {
+        if (r->first_lines <= r->last_lines) {
+            r->first_line = r->at;
+        }
+        r->first_lines++;
+    }
+    r->last_lines += continues_with(r, LAST_LINE_MARK);
+    return error;
 }
 
 static enum err read_next(struct reading *r)
 {
-    if (peek(r) == '[') {
-        return read_list(r, false);
+    if (peek(r) != '[') {
+        return is_answer_next(r) ? read_answer(r) : read_line(r);
     }
-    return is_answer_next(r) ? read_answer(r) : read_pair(r, false);
+    const struct pair_origin origin = r->at;
+    enum err error = read_list(r, false);
+    return error == OK ? check_encoding(r, &r->counts, origin, true) : error;
 }
 
 enum err pair_json_read(struct pair_list *list, const char *file, struct view text, struct view base,
@@ -426,6 +590,13 @@ enum err pair_json_read(struct pair_list *list, const char *file, struct view te
     while (error == OK && peek(&r) != END) {
         error = read_next(&r);
         (void)skip(&r, ','); /* the lines may have been cut from a list */
+    }
+    if (error == OK) {
+        error = check_encoding(&r, &r.lines, (struct pair_origin){.file = r.at.file}, r.lines.of_consul > 0);
+    }
+    if (r.first_lines > r.last_lines) {
+        ASSERT(r.first_line.file != NULL);
+        list->truncated = r.first_line;
     }
     buffer_free(&converted);
     buffer_free(&r.key);

@@ -10,6 +10,10 @@
  *
  * Blanks and line ends may be anywhere between the parts. The text is UTF-8 or UTF-16, with or without a byte-order
  * mark.
+ *
+ * JSON Lines that are cut between two lines are still valid. So the writer marks the first and the last of several
+ * lines with trailing whitespace, which other JSON parsers and older versions ignore. A text with the first mark but
+ * not the last one is truncated (docs/decisions/0211-truncated-exports.md).
  */
 #ifndef HOLDFAST_CLI_PAIR_JSON_H
 #define HOLDFAST_CLI_PAIR_JSON_H
@@ -20,11 +24,22 @@
 
 #define PAIR_JSON_BYTES_MAX ((size_t)4 << 30) /* of a text */
 
-/* Write a pair as one line. The caller checks `out` for errors. */
-void pair_json_write(FILE *out, struct view key, struct view value);
+/* The caller sets `out`, and checks it for errors. */
+struct pair_json_writer {
+    FILE *out;
+    uint64_t count; /* of the pairs so far */
+};
+
+/* Write a pair. Its line stays open until the next call, because only that tells whether it is the last. */
+void pair_json_write(struct pair_json_writer *writer, struct view key, struct view value);
+/* End a complete text. */
+void pair_json_finish(struct pair_json_writer *writer);
+/* End an incomplete text with an unfinished object, so that every JSON parser rejects it. */
+void pair_json_abort(struct pair_json_writer *writer);
 
 /*
- * Add the pairs of a text to the list. Pairs with a lease are only counted.
+ * Add the pairs of a text to the list. Pairs with a lease are only counted. The caller decides what to do about
+ * list->truncated and list->may_be_base64.
  *
  * file  the name for messages; copied
  * base  comes before each key of the text

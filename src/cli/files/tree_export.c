@@ -16,8 +16,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PART_NAME ".holdfast-part" /* of a file while it is written */
-#define MARK_TEXT "holdfastctl export may replace and delete the files in this directory.\n"
+#define PART_NAME       ".holdfast-part" /* of a file while it is written */
+#define MARK_TEXT       "holdfastctl export may replace and delete the files in this directory.\n"
+#define INCOMPLETE_TEXT "holdfastctl export has not finished writing this directory. Run it again.\n"
 
 struct exporting {
     struct tree_export *job;
@@ -34,6 +35,9 @@ static bool is_wanted_file(const struct exporting *e, const char *path)
 {
     if (strcmp(path, TREE_LONG_KEYS) == 0) {
         return e->layout.long_count > 0;
+    }
+    if (strcmp(path, TREE_INCOMPLETE) == 0) {
+        return true;
     }
     const struct tree_entry *entry = tree_layout_find(&e->layout, path);
     return entry != NULL && !entry->is_folder;
@@ -196,13 +200,15 @@ static enum err write_long_keys(struct exporting *e, struct problem *problem)
     if (lines == NULL) {
         return problem_at(e, TREE_LONG_KEYS, problem);
     }
+    struct pair_json_writer writer = {.out = lines};
     for (size_t i = 0; i < list->count; i++) {
         const struct pair *pair = &list->pairs[i];
         if (e->layout.paths[i] == NULL) {
             struct view key = view_of(pair->key.data + list->prefix.size, pair->key.size - list->prefix.size);
-            pair_json_write(lines, key, pair->value);
+            pair_json_write(&writer, key, pair->value);
         }
     }
+    pair_json_finish(&writer);
     bool is_whole = !ferror(lines);
     is_whole = fclose(lines) == 0 && is_whole;
     enum err error =
@@ -228,6 +234,23 @@ static enum err write_files(struct exporting *e, struct problem *problem)
     return e->layout.long_count > 0 ? write_long_keys(e, problem) : OK;
 }
 
+static enum err change_files(struct exporting *e, struct problem *problem)
+{
+    if (!replace_file(e->root, TREE_INCOMPLETE, view_of_text(INCOMPLETE_TEXT), NULL)) {
+        return problem_at(e, TREE_INCOMPLETE, problem);
+    }
+    (void)fsync(e->root); /* some file systems do not support it for a directory */
+    enum err error = tree_walk(e->root, e->job->directory, clear, e, problem);
+    if (error == OK) {
+        error = write_files(e, problem);
+    }
+    /* Without syncfs, a power cut could leave empty files in a tree that looks complete. */
+    if (error == OK && (syncfs(e->root) != 0 || unlinkat(e->root, TREE_INCOMPLETE, 0) != 0)) {
+        error = problem_at(e, TREE_INCOMPLETE, problem);
+    }
+    return error;
+}
+
 static enum err update_tree(struct exporting *e, struct problem *problem)
 {
     const char *directory = e->job->directory;
@@ -245,11 +268,7 @@ static enum err update_tree(struct exporting *e, struct problem *problem)
     if (!e->is_marked && !replace_file(e->root, TREE_MARK, view_of_text(MARK_TEXT), NULL)) {
         return problem_at(e, TREE_MARK, problem);
     }
-    error = tree_walk(e->root, directory, clear, e, problem);
-    if (error != OK) {
-        return error;
-    }
-    return write_files(e, problem);
+    return change_files(e, problem);
 }
 
 enum err tree_export_run(struct tree_export *job, struct problem *problem)

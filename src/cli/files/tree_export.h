@@ -7,6 +7,7 @@
  *  - It changes nothing in a directory with other files, unless an export has left TREE_MARK there.
  *  - It names each file that it replaces or deletes. It leaves alone what has a name that begins with a dot.
  *  - A file is old or new, and never a part. An export that was interrupted can be started again.
+ *  - The tree has the file TREE_INCOMPLETE from before its first change until all changes are durable.
  */
 #ifndef HOLDFAST_CLI_TREE_EXPORT_H
 #define HOLDFAST_CLI_TREE_EXPORT_H

@@ -16,8 +16,9 @@
 #include "base/hash_table.h"
 #include "cli/restore/pair_list.h"
 
-#define TREE_PATH_MAX  200                /* Windows allows 259 characters, with the directory */
-#define TREE_LONG_KEYS "%long-keys.jsonl" /* no key has this path */
+#define TREE_PATH_MAX   200                /* Windows allows 259 characters, with the directory */
+#define TREE_LONG_KEYS  "%long-keys.jsonl" /* no key has this path */
+#define TREE_INCOMPLETE "%incomplete"      /* nor this one; the file exists while an export changes the tree */
 
 /* A file or a folder. */
 struct tree_entry {

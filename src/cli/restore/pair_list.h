@@ -32,6 +32,10 @@ struct pair_list {
     /* These count the parts of the files that the list leaves out. */
     uint64_t leased;  /* pairs that are left out because they have a lease */
     uint64_t flagged; /* pairs of Consul whose flags are not 0 */
+
+    /* Reasons to doubt a file (pair_json.h). Their `file` is NULL if there is none. */
+    struct pair_origin truncated;     /* the first line of an export whose last line is missing */
+    struct pair_origin may_be_base64; /* values that were read as text, but may be those of Consul */
 };
 
 /* A copy of the name of a file, valid as long as the list. */
