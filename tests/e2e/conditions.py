@@ -38,6 +38,7 @@ sys.path.append(os.path.join(e2e.ROOT, "tests", "upgrade"))
 import released  # noqa: E402
 
 MIB, DAY_S = 1 << 20, 86400
+SLOW_SYNC_MS = 500  # far more than a node attributes to a busy CPU
 CODES = {"NOTE": 0, "WARNING": 1, "CRITICAL": 2}
 
 
@@ -91,7 +92,7 @@ class Examined(unittest.TestCase):
     cluster: e2e.Cluster
 
     def setUp(self) -> None:
-        self.ignored = {"no_backups"}
+        self.ignored = {"no_backups", "peers_plaintext"}
         self.options: list[str] = []
 
     def prepare(self, cluster: e2e.Cluster) -> e2e.Cluster:
@@ -283,18 +284,32 @@ class Conditions(Examined):
         disk.thaw()
 
     def test_a_disk_is_slow(self) -> None:
-        n1, n2, _ = self.begin()
-        self.machines[n2].add(sync_ms=150)
+        n1, n2, _ = self.begin(election_timeout_ms=2000)
+        self.machines[n2].add(sync_ms=SLOW_SYNC_MS)
         self.see("disk_slow", r"n2 has stepped aside, because its disk takes \d+ ms", n2, meanwhile=lambda: put(n1))
-        self.machines[n2].add(sync_ms=-150)
+        self.machines[n2].add(sync_ms=-SLOW_SYNC_MS)
         self.let_pass(60)
 
-    def test_a_disk_is_only_much_slower_than_the_others(self) -> None:
-        n1, n2, _ = self.begin()
-        self.machines[n2].add(sync_ms=100)
-        self.see("member_aside", r"n2 has stepped aside, because its disk takes \d+ ms", n2, meanwhile=lambda: put(n1))
-        self.assertRegex(self.run_ctl("cluster", "status")[1], r" n2 .*, aside .*\n(.*\n)+n2 has stepped aside.*, because its disk")
-        self.machines[n2].add(sync_ms=-100)
+    def test_a_member_stays_aside_after_its_disk_was_slow(self) -> None:
+        """
+        On a busy machine no constant fsync time is both long enough to step aside and too short for disk_slow. So the disk is
+        very slow until n2 steps aside, and then fast.
+        """
+        n1, n2, _ = self.begin(election_timeout_ms=2000)
+
+        def is_aside() -> bool:
+            put(n1)
+            status = self.run_ctl("cluster", "status")[1]
+            return bool(re.search(r" n2 .*, aside .*\n(.*\n)+n2 has stepped aside.*, because its disk", status))
+
+        def keep_aside() -> None:
+            if not is_aside():
+                self.machines[n2].add(sync_ms=SLOW_SYNC_MS)
+                e2e.wait_until(is_aside, "n2 steps aside", every_s=0.1)
+                self.machines[n2].add(sync_ms=-SLOW_SYNC_MS)
+            for _ in range(10):  # most recent fsyncs must be fast ones
+                put(n1)
+        self.see("member_aside", r"n2 has stepped aside, because its disk takes \d+ ms", n2, meanwhile=keep_aside)
 
     def test_the_only_disk_is_full(self) -> None:
         (node,) = self.prepare(e2e.Cluster(1, extra=f"store = {{ low_space_bytes = {1 << 40}; }};"))
@@ -376,6 +391,27 @@ class Conditions(Examined):
             connect("first", 1)
             self.see("client_certificate_expires", '^The certificate of the client "first" .* This also concerns over 11 more.$')
 
+    def test_peers_are_not_authenticated(self) -> None:
+        cluster = secured.Cluster(1)
+        (node,) = self.prepare(cluster)
+        self.ignored = {"no_backups", "node_loss_not_survived"}
+        self.options = cluster.root.options
+        files = cluster.files(node)
+        certificate = f'cert_file = "{files.cert}"; key_file = "{files.key}";'
+
+        def start_with(peer_tls: str) -> None:
+            node.close()
+            cluster.configure(node, client="accept", client_certificates="accept")
+            path = pathlib.Path(node.config_path)
+            path.write_text(re.sub(r"peer_tls = \{.*?\}", f"peer_tls = {{ {peer_tls} }}", path.read_text(), flags=re.S))
+            cluster.start()
+        for peer_tls in "", f'{certificate} ca_file = "{files.ca}"; mode = "accept";':
+            start_with(peer_tls)
+            self.see("peers_plaintext", "n1 accepts plaintext peers", node, "NOTE")
+        start_with(f"{certificate} verify = false;")
+        self.see("peers_unverified", "n1 accepts peers with unverified certificates", node, "NOTE")
+        start_with(f'{certificate} ca_file = "{files.ca}";')
+
     def test_settings(self) -> None:
         _, n2, _ = self.begin()
         reload(n2, "compaction = { keep_s = 60; };")
@@ -405,7 +441,7 @@ class Conditions(Examined):
         cluster = archive.Archived(3, "verify_every_s = 0;")
         n1, _, _ = self.prepare(cluster)
         cluster.environment.update(self.machines[n1].environment)
-        self.ignored = {"clock_differs"}
+        self.ignored = {"clock_differs", "peers_plaintext"}
         settings, cluster.extra = cluster.extra, ""
         for node in cluster:
             node.write_config()
@@ -438,7 +474,7 @@ class Conditions(Examined):
         """The test plays a service that archives all changes, and does nothing else."""
         recipient = re.findall(r"age1\w+", e2e.run(["age-keygen"])[1])[0]
         n1, = self.prepare(archive.Archived(1, f'encrypt_to = "{recipient}";'))
-        self.ignored = {"clock_differs", "node_loss_not_survived"}
+        self.ignored = {"clock_differs", "node_loss_not_survived", "peers_plaintext"}
         self.cluster.start()
         archived = {"archived_revision": 100, "archived_ms": 1, "full_copy_ms": 1}
 
@@ -465,7 +501,7 @@ class Conditions(Examined):
 
     def test_idle_backup_services(self) -> None:
         n1, n2, n3 = self.prepare(archive.Archived(3, 'user = "saver"; password_file = "/none";', extra="auth = { bcrypt_cost = 4; };"))
-        self.ignored = {"leader_changes_often"}
+        self.ignored = {"leader_changes_often", "peers_plaintext"}
         self.cluster.start()
         roots = {node: self.enterContext(users.User(node.client_address)) for node in self.cluster}
 
@@ -526,6 +562,7 @@ class Conditions(Examined):
         self.begin(extra="auth = { bcrypt_cost = 4; };")
         for name in ("root", "monitor"):
             self.ctl("user", "add", name, "--new-user-password", "secret")
+        self.see("permissions_not_enforced", "authentication is off")
         self.ctl("auth", "enable")
         self.assertEqual(self.run_ctl("doctor")[0], 3)
         self.options = ["--user", "monitor:secret"]

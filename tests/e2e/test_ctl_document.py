@@ -72,7 +72,7 @@ class Examples(unittest.TestCase):
         for example in examples("export and import"):
             self.finish(example)
         self.assertEqual((self.folder / "config" / "a").read_bytes(), b"first")
-        self.assertIn('{"key":"config/a","value":"first"}\n', (self.folder / "config.jsonl").read_text(encoding="utf-8"))
+        self.assertIn('{"key":"config/a","value":"first"}', (self.folder / "config.jsonl").read_text(encoding="utf-8"))
 
     def test_txn(self):
         for example in examples("txn"):

@@ -61,6 +61,13 @@ class AsEtcdctl(unittest.TestCase):
         expected = [re.sub("Permission of .* is revoked from role r", "Role r updated", text) for text in expected]
         self.assertEqual(self.transcript([e2e.HOLDFASTCTL, "--timeout=50s"], self.node()), expected)
 
+    def test_role_commands_warn_while_authentication_is_off(self):
+        address = self.node()
+        for line in COMMANDS.strip().splitlines():
+            code, _, err = e2e.run([e2e.HOLDFASTCTL, "--timeout=50s", "-e", address, *line.split()])
+            warns = line.startswith(("role ", "user grant-role ", "user get "))  # with authentication, lines begin with --user
+            self.assertEqual((code, "permissions are not enforced" in err), (0, warns), f"{line}: {err}")
+
     def test_warnings_without_tls(self):
         _, _, err = e2e.run([e2e.HOLDFASTCTL, "--timeout=50s", "-e", "http://" + self.node(), "--cacert", "unused",
                              "user", "add", "root", "--no-password"])

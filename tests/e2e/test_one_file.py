@@ -144,6 +144,12 @@ class Mistakes(unittest.TestCase):
         code, _, err = e2e.run(["env", "-C", str(self.folder), e2e.HOLDFASTCTL, *words])
         return code, err
 
+    def test_the_printed_steps_are_those_of_the_manual(self):
+        command = "config new --cluster prod --nodes host1,host2,host3 --tls"
+        steps = e2e.run(["env", "-C", str(self.folder), e2e.HOLDFASTCTL, *command.split()])[1]
+        self.assertTrue(steps.endswith("holdfastctl auth enable\n"), steps)
+        self.assertIn(steps[steps.index("ssh "):], pathlib.Path(e2e.ROOT, "docs/security.md").read_text())
+
     def test_config_new_writes_nothing_after_a_mistake(self):
         for words, text in (("--nodes a", "expected --cluster NAME"), ("--cluster a/b --nodes a", "--cluster: expected"),
                             ("--cluster p --nodes a:1", "--nodes: expected"), ("--cluster p --nodes a,a", "is there twice"),

@@ -223,6 +223,7 @@ void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagno
         doctor_check_cluster(d);
         doctor_check_backups(d);
         doctor_check_data(d);
+        doctor_check_security(d);
     } else {
         report_no_facts(d, request->members, count);
     }

@@ -13,7 +13,7 @@
 #include "membership.h"
 
 #define DOCTOR_MEMBERS_MAX  (MEMBERS_MAX + DECLARED_MAX)
-#define DOCTOR_FINDINGS_MAX 40
+#define DOCTOR_FINDINGS_MAX 48
 #define DOCTOR_LOAD_S       60 /* the seconds of load to ask for with GetLoad */
 #define DOCTOR_LOAD_ROWS    8
 

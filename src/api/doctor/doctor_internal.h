@@ -78,6 +78,7 @@ void doctor_check_clients(struct doctor *d);
 void doctor_check_cluster(struct doctor *d);
 void doctor_check_backups(struct doctor *d);
 void doctor_check_data(struct doctor *d);
+void doctor_check_security(struct doctor *d);
 
 /* ---- phrase.c: parts of sentences. Those that are too long are cut. --------------------------- */
 

@@ -201,6 +201,37 @@ static void compare_setting(const struct doctor *d, const char *key, struct phra
     }
 }
 
+static bool has_setting(const struct doctor_member *m, const char *key, const char *value)
+{
+    const char *actual = setting_of(m, key);
+    return actual != NULL && strcmp(actual, value) == 0;
+}
+
+/* The findings about peers are only notes, because a firewall may protect the port. */
+void doctor_check_security(struct doctor *d)
+{
+    if (d->view->permissions_not_enforced) {
+        doctor_report(
+            d, "permissions_not_enforced", WARNING, NULL,
+            "Add the user root if it is missing, and run `holdfastctl auth enable`. Or delete all users and roles.",
+            "Users or roles exist, but authentication is off, so permissions are not enforced: every client can read and write all keys.");
+    }
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        if (has_setting(m, "peer_tls.mode", "off") || has_setting(m, "peer_tls.mode", "accept")) {
+            doctor_report(d, "peers_plaintext", NOTE, m,
+                          "Set up peer_tls with the mode require, or let only members reach the port.",
+                          "%s accepts plaintext peers, so any program that reaches its peer port can act as a member.",
+                          m->name);
+        } else if (has_setting(m, "peer_tls.verify", "false")) {
+            doctor_report(
+                d, "peers_unverified", NOTE, m,
+                "Set peer_tls.ca_file and peer_tls.verify, or let only members reach the port.",
+                "%s accepts peers with unverified certificates, so any program that reaches its peer port can act as a member.",
+                m->name);
+        }
+    }
+}
+
 static void check_settings(struct doctor *d)
 {
     struct phrase differences = {0};

@@ -87,7 +87,7 @@ static void add_expiring_clients(const struct node_metrics *m, struct client_cer
 
 uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metrics,
                             const struct process_metrics *process, const struct config *config,
-                            const struct stored_values *stored, size_t *size)
+                            const struct stored_values *stored, const struct auth *auth, size_t *size)
 {
     struct config_setting shared[CONFIG_SHARED_MAX];
     Holdfast__V1__Setting settings[CONFIG_SHARED_MAX], *list[CONFIG_SHARED_MAX];
@@ -105,6 +105,7 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
     out.wanted_bytes = metrics_wanted_bytes(metrics);
     out.low_space = metrics->space.low;
     out.writes_refused = metrics->raft.cluster_low_space;
+    out.permissions_not_enforced = auth != NULL && !auth->enabled && auth->users.count + auth->roles.count > 0;
     out.disk_hangs = metrics->disk_hangs;
     out.recent_syncs = metrics->recent_syncs;
     out.recent_slow_syncs = metrics->recent_slow_syncs;

@@ -6,13 +6,14 @@
 
 #include "api/metrics.h"
 #include "api/plan/stored_keys.h"
+#include "auth.h"
 #include "config.h"
 #include "rpc_answer.h"
 
-/* cluster: an encoded GetClusterResponse. */
+/* cluster: an encoded GetClusterResponse. auth: NULL if the node has not loaded its users yet. */
 uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metrics,
                             const struct process_metrics *process, const struct config *config,
-                            const struct stored_values *stored, size_t *size);
+                            const struct stored_values *stored, const struct auth *auth, size_t *size);
 
 /* Answers an encoded DiagnoseRequest. ERR_MALFORMED. ERR_TOO_LARGE: it has more members or fields than any cluster. */
 MUST_USE enum err rpc_diagnose(struct view in, const struct response_header *header, uint8_t **out, size_t *size);

@@ -377,6 +377,12 @@ static enum cli_exit write_directory(struct setup *s)
         printf("ssh root@HOST sh <%s/node.sh   # on each machine, or as its user data\n", s->directory);
     }
     printf("sh %s/operator.sh\n", s->directory);
+    if (has_tls(s)) {
+        printf("holdfastctl user add " OPERATOR " --no-password\n"
+               "holdfastctl auth enable\n");
+        (void)fflush(stdout);
+        fprintf(stderr, "Until authentication is enabled, every client with a certificate has all permissions.\n");
+    }
     return CLI_OK;
 }
 

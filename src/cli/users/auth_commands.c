@@ -43,6 +43,24 @@ static char *borrow(const char *text)
     return (char *)cli_binary(view_of_text(text)).data;
 }
 
+/* Ends a command about roles, and returns its exit code. A server that does not tell its status causes no warning. */
+static enum cli_exit warn_if_not_enforced(const struct cli_arguments *a, enum cli_exit code)
+{
+    const struct cli_policy quietly = {.repeat = REPEAT_IF_UNAVAILABLE, .quiet = true};
+    Etcdserverpb__AuthStatusResponse *status = NULL;
+    struct cli_session session = {.arguments = a};
+    if (code == CLI_OK && cli_call(&session, METHOD_AUTH_STATUS, NULL, quietly, &status) == CLI_OK) {
+        if (!status->enabled) {
+            fprintf(
+                stderr,
+                "holdfastctl: warning: permissions are not enforced, because authentication is off; see holdfastctl auth enable\n");
+        }
+        cli_free(status);
+    }
+    cli_session_close(&session);
+    return code;
+}
+
 static enum cli_exit change(const struct cli_arguments *a, enum method_kind method, const ProtobufCMessage *request,
                             const char *format, ...) PRINTF_LIKE(4, 5);
 
@@ -92,7 +110,8 @@ int command_role_add(const struct cli_arguments *a)
     Etcdserverpb__AuthRoleAddRequest request;
     etcdserverpb__auth_role_add_request__init(&request);
     request.name = borrow(a->words[2]);
-    return change(a, METHOD_AUTH_ROLE_ADD, &request.base, "Role %s created", request.name);
+    enum cli_exit code = change(a, METHOD_AUTH_ROLE_ADD, &request.base, "Role %s created", request.name);
+    return warn_if_not_enforced(a, code);
 }
 
 int command_role_delete(const struct cli_arguments *a)
@@ -100,7 +119,8 @@ int command_role_delete(const struct cli_arguments *a)
     Etcdserverpb__AuthRoleDeleteRequest request;
     etcdserverpb__auth_role_delete_request__init(&request);
     request.role = borrow(a->words[2]);
-    return change(a, METHOD_AUTH_ROLE_DELETE, &request.base, "Role %s deleted", request.role);
+    enum cli_exit code = change(a, METHOD_AUTH_ROLE_DELETE, &request.base, "Role %s deleted", request.role);
+    return warn_if_not_enforced(a, code);
 }
 
 int command_role_list(const struct cli_arguments *a)
@@ -113,7 +133,7 @@ int command_role_list(const struct cli_arguments *a)
         print_names(a, response->roles, response->n_roles);
         cli_free(response);
     }
-    return code;
+    return warn_if_not_enforced(a, code);
 }
 
 static void print_range(struct view key, struct view end)
@@ -213,7 +233,7 @@ int command_role_get(const struct cli_arguments *a)
     if (code == CLI_OK) {
         listing_end(&l);
     }
-    return code;
+    return warn_if_not_enforced(a, code);
 }
 
 /* KEY [RANGE_END] from words[at] on. The caller frees `end`. */
@@ -246,7 +266,7 @@ int command_role_grant_permission(const struct cli_arguments *a)
         code = change(a, METHOD_AUTH_ROLE_GRANT_PERMISSION, &request.base, "Role %s updated", request.name);
     }
     bytes_free(&end);
-    return code;
+    return warn_if_not_enforced(a, code);
 }
 
 int command_role_revoke_permission(const struct cli_arguments *a)
@@ -263,7 +283,7 @@ int command_role_revoke_permission(const struct cli_arguments *a)
         code = change(a, METHOD_AUTH_ROLE_REVOKE_PERMISSION, &request.base, "Role %s updated", request.role);
     }
     bytes_free(&end);
-    return code;
+    return warn_if_not_enforced(a, code);
 }
 
 /* ---- users ----------------------------------------------------------------------------------------------- */
@@ -349,8 +369,9 @@ int command_user_grant_role(const struct cli_arguments *a)
     etcdserverpb__auth_user_grant_role_request__init(&request);
     request.user = borrow(a->words[2]);
     request.role = borrow(a->words[3]);
-    return change(a, METHOD_AUTH_USER_GRANT_ROLE, &request.base, "Role %s is granted to user %s", request.role,
-                  request.user);
+    enum cli_exit code = change(a, METHOD_AUTH_USER_GRANT_ROLE, &request.base, "Role %s is granted to user %s",
+                                request.role, request.user);
+    return warn_if_not_enforced(a, code);
 }
 
 int command_user_revoke_role(const struct cli_arguments *a)
@@ -359,8 +380,9 @@ int command_user_revoke_role(const struct cli_arguments *a)
     etcdserverpb__auth_user_revoke_role_request__init(&request);
     request.name = borrow(a->words[2]);
     request.role = borrow(a->words[3]);
-    return change(a, METHOD_AUTH_USER_REVOKE_ROLE, &request.base, "Role %s is revoked from user %s", request.role,
-                  request.name);
+    enum cli_exit code = change(a, METHOD_AUTH_USER_REVOKE_ROLE, &request.base, "Role %s is revoked from user %s",
+                                request.role, request.name);
+    return warn_if_not_enforced(a, code);
 }
 
 int command_user_list(const struct cli_arguments *a)
@@ -429,7 +451,7 @@ int command_user_get(const struct cli_arguments *a)
         print_role_names(a->words[2], user);
     }
     cli_free(user);
-    return code;
+    return warn_if_not_enforced(a, code);
 }
 
 /* ---- auth ------------------------------------------------------------------------------------------------ */

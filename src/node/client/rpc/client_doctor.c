@@ -44,7 +44,7 @@ static void examine_metrics(struct client_actor *a, struct client_call *call, co
     process_metrics_read(&process);
     const struct stored_values stored = client_stored_values(a);
     uint8_t *message =
-        rpc_examine_encode(view_of(kept->cluster, kept->size), metrics, &process, &a->config, &stored, &size);
+        rpc_examine_encode(view_of(kept->cluster, kept->size), metrics, &process, &a->config, &stored, a->auth, &size);
     call_answer_encoded(a, call, &message, size);
 }
 
