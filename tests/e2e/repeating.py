@@ -179,6 +179,11 @@ class Watcher(Client):
                 stream.close()
                 stream.half_close()
 
+    def wait_for(self, revision: int) -> None:
+        """Fails only if the watcher makes no progress. On a busy machine, Python needs minutes for the responses to a crowd's puts."""
+        while (seen := self.through) < revision and not self.gave_up:
+            e2e.wait_until(lambda: self.gave_up or self.through > seen, f"the watcher gets beyond revision {seen} of {revision}")
+
     def follow(self, stream: watching.Stream) -> None:
         while not self.ended.is_set():
             try:

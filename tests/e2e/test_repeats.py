@@ -48,8 +48,9 @@ class Repeats(unittest.TestCase):
         keys = {kv.key for kv in stored}
         self.assertEqual([key for client in [*self.writers, *crowds] for key in client.acknowledged if key not in keys], [])
         for watcher in self.watchers:
-            e2e.wait_until(lambda: watcher.gave_up or keys <= set(watcher.events), "the watcher has all events")
+            watcher.wait_for(max(kv.mod_revision for kv in stored))
             self.assertEqual(watcher.gave_up, [])
+            self.assertEqual(keys - set(watcher.events), set(), "the watcher has missed these keys")
             self.assertEqual(set(watcher.events.values()), {1})
         self.cluster.check_logs()
 
