@@ -107,7 +107,7 @@ class HangingDisk(unittest.TestCase):
             e2e.wait_until(lambda: puts.acknowledged[-1][0] > began + took_s, "puts go on with another leader")
             e2e.say(f"    {second.name} leads {took_s:.2f} s after the leader's disk began to hang; "
                     f"longest gap of a writer {puts.longest_gap_s(began):.2f} s")
-            self.assertLess(took_s, machine.limit_s(GIVES_WAY_S * SLOW))
+            machine.check(self, took_s, GIVES_WAY_S * SLOW, "another node leads")
             self.assertIn("disk hangs", hung.log_text())
 
             # The next one is killed: of the three that are left with working disks one wins, never the one that hangs.

@@ -29,9 +29,9 @@ class FiveNodes(unittest.TestCase):
             with self.subTest(name):
                 self.assertGreater(seen.done, 0)
                 if name != UNPLANNED:
-                    self.assertLess(seen.longest_failing_s, machine.limit_s(FAILS_MAX_S * SLOW))
+                    machine.check(self, seen.longest_failing_s, FAILS_MAX_S * SLOW, name)
         for name in ("a restarted node serves at another address, the slowest", "a running node serves at another address"):
-            self.assertLess(five.facts[name], machine.limit_s(BACK_MAX_S * SLOW), name)
+            machine.check(self, five.facts[name], BACK_MAX_S * SLOW, name)
 
 
 if __name__ == "__main__":

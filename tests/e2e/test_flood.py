@@ -13,17 +13,31 @@ import time
 import cluster as e2e
 import flood
 import groups
+import pace
 import web
 from rpc import grpc
 from test_fairness import OTHER_ADDRESS, Shared
 
-TTL_S = 12  # about two request timeouts. On a busy machine a call may take one, which must not end the lease
+TTL_S = 5
+
+
+class Late(Exception):
+    """A request has timed out, or the lease has expired."""
 
 
 class Flood(Shared):
     """The nodes have their default limits."""
 
     def survive(self, source, calls, value_bytes):
+        """A rejected request or a wrong response always fails the test. A late one does unless the machine has stalled."""
+        with pace.Pace() as machine:
+            try:
+                self.run_flood(source, calls, value_bytes)
+            except Late as late:
+                e2e.say(str(late))
+                self.fail(f"a client with a lease of {machine.limit_s(TTL_S)} s was served too late")
+
+    def run_flood(self, source, calls, value_bytes):
         for first in range(0, 4000, 100):
             self.greedy.ask("KV", "Txn", success=[{"request_put": {"key": b"flood/list/%d" % i, "value": bytes(200)}}
                                                   for i in range(first, first + 100)])
@@ -32,7 +46,6 @@ class Flood(Shared):
         words = (self.node.client_port, source, self.greedy.token, 1000, calls, value_bytes)
         flooder = self.enterContext(e2e.start_process([sys.executable, flood.__file__, *map(str, words)], stdin=subprocess.PIPE))
         self.seconds, end, renewals = collections.defaultdict(list), None, []
-        self.timed_out = set()
         with concurrent.futures.ThreadPoolExecutor(32) as pool:
             over = threading.Event()
 
@@ -40,14 +53,15 @@ class Flood(Shared):
                 while not over.wait(TTL_S / 5):
                     renewals.append(pool.submit(self.renew, lease))
 
-            pool.submit(keep_alive)
+            keeper = pool.submit(keep_alive)
             try:
                 while end is None or time.monotonic() < end:
                     revision = self.timed("put", self.polite.put, "polite/key", "v").header.revision
-                    key, lock = self.timed("list", self.polite.prefix, "polite/").kvs
-                    if self.polite.put in self.timed_out:  # that put may be applied after a later one
-                        revision = max(revision, key.mod_revision)
-                    self.assertEqual((key.mod_revision, lock.value), (revision, b"held"))
+                    key, *locks = self.timed("list", self.polite.prefix, "polite/").kvs
+                    self.assertEqual(key.mod_revision, revision)
+                    if not locks:
+                        raise Late("the lock has expired")
+                    self.assertEqual([lock.value for lock in locks], [b"held"])
                     self.assertIsNone(flooder.poll())
                     if end is None and self.refused() > 0:
                         end = time.monotonic() + 2 * TTL_S
@@ -55,44 +69,41 @@ class Flood(Shared):
                 self.see_the_flood(source)
             finally:
                 over.set()
+                keeper.result()
+                self.assertEqual([error for renewal in renewals if (error := renewal.exception()) and not isinstance(error, Late)], [])
         self.assertEqual({renewal.result() for renewal in renewals}, {(TTL_S, TTL_S)})
         for what, seconds in self.seconds.items():
             e2e.say(f"{what}: {len(seconds)} calls, median {statistics.median(seconds):.2f} s, longest {max(seconds):.2f} s")
 
-    def patiently(self, call, *words):
-        """On a busy machine a call may time out. That is no refusal, so it gets a second try."""
-        try:
-            return call(*words)
-        except (grpc.RpcError, AssertionError) as error:
-            if "request timed out" not in str(error):
-                raise
-        e2e.say(f"{call.__name__} has timed out once")
-        self.timed_out.add(call)
-        return call(*words)
-
     def timed(self, what, call, *words):
         began = time.monotonic()
-        result = self.patiently(call, *words)
+        try:
+            result = call(*words)
+        except (grpc.RpcError, AssertionError) as error:
+            if "request timed out" in str(error):
+                raise Late(f"a {what} has timed out") from error
+            raise
         self.seconds[what].append(time.monotonic() - began)
         return result
 
     def renew(self, lease):
         [ttl] = self.timed("keepalive", self.polite.renew, lease)
-        return ttl, self.patiently(self.renew_by_json, lease)
+        ttls = ttl, self.timed("keepalive by JSON", self.renew_by_json, lease)
+        if 0 in ttls:
+            raise Late("the lease has expired")
+        return ttls
 
     def renew_by_json(self, lease):
         """As Patroni does it: with a new request through the JSON gateway."""
         answer = web.post(self.address, "/v3/lease/keepalive", {"ID": lease}, {"Authorization": self.polite.token})
         self.assertIn("result", answer.json)
-        return int(answer.json["result"]["TTL"])
+        return int(answer.json["result"].get("TTL", 0))
 
     def see_the_flood(self, source):
         self.assertIn("n3", self.timed("status", self.ok, "status"))
-        words = ("top", "--last", "5m", "-o", "json")
-        top = json.loads(self.ok(*words))
-        if top["missing"]:  # on a busy machine the flooded node may answer too late
-            e2e.say(f"top has lacked {top['missing']} once")
-            top = json.loads(self.ok(*words))
+        top = json.loads(self.ok("top", "--last", "5m", "-o", "json"))
+        if top["missing"]:
+            raise Late(f"top lacks {top['missing']}")
         rates = top["rates"]
         by = "user" if self.login else "address"
         self.assertEqual([row["name"] for row in rates if row["by"] == by and row["refused"] > 0], ["flood" if self.login else source])

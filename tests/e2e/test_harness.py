@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import acknowledged
 import cluster as e2e
 import groups
+import pace
 import promises
 import uncaught
 
@@ -99,6 +100,14 @@ class Checkers(unittest.TestCase):
         self.assertRaisesRegex(AssertionError, "no acknowledged transaction", groups.Writer([], 0, ["a/"]).check, {})
         watchers = promises.Watchers(None, SimpleNamespace(name="n1"), [(b"a", b"b")], False)
         self.assertRaisesRegex(AssertionError, "no event to check", watchers.check, [])
+
+    def test_a_stall_never_turns_a_missed_limit_into_a_pass(self):
+        for stall_s, took_s, failures, skips in (0.8, 0.9, 0, 0), (0.04, 1.1, 1, 0), (0.8, 1.1, 0, 1), (0.1, 10, 1, 0):
+            machine = pace.Pace()
+            machine.longest_s = stall_s
+            test = unittest.FunctionTestCase(lambda: machine.check(test, took_s, 1, "a pause"))
+            result = test.run()
+            self.assertEqual((result.errors, len(result.failures), len(result.skipped)), ([], failures, skips))
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ import time
 import unittest
 
 import cluster as e2e
+import pace
 import grpc
 
 LATE_S = e2e.LIMIT_S  # a lease that is due must be gone by then, on any machine
@@ -325,6 +326,7 @@ class Failures(unittest.TestCase):
         """Trap 53: the leader stands still for more than twice the TTL."""
         leader = self.cluster.leader()
         others = [node for node in self.cluster if node is not leader]
+        machine = self.enterContext(pace.Pace())
         lease = Leases(others[0]).grant(3).ID
         others[0].client.put("frozen", b"v", lease=lease)
         keeper = Keeper(others, lease, 0.3)
@@ -342,9 +344,10 @@ class Failures(unittest.TestCase):
         stopped = time.monotonic()
         keeper.end()
         if gone or keeper.lost:
-            # Only if this machine kept the keeper itself from renewing in time is that no fault of a leader's.
+            # A late renewal is the cluster's fault as well, unless the machine has stalled.
             self.assertGreater(keeper.longest_s, 3, "a lease that was kept alive has ended")
-            self.skipTest("the machine was too slow to keep a lease of 3 s alive")
+            machine.check(self, keeper.longest_s, 3, "the lease is renewed in time")
+            return
         self.assertGreater(keeper.renewed, 10)
         while Leases(leader).time_to_live(lease).TTL >= 0:
             self.assertLess(time.monotonic(), stopped + 3 + LATE_S)

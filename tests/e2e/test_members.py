@@ -141,7 +141,7 @@ class WithCluster(unittest.TestCase):
         gap = writers.longest_gap_s()
         e2e.say(f"  {what}: {writers.count()} puts, {writers.failures} tried again elsewhere, "
                 f"longest gap of a writer {gap * 1000:.0f} ms")
-        self.assertLess(gap, writers.pace.limit_s(GAP_MAX_S), what)
+        writers.pace.check(self, gap, GAP_MAX_S, what)
 
 
 class Growing(WithCluster):

@@ -51,11 +51,11 @@ class Names(unittest.TestCase):
         self.cluster.wait_equal_revision()
 
     def soon(self, condition, what):
-        """The condition holds soon, by the pace of this machine."""
+        """The condition holds within the promised time."""
         with pace.Pace() as machine:
             took_s = netns.timed(condition, what)
         e2e.say(f"    {what}: {took_s:.2f} s")
-        self.assertLess(took_s, machine.limit_s(BACK_S * SLOW), what)
+        machine.check(self, took_s, BACK_S * SLOW, what)
 
     # ---- addresses change --------------------------------------------------------------------------
 

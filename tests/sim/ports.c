@@ -11,6 +11,7 @@
 #include "node/client/access/access.h"
 #include "node/client/rpc/client_methods.h"
 #include "node/service/password_actor.h"
+#include "rpc.pb-c.h"
 
 #include <string.h>
 #include <sys/epoll.h>
@@ -38,6 +39,9 @@ struct port {
     struct client_actor *actor; /* NULL: the node does not run */
     struct client_connection connection;
     struct port_slot slots[PORT_CALLS_MAX];
+    struct client_connection flood_connection;
+    struct port_slot *flood_slots; /* they have no client */
+    size_t flood_count;
     struct grpc_link link;
     struct port_call *link_call;  /* NULL: none */
     uint64_t link_until_us;       /* the deadline of that call at its client, in true time */
@@ -190,6 +194,60 @@ void port_leave(struct port_call *call)
         slot_of(call->port, call)->client = NULL;
         call->port = NULL;
     }
+}
+
+/* ---- a flood -------------------------------------------------------------------------------------- */
+
+static struct port *port_with(const struct client_actor *a);
+
+static void finish_flood_call(struct client_actor *a, struct client_call *call)
+{
+    port_with(a)->facts.flood_served++;
+    call_close(a, call);
+}
+
+void port_flood(struct port *port, size_t count)
+{
+    static struct call_transport counting;
+    struct client_actor *a = port->actor;
+    ASSERT(port->flood_slots == NULL && actor_self() == a->actor);
+    counting = transport;
+    counting.finish = finish_flood_call;
+    struct party *address = party_take(&a->shared.parties, LOAD_ADDRESSES, view_of_text("flood"));
+    port->flood_connection =
+        (struct client_connection){.fd = -1, .shared = &a->shared, .address = address, .party = party_keep(address)};
+    port->flood_slots = mem_zalloc(count * sizeof(*port->flood_slots));
+    port->flood_count = count;
+
+    uint8_t bounds[] = "yz";
+    Etcdserverpb__RangeRequest list = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    list.key = (ProtobufCBinaryData){.len = 1, .data = &bounds[0]};
+    list.range_end = (ProtobufCBinaryData){.len = 1, .data = &bounds[1]};
+    struct bytes bytes = packed(&list.base);
+    struct http_fields fields = {0};
+    const struct call_request request = {.transport = &counting,
+                                         .ops = ops_of_method(METHOD_RANGE),
+                                         .method = method_of_kind(METHOD_RANGE),
+                                         .timeout_us = UINT64_MAX,
+                                         .fields = &fields};
+    for (struct port_slot *slot = port->flood_slots; slot < port->flood_slots + count; slot++) {
+        struct rpc_error error;
+        slot->call = call_admit(a, &port->flood_connection, &request, &error);
+        ASSERT(slot->call != NULL);
+        slot->call->carrier = slot;
+        call_dispatch(a, slot->call, bytes_view(&bytes));
+    }
+    bytes_free(&bytes);
+}
+
+static void end_flood(struct port *port)
+{
+    for (size_t i = 0; i < port->flood_count; i++) {
+        if (port->flood_slots[i].call != NULL) {
+            call_close(port->actor, port->flood_slots[i].call);
+        }
+    }
+    mem_free(port->flood_slots);
 }
 
 /* ---- calls over HTTP/2 ---------------------------------------------------------------------------- */
@@ -385,6 +443,7 @@ static void destroy(void *self)
     if (port->link_call != NULL) {
         end_link_call(port, ERR_CLOSED);
     }
+    end_flood(port);
     grpc_link_close(&port->link);
     connections_flush(&a->shared, a->now_us);
     if (port->health_fd >= 0) {

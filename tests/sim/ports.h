@@ -5,7 +5,7 @@
  * Calls are etcd's messages. They enter the actor through a transport without sockets. Only /health and port_call_by_grpc take
  * the way of real bytes, over a pair of sockets.
  *
- * Simulated clients act inside the actor, as bytes from a socket do. So port_open, port_send, port_call_by_grpc and
+ * Simulated clients act inside the actor, as bytes from a socket do. So port_open, port_send, port_flood, port_call_by_grpc and
  * port_ask_health may be called only from a function that port_later has started.
  */
 #ifndef HOLDFAST_SIM_PORTS_H
@@ -50,6 +50,7 @@ struct port_facts {
     bool serves;              /* it accepts calls */
     bool sends_away;          /* a client that knows other nodes uses those */
     bool partitioned;         /* it has a map */
+    size_t flood_served;      /* the lists of port_flood that have succeeded */
     uint64_t leaderless_us;   /* by its own clock, it has known no leader for so long */
     uint64_t rights_revision; /* of its copy of the users and roles */
     uint64_t
@@ -77,6 +78,8 @@ void port_send(struct port_call *call, const ProtobufCMessage *message);
  * the connection. */
 void port_call_by_grpc(struct port *port, struct port_call *call, enum method_kind method, const char *token,
                        uint64_t timeout_us, const ProtobufCMessage *request, uint64_t delay_us);
+/* A client with another address sends so many lists at once. Once in the life of a port. */
+void port_flood(struct port *port, size_t count);
 /* The client leaves. No handler is called any more. */
 void port_leave(struct port_call *call);
 /* GET /health. `answered` is not called if the connection ends without an answer. One question is under way at most. */

@@ -29,6 +29,7 @@ static const struct {
     {scenarios_clocks, &scenarios_clocks_count},
     {scenarios_sick, &scenarios_sick_count},
     {scenarios_costs, &scenarios_costs_count},
+    {scenarios_limits, &scenarios_limits_count},
 };
 
 static const struct scenario *scenario_of(size_t number)

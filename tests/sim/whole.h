@@ -268,8 +268,7 @@ bool whole_may_use(const struct port_facts *at);
 /* A call has ended, or a watcher has got the event of a write. */
 void whole_steady_ended(struct cluster *c, const struct whole_op *op);
 void whole_steady_event(struct cluster *c, const struct whole_watch *watch, uint64_t value);
-/* Lets so much time pass, or more if too few events have come. Returns how long calls and events took meanwhile.
- * Checks rule 14. */
+/* Lets so much time pass, and returns how long calls and events took meanwhile. Checks rule 14. */
 struct whole_percentiles whole_steady_measure(struct cluster *c, uint64_t ms);
 
 /* ---- whole_health.c ---------------------------------------------------------------------------------- */

@@ -12,8 +12,6 @@
 #define EVENT_DUE_US 300000
 #define CATCH_UP_US  3000000 /* a new watcher may have to wait until kv.db has the revisions before it */
 #define TIMES_MIN    50      /* fewer would make the percentiles meaningless */
-#define EXTRA_MS     500     /* a measurement with fewer events goes on in such steps */
-#define EXTRAS_MAX   16
 
 bool whole_may_use(const struct port_facts *at)
 {
@@ -74,12 +72,6 @@ static int compare_times(const void *left, const void *right)
     return (*(const uint64_t *)left > *(const uint64_t *)right) - (*(const uint64_t *)left < *(const uint64_t *)right);
 }
 
-/* The clients cancel watchers at random. So for some seconds only few watchers may be older than CATCH_UP_US. */
-static bool lacks_events(const struct whole_steady *steady)
-{
-    return steady->times[MEASURE_EVENTS].count < TIMES_MIN;
-}
-
 struct whole_percentiles whole_steady_measure(struct cluster *c, uint64_t ms)
 {
     struct whole_steady *steady = &c->whole->steady;
@@ -87,10 +79,6 @@ struct whole_percentiles whole_steady_measure(struct cluster *c, uint64_t ms)
     steady->from_us = runner_now_us(c->runner);
     stage_pass(c, ms);
     expect_nothing_overdue(c);
-    for (size_t extra = 0; extra < EXTRAS_MAX && lacks_events(steady) && !c->failed; extra++) {
-        stage_pass(c, EXTRA_MS);
-        expect_nothing_overdue(c);
-    }
     steady->from_us = 0;
     for (size_t i = 0; i < MEASURES; i++) {
         struct whole_times *times = &steady->times[i];

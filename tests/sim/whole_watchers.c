@@ -264,9 +264,11 @@ static void use_stream(struct whole_stream *s, const struct port_facts *at)
     struct whole *w = s->cluster->whole;
     uint32_t of_30 = s->cluster->load.finishing ? 29 : whole_draw_below(w, 30);
     s->call.stalls = of_30 % 10 == 3 && !w->spares_watchers;
+    /* Rule 14 measures only watchers that have caught up, so none is cancelled before or during a measurement. */
+    bool keeps_watchers = w->steady.knows_all_nodes || w->steady.from_us != 0;
     if (of_30 == 0 && !w->spares_watchers) {
         port_leave(&s->call);
-    } else if (of_30 < 3 && s->count > 0 && s->watchers[0].created) {
+    } else if (of_30 < 3 && !keeps_watchers && s->count > 0 && s->watchers[0].created) {
         ask(s, &s->watchers[0]);
     } else if (s->count == 0 || (of_30 < 10 && s->count < STREAM_WATCHERS)) {
         add_watcher(s, at);
