@@ -214,7 +214,8 @@ void doctor_check_security(struct doctor *d)
         doctor_report(
             d, "permissions_not_enforced", WARNING, NULL,
             "Add the user root if it is missing, and run `holdfastctl auth enable`. Or delete all users and roles.",
-            "Users or roles exist, but authentication is off, so permissions are not enforced: every client can read and write all keys.");
+            "Users or roles exist, but authentication is off, so permissions are not enforced: "
+            "every client can read and write all keys.");
     }
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (has_setting(m, "peer_tls.mode", "off") || has_setting(m, "peer_tls.mode", "accept")) {
@@ -223,11 +224,11 @@ void doctor_check_security(struct doctor *d)
                           "%s accepts plaintext peers, so any program that reaches its peer port can act as a member.",
                           m->name);
         } else if (has_setting(m, "peer_tls.verify", "false")) {
-            doctor_report(
-                d, "peers_unverified", NOTE, m,
-                "Set peer_tls.ca_file and peer_tls.verify, or let only members reach the port.",
-                "%s accepts peers with unverified certificates, so any program that reaches its peer port can act as a member.",
-                m->name);
+            doctor_report(d, "peers_unverified", NOTE, m,
+                          "Set peer_tls.ca_file and peer_tls.verify, or let only members reach the port.",
+                          "%s accepts peers with unverified certificates, so any program that reaches its peer "
+                          "port can act as a member.",
+                          m->name);
         }
     }
 }

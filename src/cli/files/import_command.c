@@ -24,9 +24,10 @@ static bool ends_with_separator(struct view prefix)
 /* Without --prune it is only a warning, because scripts import selected lines of an export. */
 static enum err reject_truncated(const struct restore_job *job, const struct pair_list *list, struct problem *problem)
 {
-    enum err error = pair_mistake(
-        problem, list->truncated,
-        "the export that begins here is truncated: its last line is missing. Export again; if you removed that line on purpose, delete the whitespace at the end of this one");
+    enum err error =
+        pair_mistake(problem, list->truncated,
+                     "the export that begins here is truncated: its last line is missing. Export again; if "
+                     "you removed that line on purpose, delete the whitespace at the end of this one");
     if (job->deletes) {
         return error;
     }

@@ -286,18 +286,18 @@ static enum err check_encoding(struct reading *r, const struct list_counts *coun
 {
     ASSERT(counts->like_etcd + counts->like_consul + counts->of_consul <= counts->pairs);
     if (counts->like_etcd > 0 && counts->like_etcd == counts->pairs) {
-        return pair_mistake(
-            r->problem, origin,
-            "all keys and values look like base64; expected the whole output of etcdctl, with its \"header\". If they are text, remove \"mod_revision\"");
+        return pair_mistake(r->problem, origin,
+                            "all keys and values look like base64; expected the whole output of etcdctl, with its "
+                            "\"header\". If they are text, remove \"mod_revision\"");
     }
     bool all_like_consul = counts->like_consul > 0 && counts->like_consul + counts->of_consul == counts->pairs;
     if (!may_be_consul || !all_like_consul || counts->with_value == 0) {
         return OK;
     }
     if (counts->padded > 0 || counts->binary == 0) {
-        return pair_mistake(
-            r->problem, origin,
-            "all values look like base64, as in a file for Consul; add \"flags\":0 to each pair to decode them, or write the pairs without [ ] and \"flags\" to store them as they are");
+        return pair_mistake(r->problem, origin,
+                            "all values look like base64, as in a file for Consul; add \"flags\":0 to each pair to "
+                            "decode them, or write the pairs without [ ] and \"flags\" to store them as they are");
     }
     r->list->may_be_base64 = origin;
     return OK;

@@ -51,9 +51,8 @@ static enum cli_exit warn_if_not_enforced(const struct cli_arguments *a, enum cl
     struct cli_session session = {.arguments = a};
     if (code == CLI_OK && cli_call(&session, METHOD_AUTH_STATUS, NULL, quietly, &status) == CLI_OK) {
         if (!status->enabled) {
-            fprintf(
-                stderr,
-                "holdfastctl: warning: permissions are not enforced, because authentication is off; see holdfastctl auth enable\n");
+            fprintf(stderr, "holdfastctl: warning: permissions are not enforced, because authentication is off; see"
+                            " holdfastctl auth enable\n");
         }
         cli_free(status);
     }
