@@ -2,9 +2,12 @@
 /* nemesis.c: see nemesis.h. */
 #include "nemesis.h"
 
+#include "deposal.h"
+
 #include <string.h>
 
 #define TRANSFER_INTERVAL_US_MAX 5000000
+#define UNEVEN_SYNC_US_MAX       20000
 
 /* The faults of a phase. It may have several at once. */
 enum evil {
@@ -35,6 +38,7 @@ struct nemesis {
     bool transfers;           /* this seed moves leadership */
     uint64_t transfer_random; /* separate, so that seeds without transfers draw the same as without this fault */
     bool active[EVIL_COUNT];
+    struct deposal deposal;
 };
 
 static uint64_t draw(struct nemesis *n, uint64_t least, uint64_t most)
@@ -199,6 +203,9 @@ static void set_disks(struct nemesis *n)
     size_t full = n->active[EVIL_FULL_DISK] ? draw_node(n) : SIZE_MAX;
     for (size_t i = 0; i < c->node_count; i++) {
         struct disk_faults f = {.sync_us_min = 50, .sync_us_max = 500};
+        if (deposal_is_drawn(c->seed) && !n->healed && one_in(n, 2)) {
+            f.sync_us_max = draw(n, f.sync_us_max, UNEVEN_SYNC_US_MAX);
+        }
         if (n->active[EVIL_SLOW_DISKS] && one_in(n, 2)) {
             f.sync_us_max = 30000;
             f.stall = 5000;
@@ -396,6 +403,10 @@ struct nemesis *nemesis_create(struct cluster *c, uint64_t length_us)
     n->random = c->seed ^ UINT64_C(0x6576696c);
     n->end_us = length_us;
     n->evils = (uint32_t)random_next(&n->random) | (uint32_t)random_next(&n->random);
+    if (deposal_is_drawn(c->seed)) {
+        n->evils &= (uint32_t)random_next(&n->random);
+        deposal_begin(&n->deposal, c);
+    }
     c->flip_of_100 = one_in(n, 2) ? 50 : 0;
     n->quiet = one_in(n, 2); /* the first phase has the other kind of fault */
     c->restart_us_max = one_in(n, 3) ? 10000000 : 1500000;
@@ -418,6 +429,7 @@ void nemesis_heal(struct nemesis *n)
 {
     struct cluster *c = n->c;
     n->healed = true;
+    deposal_end(&n->deposal);
     memset(n->active, 0, sizeof(n->active));
     net_heal_all(c->net);
     set_disks(n);

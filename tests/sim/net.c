@@ -409,7 +409,8 @@ static void send_frame(struct sim_peer *p, struct frame *f)
 {
     struct net *n = p->net;
     n->figures.sent++;
-    if (!f->hello && chance(n, n->faults.loss_parts)) {
+    bool is_cut = f->group == GROUP_DEFAULT && n->links[f->from][f->to].cut_for_group_0;
+    if (!f->hello && (is_cut || chance(n, n->faults.loss_parts))) {
         n->figures.lost++;
         frame_free(n, f);
         return;
@@ -666,8 +667,14 @@ void net_cut(struct net *n, size_t from, size_t to, bool hold)
               from | to << 8 | link->cut_number << 16);
 }
 
+void net_cut_group_0(struct net *n, size_t from, size_t to)
+{
+    n->links[from][to].cut_for_group_0 = true;
+}
+
 void net_heal(struct net *n, size_t from, size_t to)
 {
+    n->links[from][to].cut_for_group_0 = false;
     n->links[from][to].cut = false;
 }
 

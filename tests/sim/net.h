@@ -50,6 +50,8 @@ void net_set_link_loss(struct net *n, size_t from, size_t to, uint32_t parts);
 
 /* Cut one direction. hold: messages wait until the link heals; otherwise they are lost. */
 void net_cut(struct net *n, size_t from, size_t to, bool hold);
+/* One direction loses the messages of group 0 until it heals. Its connection stays. */
+void net_cut_group_0(struct net *n, size_t from, size_t to);
 void net_heal(struct net *n, size_t from, size_t to);
 void net_heal_all(struct net *n);
 /* Resets the connection that `from` has dialed. That node notices at once, and its messages in flight are lost. */

@@ -50,6 +50,7 @@ struct sim_socket {
 
 struct net_link {
     bool cut, hold;
+    bool cut_for_group_0;
     uint64_t cut_number;
     uint64_t last_arrival_us;
     uint64_t delay_us;

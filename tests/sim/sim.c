@@ -7,6 +7,7 @@
  * Each seed runs in its own process, so that a failed assert ends only that seed. A failure prints the seed, the
  * commit, and the command that repeats it.
  */
+#include "deposal.h"
 #include "ending.h"
 #include "nemesis.h"
 #include "scenarios.h"
@@ -88,9 +89,19 @@ static size_t scenario_of(uint64_t run)
     return opt.first_scenario + (size_t)(run % opt.scenarios) * opt.scenario_step;
 }
 
+/* One in five seeds with deposed leaders keeps the usual workload, with its splits, merges and users. */
+static bool has_races(uint64_t seed)
+{
+    return opt.whole && !opt.users && deposal_is_drawn(seed) && seed % 5 != 0;
+}
+
 static size_t nodes_of(uint64_t seed)
 {
-    return opt.node_count != 0 ? opt.node_count : seed % 4 == 3 ? 5 : 3;
+    if (opt.node_count != 0) {
+        return opt.node_count;
+    }
+    /* Even seeds give each partition three replicas (placements_begin). Races need more nodes than that. */
+    return seed % 4 == 3 || (seed % 2 == 0 && has_races(seed)) ? 5 : 3;
 }
 
 static void print_failure(const struct cluster *c, const char *what)
@@ -223,7 +234,9 @@ static void run_seed(uint64_t seed, struct outcome *out)
         }
         runner_at(c->runner, at_us, call_start, c, i);
     }
-    if (opt.whole) {
+    if (has_races(seed)) {
+        whole_draw_races(c);
+    } else if (opt.whole) {
         whole_draw(c, opt.users);
         scenarios_tls_draw(c);
         versions_draw(c);

@@ -118,6 +118,24 @@ void whole_draw(struct cluster *c, bool users_in_one_group)
     }
 }
 
+void whole_draw_races(struct cluster *c)
+{
+    whole_use(c, 2);
+    whole_use_grpc(c);
+    struct whole *w = c->whole;
+    memset(w->weights, 0, sizeof(w->weights));
+    w->weights[WHOLE_PUT] = 3;
+    w->weights[WHOLE_READ] = 1;
+    w->reads_back = true;
+    w->first_key = whole_draw_below(w, 3) == 0 ? 0 : WHOLE_KEYS - 1;
+    w->think_us_max = 300000 + whole_draw_below(w, 700000);
+    w->watch_us_max = 10000000;
+    bool keeps_leases = whole_draw_below(w, 3) == 0; /* leader leases rule out early elections */
+    for (size_t i = 0; i < c->node_count && !keeps_leases; i++) {
+        c->machines[i].config.raft.leader_lease = false;
+    }
+}
+
 void whole_node_starts(struct cluster *c, size_t node)
 {
     c->whole->rights_at_start[node] = c->whole->rights.revision;

@@ -159,6 +159,7 @@ struct whole {
     uint32_t written_keys;   /* clients write only the first so many keys */
     uint32_t first_key;      /* clients and watchers use no key before this one */
     bool pauses;             /* clients and watchers ask for nothing, except by whole_ask */
+    bool reads_back;         /* as soon as a put is acknowledged, clients at other nodes read a key */
     bool asks_progress;      /* watchers do */
     bool spares_watchers;    /* rule 10 holds, because no node is cut off for long. Otherwise it cannot know */
     bool like_grpc;          /* whole_use_grpc */
@@ -203,6 +204,9 @@ struct whole {
 /* Call one of them before a node runs. partitions 0: the cluster begins without. */
 void whole_use(struct cluster *c, size_t partitions);
 void whole_draw(struct cluster *c, bool users_in_one_group);
+/* The workload for deposal.h: clients race puts and reads in one or two partitions, and do little else. Any request in
+ * another group, and any request at a new leader, passes the sequencer and can hide a stale read. */
+void whole_draw_races(struct cluster *c);
 /* Call it before a node runs. Clients behave like gRPC and etcd's Go client: they send a write again if the node says
  * that it was not done, and their watchers require a leader. One client of each node writes over HTTP/2, and its
  * connection times out. */

@@ -326,6 +326,27 @@ void whole_ask(struct cluster *c, size_t node, const struct whole_op *op)
     port_later(slot->port, 0, act_as_told);
 }
 
+static void read_back(struct port *port)
+{
+    const struct port_facts at = port_facts(port);
+    struct whole_slot *slot = &slots_at(&at)[CLUSTER_CLIENTS];
+    struct whole *w = at.cluster->whole;
+    uint32_t key = w->first_key + whole_draw_below(w, WHOLE_KEYS - w->first_key);
+    if (whole_may_use(&at) && slot->call.port == NULL) {
+        begin(slot, &(struct whole_op){.kind = WHOLE_READ, .first = key, .last = key, .rights.needs_root = true});
+    }
+}
+
+/* By rule 2, a read of any key must now have the revision of the put that this node has acknowledged. */
+static void read_back_elsewhere(struct cluster *c, size_t writer)
+{
+    for (size_t node = 0; node < c->node_count; node++) {
+        if (node != writer && c->machines[node].state == MACHINE_RUNNING && whole_draw_below(c->whole, 2) == 0) {
+            port_later(c->whole->slots[node][CLUSTER_CLIENTS].port, 0, read_back);
+        }
+    }
+}
+
 /* ---- answers ----------------------------------------------------------------------------------------- */
 
 static void take_range(struct whole_slot *slot, struct whole_op *op, const Etcdserverpb__RangeResponse *r)
@@ -455,6 +476,9 @@ static void ended(struct port_call *call, enum err error)
                                       : error == ERR_FUTURE_REVISION) {
         cluster_fail(slot->cluster, "rule 4 of whole.h: a request for revision %" PRId64 " is refused: %s", op->named,
                      err_text(error));
+    }
+    if (w->reads_back && op->kind == WHOLE_PUT && error == OK) {
+        read_back_elsewhere(slot->cluster, port_facts(slot->port).node);
     }
     judge_rights(slot, op);
     whole_steady_ended(slot->cluster, op);
