@@ -395,9 +395,9 @@ struct raft {
     uint64_t cluster_time_us;
     uint64_t time_applied_us;   /* greatest stamp among the applied entries */
     uint64_t time_term;         /* the term of the leader that said cluster_time_us */
-    uint64_t time_confirmed_us; /* leader: the last moment that a quorum has confirmed; 0: none yet */
+    uint64_t time_confirmed_us; /* leader: time_own_us has counted up to this moment; 0: it has not begun */
     uint64_t time_since_us;     /* leader: since when it has led, by its own clock */
-    uint64_t time_own_us;       /* leader: cluster time from its own confirmations alone */
+    uint64_t time_own_us;       /* leader: cluster time from its own confirmations and inherited stamps */
 
     /* read_index.c */
     uint64_t open_batch; /* number of the batch that new reads join */

@@ -163,7 +163,40 @@ static void renewals_meet_expiries(struct cluster *c)
     stage_pass(c, 60000);
 }
 
+static void leases_and_rare_flushes(struct cluster *c)
+{
+    only_leases(c);
+    for (size_t i = 0; i < 3; i++) {
+        c->machines[i].config.kv.flush_interval_ms = 30000;
+        c->machines[i].config.kv.flush_changes_max = 20000;
+        c->machines[i].config.kv.overlay_bytes_max = 1 << 22;
+    }
+}
+
+/* All nodes crash while kv.db is 20 s behind the log. The history checks that no lease ends early. */
+static void time_runs_on_after_a_crash_of_all(struct cluster *c)
+{
+    stage_start(c, 0, 3);
+    stage_settle(c, 3);
+    stage_pass(c, 20000);
+    for (size_t i = 0; i < 3; i++) {
+        stage_crash(c, i);
+    }
+    stage_start(c, 0, 3);
+    size_t leader = stage_settle(c, 3);
+    stage_pass(c, 500);
+    if (c->failed) {
+        return;
+    }
+    uint64_t before_us = raft_stamp_us(cluster_core(c, leader), 0);
+    stage_pass(c, 5000);
+    stage_expect(c, raft_stamp_us(cluster_core(c, leader), 0) >= before_us + 4500000,
+                 "cluster time runs after the restart");
+}
+
 const struct scenario scenarios_time[] = {
+    {"time_runs_on_after_a_crash_of_all", 3, 3, 3, POLICY_HEAL_NEVER, 500, 1 << 20, false, leases_and_rare_flushes,
+     time_runs_on_after_a_crash_of_all},
     {"renewals_are_lost_with_the_leader", 3, 3, 3, POLICY_HEAL_NEVER, 500, 30000, false, only_leases,
      renewals_are_lost_with_the_leader},
     {"leases_end_on_time", 3, 3, 3, POLICY_HEAL_NEVER, 500, 30000, false, only_leases, leases_end_on_time},

@@ -354,6 +354,26 @@ static void a_stamp_holds_what_is_not_confirmed_yet(void)
     cluster_destroy(&c);
 }
 
+/* After a crash of all nodes, the leader begins at the time in kv.db, and then applies later stamps from its log. */
+static void it_runs_on_from_an_inherited_stamp(void)
+{
+    for (size_t count = 1; count <= 3; count += 2) {
+        struct cluster *c = cluster_create(count, 5);
+        cluster_start_all(c);
+        if (count > 1) {
+            cluster_elect(c, 1);
+        }
+        cluster_run(c, 2 * SECOND_US);
+        struct raft_event applied = {
+            .type = RAFT_EVENT_APPLIED, .index = cluster_node(c, 1)->applied_index, .cluster_time_us = 30 * SECOND_US};
+        cluster_step(c, 1, &applied);
+        cluster_run(c, 10 * SECOND_US);
+        CU_ASSERT_TRUE(time_of(c, 1) >= 40 * SECOND_US - 2 * CLUSTER_HEARTBEAT_US);
+        CU_ASSERT_TRUE(time_of(c, 1) <= 40 * SECOND_US);
+        cluster_destroy(&c);
+    }
+}
+
 static void answer_of_2(struct cluster *c, uint64_t sent_us)
 {
     struct raft_message reply = {
@@ -406,4 +426,4 @@ SUITE("raft: cluster time", TEST(it_runs_with_a_quorum_and_followers_hear_it),
       TEST(what_was_heard_before_a_restarted_leader_does_not_count), TEST(what_a_leader_says_counts_beside_its_entries),
       TEST(stamps_of_applied_entries_are_learned), TEST(a_time_that_no_cluster_reaches_is_not_believed),
       TEST(nothing_stamped_ends_early), TEST(a_stamp_holds_what_is_not_confirmed_yet),
-      TEST(what_late_answers_confirm_is_not_made_up_for))
+      TEST(it_runs_on_from_an_inherited_stamp), TEST(what_late_answers_confirm_is_not_made_up_for))
