@@ -103,6 +103,25 @@ class Counters(Writes):
         self.assertEqual(self.thrice("PUT", "c/late", "v", {"If-None-Match": "*"}, lambda: self.ask("DELETE", "c/late")).status, 412)
         self.assertEqual(self.ask("GET", "c/late").status, 404)
 
+    def test_a_missing_lease_stays_the_answer(self):
+        def grant(lease):
+            request = json.dumps({"ID": lease, "TTL": 1000})
+            self.assertEqual(web.ask(self.cluster["n2"].client_address, "POST", "/v3/lease/grant", request).status, 200)
+        for lease, key, headers in ((71, "a/owner", None), (72, "c/owner", None), (73, "x/owner", {"If-None-Match": "*"})):
+            target = f"{key}?lease={lease}"
+            plain = self.ask("PUT", target, "ann", headers)
+            answer = self.thrice("PUT", target, "ann", headers, lambda: grant(lease))
+            self.assertEqual((answer.status, answer.text), (404, plain.text))
+            self.assertEqual(self.ask("GET", key).status, 404)
+            self.assertEqual(self.thrice("PUT", target, "ann", headers).status, 200)
+
+    def test_an_empty_delete_has_one_revision(self):
+        self.ask("DELETE", "?prefix")
+        self.assertEqual(self.thrice("DELETE", "?prefix").json["deleted"], 0)
+        for key in ("a/1", "c/1", "x/1"):  # with partitions, all but one of them stay empty
+            self.ask("PUT", key, "v")
+            self.assertEqual(self.thrice("DELETE", "?prefix").json["deleted"], 1)
+
     def test_a_prefix_is_deleted_once(self):
         def fill():
             for key in ("a/1", "a/2", "c/1", "x/1", "x/2", "%00"):
@@ -155,6 +174,8 @@ class Users(Writes):
         self.assertEqual([add(name, at).json for at in ("n1", "n2") for name in ("ann", "bob")], [1, 2, 1, 2])
         self.assertEqual(add("eve", "n3").status, 403)  # the answer would show the value
         self.assertEqual(self.thrice("PUT", "ann/w", "v", users.basic("eve")).status, 200)
+        self.assertEqual(self.ask("PUT", "ann/w?lease=7", "v", {**once("2"), **users.basic("eve")}).status, 404)
+        self.assertEqual(self.ask("PUT", "ann/w", "v", {**once("2"), **users.basic("eve")}).status, 422)  # it has left a receipt
         root.revoke("bob", "ann/")
         e2e.wait_until(lambda: add("bob", "n1").status == 403, "a repetition needs the right, too")
 

@@ -83,6 +83,18 @@ static size_t compares_of(const struct rest_request *r, struct txn_compare compa
     return count;
 }
 
+static struct command command_of(const struct rest_request *r, struct view key, const struct txn_body *body,
+                                 struct view value, struct buffer *room)
+{
+    txn_body_encode(body, room);
+    struct command command = {.op = COMMAND_TXN, .key = key, .body = view_in(room)};
+    command.flags = rest_write_is_of_0_4(r) ? COMMAND_FORM_0_4 : 0;
+    if (r->idempotency_key.size > 0) {
+        command.receipt = receipt_of(r, value);
+    }
+    return command;
+}
+
 static struct command txn_of(const struct rest_request *r, struct txn_op *write, struct view value, struct buffer *room)
 {
     struct txn_compare compares[COMPARES_MAX];
@@ -90,13 +102,7 @@ static struct command txn_of(const struct rest_request *r, struct txn_op *write,
     struct txn_body body = {.compares = compares, .success = write, .success_count = 1, .failure = &read};
     body.compare_count = compares_of(r, compares);
     body.failure_count = body.compare_count > 0 ? 1 : 0; /* a write without conditions needs no right to read */
-    txn_body_encode(&body, room);
-    struct command command = {.op = COMMAND_TXN, .key = write->key, .body = view_in(room)};
-    command.flags = rest_write_is_of_0_4(r) ? COMMAND_FORM_0_4 : 0;
-    if (r->idempotency_key.size > 0) {
-        command.receipt = receipt_of(r, value);
-    }
-    return command;
+    return command_of(r, write->key, &body, value, room);
 }
 
 struct command rest_write_command(const struct rest_request *r, struct view value, struct buffer *room)
@@ -120,16 +126,37 @@ struct command rest_write_command(const struct rest_request *r, struct view valu
     return (struct command){.op = COMMAND_PUT, .key = write.key, .value = value, .lease = r->lease};
 }
 
-struct command rest_write_recall(const struct rest_request *r, struct buffer *room)
+/* Deletes nothing, in the group of the request's first key. */
+static struct txn_op empty_delete_of(const struct rest_request *r)
 {
-    ASSERT(r->verb == REST_DELETE);
-    ASSERT(r->idempotency_key.size > 0);
     struct txn_op nothing = {.kind = TXN_DELETE_RANGE, .key = view_in(&r->key), .range_end = view_in(&r->key)};
     if (r->key.size == 1 && r->key.data[0] == 0) {
         /* A range_end of one zero byte would mean all keys. This range is empty, too, and begins within the prefix. */
         nothing.key = nothing.range_end = view_of("\0\0", 2);
     }
+    return nothing;
+}
+
+struct command rest_write_recall(const struct rest_request *r, struct buffer *room)
+{
+    ASSERT(r->verb == REST_DELETE);
+    ASSERT(r->idempotency_key.size > 0);
+    struct txn_op nothing = empty_delete_of(r);
     return txn_of(r, &nothing, view_of(NULL, 0), room);
+}
+
+enum err rest_write_rejection(const struct rest_request *r)
+{
+    return r->verb == REST_DELETE ? ERR_TOO_MANY_OPS : ERR_LEASE_NOT_FOUND;
+}
+
+struct command rest_write_reject(const struct rest_request *r, struct view value, struct buffer *room)
+{
+    ASSERT(r->idempotency_key.size > 0);
+    struct txn_op nothing = empty_delete_of(r);
+    struct txn_compare never = {.result = TXN_LESS, .target = TXN_VERSION, .key = nothing.key};
+    const struct txn_body body = {.compares = &never, .compare_count = 1, .failure = &nothing, .failure_count = 1};
+    return command_of(r, nothing.key, &body, value, room);
 }
 
 /* ---- results ---------------------------------------------------------------------------------------- */
@@ -141,6 +168,7 @@ struct rest_outcome rest_write_outcome(const struct result *result)
     }
     const struct result *inner = result->responses[0].result;
     struct rest_outcome outcome = {.done = result->succeeded, .revision = inner->revision, .deleted = inner->count};
+    outcome.is_rejected = !result->succeeded && result->responses[0].kind == TXN_DELETE_RANGE;
     if (inner->kv_count > 0) {
         struct view value = inner->kvs[0].value;
         outcome.has_pair = true;

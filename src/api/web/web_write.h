@@ -13,7 +13,8 @@
 #define REST_NUMBER_MAX 24 /* a number of 64 bits as text, with its end */
 
 struct rest_outcome {
-    bool done;        /* false: a condition does not hold */
+    bool done;        /* false: a condition does not hold, or ... */
+    bool is_rejected; /* ... the receipt is that of rest_write_reject */
     int64_t revision; /* of the store after the write, or after its first execution */
     int64_t deleted;
     bool has_pair;
@@ -30,6 +31,15 @@ struct command rest_write_command(const struct rest_request *r, struct view valu
  * deletes nothing. It goes only to the group of the first key, which answers from its receipt.
  */
 struct command rest_write_recall(const struct rest_request *r, struct buffer *room);
+/* The error of this kind of write that depends on the store's contents, yet leaves no receipt: a missing lease, or more
+ * keys than one revision can delete. */
+enum err rest_write_rejection(const struct rest_request *r);
+/*
+ * Makes that error final: a command with the write's receipt that changes nothing. Its condition never holds, and its
+ * answer is an empty delete, where that of any other failed condition is a read. If a retry of the write has overtaken
+ * it, it gets that one's answer. holdfast 0.4 applies it alike, and answers a retry with 412.
+ */
+struct command rest_write_reject(const struct rest_request *r, struct view value, struct buffer *room);
 struct rest_outcome rest_write_outcome(const struct result *result);
 
 #endif

@@ -146,6 +146,11 @@ static struct result *join(const struct multi_commit *c)
         }
     }
     struct result *joined = txn_parts_join(c->body, coordinator_revision(c->coordinator), parts, count);
+    if (joined != NULL && receipt_is_wanted(&c->receipt)) {
+        /* The receipts have the revision of the decision, also if no key was deleted. A retry will get that one. */
+        ASSERT(joined->response_count == 1);
+        joined->responses[0].result->revision = coordinator_revision(c->coordinator);
+    }
     return joined != NULL && c->is_delete ? delete_answer(&joined) : joined;
 }
 

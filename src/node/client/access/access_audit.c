@@ -128,6 +128,9 @@ void access_audit_write(struct client_actor *a, struct client_call *call, enum e
         if (error == ERR_REPEATED || (grants_shared_lease(&command) && !access_is_refusal(error))) {
             return; /* the write itself follows, and gets the line (rpc/key_write.h) */
         }
+        if (call->trusted && receipt_is_wanted(&command.receipt)) {
+            return; /* it only leaves the receipt of a rejected write, which has had its line */
+        }
         struct buffer line = line_begin(a, &call->access->caller, call->access->caller.login.user);
         add_subjects(&line, &command);
         line_send(a, &line, error == ERR_TIMEOUT ? AUDIT_UNKNOWN : err_text(error));

@@ -33,12 +33,22 @@ static void grant_lease(struct client_actor *a, struct client_call *call, struct
     call_propose(a, call, &grant);
 }
 
+static struct command command_of(const struct key_write *w, struct buffer *room)
+{
+    if (w->step == WRITE_RECALLS) {
+        return rest_write_recall(w->request, room);
+    }
+    if (w->step == WRITE_REJECTS) {
+        return rest_write_reject(w->request, w->value, room);
+    }
+    return rest_write_command(w->request, w->value, room);
+}
+
 static void propose(struct client_actor *a, struct client_call *call, struct key_write *w, enum key_write_step step)
 {
     struct buffer room = {0};
-    const struct command command =
-        step == WRITE_RECALLS ? rest_write_recall(w->request, &room) : rest_write_command(w->request, w->value, &room);
     w->step = step;
+    const struct command command = command_of(w, &room);
     call->has_ranges = w->request->prefix;
     if (command_size(&command) > a->config.request_bytes_max) {
         call->ops->refused(a, call, ERR_TOO_LARGE);
@@ -83,7 +93,12 @@ bool key_write_reply(struct client_actor *a, struct client_call *call, struct ke
         return false;
     case WRITE_WRITES:
     case WRITE_RECALLS:
+    case WRITE_REJECTS:
         w->outcome = rest_write_outcome(result);
+        if (w->outcome.is_rejected) {
+            call->ops->refused(a, call, rest_write_rejection(w->request));
+            return false;
+        }
         if (!w->outcome.done || !shared_lease_has_id(w->outcome.pair.lease)) {
             return true;
         }
@@ -101,12 +116,20 @@ enum err key_write_refused(struct client_actor *a, struct client_call *call, str
                            bool *complete)
 {
     *complete = w->step == WRITE_ASKS_TIME;
+    if (w->outcome.is_rejected) {
+        return error;
+    }
     if (error == ERR_LEASE_NOT_FOUND && w->request->ttl_s > 0) {
         key_write_begin(a, call, w);
         return OK;
     }
     if (error == ERR_REPEATED && w->step == WRITE_WRITES) {
         propose(a, call, w, WRITE_RECALLS);
+        return OK;
+    }
+    if (error == rest_write_rejection(w->request) && w->step == WRITE_WRITES && w->request->idempotency_key.size > 0) {
+        call->trusted = true; /* the write was allowed, and its user may lack the read permission for a condition */
+        propose(a, call, w, WRITE_REJECTS);
         return OK;
     }
     return error;

@@ -8,7 +8,8 @@
  *  3. The write itself. If the lease has ended meanwhile, the steps begin again.
  *  4. For a counter that expires, a read asks for the time that is left.
  *
- * A plain write takes only step 3.
+ * A plain write takes only step 3. If a write with an Idempotency-Key is rejected without a receipt, a further entry
+ * leaves one before the client hears of it (rest_write_reject).
  */
 #ifndef HOLDFAST_CLIENT_KEY_WRITE_H
 #define HOLDFAST_CLIENT_KEY_WRITE_H
@@ -17,7 +18,14 @@
 
 #include "api/web/web_write.h"
 
-enum key_write_step { WRITE_FINDS_LEASE, WRITE_GRANTS_LEASE, WRITE_WRITES, WRITE_RECALLS, WRITE_ASKS_TIME };
+enum key_write_step {
+    WRITE_FINDS_LEASE,
+    WRITE_GRANTS_LEASE,
+    WRITE_WRITES,
+    WRITE_RECALLS,
+    WRITE_REJECTS,
+    WRITE_ASKS_TIME
+};
 
 struct key_write {
     struct rest_request *request; /* borrowed until the call ends. It gets the shared lease */
@@ -30,7 +38,7 @@ struct key_write {
 
 /* Begins the first step. The caller has set `request` and `value`. */
 void key_write_begin(struct client_actor *a, struct client_call *call, struct key_write *w);
-/* For ops->reply. True: the write is complete. False: another step has begun. */
+/* For ops->reply. True: the write is complete. False: another step has begun, or ops->refused was called. */
 MUST_USE bool key_write_reply(struct client_actor *a, struct client_call *call, struct key_write *w,
                               const struct result *result);
 /* For ops->refused. Returns the error for the client; OK: another step has begun. If the error is that of step 4, the
