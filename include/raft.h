@@ -99,7 +99,7 @@ enum raft_message_type {
  *   sequence              term: of group 0; group, group_term, read_id (the number of the question), writes;
  *                         voting_suspended as in read_index; granted, within a node: its requests are confirmed
  *   sequence_reply        group, group_term and read_id as received; revision, others_revision
- *   read_revision         read_id, sequencer_term
+ *   read_revision         read_id, sequencer_term; granted: the sender may vote, so its term confirms the leader
  *   read_revision_reply   read_id as received; read_index and revision to read at
  *   batch, check, clock   chunk
  *   ping                  chunk; total_bytes: all that the sender has sent to the receiver, set by its peer actor

@@ -5,7 +5,9 @@
  * A read at the present revision must include all writes of its group, so it would wait for the disks to commit them.
  * But a read only has to include what a client may have seen before the read began. So it can leave a write out, and
  * use the revision before it, if both of these hold:
- *  1. No member can have committed the write when the read reached the leader.
+ *  1. No member had committed the write when the read began. The leader knows that only if it had no successor
+ *     then, because a successor commits the writes that it inherits without asking the sequencer. So the leader needs
+ *     a quorum of its own group to confirm it, unless it appended the write after the read had arrived.
  *  2. No other group has been told its revision or a later one. Otherwise a client may know a greater revision than the
  *     read would have.
  */

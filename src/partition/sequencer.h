@@ -14,7 +14,8 @@
  *  2. The sequencer answers only if a quorum of group 0 followed it after the requests of the question had begun.
  *     Otherwise a later sequencer may have given out greater revisions before.
  *  3. The leader of a group is registered with its term in group 0. The sequencer answers only the newest registered
- *     leader. So an answer proves that no later leader has got a revision, and the group needs no round of ReadIndex.
+ *     leader. So an answer proves that no later leader has got a revision, and that the asker's log has every
+ *     committed write. It does not prove that the asker still leads, or knows which of them are committed.
  *  4. There is one open question for each group. A newer one takes its place.
  */
 #ifndef HOLDFAST_SEQUENCER_H

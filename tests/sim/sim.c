@@ -36,6 +36,7 @@
 
 struct options {
     uint64_t first_seed, last_seed;
+    uint64_t every; /* only the multiples of this number run */
     uint64_t length_s;
     size_t node_count; /* 0: drawn */
     size_t jobs;
@@ -69,19 +70,20 @@ struct outcome {
 
 static struct cluster *running; /* only for the handler of fatal signals */
 static uint64_t present_run;
-static struct options opt = {.length_s = 60, .jobs = 1};
+static struct options opt = {.every = 1, .length_s = 60, .jobs = 1};
 
 /* ---- one seed ------------------------------------------------------------------------------------------ */
 
 /* Runs are numbered from 0. */
 static uint64_t run_count(void)
 {
-    return (opt.last_seed - opt.first_seed + 1) * (opt.scenarios > 0 ? opt.scenarios : 1);
+    uint64_t seeds = opt.first_seed > opt.last_seed ? 0 : (opt.last_seed - opt.first_seed) / opt.every + 1;
+    return seeds * (opt.scenarios > 0 ? opt.scenarios : 1);
 }
 
 static uint64_t seed_of(uint64_t run)
 {
-    return opt.first_seed + (opt.scenarios > 0 ? run / opt.scenarios : run);
+    return opt.first_seed + opt.every * (opt.scenarios > 0 ? run / opt.scenarios : run);
 }
 
 static size_t scenario_of(uint64_t run)
@@ -632,6 +634,7 @@ static void usage(void)
             "[--nodes 3|5] [--jobs N]\n"
             "    [--twice] [--keep-going] [--no-fork] [--fixed] [--whole] [--groups] [--users] [--damage] [-v]\n"
             "--scenario K/N: every Nth scenario, from the Kth; N is at most 9\n"
+            "--every N: only the seeds that are multiples of N; those of 3 depose leaders\n"
             "--whole: whole nodes, with users and with groups that are split and merged\n"
             "--users: whole nodes with users and one group\n"
             "--groups: several Raft groups, which move between the nodes\n"
@@ -675,6 +678,9 @@ static void parse(int argc, char **argv)
             opt.first_seed = (uint64_t)time(NULL) * 1000;
             opt.last_seed = opt.first_seed + number_of(value, &end) - 1;
             i++;
+        } else if (strcmp(argv[i], "--every") == 0) {
+            opt.every = number_of(value, &end);
+            i++;
         } else if (strcmp(argv[i], "--length") == 0) {
             opt.length_s = number_of(value, &end);
             i++;
@@ -689,9 +695,10 @@ static void parse(int argc, char **argv)
         }
     }
     if (opt.jobs == 0 || opt.jobs > JOBS_MAX || opt.node_count > CLUSTER_NODES_MAX || opt.last_seed == 0 ||
-        opt.length_s == 0) {
+        opt.length_s == 0 || opt.every == 0) {
         usage();
     }
+    opt.first_seed = (opt.first_seed + opt.every - 1) / opt.every * opt.every;
 }
 
 int main(int argc, char **argv)

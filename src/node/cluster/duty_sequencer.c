@@ -108,20 +108,12 @@ static void send_to_group(struct raft_actor *a, uint32_t group, struct msg *m)
     actor_send_base(a->duties->groups.items[at].raft, &m);
 }
 
-/* Returns the batch of ReadIndex that is closed next. */
-static uint64_t join_round(struct raft_actor *a)
-{
-    struct raft_event event = {.type = RAFT_EVENT_READ, .now_us = a->now_us};
-    raft_actor_step(a, &event);
-    return event.read.batch;
-}
-
 void duty_sequencer_confirm(struct raft_actor *a, uint32_t group, uint64_t number)
 {
     struct cluster_duties *d = a->duties;
     QUEUE_RESERVE(d->confirmations.items, d->confirmations.first, d->confirmations.count, d->confirmations.capacity);
     d->confirmations.items[d->confirmations.first + d->confirmations.count++] =
-        (struct confirmation){.group = group, .number = number, .batch = join_round(a)};
+        (struct confirmation){.group = group, .number = number, .batch = raft_reads_join_round(a, a->now_us)};
 }
 
 void duty_sequencer_round(struct raft_actor *a, const struct raft_read_answer *answer)
@@ -215,7 +207,7 @@ void duty_sequencer_flush(struct raft_actor *a, uint64_t now_us)
     follow(a, &status);
     append_entries(a, now_us);
     if (sequencer_needs_round(s)) {
-        sequencer_round_begins(s, join_round(a));
+        sequencer_round_begins(s, raft_reads_join_round(a, now_us));
     }
     while (sequencer_take_answer(s, &answer)) {
         send_answer(a, &answer, now_us);

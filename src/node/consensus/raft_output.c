@@ -117,6 +117,10 @@ void raft_output_send(struct raft_actor *a, const struct raft_status *status)
         send_apply(a);
     }
     for (size_t i = 0; i < out->read_count; i++) {
+        if (a->to.group != GROUP_DEFAULT) {
+            raft_revisions_lead_confirmed(a, &out->reads[i]);
+            continue;
+        }
         if (a->revisions.on) { /* then only the sequencer and keepalives begin rounds of ReadIndex */
             duty_sequencer_round(a, &out->reads[i]);
         }

@@ -32,12 +32,8 @@ static void refuse(struct raft_actor *a, struct read_request *request, enum err 
     MSG_FREE(request);
 }
 
-/* A read begins. Returns the batch that it waits for. */
-static uint64_t batch_of_read(struct raft_actor *a, bool sequenced, uint64_t now_us)
+uint64_t raft_reads_join_round(struct raft_actor *a, uint64_t now_us)
 {
-    if (sequenced) {
-        return read_points_join(&a->revisions.points);
-    }
     struct raft_event event = {.type = RAFT_EVENT_READ, .now_us = now_us};
     raft_actor_step(a, &event);
     return event.read.batch;
@@ -68,7 +64,7 @@ static void join(struct raft_actor *a, struct read_request *request, uint64_t no
     /* Keepalives and shared leases need no revision, and the sequencer would cost them another round trip. */
     bool stamped = request->query != NULL && query_needs_stamp(request->query) && a->to.group == GROUP_DEFAULT;
     bool sequenced = a->revisions.on && !stamped;
-    uint64_t number = batch_of_read(a, sequenced, now_us);
+    uint64_t number = sequenced ? read_points_join(&a->revisions.points) : raft_reads_join_round(a, now_us);
     struct read_batch *batch = last_batch(a, sequenced);
     if (batch == NULL || batch->number != number) {
         ASSERT(batch == NULL || batch->number < number);

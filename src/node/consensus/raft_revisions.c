@@ -12,7 +12,8 @@
  * A linearizable read takes this way:
  *   1. The node closes a batch of reads and asks the group's leader.
  *   2. The leader asks the sequencer at once, with its writes.
- *   3. The leader answers with a revision, and the index of its log that has it (pending_writes.h).
+ *   3. The leader answers with a revision, and the index of its log that has it (pending_writes.h). If that
+ *      leaves out a write, a quorum of its own group must have confirmed the leader meanwhile.
  *   4. When the index is committed, the reads go to apply, which reads as of the revision.
  *
  * Only group 0 knows the users. So each answer of the sequencer also says up to which entry of group 0 they have
@@ -362,9 +363,33 @@ static int64_t append_write(struct raft_actor *a, struct held_write *write, int6
 
 /* ---- reads ----------------------------------------------------------------------------------------- */
 
-static void hold_read(struct raft_actor *a, uint64_t from, uint64_t number, bool is_vouched)
+/*
+ * Whether this leader needs a round in its own group before a read may leave out the writes that are in its log now.
+ * question: from a follower; NULL: the read is of this node. Without that round:
+ *  1. Leader A sends a put to B and C, and loses its connections to them before they acknowledge it.
+ *  2. B is elected, commits the put and answers its client. The sequencer has not heard of B yet.
+ *  3. A read arrives at A. The sequencer still answers A, and A leaves out the put that it takes for uncommitted.
+ */
+static bool needs_lead_round(const struct raft_actor *a, const struct raft_message *question,
+                             const struct raft_status *status)
+{
+    if (status->last_log_index == status->read_index) {
+        return false; /* there is nothing to leave out */
+    }
+    if (a->to.group == GROUP_DEFAULT) {
+        return false; /* this leader is the sequencer, which is confirmed for each read anyway */
+    }
+    /* The follower was in this term after its read began. That is proof if the two nodes are a quorum. */
+    bool vouches = question != NULL && question->granted && !status->voting_suspended;
+    return !vouches || !configuration_pair_is_quorum(raft_configuration(a->core), a->own.member_id, question->from);
+}
+
+/* question: as above. */
+static void hold_read(struct raft_actor *a, uint64_t number, const struct raft_message *question)
 {
     struct raft_revisions *r = &a->revisions;
+    uint64_t from = question != NULL ? question->from : a->own.member_id;
+    bool is_vouched = raft_confirm_is_vouched(a, question);
     for (size_t i = 0; i < r->read_count; i++) {
         if (r->reads[i].from == from && r->reads[i].number == number) {
             return; /* repeated */
@@ -376,6 +401,11 @@ static void hold_read(struct raft_actor *a, uint64_t from, uint64_t number, bool
     struct raft_status status;
     raft_status(a->core, &status);
     struct held_read read = {.ticket = TICKET_NONE, .from = from, .number = number, .least_index = status.read_index};
+    read.last_index = status.last_log_index;
+    ASSERT(read.least_index <= read.last_index);
+    if (needs_lead_round(a, question, &status)) {
+        read.lead_batch = raft_reads_join_round(a, a->now_us);
+    }
     if (a->peers.view.sequences && !is_vouched) {
         read.round = raft_confirm_join(a, true);
     } else {
@@ -385,8 +415,9 @@ static void hold_read(struct raft_actor *a, uint64_t from, uint64_t number, bool
     r->reads[r->read_count++] = read;
 }
 
-static void answer_read(struct raft_actor *a, const struct held_read *read, struct log_point point)
+static void answer_read(struct raft_actor *a, const struct held_read *read)
 {
+    const struct log_point point = read->point;
     uint64_t term = a->revisions.client.term;
     if (read->from == a->own.member_id) {
         read_points_answer(&a->revisions.points, term, read->number, point.index, point.revision);
@@ -403,12 +434,41 @@ static void answer_read(struct raft_actor *a, const struct held_read *read, stru
     raft_actor_send(a, &reply);
 }
 
+/* Answers the reads that have their point, unless it leaves out a write and the lead is not confirmed yet. */
+static void answer_ready_reads(struct raft_actor *a)
+{
+    struct raft_revisions *r = &a->revisions;
+    size_t left = 0;
+    for (size_t i = 0; i < r->read_count; i++) {
+        const struct held_read *read = &r->reads[i];
+        bool is_safe = read->lead_batch == 0 || read->point.index >= read->last_index;
+        if (read->point.index != 0 && is_safe) {
+            answer_read(a, read);
+        } else {
+            r->reads[left++] = *read;
+        }
+    }
+    r->read_count = left;
+}
+
+void raft_revisions_lead_confirmed(struct raft_actor *a, const struct raft_read_answer *answer)
+{
+    struct raft_revisions *r = &a->revisions;
+    ASSERT(answer->error == OK);
+    for (size_t i = 0; i < r->read_count; i++) {
+        if (r->reads[i].lead_batch <= answer->batch) {
+            r->reads[i].lead_batch = 0;
+        }
+    }
+    answer_ready_reads(a);
+}
+
 static void ask_leader(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
 {
     uint64_t number = 0;
     while (status->leader != 0 && read_points_ask(&a->revisions.points, now_us, REVISION_RETRY_US, &number)) {
         if (status->role == RAFT_LEADER) {
-            hold_read(a, a->own.member_id, number, raft_confirm_is_vouched(a, NULL));
+            hold_read(a, number, NULL);
             continue;
         }
         struct raft_message question = {.type = RAFT_READ_REVISION,
@@ -416,6 +476,7 @@ static void ask_leader(struct raft_actor *a, const struct raft_status *status, u
                                         .to = status->leader,
                                         .term = status->current_term,
                                         .sequencer_term = raft_confirm_vouch(a, status),
+                                        .granted = !status->voting_suspended,
                                         .read_id = number};
         raft_actor_send(a, &question);
     }
@@ -497,16 +558,16 @@ static void answer_reads(struct raft_actor *a, const struct revision_grant *gran
     struct raft_revisions *r = &a->revisions;
     const struct log_point present = {.index = status->last_log_index, .revision = grant->revision};
     pending_writes_committed(&r->pending, status->commit_index);
-    size_t left = 0;
     for (size_t i = 0; i < r->read_count; i++) {
+        if (r->reads[i].point.index != 0) {
+            continue;
+        }
         if (r->reads[i].ticket <= grant->through) {
             const struct log_point least = {.index = r->reads[i].least_index, .revision = grant->others_revision};
-            answer_read(a, &r->reads[i], pending_writes_read_point(&r->pending, least, present));
-        } else {
-            r->reads[left++] = r->reads[i];
+            r->reads[i].point = pending_writes_read_point(&r->pending, least, present);
         }
     }
-    r->read_count = left;
+    answer_ready_reads(a);
 }
 
 static void append_writes(struct raft_actor *a, const struct revision_grant *grant, uint64_t now_us)
@@ -572,7 +633,7 @@ void raft_revisions_received(struct raft_actor *a, const struct raft_message *m,
     raft_status(a->core, &status);
     follow(a, &status);
     if (m->term == a->revisions.client.term) {
-        hold_read(a, m->from, m->read_id, raft_confirm_is_vouched(a, m));
+        hold_read(a, m->read_id, m);
     }
 }
 

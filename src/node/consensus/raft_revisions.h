@@ -42,13 +42,16 @@ struct held_write {
     uint64_t from; /* the member that forwarded them, to which a refusal goes; 0: they are of this node */
 };
 
-/* Reads of a member that wait for a revision. */
+/* Reads of a member that wait for a revision, and then perhaps for proof that this node still leads. */
 struct held_read {
     uint64_t ticket;
     uint64_t round; /* with TICKET_NONE */
     uint64_t from;
-    uint64_t number;      /* of the member's question */
-    uint64_t least_index; /* raft_status.read_index when it came */
+    uint64_t number;        /* of the member's question */
+    uint64_t least_index;   /* raft_status.read_index when it came */
+    uint64_t last_index;    /* of the log when it came */
+    uint64_t lead_batch;    /* of ReadIndex in this group, which will be that proof; 0: none is needed any more */
+    struct log_point point; /* the answer; its index is 0 until the sequencer has answered */
 };
 
 /* Where a leader is in the turns of its node (partition/write_turns.h). */

@@ -274,6 +274,8 @@ void raft_reads_take(struct raft_actor *a, struct read_request *request, uint64_
 /* Call it before the core's flush, with the same time. Answers reads of bounded staleness for which known_index is
  * fresh enough, and adds the others to the batch. */
 void raft_reads_flush(struct raft_actor *a, uint64_t now_us);
+/* Asks the core for a round of ReadIndex that begins after now. Returns the batch that its answer will name. */
+uint64_t raft_reads_join_round(struct raft_actor *a, uint64_t now_us);
 /* Answers the reads of one batch. For a sequenced batch, `revision` is the one to read at. It is 0 if the answer comes
  * from the core. */
 void raft_reads_answer(struct raft_actor *a, const struct raft_read_answer *answer, int64_t revision);
@@ -327,6 +329,8 @@ void raft_revisions_answer(struct raft_actor *a, const struct sequence_answer *a
 void raft_revisions_flush(struct raft_actor *a, uint64_t now_us);
 /* Call it after the core's FLUSH: answer the reads whose index is committed. */
 void raft_revisions_committed(struct raft_actor *a, const struct raft_status *status);
+/* A round of ReadIndex in a data group has ended. The reads that waited for it, or for an earlier one, may go on. */
+void raft_revisions_lead_confirmed(struct raft_actor *a, const struct raft_read_answer *answer);
 /* When a question is due again; UINT64_MAX: none is under way. */
 uint64_t raft_revisions_deadline_us(const struct raft_actor *a, uint64_t now_us);
 
