@@ -50,8 +50,8 @@ void cluster_time_applied(struct raft *r, uint64_t stamp_us)
     /*
      * A new leader may apply stamps of earlier terms that are ahead of its own count: after a restart it knows only the
      * time in kv.db, which lags behind the log. It counts on from such a stamp, or time would stand still until its
-     * count had caught up. It does not add the time since its election, because the leases that it has granted meanwhile
-     * follow the stamp in the log, and so run from there.
+     * count had caught up. It does not add the time since its election, because the leases that it has granted
+     * meanwhile follow the stamp in the log, and so run from there.
      */
     if (r->role == RAFT_LEADER && stamp_us > raft_stamp_us(r, r->now_us)) {
         r->time_own_us = stamp_us;

@@ -92,6 +92,51 @@ static void nothing_is_offered_while_the_members_change(void)
     expect_no_early_commit(c);
 }
 
+/* The next leader has not said that its own disk has the entry. */
+static void an_offer_ends_with_its_term(void)
+{
+    struct cluster *c = led_by_1(3, FEATURE_LEVEL_0_4);
+    cluster_disk_hold(c, 2, true);
+    uint64_t index = write_of_2(c);
+    uint64_t term = cluster_status(c, 1).current_term;
+    struct raft_message heartbeat = {.type = RAFT_APPEND_ENTRIES,
+                                     .from = 3,
+                                     .to = 2,
+                                     .term = term + 1,
+                                     .prev_log_index = index,
+                                     .prev_log_term = term};
+    cluster_receive(c, &heartbeat);
+    cluster_disk_hold(c, 2, false);
+    cluster_settle(c);
+    CU_ASSERT_EQUAL(cluster_status(c, 2).durable_index, index);
+    CU_ASSERT_FALSE(has_committed(c, 2, index));
+    cluster_destroy(&c);
+}
+
+/* Two disks do not commit an entry of an earlier term (Raft §5.4.2). */
+static void a_new_leader_offers_nothing(void)
+{
+    struct cluster *c = led_by_1(3, FEATURE_LEVEL_0_4);
+    CU_ASSERT_EQUAL(cluster_propose(c, 1, "x"), OK);
+    cluster_settle(c);
+    deliver_all(c, 1, 2);
+    cluster_crash(c, 1, 0);
+    cluster_lose_all(c);
+    c->now_us += 2 * CLUSTER_ELECTION_US;
+    cluster_tick(c, 2);
+    for (size_t vote = 0; vote < 2; vote++) {
+        cluster_settle(c);
+        deliver_all(c, 2, 3);
+        deliver_all(c, 3, 2);
+    }
+    CU_ASSERT_FATAL(cluster_status(c, 2).role == RAFT_LEADER && !cluster_status(c, 2).term_committed);
+    cluster_step(
+        c, 2, &(struct raft_event){.type = RAFT_EVENT_PEER_SERVES, .peer = 3, .writer_round_trip_us = ROUND_TRIP_US});
+    cluster_settle(c);
+    CU_ASSERT_EQUAL(cluster_status(c, 2).read_index, cluster_status(c, 2).commit_index);
+    cluster_destroy(&c);
+}
+
 /* Otherwise reads would wait for that disk. */
 static void nothing_is_offered_to_a_slow_disk(void)
 {
@@ -143,4 +188,5 @@ static void a_read_asks_the_next_leader(void)
 SUITE("raft: early commit", TEST(a_follower_commits_before_the_leader), TEST(both_disks_must_have_the_entry),
       TEST(two_of_five_voters_are_no_quorum), TEST(older_versions_get_no_offer),
       TEST(nothing_is_offered_while_the_members_change), TEST(nothing_is_offered_to_a_slow_disk),
-      TEST(reads_include_what_was_offered), TEST(a_read_asks_the_next_leader))
+      TEST(an_offer_ends_with_its_term), TEST(a_new_leader_offers_nothing), TEST(reads_include_what_was_offered),
+      TEST(a_read_asks_the_next_leader))

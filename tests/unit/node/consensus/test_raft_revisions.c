@@ -506,11 +506,51 @@ static void the_sequencer_forgets_a_group_that_has_ended(void)
     raft_harness_destroy(&h);
 }
 
-SUITE("node: revisions", TEST(the_sequencer_forgets_a_group_that_has_ended),
-      TEST(a_write_gets_a_revision_before_it_is_appended), TEST(the_end_of_a_lease_gets_a_revision),
-      TEST(a_write_waits_for_its_turn), TEST(a_question_is_repeated), TEST(a_replaced_leader_gives_back_what_waits),
-      TEST(trap_4_a_read_waits_for_writes_on_their_way), TEST(trap_8_a_read_asks_the_next_leader),
-      TEST(the_leader_of_group_0_gives_out_revisions), TEST(an_unconfirmed_sequencer_does_not_answer),
-      TEST(a_follower_passes_questions_on), TEST(a_vouched_write_overtakes_those_that_need_a_round),
-      TEST(a_round_confirms_nothing_that_came_later), TEST(requests_stop_waiting_when_the_sequencer_changes),
-      TEST(a_replica_that_ends_refuses_its_reads))
+/* The leader has appended a write at revision 41 that no follower has acknowledged. Then n2 asks for a read, and the
+ * sequencer's answer would allow it to leave the write out. Returns whether the leader answers without a round. */
+static bool answers_read_at_once(size_t voters, bool may_vote)
+{
+    struct raft_harness h;
+    raft_harness_start_group(&h, GROUP, voters, voters);
+    raft_harness_await_lead(&h);
+    for (size_t i = 0; i < HARNESS_OTHERS; i++) {
+        h.others[i].silent = true;
+    }
+    propose(&h, 1);
+    raft_harness_round(&h);
+    answer(&h, 40);
+    raft_harness_receive(
+        &h,
+        (struct raft_message){
+            .type = RAFT_READ_REVISION, .from = HARNESS_ID(2), .term = term_of(&h), .read_id = 5, .granted = may_vote});
+    raft_harness_round(&h);
+    struct raft_message reply = sent(&h, RAFT_SEQUENCE);
+    reply.type = RAFT_SEQUENCE_REPLY;
+    reply.revision = 41;
+    reply.others_revision = 40;
+    harness_other(&h, 2)->silent = false; /* so that the harness keeps an answer to n2 */
+    raft_harness_receive(&h, reply);
+    raft_harness_round(&h);
+    bool at_once = h.revisions[h.revision_count - 1].type == RAFT_READ_REVISION_REPLY;
+    harness_other(&h, 3)->silent = false;
+    raft_harness_run(&h, HARNESS_ELECTION / 2);
+    CU_ASSERT_EQUAL(sent(&h, RAFT_READ_REVISION_REPLY).revision, 40);
+    raft_harness_destroy(&h);
+    return at_once;
+}
+
+static void trap_3_a_read_leaves_out_a_write_only_with_a_quorum(void)
+{
+    CU_ASSERT_TRUE(answers_read_at_once(3, true));
+    CU_ASSERT_FALSE(answers_read_at_once(3, false)); /* its log is corrupt, or it runs holdfast 0.4 */
+    CU_ASSERT_FALSE(answers_read_at_once(5, true));
+}
+
+SUITE("node: revisions", TEST(trap_3_a_read_leaves_out_a_write_only_with_a_quorum),
+      TEST(the_sequencer_forgets_a_group_that_has_ended), TEST(a_write_gets_a_revision_before_it_is_appended),
+      TEST(the_end_of_a_lease_gets_a_revision), TEST(a_write_waits_for_its_turn), TEST(a_question_is_repeated),
+      TEST(a_replaced_leader_gives_back_what_waits), TEST(trap_4_a_read_waits_for_writes_on_their_way),
+      TEST(trap_8_a_read_asks_the_next_leader), TEST(the_leader_of_group_0_gives_out_revisions),
+      TEST(an_unconfirmed_sequencer_does_not_answer), TEST(a_follower_passes_questions_on),
+      TEST(a_vouched_write_overtakes_those_that_need_a_round), TEST(a_round_confirms_nothing_that_came_later),
+      TEST(requests_stop_waiting_when_the_sequencer_changes), TEST(a_replica_that_ends_refuses_its_reads))
