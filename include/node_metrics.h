@@ -18,6 +18,7 @@
 #include "membership.h"
 #include "outlook.h"
 #include "backup_report.h"
+#include "peer_hello.h"
 #include "raft.h"
 #include "sickness.h"
 #include "space.h"
@@ -44,6 +45,8 @@ struct metrics_peer {
     bool connected;
     uint64_t sent_bytes, received_bytes, dropped_messages, lost_connections;
     struct histogram round_trip_us;
+    char clone_host[PEER_HOST_MAX + 1]; /* from where a clone of it has recently dialled; "": none has */
+    uint64_t clone_ago_s;
 };
 
 /* One Raft group of this node. */

@@ -9,6 +9,8 @@
 #include "feature.h"
 #include "membership.h"
 
+#define PEER_HOST_MAX 63 /* an IP address as text */
+
 struct peer_hello {
     char cluster[MEMBER_NAME_MAX + 1];
     char name[MEMBER_NAME_MAX + 1];
@@ -27,6 +29,11 @@ struct peer_hello {
     char zone[MEMBER_NAME_MAX + 1];      /* as in struct member */
     int8_t preference;
     bool unlisted; /* its configuration has no `members`, so `peer` changes with the address of its machine */
+    /* These fields tell a member from its clones (net/peer_callers.h). */
+    bool vouches;           /* it sends and understands VOUCH frames: holdfast 0.5 and later */
+    bool rejected_as_clone; /* in a HELLO: the receiver has rejected this process as a clone before */
+    bool to_seed;     /* in a HELLO: the sender does not know whom it has dialled, and may have a second connection */
+    uint64_t call_id; /* in a HELLO: random, of this connection */
     /* The remaining fields serve the creation of a cluster from DNS (node/cluster/bootstrap.h). */
     bool expects;           /* its configuration has `expect` */
     uint64_t answer_digest; /* of the answer from DNS that it would create a cluster with; 0: none */

@@ -58,6 +58,23 @@ void peer_handshake_wrong_certificate(const char *own, const char *other, const 
                  own, other, address[0] != '\0' ? " or the host of " : "", address, subject);
 }
 
+void peer_handshake_clone(const char *name, struct peer_refusal *why)
+{
+    (void)refuse(why, ERR_IDENTITY,
+                 "the name of node '%s' is in use: that member answers at its address, so the second process is a "
+                 "clone or is misconfigured; stop it, or give it its own name in 'node' and an empty data directory",
+                 name);
+    why->is_clone = true;
+}
+
+void peer_handshake_unconfirmed(const char *own, const char *other, const char *host, struct peer_refusal *why)
+{
+    (void)refuse(why, ERR_ADDRESS,
+                 "node '%s' dials from %s, but node '%s' cannot reach it at its peer address; "
+                 "check that address and the firewall, or stop the node if it is a clone",
+                 other, host, own);
+}
+
 static bool name_listed(const struct handshake_facts *facts, const char *name)
 {
     if (facts->expected != NULL) {

@@ -88,6 +88,11 @@ MUST_USE enum err peer_handshake_check_mode(enum tls_mode mode, bool tls, const 
 void peer_handshake_wrong_certificate(const char *own, const char *other, const char *address, const char *subject,
                                       struct peer_refusal *why);
 
+/* Fill `why`: the refused process runs beside the member `name` (peer_callers.h). */
+void peer_handshake_clone(const char *name, struct peer_refusal *why);
+/* Fill `why`: node `own` could not find out whether the connection from `host` is that of node `other`. */
+void peer_handshake_unconfirmed(const char *own, const char *other, const char *host, struct peer_refusal *why);
+
 /* The log level of a refusal. That there is no cluster to join yet is normal at a first start. */
 enum log_level peer_refusal_level(const struct peer_refusal *why);
 

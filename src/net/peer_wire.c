@@ -94,7 +94,7 @@ enum err peer_frame_end(struct buffer *out, size_t begin)
     return OK;
 }
 
-enum { HELLO_EXPECTS = 1, HELLO_UNLISTED = 2 };
+enum { HELLO_EXPECTS = 1, HELLO_UNLISTED = 2, HELLO_VOUCHES = 4, HELLO_REJECTED_AS_CLONE = 8, HELLO_TO_SEED = 16 };
 
 void peer_greeting_encode(enum peer_frame_type type, const struct peer_greeting *greeting, struct buffer *out)
 {
@@ -120,9 +120,16 @@ void peer_greeting_encode(enum peer_frame_type type, const struct peer_greeting 
     /* Holdfast 0.2 sends no more than this, and ignores what follows. */
     buffer_view(out, view_of_text(hello->zone));
     buffer_u8(out, (uint8_t)(hello->preference + LEADER_PRIORITY_DEFAULT));
-    buffer_u8(out, (uint8_t)((hello->expects ? HELLO_EXPECTS : 0) | (hello->unlisted ? HELLO_UNLISTED : 0)));
+    buffer_u8(out, (uint8_t)((hello->expects ? HELLO_EXPECTS : 0) | (hello->unlisted ? HELLO_UNLISTED : 0) |
+                             (hello->vouches ? HELLO_VOUCHES : 0) |
+                             (hello->rejected_as_clone ? HELLO_REJECTED_AS_CLONE : 0) |
+                             (hello->to_seed ? HELLO_TO_SEED : 0)));
     buffer_u64(out, hello->answer_digest);
     buffer_u32(out, hello->answer_number);
+    /* Holdfast 0.4 sends no more than this, and ignores what follows. */
+    if (hello->vouches) {
+        buffer_u64(out, hello->call_id);
+    }
     enum err error = peer_frame_end(out, begin);
     ASSERT(error == OK);
 }
@@ -132,9 +139,20 @@ void peer_refusal_encode(const struct peer_refusal *refusal, struct buffer *out)
     size_t begin = peer_frame_begin(out, PEER_FRAME_REFUSED, 0);
     buffer_u32(out, refusal_code_wire(refusal->error));
     buffer_view(out, view_of_text(refusal->sentence));
-    if (refusal->given_id != 0) {
+    if (refusal->given_id != 0 || refusal->is_clone) {
         buffer_u64(out, refusal->given_id);
     }
+    if (refusal->is_clone) {
+        buffer_u8(out, 1);
+    }
+    enum err error = peer_frame_end(out, begin);
+    ASSERT(error == OK);
+}
+
+void peer_vouch_encode(uint64_t call_id, struct buffer *out)
+{
+    size_t begin = peer_frame_begin(out, PEER_FRAME_VOUCH, 0);
+    buffer_u64(out, call_id);
     enum err error = peer_frame_end(out, begin);
     ASSERT(error == OK);
 }
@@ -206,6 +224,10 @@ enum err peer_greeting_decode(struct view body, struct peer_greeting *out)
         read.hello.unlisted = (traits & HELLO_UNLISTED) != 0;
         read.hello.answer_digest = reader_u64(&in);
         read.hello.answer_number = reader_u32(&in);
+        read.hello.vouches = (traits & HELLO_VOUCHES) != 0;
+        read.hello.rejected_as_clone = (traits & HELLO_REJECTED_AS_CLONE) != 0;
+        read.hello.to_seed = (traits & HELLO_TO_SEED) != 0;
+        read.hello.call_id = read.hello.vouches ? reader_u64(&in) : 0;
     }
     if (in.failed) {
         return ERR_TRUNCATED;
@@ -231,13 +253,23 @@ enum err peer_refusal_decode(struct view body, struct peer_refusal *out)
     size_t size = MIN(sentence.size, PEER_SENTENCE_MAX);
     memset(out, 0, sizeof(*out));
     out->error = refusal_code_error(code);
-    out->given_id = in.size >= sizeof(out->given_id) ? reader_u64(&in) : 0;
+    if (in.size >= sizeof(out->given_id)) {
+        out->given_id = reader_u64(&in);
+        out->is_clone = in.size > 0 && reader_u8(&in) != 0;
+    }
     for (size_t i = 0; i < size; i++) {
         /* A quotation mark would end the quoted value of a log line. */
         bool harmless = !is_control(sentence.data[i]) && sentence.data[i] != '"';
         out->sentence[i] = harmless ? (char)sentence.data[i] : '?';
     }
     return OK;
+}
+
+enum err peer_vouch_decode(struct view body, uint64_t *call_id)
+{
+    struct reader in = {.data = body.data, .size = body.size, .failed = false};
+    *call_id = reader_u64(&in);
+    return in.failed ? ERR_TRUNCATED : OK;
 }
 
 /* ---- the incremental decoder ------------------------------------------------------------------- */
@@ -292,7 +324,7 @@ void peer_decoder_feed(struct peer_decoder *d, struct view bytes)
 
 static bool type_known(uint8_t type)
 {
-    return type >= PEER_FRAME_HELLO && type <= PEER_FRAME_HELLO_UPDATE;
+    return type >= PEER_FRAME_HELLO && type <= PEER_FRAME_VOUCH;
 }
 
 enum err peer_decoder_next(struct peer_decoder *d, struct peer_frame *out, bool *have)

@@ -11,6 +11,7 @@
  *   B accepts             B -> A   WELCOME       the version chosen, B's identity     (or REFUSED, then close)
  *   then, repeatedly      A -> B   MESSAGE       a Raft message; one write may carry several
  *                         A -> B   HELLO_UPDATE  A's identity has changed: it joined a cluster
+ *                         B -> A   VOUCH         the call id of the connection that B has dialled (peer_callers.h)
  *   at any time           either   REFUSED       why this connection ends, as a sentence
  *
  * A frame, little-endian:
@@ -57,6 +58,7 @@ enum peer_frame_type {
     PEER_FRAME_REFUSED = 3,
     PEER_FRAME_MESSAGE = 4,
     PEER_FRAME_HELLO_UPDATE = 5,
+    PEER_FRAME_VOUCH = 6, /* only to a node whose hello has `vouches` */
 };
 
 struct peer_frame {
@@ -77,6 +79,7 @@ struct peer_refusal {
     enum err error;
     char sentence[PEER_SENTENCE_MAX + 1];
     uint64_t given_id; /* the refused node is a member under this id, and must take it; 0: no */
+    bool is_clone;     /* the refused node runs beside the member of its name */
 };
 
 /* ---- writing ----------------------------------------------------------------------------------- */
@@ -89,6 +92,7 @@ MUST_USE enum err peer_frame_end(struct buffer *out, size_t begin);
 /* Append a whole frame. type: HELLO, WELCOME or HELLO_UPDATE. */
 void peer_greeting_encode(enum peer_frame_type type, const struct peer_greeting *greeting, struct buffer *out);
 void peer_refusal_encode(const struct peer_refusal *refusal, struct buffer *out);
+void peer_vouch_encode(uint64_t call_id, struct buffer *out);
 
 /* ---- reading bodies ---------------------------------------------------------------------------- */
 
@@ -97,6 +101,8 @@ void peer_refusal_encode(const struct peer_refusal *refusal, struct buffer *out)
 MUST_USE enum err peer_greeting_decode(struct view body, struct peer_greeting *out);
 /* Unknown codes become ERR_PROTOCOL, and control characters of the sentence become '?'. ERR_TRUNCATED. */
 MUST_USE enum err peer_refusal_decode(struct view body, struct peer_refusal *out);
+/* ERR_TRUNCATED. */
+MUST_USE enum err peer_vouch_decode(struct view body, uint64_t *call_id);
 
 /* ---- the incremental decoder ------------------------------------------------------------------- */
 

@@ -25,6 +25,7 @@ from typing import Any
 import disks  # before gRPC starts threads
 
 import archive
+import clones
 import cluster as e2e
 import damage
 import groups
@@ -215,6 +216,17 @@ class Conditions(Examined):
             self.cluster.leader().client.call("/etcdserverpb.Maintenance/MoveLeader", request, messages.MoveLeaderResponse)
         self.see("leader_changes_often", r"changed \d+ times", meanwhile=hand_over)
         self.let_pass(900)
+
+    def test_a_member_is_cloned(self) -> None:
+        _, n2, _ = self.begin()
+        clone = clones.clone_of(self, n2)
+        clone.start()
+        self.see("member_cloned", "A clone of n2 connects from 127.0.0.1", n2)
+        clone.kill9()
+        self.see("member_cloned", "rejected it (?![01] s)", n2)  # its last connection has been judged
+        self.let_pass(60)
+        self.see("member_cloned", "A clone of n2", n2, "NOTE")
+        self.let_pass(600)
 
     def test_maintenance(self) -> None:
         n1, *_ = self.begin(4, extra="membership = { voters = 3; };")

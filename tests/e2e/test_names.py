@@ -5,6 +5,7 @@ move at once, the name server is dead, frozen or late, and a node finds its clus
 """
 import unittest
 
+import clones
 import cluster as e2e
 import netns
 import pace
@@ -103,6 +104,24 @@ class Names(unittest.TestCase):
         node.start()
         self.soon(node.healthy, f"{node.name} back before its name is")
         self.put_through(node, "early")
+        self.finish()
+
+    def test_a_clone_is_not_taken_for_a_move(self):
+        """The clone listens on the same port of another host, while its original is down and another member restarts."""
+        n1, n2, _ = self.started()
+        members = clones.members(n2)
+        self.network.add_host("n1c", "10.77.6.1")
+        clone = clones.clone_of(self, n1)
+        clones.start_and_see_rejected(clone, n1)
+        e2e.wait_until(lambda: clone.log_text().count("is a clone") >= 2, "both members have told the clone")
+        n1.kill9()
+        n2.kill9()
+        n2.start()
+        self.put_through(n2, "without n1")
+        n1.start()
+        self.put_through(n1, "with n1")
+        self.assertEqual(clones.members(n1), members)
+        self.assertNotIn("receiving from peer", clone.log_text())
         self.finish()
 
     # ---- the name server fails ---------------------------------------------------------------------

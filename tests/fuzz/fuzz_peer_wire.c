@@ -96,6 +96,12 @@ static void check_frame(const struct peer_frame *frame)
     case PEER_FRAME_REFUSED:
         check_refusal(frame->body);
         return;
+    case PEER_FRAME_VOUCH: {
+        uint64_t call_id = 0;
+        enum err error = peer_vouch_decode(frame->body, &call_id);
+        ASSERT((error == OK) == (frame->body.size >= sizeof(call_id)));
+        return;
+    }
     case PEER_FRAME_MESSAGE:
         check_message(frame->body);
         return;

@@ -9,7 +9,8 @@
 #include <string.h>
 
 #define BEHIND_ENTRIES     1000
-#define LEADER_CHANGES_MAX 7 /* restarting seven voters one after another can cause this many */
+#define CLONE_GONE_S       60 /* a clone that runs dials again within an election timeout */
+#define LEADER_CHANGES_MAX 7  /* restarting seven voters one after another can cause this many */
 
 /* Whether the member runs holdfast 0.1 or 0.2. These lack the method Examine, so they tell no facts. */
 static bool is_old(const struct doctor_member *m)
@@ -233,8 +234,26 @@ static void check_maintenance(struct doctor *d)
     }
 }
 
+static void check_clones_of(struct doctor *d, const struct doctor_member *original)
+{
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        for (size_t i = 0; m->facts != NULL && i < m->facts->n_clones; i++) {
+            const Holdfast__V1__Clone *clone = m->facts->clones[i];
+            if (strcmp(clone->name, original->name) == 0) {
+                doctor_report(d, "member_cloned", clone->ago_s < CLONE_GONE_S ? WARNING : NOTE, original,
+                              "Stop holdfastd on the copied machine, and empty its data directory.",
+                              "A clone of %s connects from %s. %s last rejected it %s ago.", original->name,
+                              clone->host, m->name, phrase_of_seconds(clone->ago_s).text);
+            }
+        }
+    }
+}
+
 void doctor_check_cluster(struct doctor *d)
 {
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        check_clones_of(d, m);
+    }
     check_replicas(d);
     check_upgrade(d);
     check_maintenance(d);

@@ -85,6 +85,26 @@ static void add_expiring_clients(const struct node_metrics *m, struct client_cer
     }
 }
 
+/* Room for the field `clones`. */
+struct clones {
+    char names[MEMBERS_MAX][MEMBER_NAME_MAX + 1], hosts[MEMBERS_MAX][PEER_HOST_MAX + 1];
+    Holdfast__V1__Clone items[MEMBERS_MAX], *list[MEMBERS_MAX];
+};
+
+static void add_clones(const struct node_metrics *m, struct clones *room, Holdfast__V1__ExamineResponse *out)
+{
+    out->clones = room->list;
+    for (size_t i = 0; i < m->peer_count; i++) {
+        if (m->peers[i].clone_host[0] != '\0') {
+            Holdfast__V1__Clone *item = room->list[out->n_clones++] = &room->items[i];
+            holdfast__v1__clone__init(item);
+            item->name = memcpy(room->names[i], m->peers[i].name, sizeof(room->names[i]));
+            item->host = memcpy(room->hosts[i], m->peers[i].clone_host, sizeof(room->hosts[i]));
+            item->ago_s = m->peers[i].clone_ago_s;
+        }
+    }
+}
+
 uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metrics,
                             const struct process_metrics *process, const struct config *config,
                             const struct stored_values *stored, const struct auth *auth, size_t *size)
@@ -118,6 +138,8 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
     add_backup_service(&service, &out);
     struct client_certificates certificates;
     add_expiring_clients(metrics, &certificates, &out);
+    struct clones clones;
+    add_clones(metrics, &clones, &out);
     struct differences differences;
     add_differences(config, stored, &differences, &out);
     out.settings = list;

@@ -278,9 +278,11 @@ void duty_peers_stranger(struct duty_peers *p, struct peer_socket *m)
     }
     /* Note the caller's hello now, before the handshake is complete. A member of a cluster may refuse this node, which
      * must then not create another cluster. But keep a hello of the same start that a peer actor has reported: it may
-     * be newer, and that actor would not report it again. */
+     * be newer, and that actor would not report it again. A caller with a member's name may be a clone, so only its
+     * peer actor may report it. */
     struct heard_peer *known = raft_peers_at(p->peers, at);
-    if (!known->heard || known->hello.boot_id != m->hello.boot_id || known->hello.cluster_id == 0) {
+    bool names_member = configuration_find_name(&p->peers->configuration, m->hello.name) >= 0;
+    if (!names_member && (!known->heard || known->hello.boot_id != m->hello.boot_id || known->hello.cluster_id == 0)) {
         *known = (struct heard_peer){.heard = true, .hello = m->hello};
     }
     m->base.kind = PEER_SOCKET;

@@ -5,10 +5,11 @@
  *   peer_actor.c      messages, and what is known of the peer
  *   peer_outbound.c   the connection that this node dials and sends on
  *   peer_lookup.c     which addresses to dial
+ *   peer_waiting.c    connections under the peer's name that may come from a clone
  *   peer_inbound.c    the connection that the peer dials and this node receives on
  *
  *   outbound   WAITING -> RESOLVING -> CONNECTING -> GREETING -> UP, and from each state back to WAITING
- *   inbound    a new socket from the listener replaces the last one
+ *   inbound    a new socket from the listener waits until it is known to be the peer's, and then replaces the last one
  *
  * A message that cannot be sent now is dropped and counted, as a network would do. The Raft core knows next_index and
  * match_index and sends again what is needed.
@@ -17,16 +18,16 @@
  *  1. PEER_TARGET may name another peer. Then nothing of the last one is kept. Without an address nothing is dialled.
  *  2. The name is resolved at every dial, and its addresses are tried in order. If the name servers do not answer, the
  *     actor tries the address from which the peer has dialled, and the one that worked last. The node that answers has
- *     to say its name and id, as always. A peer that dials from another address than the last time has moved: that
- *     address is tried first.
+ *     to say its name and id, as always. The host of a waiting connection is tried only after all these have failed,
+ *     because it may be that of a clone.
  *  3. While the peer is silent, its name is resolved again every PEER_LOOK_US. If the connected address no longer
  *     belongs to the name, the connection is closed.
  *  4. Unsent bytes never exceed the core's window + PEER_UNSENT_BYTES_MAX + one frame. A peer that takes nothing for
  *     stall_us is disconnected. So a dead or blocked peer costs bounded memory.
  *  5. One event of a socket causes at most PEER_READS_PER_READY reads.
- *  6. Only messages of the newest known start of the peer are passed on. When a handshake on either connection shows a
- *     newer start, the connection of the older one is closed. An older start is refused. A message's `from` is the
- *     member id in the hello of its connection.
+ *  6. Only messages of the newest known start of the peer are passed on. In a cluster, a start becomes known only by
+ *     answering this node's dial (net/peer_callers.h). The connections of the start before are then closed. An older
+ *     start is refused. A message's `from` is the member id in the hello of its connection.
  *  7. Between two dials there are at least PEER_BACKOFF_MIN_US / 2. Apart from name servers and timeouts, there is at
  *     most one election timeout.
  *  8. The reason why there is no connection is logged when it changes, not at each dial.
@@ -48,6 +49,7 @@
 #include "config.h"
 #include "histogram.h"
 
+#include "net/peer_callers.h"
 #include "net/peer_handshake.h"
 #include "net/peer_wire.h"
 #include "net/resolve.h"
@@ -91,9 +93,11 @@ struct outbound {
     char dialled[MEMBER_ADDRESS_MAX + 1];          /* host:port that was resolved to `found` */
     struct socket_address last_good;               /* of the last connection that came up */
     char last_good_target[MEMBER_ADDRESS_MAX + 1]; /* host:port that was dialled then; "": none yet */
-    struct socket_address called_from; /* from where the peer dialled last, with port 0; size 0: it has not yet */
-    bool moved;            /* the peer has dialled from a new address: try that first, until a connection comes up */
-    uint64_t names_logged; /* hash of the last logged failure to resolve the name; 0: it works */
+    uint64_t call_id;                              /* of the last HELLO; 0: none was sent */
+    uint64_t dial_count;                           /* since the connection was last UP */
+    bool wrong_answer; /* the last dial reached a process, but the handshake failed: the address may have a new owner */
+    bool called_back;  /* this dial has tried the host of a caller */
+    uint64_t names_logged;                    /* hash of the last logged failure to resolve the name; 0: it works */
     uint64_t look_at_us, look_received_bytes; /* UP: when to resolve the name again; received_bytes at the last time */
     struct peer_decoder decoder;
     struct buffer unsent; /* the unsent bytes begin at unsent_start */
@@ -129,7 +133,10 @@ struct peer {
     uint64_t backoff_max_us, dial_timeout_us, stall_us;
     struct outbound out;
     struct inbound in;
-    struct peer_hello known; /* from the hellos of both connections; member_id 0: none yet */
+    struct peer_callers callers;
+    struct peer_socket *waiting[CALLERS_MAX]; /* the connections of callers.waiting; owned */
+    bool rejected_as_clone;                   /* by the peer, which has sent this process no message since */
+    struct peer_hello known;                  /* from the hellos of both connections; member_id 0: none yet */
     uint64_t dropped_count;
     uint64_t sent_bytes, received_bytes;
     uint64_t lost_count;            /* outbound connections that were UP and broke */
@@ -174,8 +181,12 @@ void peer_outbound_send(struct peer *p, const struct peer_send *m, uint64_t now_
 void peer_outbound_flush(struct peer *p, uint64_t now_us);
 /* This node's hello or the configuration has changed. */
 void peer_outbound_identity(struct peer *p, uint64_t now_us);
-/* The peer has dialled, so it can probably be reached: dial soon. */
-void peer_outbound_hurry(struct peer *p, uint64_t now_us);
+/* This start of the peer has dialled, so it can probably be reached: dial soon. */
+void peer_outbound_hurry(struct peer *p, uint64_t boot_id, uint64_t now_us);
+/* Send a HELLO_UPDATE if the connection is UP. A live peer answers with VOUCH, and a rebooted machine with a reset. */
+void peer_outbound_probe(struct peer *p);
+/* The connection is UP, but may lead to a process that has exited: close it, and dial soon. */
+void peer_outbound_redial(struct peer *p, const char *reason, uint64_t now_us);
 /* The target has changed: close the connection, and dial the new target at once if it has an address. */
 void peer_outbound_retarget(struct peer *p, uint64_t now_us);
 /* A hello has come on the inbound connection. If it is of another start of the peer, the outbound connection is closed.
@@ -195,15 +206,30 @@ void peer_lookup_done(struct peer *p);
 /* The outbound connection is UP, and out.found is a new result. Is its address still one of the name's? True if
  * unknown. */
 MUST_USE bool peer_lookup_confirms(struct peer *p);
-/* The peer has dialled. Note if it has moved to another address. */
-void peer_lookup_called(struct peer *p);
-/* The outbound connection is being opened to an address where the peer was before it moved. Put its new address next.
- * False: that is not the case. */
-MUST_USE bool peer_lookup_call_back(struct peer *p);
+/* The peer's addresses have failed. Replace out.found by the host of a caller, once per dial. False: there is none. */
+MUST_USE bool peer_lookup_call_back(struct peer *p, uint64_t now_us);
+
+/* ---- peer_waiting.c ----------------------------------------------------------------------------- */
+
+/* A connection from the listener, after its handshake. m: moved. */
+void peer_waiting_add(struct peer *p, struct peer_socket *m, uint64_t now_us);
+/* Carry out the verdicts. Returns when to call it again; UINT64_MAX: no connection waits. */
+uint64_t peer_waiting_review(struct peer *p, uint64_t now_us);
+/* Send out.call_id on all connections that have arrived under the peer's name. */
+void peer_waiting_vouch(const struct peer *p);
+/* The other end has closed a waiting connection. */
+void peer_waiting_closed(struct peer *p, int fd);
+/* p->tls has changed: close the connections whose certificate is revoked. */
+void peer_waiting_certificates(struct peer *p);
+void peer_waiting_drop_all(struct peer *p);
 
 /* ---- peer_inbound.c ----------------------------------------------------------------------------- */
 
-/* Take a connection from the listener after its handshake. If it is accepted, m->fd moves. */
+/* The greeting that the listener has read on this connection. */
+struct peer_greeting peer_inbound_greeting(const struct peer *p, const struct peer_socket *m);
+/* Send and log the reason. The socket stays in the message. */
+void peer_inbound_refuse_socket(struct peer *p, const struct peer_socket *m, const struct peer_refusal *why);
+/* Take a connection that comes from the peer. If it is accepted, m->fd moves. */
 void peer_inbound_take(struct peer *p, struct peer_socket *m, uint64_t now_us);
 void peer_inbound_ready(struct peer *p, uint64_t now_us);
 void peer_inbound_identity(struct peer *p);

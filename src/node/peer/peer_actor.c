@@ -141,9 +141,11 @@ static void take_target(struct peer *p, const struct peer_target *target, uint64
     peer_inbound_stop(p);
     peer_outbound_retarget(p, now_us);
     memset(&p->known, 0, sizeof(p->known));
+    peer_callers_init(&p->callers, p->dial_timeout_us);
+    p->rejected_as_clone = false;
 }
 
-static void add_metrics(const struct peer *p, struct node_metrics *metrics)
+static void add_metrics(const struct peer *p, struct node_metrics *metrics, uint64_t now_us)
 {
     if (p->known.member_id != 0 && metrics->peer_count < MEMBERS_MAX) {
         struct metrics_peer *own = &metrics->peers[metrics->peer_count++];
@@ -155,6 +157,11 @@ static void add_metrics(const struct peer *p, struct node_metrics *metrics)
         own->dropped_messages = p->dropped_count;
         own->lost_connections = p->lost_count;
         own->round_trip_us = p->round_trip_us;
+        const struct peer_caller *clone = peer_callers_last_clone(&p->callers, now_us);
+        if (clone != NULL) {
+            memcpy(own->clone_host, clone->host, sizeof(own->clone_host));
+            own->clone_ago_s = (now_us - clone->at_us) / (1000 * PEER_US_PER_MS);
+        }
     }
     node_metrics_pass_on(&metrics);
 }
@@ -168,11 +175,10 @@ static void peer_handle(void *self, struct msg *m, uint64_t now_us)
         msg_free_base(&m);
         return;
     case PEER_SOCKET:
-        peer_inbound_take(p, (struct peer_socket *)m, now_us);
-        msg_free_base(&m);
+        peer_waiting_add(p, (struct peer_socket *)m, now_us);
         return;
     case PEER_METRICS:
-        add_metrics(p, (struct node_metrics *)m);
+        add_metrics(p, (struct node_metrics *)m, now_us);
         return;
     case PEER_IDENTITY:
         p->own = ((const struct peer_identity *)m)->own;
@@ -188,6 +194,7 @@ static void peer_handle(void *self, struct msg *m, uint64_t now_us)
     case PEER_CERTIFICATES:
         tls_context_copy(&p->tls, &((struct certificates_changed *)m)->certificates.ports[TLS_PEER_PORT]);
         peer_outbound_certificates(p, now_us);
+        peer_waiting_certificates(p);
         if (tls_must_end(p->in.tls, &p->tls)) {
             peer_inbound_close(p, "its certificate is revoked");
         }
@@ -206,6 +213,8 @@ static void peer_ready(void *self, int fd, void *tag, uint32_t events, uint64_t 
     struct peer *p = self;
     if (tag == &p->in) {
         peer_inbound_ready(p, now_us);
+    } else if (tag == &p->callers) {
+        peer_waiting_closed(p, fd);
     } else {
         peer_outbound_ready(p, fd, tag, events, now_us);
     }
@@ -219,8 +228,10 @@ static void peer_expired(void *self, uint64_t now_us)
 static void peer_flush(void *self, uint64_t now_us)
 {
     struct peer *p = self;
+    uint64_t review_us = peer_waiting_review(p, now_us);
     peer_outbound_flush(p, now_us);
-    actor_set_deadline(actor_self(), peer_outbound_deadline_us(p, now_us));
+    uint64_t outbound_us = peer_outbound_deadline_us(p, now_us);
+    actor_set_deadline(actor_self(), MIN(review_us, outbound_us));
 }
 
 /* Write what the socket takes at once, and do not wait for more. */
@@ -281,6 +292,7 @@ struct actor *peer_actor_create(const struct peer_actor_settings *settings)
     p->dial_timeout_us = MAX(election_ms, PEER_DIAL_TIMEOUT_MIN_MS) * PEER_US_PER_MS;
     p->stall_us = peer_stall_us(election_ms);
     p->in.fd = -1;
+    peer_callers_init(&p->callers, p->dial_timeout_us);
     peer_outbound_init(p);
     char name[ACTOR_NAME_MAX + 1];
     _Static_assert(sizeof("peer-") + MEMBER_NAME_MAX <= sizeof(name), "every member's name fits");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * peer_inbound.c: the connection that the peer dials. The listener hands it over after the handshake. It brings Raft
- * messages, which go to raft as RAFT_RECEIVED. This node writes nothing to it but a final REFUSED. peer.h has the state
+ * peer_inbound.c: the connection that the peer dials, once peer_waiting.c has accepted it. It brings Raft messages,
+ * which go to raft as RAFT_RECEIVED. This node writes nothing to it but VOUCH and a final REFUSED. peer.h has the state
  * and the invariants.
  */
 #include "peer.h"
@@ -95,6 +95,7 @@ static enum err inbound_update(struct peer *p, struct view body, uint64_t now_us
         return OK;
     }
     p->in.hello = greeting.hello;
+    peer_waiting_vouch(p); /* the update may be a probe */
     return OK;
 }
 
@@ -115,6 +116,7 @@ static enum err inbound_message(struct peer *p, const struct peer_frame *frame)
          * dials again and again, and would otherwise fill the log. */
         p->in.proven = true;
         p->in.logged = 0;
+        p->rejected_as_clone = false;
         log_event(LOG_INFO, "receiving from peer", "peer=%s boot=%" PRIu64, p->settings.name, p->in.hello.boot_number);
     }
     size_t group = group_links_find(&p->groups, frame->group);
@@ -145,6 +147,7 @@ static enum err inbound_frame(struct peer *p, const struct peer_frame *frame, ui
     }
     case PEER_FRAME_HELLO:
     case PEER_FRAME_WELCOME:
+    case PEER_FRAME_VOUCH:
         break;
     }
     return ERR_PROTOCOL;
@@ -182,6 +185,7 @@ void peer_inbound_ready(struct peer *p, uint64_t now_us)
             peer_inbound_close(p, reason);
             return;
         }
+        peer_callers_heard(&p->callers, now_us);
         inbound_frames(p, now_us);
         if (came < PEER_READ_BYTES) {
             return;
@@ -189,17 +193,28 @@ void peer_inbound_ready(struct peer *p, uint64_t now_us)
     }
 }
 
-void peer_inbound_take(struct peer *p, struct peer_socket *m, uint64_t now_us)
+struct peer_greeting peer_inbound_greeting(const struct peer *p, const struct peer_socket *m)
 {
     struct peer_greeting greeting = {
         .version_min = (uint16_t)m->version, .version_max = (uint16_t)m->version, .hello = m->hello};
-    struct peer_refusal why;
     memcpy(greeting.target, p->own.name, sizeof(greeting.target));
+    return greeting;
+}
+
+void peer_inbound_refuse_socket(struct peer *p, const struct peer_socket *m, const struct peer_refusal *why)
+{
+    struct buffer nothing = {0};
+    peer_say_refused(m->tls, m->fd, &nothing, 0, why);
+    log_refusal(p, "peer refused", why);
+}
+
+void peer_inbound_take(struct peer *p, struct peer_socket *m, uint64_t now_us)
+{
+    const struct peer_greeting greeting = peer_inbound_greeting(p, m);
+    struct peer_refusal why;
     /* The listener has checked the greeting, but this actor may know more. */
     if (!inbound_accept(p, &greeting, now_us, &why)) {
-        struct buffer nothing = {0};
-        peer_say_refused(m->tls, m->fd, &nothing, 0, &why);
-        log_refusal(p, "peer refused", &why);
+        peer_inbound_refuse_socket(p, m, &why);
         return; /* the message's release closes the socket */
     }
     inbound_release(p);
@@ -208,11 +223,10 @@ void peer_inbound_take(struct peer *p, struct peer_socket *m, uint64_t now_us)
     p->in.tls = m->tls;
     m->tls = NULL;
     p->in.hello = m->hello;
-    socket_tune_peer(p->in.fd, (uint32_t)(p->stall_us / PEER_US_PER_MS));
+    peer_callers_accepted(&p->callers, &m->hello, now_us);
     peer_decoder_init(&p->in.decoder, PEER_FRAME_BYTES_MAX);
     peer_decoder_feed(&p->in.decoder, view_of(m->early.data, m->early.size));
     actor_watch(actor_self(), p->in.fd, EPOLLIN, &p->in);
-    peer_outbound_hurry(p, now_us);
     inbound_frames(p, now_us);
 }
 
@@ -229,5 +243,6 @@ void peer_inbound_identity(struct peer *p)
 
 void peer_inbound_stop(struct peer *p)
 {
+    peer_waiting_drop_all(p);
     inbound_release(p);
 }

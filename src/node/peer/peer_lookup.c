@@ -3,7 +3,8 @@
  * peer_lookup.c: finds the addresses to dial. Those from the name servers come first. They may be wrong for a while
  * after a peer has moved, and name servers may be down. So two addresses follow: the one from which the peer has
  * dialled this node, and the one that worked last. None of them is trusted: the node that answers says its name and
- * member id (peer_handshake.h). peer.h has the state and the invariants.
+ * member id (peer_handshake.h). The last resort is the host of a waiting connection (peer_callers.h).
+ * peer.h has the state and the invariants.
  */
 #include "peer.h"
 
@@ -49,24 +50,12 @@ static void found_add(struct resolve_answer *found, const struct socket_address 
     }
 }
 
-/* If there is no room, the last address is dropped. */
-static void found_put_first(struct resolve_answer *found, const struct socket_address *address)
-{
-    struct resolve_answer others = *found;
-    found->count = 0;
-    found_add(found, address);
-    for (size_t i = 0; i < others.count; i++) {
-        found_add(found, &others.addresses[i]);
-    }
-}
-
-/* The address from which the peer has dialled, with the port of the target. */
-static bool inbound_address(const struct peer *p, struct socket_address *out)
+/* The address that an inbound connection comes from, with the port of the target. */
+static bool source_address(const struct peer *p, int fd, struct socket_address *out)
 {
     char host[HOST_TEXT_MAX + 1];
     uint16_t port = 0;
-    if (p->in.fd < 0 || !socket_remote_address(p->in.fd, out) ||
-        address_split(p->out.dialled, host, sizeof(host), &port) != OK) {
+    if (fd < 0 || !socket_remote_address(fd, out) || address_split(p->out.dialled, host, sizeof(host), &port) != OK) {
         return false;
     }
     set_port(out, port);
@@ -79,10 +68,7 @@ static void add_known_addresses(struct peer *p)
 {
     struct outbound *out = &p->out;
     struct socket_address from;
-    if (inbound_address(p, &from)) {
-        if (out->moved) {
-            found_put_first(&out->found, &from);
-        }
+    if (source_address(p, p->in.fd, &from)) {
         found_add(&out->found, &from);
     }
     if (out->found.error != OK && strcmp(out->last_good_target, out->dialled) == 0) {
@@ -116,30 +102,24 @@ bool peer_lookup_confirms(struct peer *p)
     return found_has(&p->out.found, &at);
 }
 
-/* With address translation, a peer always dials from the same wrong address. So only a change means that it has
- * moved. */
-void peer_lookup_called(struct peer *p)
+bool peer_lookup_call_back(struct peer *p, uint64_t now_us)
 {
     struct outbound *out = &p->out;
-    struct socket_address from;
-    if (p->in.fd < 0 || !socket_remote_address(p->in.fd, &from)) {
-        return;
-    }
-    set_port(&from, 0);
-    out->moved = out->moved || (out->called_from.size > 0 && !socket_address_equal(&out->called_from, &from));
-    out->called_from = from;
-}
-
-bool peer_lookup_call_back(struct peer *p)
-{
-    struct outbound *out = &p->out;
-    struct socket_address from;
-    ASSERT(out->found_next > 0);
-    struct socket_address *tried = &out->found.addresses[out->found_next - 1];
-    if (!out->moved || !inbound_address(p, &from) || socket_address_equal(tried, &from)) {
+    bool tried_both = p->settings.alternate[0] == '\0' || out->dial_count > 1;
+    if (out->called_back || !tried_both) {
         return false;
     }
-    *tried = from;
-    out->found_next--;
+    size_t at = peer_callers_to_call_back(&p->callers, now_us);
+    struct socket_address from;
+    if (!source_address(p, at != SIZE_MAX ? p->waiting[at]->fd : p->in.fd, &from)) {
+        return false;
+    }
+    if (out->found_next > 0 && found_has(&out->found, &from)) {
+        return false; /* it has just failed */
+    }
+    out->called_back = true;
+    out->found.count = 0;
+    out->found_next = 0;
+    found_add(&out->found, &from);
     return true;
 }

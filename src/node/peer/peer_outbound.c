@@ -64,6 +64,7 @@ static void outbound_release(struct peer *p)
     buffer_free(&out->unsent);
     out->unsent_start = 0;
     out->blocked = false;
+    peer_callers_disconnected(&p->callers);
     memset(&out->hello, 0, sizeof(out->hello));
 }
 
@@ -92,6 +93,8 @@ static void outbound_retry_later(struct peer *p, uint64_t now_us)
         out->flapping = !is_stable(p, now_us);
         report_down(p);
     }
+    /* A handshake that times out does not count: that may be the peer itself, frozen or busy. */
+    out->wrong_answer = out->state == OUT_GREETING && now_us < out->deadline_us && !out->called_back;
     outbound_release(p);
     outbound_move(p, OUT_WAITING);
     uint64_t half = out->backoff_us / 2;
@@ -123,6 +126,7 @@ static void outbound_refused(struct peer *p, uint64_t now_us, const struct peer_
         log_event(peer_refusal_level(why), "refused by peer", "peer=%s address=%s error=\"%s\" reason=\"%s\"",
                   p->settings.name, p->settings.address, err_text(why->error), why->sentence);
     }
+    p->rejected_as_clone = p->rejected_as_clone || why->is_clone;
     peer_report_refused(p, why);
     outbound_retry_later(p, now_us);
 }
@@ -195,7 +199,14 @@ static void outbound_write(struct peer *p, uint64_t now_us)
 
 static void outbound_announce(struct peer *p, enum peer_frame_type type)
 {
+    if (type == PEER_FRAME_HELLO) {
+        p->out.call_id = random_id(); /* not from p->random, which a memory snapshot shares with its original */
+        peer_waiting_vouch(p);
+    }
     struct peer_greeting greeting = peer_own_greeting(p);
+    greeting.hello.to_seed = p->settings.name[0] == '\0';
+    greeting.hello.call_id = p->out.call_id;
+    greeting.hello.rejected_as_clone = p->rejected_as_clone;
     peer_greeting_encode(type, &greeting, &p->out.unsent);
     p->out.announced = p->own;
 }
@@ -257,7 +268,7 @@ static void measure(struct peer *p)
 static void dial_next(struct peer *p, uint64_t now_us, const char *reason)
 {
     struct outbound *out = &p->out;
-    while (out->found_next < out->found.count) {
+    while (out->found_next < out->found.count || peer_lookup_call_back(p, now_us)) {
         const struct socket_address *address = &out->found.addresses[out->found_next++];
         int fd = -1;
         if (socket_connect_start(address, &fd) == OK) {
@@ -281,6 +292,10 @@ static void dial_found(struct peer *p, uint64_t now_us)
     struct outbound *out = &p->out;
     peer_lookup_done(p);
     out->found_next = 0;
+    if (out->wrong_answer && peer_lookup_call_back(p, now_us)) {
+        dial_next(p, now_us, "no address");
+        return;
+    }
     dial_next(p, now_us, out->found.error != OK ? out->found.reason : "no address");
 }
 
@@ -327,13 +342,16 @@ static void dial(struct peer *p, uint64_t now_us)
 {
     struct outbound *out = &p->out;
     outbound_move(p, OUT_RESOLVING);
+    out->dial_count++;
+    out->called_back = false;
     bool alternate = out->alternate_next && p->settings.alternate[0] != '\0';
     out->alternate_next = !out->alternate_next;
     if (!peer_lookup_start(p, alternate ? p->settings.alternate : p->settings.address)) {
         outbound_fail(p, now_us, "not a host:port address");
         return;
     }
-    bool known = p->in.fd >= 0 || strcmp(out->last_good_target, out->dialled) == 0;
+    bool known = p->in.fd >= 0 || strcmp(out->last_good_target, out->dialled) == 0 ||
+                 peer_callers_to_call_back(&p->callers, now_us) != SIZE_MAX;
     out->deadline_us = now_us + (known ? RESOLVE_KNOWN_US : RESOLVE_TIMEOUT_US);
     dial_resolved(p, now_us); /* addresses and names in /etc/hosts are resolved at once */
 }
@@ -390,6 +408,12 @@ static void outbound_welcome(struct peer *p, const struct peer_greeting *greetin
 {
     struct outbound *out = &p->out;
     struct peer_refusal why;
+    /* The alternate address may come from DNS discovery, which finds clones too. */
+    if (strcmp(out->dialled, p->settings.address) != 0 &&
+        peer_callers_is_clone(&p->callers, greeting->hello.boot_id, now_us)) {
+        outbound_fail(p, now_us, "a clone of the peer answers at %s", out->dialled);
+        return;
+    }
     if (!peer_certificate_names(out->tls, &p->settings.rules, p->configuration, p->own.name, greeting->hello.name,
                                 greeting->hello.peer, &why) ||
         !peer_judge(p, greeting, &why) || peer_note(p, &greeting->hello, &why) == PEER_OLDER) {
@@ -404,7 +428,9 @@ static void outbound_welcome(struct peer *p, const struct peer_greeting *greetin
     measure(p);
     out->look_at_us = now_us + PEER_LOOK_US;
     out->look_received_bytes = p->received_bytes;
-    out->moved = false;
+    out->dial_count = 0;
+    out->alternate_next = false;
+    peer_callers_answered(&p->callers, &out->hello, now_us);
     if (socket_remote_address(out->fd, &out->last_good)) {
         memcpy(out->last_good_target, out->dialled, sizeof(out->last_good_target));
     }
@@ -430,6 +456,13 @@ static void outbound_frame(struct peer *p, const struct peer_frame *frame, uint6
         error = peer_greeting_decode(frame->body, &greeting);
         if (error == OK) {
             outbound_welcome(p, &greeting, now_us);
+            return;
+        }
+    } else if (frame->type == PEER_FRAME_VOUCH && p->out.state == OUT_UP) {
+        uint64_t call_id = 0;
+        error = peer_vouch_decode(frame->body, &call_id);
+        if (error == OK) {
+            peer_callers_vouched(&p->callers, call_id, now_us);
             return;
         }
     }
@@ -671,8 +704,8 @@ void peer_outbound_retarget(struct peer *p, uint64_t now_us)
     out->flapping = false;
     out->alternate_next = false;
     out->last_good_target[0] = '\0';
-    out->moved = false;
-    out->called_from.size = 0;
+    out->dial_count = 0;
+    out->wrong_answer = false;
     out->names_logged = 0;
     out->called_boot_id = 0;
     out->handshake_us = p->dial_timeout_us;
@@ -689,25 +722,35 @@ static void forget_slowness(struct peer *p, uint64_t now_us)
     struct outbound *out = &p->out;
     if (out->state == OUT_GREETING && out->handshake_us > p->dial_timeout_us) {
         outbound_fail(p, now_us, "a new start of the peer has dialled");
+        out->wrong_answer = false;
     }
     out->handshake_us = p->dial_timeout_us;
 }
 
-void peer_outbound_hurry(struct peer *p, uint64_t now_us)
+void peer_outbound_hurry(struct peer *p, uint64_t boot_id, uint64_t now_us)
 {
-    if (p->out.called_boot_id != p->in.hello.boot_id) {
-        p->out.called_boot_id = p->in.hello.boot_id;
+    if (p->out.called_boot_id != boot_id) {
+        p->out.called_boot_id = boot_id;
         forget_slowness(p, now_us);
     }
     uint64_t soon_us = now_us + PEER_BACKOFF_MIN_US / 2;
     if (p->out.state == OUT_WAITING && p->settings.address[0] != '\0' && p->out.deadline_us > soon_us) {
         p->out.deadline_us = soon_us;
     }
-    peer_lookup_called(p);
-    /* At its old address no node refuses the connection, so the attempt would last until its timeout. */
-    if (p->out.state == OUT_CONNECTING && peer_lookup_call_back(p)) {
-        dial_address_failed(p, now_us, "the peer has dialled from another address");
+}
+
+void peer_outbound_probe(struct peer *p)
+{
+    if (p->out.state == OUT_UP) {
+        outbound_announce(p, PEER_FRAME_HELLO_UPDATE);
     }
+}
+
+void peer_outbound_redial(struct peer *p, const char *reason, uint64_t now_us)
+{
+    ASSERT(p->out.state == OUT_UP);
+    p->out.backoff_us = PEER_BACKOFF_MIN_US;
+    outbound_fail(p, now_us, "%s", reason);
 }
 
 void peer_outbound_heard(struct peer *p, const struct peer_hello *hello, enum peer_finding finding, uint64_t now_us)
@@ -716,8 +759,7 @@ void peer_outbound_heard(struct peer *p, const struct peer_hello *hello, enum pe
         return;
     }
     if (p->out.hello.boot_id != hello->boot_id) {
-        p->out.backoff_us = PEER_BACKOFF_MIN_US;
-        outbound_fail(p, now_us, "the peer has restarted");
+        peer_outbound_redial(p, "the peer has restarted", now_us);
     } else if (finding == PEER_NEWS) {
         peer_report_up(p);
     }

@@ -317,7 +317,7 @@ static void reserved_fields(void)
         CU_ASSERT_EQUAL(error_of(PEER_FRAME_BYTES_MAX, view_of(out.data, out.size)), ERR_MALFORMED);
         buffer_free(&out);
     }
-    static const uint8_t unknown[] = {0, 6, 255};
+    static const uint8_t unknown[] = {0, 7, 255};
     for (size_t i = 0; i < sizeof(unknown); i++) {
         struct buffer out = frame_of("abc", 3);
         out.data[8] = unknown[i];

@@ -484,8 +484,8 @@ static int mute_door(const char *host, uint16_t port, int waiting[4])
     return fd;
 }
 
-/* The peer has dialled from one address and then from another, so it has moved. The new address is dialled first. Its
- * name still has the old one, which does not answer. */
+/* The peer has moved, and dials from its new address. Its name still has the old address,
+ * which does not answer. The new one is dialled next. */
 static void who_has_moved_is_called_back(void)
 {
     struct rig rig;
@@ -494,9 +494,9 @@ static void who_has_moved_is_called_back(void)
     name_server_start(&server);
     server.mood = ANSWERS_V4;
     server.last_byte = 2;
-    set_up_to(&rig, "n2.cluster.example", server.text, 1000 * ELECTION_MS);
+    set_up_to(&rig, "n2.cluster.example", server.text, 3000);
+    rig.n2.cluster_id = 9;
     int mute = mute_door("127.0.0.2", rig.port, waiting);
-    struct raw_peer before = connect_in_from(&rig, &rig.n2, "127.0.0.2");
     struct raw_peer in = connect_in(&rig, &rig.n2);
     actor_start(rig.peer);
     struct raw_peer raw = serve_names_until_dialled(&server, rig.listening);
@@ -504,7 +504,6 @@ static void who_has_moved_is_called_back(void)
     (void)take_up(&rig);
     raw_close(&raw);
     raw_close(&in);
-    raw_close(&before);
     for (size_t i = 0; i < 4; i++) {
         close(waiting[i]);
     }
@@ -866,6 +865,45 @@ static void newer_welcome_ends_older_input(void)
     tear_down(&rig);
 }
 
+static void vouch(struct raw_peer *raw, uint64_t call_id)
+{
+    struct buffer frame = {0};
+    peer_vouch_encode(call_id, &frame);
+    raw_write(raw->fd, frame.data, frame.size);
+    buffer_free(&frame);
+}
+
+/* Trap 42: a resumed memory snapshot has the member's boot id, and dials first. Nothing that it sends reaches raft. */
+static void only_the_vouched_connection_is_read(void)
+{
+    struct rig rig;
+    set_up(&rig);
+    rig.n2.cluster_id = 9;
+    rig.n2.vouches = true;
+    rig.n2.call_id = 1;
+    struct peer_hello resumed = rig.n2;
+    resumed.call_id = 2;
+    struct raw_peer out = connect_out(&rig);
+    struct raw_peer clone = connect_in_from(&rig, &resumed, "127.0.0.2");
+    raw_send_message(&clone, 22, 666);
+    (void)raw_expect_greeting(&out, PEER_FRAME_HELLO_UPDATE); /* the probe */
+    struct raw_peer in = connect_in(&rig, &rig.n2);
+    raw_send_message(&in, 22, 1);
+    vouch(&out, rig.n2.call_id);
+    CU_ASSERT_EQUAL(take_received(&rig), 1);
+
+    struct peer_frame frame = {0};
+    uint64_t vouched = 0;
+    CU_ASSERT_TRUE_FATAL(raw_next(&in, &frame));
+    CU_ASSERT_EQUAL(frame.type, PEER_FRAME_VOUCH);
+    CU_ASSERT_EQUAL(peer_vouch_decode(frame.body, &vouched), OK);
+    CU_ASSERT_NOT_EQUAL(vouched, 0);
+    raw_close(&in);
+    raw_close(&clone);
+    raw_close(&out);
+    tear_down(&rig);
+}
+
 /* ---- identities --------------------------------------------------------------------------------- */
 
 static void news_of_the_peer_reach_raft(void)
@@ -886,7 +924,7 @@ static void news_of_the_peer_reach_raft(void)
     tear_down(&rig);
 }
 
-/* News that come while our connection is down are not UP yet; the next welcome brings them. */
+/* The hello and the messages of a caller from a cluster wait until the same start has answered our dial. */
 static void news_wait_for_our_connection(void)
 {
     struct rig rig;
@@ -897,9 +935,10 @@ static void news_wait_for_our_connection(void)
     hello.cluster_id = 9;
     struct raw_peer in = connect_in(&rig, &hello);
     raw_send_message(&in, 22, 1);
-    CU_ASSERT_EQUAL(take_received(&rig), 1); /* no PEER_UP before it */
-    welcome(&dialled, &rig.n2);              /* an answer that was older */
+    welcome(&dialled, &rig.n2); /* an answer that was older */
+    CU_ASSERT_EQUAL(take_up(&rig).cluster_id, 0);
     struct peer_hello told = take_up(&rig);
+    CU_ASSERT_EQUAL(take_received(&rig), 1);
     CU_ASSERT_EQUAL(told.cluster_id, 9);
     CU_ASSERT_FALSE(told.empty);
     raw_close(&in);
@@ -1116,4 +1155,4 @@ SUITE("peer actor", TEST(dial_greet_send), TEST(unconnected_messages_are_dropped
       TEST(newer_welcome_ends_older_input), TEST(news_of_the_peer_reach_raft), TEST(news_wait_for_our_connection),
       TEST(own_news_are_announced), TEST(configuration_ends_wrong_connections), TEST(output_is_bounded),
       TEST(stalled_peer_is_disconnected), TEST(slow_reader_gets_everything), TEST(too_large_message),
-      TEST(stop_sends_what_it_can), TEST(stop_in_every_state))
+      TEST(stop_sends_what_it_can), TEST(stop_in_every_state), TEST(only_the_vouched_connection_is_read))
