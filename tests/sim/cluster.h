@@ -11,6 +11,7 @@
 #define HOLDFAST_SIM_CLUSTER_H
 
 #include "clients.h"
+#include "clones.h"
 #include "damage.h"
 #include "groups.h"
 #include "losses.h"
@@ -88,6 +89,7 @@ struct cluster {
     struct machine machines[CLUSTER_NODES_MAX]; /* machine i is node i+1 in names and paths */
     struct cluster_figures figures;
     struct damage damage;
+    struct clones clones;
     struct members_plan plan;
     struct members_figures members;
     struct versions_plan versions;

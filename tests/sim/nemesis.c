@@ -410,6 +410,7 @@ struct nemesis *nemesis_create(struct cluster *c, uint64_t length_us)
     c->flip_of_100 = one_in(n, 2) ? 50 : 0;
     n->quiet = one_in(n, 2); /* the first phase has the other kind of fault */
     c->restart_us_max = one_in(n, 3) ? 10000000 : 1500000;
+    clones_draw(c);
     call_phase(n, 0);
     n->transfer_random = c->seed ^ UINT64_C(0x7472616e73666572);
     n->transfers = random_below(&n->transfer_random, 3) == 0;
@@ -440,6 +441,7 @@ void nemesis_heal(struct nemesis *n)
     c->dies_at_installs = false;
     c->loses_files = false;
     c->damage.draws = false;
+    clones_end(c);
     for (size_t i = 0; i < c->node_count; i++) {
         disk_die_after(c->disk, i + 1, 0);
         runner_pause_node(c->runner, i + 1, 0);

@@ -72,8 +72,7 @@ static size_t machine_at(const char *address)
     return number >= 1 && number <= NET_NODES_MAX ? number - 1 : SIZE_MAX;
 }
 
-/* The peer actor of `node` that talks to the node of that name; NULL: none. */
-static struct sim_peer *slot_named(const struct net *n, size_t node, const char *name)
+struct sim_peer *net_peer_named(const struct net *n, size_t node, const char *name)
 {
     for (size_t i = 0; i < PEER_SLOTS_MAX; i++) {
         struct sim_peer *p = n->slots[node][i];
@@ -113,6 +112,7 @@ static void connection_break(struct sim_peer *p, uint64_t redial_us)
     }
     p->up = false;
     p->connection = 0;
+    peer_callers_disconnected(&p->callers);
     report_down(p);
     if (p->peer != SIZE_MAX) {
         dial_later(p, redial_us);
@@ -168,10 +168,39 @@ static enum err note_inbound(struct sim_peer *p, const struct peer_hello *hello,
     return OK;
 }
 
+enum err net_peer_check(const struct sim_peer *p, const struct peer_hello *hello, struct peer_refusal *why)
+{
+    struct peer_greeting g = {.version_min = PEER_VERSION_MIN, .version_max = PEER_VERSION_MAX, .hello = *hello};
+    memcpy(g.target, p->own.name, sizeof(g.target));
+    struct peer_hello known = p->known;
+    bool news = false;
+    enum err error = welcome(p, &g, why);
+    return error != OK ? error : peer_handshake_note(&known, hello, &news, why);
+}
+
+enum err net_peer_accept(struct sim_peer *p, const struct peer_hello *hello, struct peer_refusal *why)
+{
+    enum err error = net_peer_check(p, hello, why);
+    if (error != OK) {
+        return error;
+    }
+    peer_callers_accepted(&p->callers, hello, runner_now_us(p->net->runner));
+    return note_inbound(p, hello, why);
+}
+
+void net_peer_hung_up(struct sim_peer *p, const struct peer_refusal *why)
+{
+    if (why != NULL) {
+        report_refused(p, why);
+    }
+    connection_break(p, why != NULL ? NET_REFUSED_RETRY_US : NET_DIAL_RETRY_US);
+}
+
 static void connection_up(struct sim_peer *p, const struct peer_hello *theirs)
 {
     p->up = true;
     p->out_hello = *theirs;
+    peer_callers_answered(&p->callers, theirs, runner_now_us(p->net->runner));
     p->net->figures.connections++;
     report_up(p);
 }
@@ -222,7 +251,7 @@ static void dial(struct sim_peer *p)
         return;
     }
     const struct sim_listener *listener = n->listeners[p->peer];
-    struct sim_peer *other = slot_named(n, p->peer, p->own.name);
+    struct sim_peer *other = net_peer_named(n, p->peer, p->own.name);
     if ((other == NULL && listener == NULL) || n->links[p->node][p->peer].cut || n->links[p->peer][p->node].cut) {
         p->tls_unanswered = false;
         dial_later(p, NET_DIAL_RETRY_US);
@@ -234,10 +263,11 @@ static void dial(struct sim_peer *p)
     struct peer_greeting hello = greeting_of(p);
     struct peer_refusal why;
     enum err refusal = listener != NULL ? net_listener_check(listener, &hello, &why) : OK;
-    if (refusal == OK && other != NULL) {
+    bool waits = other != NULL && net_callers_apply(other, &p->own);
+    if (refusal == OK && other != NULL && !waits) {
         refusal = welcome(other, &hello, &why);
     }
-    if (refusal == OK && other != NULL) {
+    if (refusal == OK && other != NULL && !waits) {
         refusal = note_inbound(other, &p->own, &why);
     }
     if (refusal != OK) {
@@ -262,6 +292,17 @@ static void dial(struct sim_peer *p)
     }
     p->connection = ++n->connection_last;
     connection_up(p, &other->own);
+    struct sim_call call = {.hello = p->own, .node = p->node, .slot = p->slot};
+    call.hello.call_id = p->connection;
+    call.hello.to_seed = p->settings.name[0] == '\0';
+    if (!waits) {
+        peer_callers_accepted(&other->callers, &call.hello, runner_now_us(n->runner));
+        return;
+    }
+    net_callers_add(other, &call);
+    if (!other->up) { /* as peer_outbound_hurry */
+        dial_later(other, NET_DIAL_RETRY_US / 2);
+    }
 }
 
 /* ---- frames -------------------------------------------------------------------------------------------- */
@@ -314,6 +355,7 @@ static void receive_message(struct sim_peer *to, const struct frame *f)
     ASSERT(error ==
            OK); /* this network does not change bytes; on a real one the checksums of TCP and holdfast would notice */
     to->net->figures.delivered++;
+    peer_callers_heard(&to->callers, runner_now_us(to->net->runner));
     struct msg *moved = &m->base;
     size_t group = group_links_find(&to->groups, f->group);
     if (group == SIZE_MAX) { /* as in src/node/peer/peer_inbound.c */
@@ -328,7 +370,7 @@ static struct sim_peer *slot_of_machine(const struct net *n, size_t node, size_t
 {
     _Static_assert(NET_NODES_MAX <= 9, "a name has one digit");
     const char name[] = {'n', (char)('1' + machine), '\0'};
-    return slot_named(n, node, name);
+    return net_peer_named(n, node, name);
 }
 
 static void call_deliver(void *context, uint64_t argument)
@@ -341,6 +383,10 @@ static void call_deliver(void *context, uint64_t argument)
     bool on = from != NULL && from->connection == f->connection;
     if (to == NULL && on && n->listeners[f->to] != NULL && f->waited++ < NET_STRANGER_WAITS) {
         runner_at(n->runner, runner_now_us(n->runner) + 1000, call_deliver, n, argument);
+        return;
+    }
+    if (to != NULL && net_callers_hold(to, f->connection)) {
+        runner_at(n->runner, runner_now_us(n->runner) + 20000, call_deliver, n, argument);
         return;
     }
     bool alive = to != NULL && to->boot == f->to_boot;
@@ -461,6 +507,8 @@ static void take_target(struct sim_peer *p, const struct peer_target *target)
     connection_close(p, NET_DIAL_RETRY_US);
     p->peer = machine;
     memset(&p->known, 0, sizeof(p->known));
+    net_callers_drop_all(p);
+    net_callers_init(p);
     if (machine != SIZE_MAX) {
         dial_later(p, 2000);
     }
@@ -499,11 +547,9 @@ static void take_identity(struct sim_peer *p, const struct peer_identity *identi
 
 static void take_socket(struct sim_peer *p, struct sim_socket *socket)
 {
-    struct peer_greeting g = {
-        .version_min = PEER_VERSION_MIN, .version_max = PEER_VERSION_MAX, .hello = socket->base.hello};
-    memcpy(g.target, p->own.name, sizeof(g.target));
     struct peer_refusal why;
-    socket->taken = welcome(p, &g, &why) == OK && note_inbound(p, &socket->base.hello, &why) == OK;
+    socket->base.hello.call_id = socket->connection;
+    socket->taken = net_peer_accept(p, &socket->base.hello, &why) == OK;
 }
 
 static void peer_handle(void *self, struct msg *m, uint64_t now_us)
@@ -574,6 +620,7 @@ struct actor *net_peer_create(struct net *n, size_t node, uint64_t boot, const s
     p->settings = *settings;
     n->tls_modes[node] = settings->tls_mode;
     p->own = settings->hello;
+    net_callers_init(p);
     p->configuration = *settings->configuration;
     char name[MEMBER_NAME_MAX + 8];
     if (settings->name[0] != '\0') {

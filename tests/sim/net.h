@@ -68,6 +68,23 @@ void net_close(struct net *n);
 /* The process of the node has ended, and its actors are freed. */
 void net_node_down(struct net *n, size_t node);
 
+/* A copy of a machine, as the network sees it (clones.h). */
+struct net_clone {
+    uint64_t number; /* unique in the run; 0: there is no copy */
+    bool runs;
+    struct peer_hello hello;
+    uint32_t rejected_by;                /* set of bits: the nodes that have called this start a clone */
+    uint64_t connections[NET_NODES_MAX]; /* the newest to each node */
+};
+
+/* From now on, inbound connections of peer actors wait for src/net/peer_callers.c. */
+void net_judge_callers(struct net *n, void (*wrong_verdict)(void *context, const char *text), void *context);
+/* The current hello of the node. False: it has no running peer actor. */
+bool net_hello_of(const struct net *n, size_t node, struct peer_hello *out);
+/* The clone dials a node, unless its last connection still waits there. clone: borrowed until the run ends. */
+void net_clone_dial(struct net *n, struct net_clone *clone, size_t to);
+void net_clone_reboot(struct net *n, struct net_clone *clone);
+
 enum net_connection { NET_DOWN, NET_PLAIN, NET_TLS };
 /* The connection that `from` has dialed. */
 enum net_connection net_connection(const struct net *n, size_t from, size_t to);

@@ -30,6 +30,7 @@ static const struct {
     {scenarios_sick, &scenarios_sick_count},
     {scenarios_costs, &scenarios_costs_count},
     {scenarios_limits, &scenarios_limits_count},
+    {scenarios_clones, &scenarios_clones_count},
 };
 
 static const struct scenario *scenario_of(size_t number)

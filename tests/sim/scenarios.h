@@ -22,6 +22,7 @@
  *     scenarios_costs.c    the round trips and syncs of each kind of call
  *     scenarios_damage.c   damaged tables, and entries that one member applies wrongly
  *     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
+ *     scenarios_clones.c   cloned and resumed machines, trap 42
  */
 #ifndef HOLDFAST_SIM_SCENARIOS_H
 #define HOLDFAST_SIM_SCENARIOS_H
@@ -77,6 +78,8 @@ extern const struct scenario scenarios_lead[];
 extern const size_t scenarios_lead_count;
 extern const struct scenario scenarios_losses[];
 extern const size_t scenarios_losses_count;
+extern const struct scenario scenarios_clones[];
+extern const size_t scenarios_clones_count;
 extern const struct scenario scenarios_damage[];
 extern const size_t scenarios_damage_count;
 extern const struct scenario scenarios_groups[];

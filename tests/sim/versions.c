@@ -130,6 +130,7 @@ void versions_hello(const struct cluster *c, size_t node, struct peer_hello *hel
     if (c->machines[node].runs_old) {
         hello->feature_level = c->versions.old_level;
         hello->release[0] = '\0';
+        hello->vouches = false;
     }
 }
 
