@@ -11,9 +11,11 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
 import rpc  # noqa: E402
 import users  # noqa: E402
+import web  # noqa: E402
 
 PARTITIONS = """partitions = ({ name = "a"; to = "ann/m"; }, { name = "b"; from = "ann/m"; to = "text/08"; },
                               { name = "c"; from = "text/08"; });"""
+RECEIPT_FOLDERS = ("early", "late")  # written before and after the archive's full backup
 A_YEAR_S = 365 * 86400
 BINARY_KEYS = [b"\0", b"\0\0", b"\x7f", b"\x80\xff\xfe", b"\xff", b"\xff\xff", b"line\nbreak", b"nul\0inside", "größe".encode()]
 
@@ -61,6 +63,22 @@ def write(client: rpc.Client) -> int:
     for number in range(12, 24):
         client.put(f"text/{number}", "after the compaction")
     return compacted
+
+
+def ask(address: str, client: users.User, method: str, path: str, headers: dict[str, str] | None = None) -> web.Answer:
+    """An HTTP request as the client's user."""
+    return web.ask(address, method, path, None, {**(headers or {}), **({"Authorization": client.token} if client.token else {})})
+
+
+def write_with_receipts(address: str, client: users.User, folder: str) -> list[list[object]]:
+    """Counters and TTL keys in two partitions, a deletion and a failed write, each with an Idempotency-Key. Needs 0.4.
+    Returns the responses, which a retry must get again."""
+    requests = [("POST", f"/kv/a/{folder}/counter?add=41"), ("POST", f"/kv/z/{folder}/limit?add=-3&ttl={A_YEAR_S}"),
+                ("PUT", f"/kv/a/{folder}/session?ttl={A_YEAR_S}"), ("PUT", f"/kv/z/{folder}/gone"),
+                ("DELETE", f"/kv/z/{folder}/gone"), ("POST", "/kv/text/00?add=1")]
+    answers = [ask(address, client, *request, {"Idempotency-Key": f"{folder}-{i}"}) for i, request in enumerate(requests)]
+    assert [answer.status for answer in answers] == [200] * 5 + [409], answers
+    return [[answer.text, answer.headers.get("etag")] for answer in answers[:-1]]
 
 
 def add_users(client: users.User) -> None:

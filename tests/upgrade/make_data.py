@@ -9,6 +9,7 @@ find them, and what the released version answered from them. test_data.py opens 
     0.2.0  0.2-one.tar.xz         as one.tar.xz, and a backup
            0.2-partitions.tar.xz  the same with three partitions and users
     0.3.0  0.3-one.tar.xz, 0.3-partitions.tar.xz   as those of 0.2.0, and the archive of a backup service
+    0.4.0  0.4-one.tar.xz, 0.4-partitions.tar.xz   as those of 0.3.0, with counters, TTL keys and receipts
 
 Each holds NAME.data per node and expected.json: the answers, and of 0.1.0 the rows of kv.db. Run it again only to add another
 released version.
@@ -28,11 +29,11 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 import released  # noqa: E402
 
-RELEASE = {release.version: release for release in (released.V0_1, released.V0_2, released.V0_3)}[sys.argv[1]]
+RELEASE = {release.version: release for release in (released.V0_1, released.V0_2, released.V0_3, released.V0_4)}[sys.argv[1]]
 os.environ["HOLDFAST_BIN"] = str(released.programs(RELEASE, names=("holdfastd", "holdfastctl")))  # before cluster.py reads it
 
 import stored  # noqa: E402
-from contents import PARTITIONS, add_users, write  # noqa: E402
+from contents import PARTITIONS, RECEIPT_FOLDERS, add_users, write, write_with_receipts  # noqa: E402
 
 import cluster as e2e  # noqa: E402
 from archive import Archived  # noqa: E402
@@ -116,8 +117,13 @@ def make_three() -> None:
     cluster.close()
 
 
-def archive_all(cluster: Archived, client: User) -> None:
-    """The archive gets a full copy, and changes after it."""
+def archive_all(cluster: Archived, client: User) -> dict[str, object]:
+    """The archive gets a full copy, and changes after it. Returns the responses of the writes that have receipts."""
+    receipts: dict[str, object] = {}
+
+    def add_receipts(folder: str) -> None:
+        if RELEASE != released.V0_3:
+            receipts[folder] = write_with_receipts(cluster["n1"].client_address, client, folder)
 
     def put_and_wait(key: str) -> None:
         revision = client.put(key, "written while the service ran").header.revision
@@ -128,11 +134,14 @@ def archive_all(cluster: Archived, client: User) -> None:
     secret.write_text(password("root"), encoding="ascii")
     cluster.extra = cluster.extra.replace("backup = {", f'backup = {{ user = "root"; password_file = "{secret}";')
     cluster["n1"].write_config()
+    add_receipts(RECEIPT_FOLDERS[0])
     cluster.start_service(cluster["n1"])
     put_and_wait("archived/1")
     client.delete("text/12")
+    add_receipts(RECEIPT_FOLDERS[1])
     put_and_wait("archived/2")
     cluster.stop_services()
+    return receipts
 
 
 def make_with_backup(name: str, partitions_and_users: bool) -> None:
@@ -146,13 +155,15 @@ def make_with_backup(name: str, partitions_and_users: bool) -> None:
         if partitions_and_users:
             add_users(client)
         client.put("last", "written before kill -9")
+        receipts = {}
         if isinstance(cluster, Archived):
-            archive_all(cluster, client)
+            receipts = archive_all(cluster, client)
             backups.append(cluster.archive)
         code, _, err = e2e.run([e2e.HOLDFASTCTL, "-e", node.client_address, "--user", "root:" + password("root"),
                                 "snapshot", "save", str(backups[0])])
         assert code == 0, err
-        expected = {"compacted": compacted, "answers": stored.answers(client, compacted), "rights": stored.rights(client)}
+        expected = {"compacted": compacted, "answers": stored.answers(client, compacted), "rights": stored.rights(client),
+                    "receipts": receipts}
     node.kill9()
     keep(name, {node.name: pathlib.Path(node.data_dir)}, expected, backups)
     cluster.close()

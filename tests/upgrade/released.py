@@ -4,8 +4,8 @@ released.py: the programs of a released holdfast, built from the repository's hi
 
 Without the commit (a shallow clone, an unpacked archive) there is nothing to build from: programs() then raises
 unittest.SkipTest with the reason, and the test's last line says "skipped". HOLDFAST_OLD_BIN (0.1.0),
-HOLDFAST_OLD_BIN_0_2 and HOLDFAST_OLD_BIN_0_3 name directories that have the programs already. As a program, this file builds
-the releases that `make test` uses.
+HOLDFAST_OLD_BIN_0_2, HOLDFAST_OLD_BIN_0_3 and HOLDFAST_OLD_BIN_0_4 name directories that have the programs already. As a
+program, this file builds the releases that `make test` uses.
 """
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ import contextlib
 import fcntl
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -32,6 +33,14 @@ class Release(NamedTuple):
 V0_1 = Release("0.1.0", "6d09a45", "HOLDFAST_OLD_BIN")
 V0_2 = Release("0.2.0", "1a11426", "HOLDFAST_OLD_BIN_0_2")
 V0_3 = Release("0.3.0", "90a18a51", "HOLDFAST_OLD_BIN_0_3")
+V0_4 = Release("0.4.0", "394588cf", "HOLDFAST_OLD_BIN_0_4")
+
+
+def todays_level() -> tuple[int, str]:
+    """The newest feature level of this tree, and its cluster version. A release need not have a level of its own."""
+    header = (ROOT / "include" / "feature.h").read_text(encoding="utf-8")
+    major, minor, level = re.findall(r"FEATURE_LEVEL_(\d+)_(\d+) = (\d+)", header)[-1]
+    return int(level), f"{major}.{minor}"
 
 
 def _commit_is_here(commit: str) -> bool:
@@ -78,4 +87,5 @@ def programs(release: Release = V0_1, optimized: bool = False, names: Sequence[s
 if __name__ == "__main__":
     with contextlib.suppress(unittest.SkipTest):  # the tests report it
         programs(V0_2)
-        programs(V0_3, names=("holdfastd", "holdfastctl"))
+        for recent in (V0_3, V0_4):
+            programs(recent, names=("holdfastd", "holdfastctl"))

@@ -90,12 +90,14 @@ class Rolling(AcknowledgedTest):
         self.n4.wait_healthy()
 
     def run_under_load(self, upgrade: Callable[[Load], None], version_after: str) -> None:
+        """version_after: the cluster version after `upgrade`. If it is still that of the release, old programs may return."""
         load = Load(self.cluster)
         load.start()
         try:
             upgrade(load)
-            self.old_programs_are_refused(version_after)
-            self.progress(load, "old programs refused, n4 joined")
+            if not self.release.version.startswith(version_after + "."):
+                self.old_programs_are_refused(version_after)
+                self.progress(load, "old programs refused, n4 joined")
         finally:
             load.end()
         self.assertEqual(load.problems, [])

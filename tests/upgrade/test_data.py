@@ -15,6 +15,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 import contents  # noqa: E402
+import released  # noqa: E402
 import stored  # noqa: E402
 
 import cluster as e2e  # noqa: E402
@@ -70,6 +71,15 @@ class KeptData(unittest.TestCase):
             self.assertEqual(stored.keys(root), expected["answers"]["revisions"][str(last)])
             self.assertEqual(answers["leases"], expected["answers"]["leases"])
             self.assertEqual(answers["members"] == expected["answers"]["members"], not restored)
+            for folder, responses in expected.get("receipts", {}).items():
+                for key in (f"a/{folder}/session", f"z/{folder}/limit"):
+                    ttl_s = int(contents.ask(node.client_address, root, "GET", "/kv/" + key).headers["x-holdfast-ttl"])
+                    self.assertAlmostEqual(ttl_s, contents.A_YEAR_S, delta=contents.A_YEAR_S / 50)
+                if restored:  # a backup need not have receipts
+                    self.assertEqual(contents.ask(node.client_address, root, "POST", f"/kv/a/{folder}/counter?add=1").json, 42)
+                else:
+                    self.assertEqual(contents.write_with_receipts(node.client_address, root, folder), responses)
+                    self.assertEqual(stored.keys(root), expected["answers"]["revisions"][str(last)])
 
     def restore(self, node: e2e.Node, *command: str) -> None:
         node.terminate()
@@ -87,7 +97,8 @@ class KeptData(unittest.TestCase):
         node.terminate()
         node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
         cluster.start()
-        e2e.wait_until(lambda: "\nholdfast_feature_level 4\n" in e2e.http_get(node.client_address, "/metrics")[1], "feature level 4")
+        level = f"\nholdfast_feature_level {released.todays_level()[0]}\n"
+        e2e.wait_until(lambda: level in e2e.http_get(node.client_address, "/metrics")[1], "the newest feature level")
         self.check_answers(node, expected, False)
         self.restore(node, "snapshot", "restore", f"{cluster.directory}/backup.db")
         self.check_answers(node, expected, True, history=not extra)  # a backup of partitions has none
@@ -108,6 +119,12 @@ class KeptData(unittest.TestCase):
 
     def test_partitions_and_users_of_0_3(self) -> None:
         self.check_with_backup("0.3-partitions", contents.PARTITIONS, has_archive=True)
+
+    def test_one_group_of_0_4(self) -> None:
+        self.check_with_backup("0.4-one", "", has_archive=True)
+
+    def test_partitions_and_users_of_0_4(self) -> None:
+        self.check_with_backup("0.4-partitions", contents.PARTITIONS, has_archive=True)
 
 
 if __name__ == "__main__":

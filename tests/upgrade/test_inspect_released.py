@@ -16,7 +16,7 @@ import released  # noqa: E402
 
 class Released(unittest.TestCase):
     def test_sql_reads_their_files(self):
-        for name in ("three", "0.2-one", "0.2-partitions", "0.3-one", "0.3-partitions"):
+        for name in ("three", "0.2-one", "0.2-partitions", "0.3-one", "0.3-partitions", "0.4-one", "0.4-partitions"):
             with self.subTest(name):
                 cluster = e2e.Cluster(1)
                 self.addCleanup(cluster.close)

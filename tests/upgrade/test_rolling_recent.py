@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-Three nodes of the released holdfast 0.3.0 are upgraded one after the other while clients write and read through all of them,
+Three nodes of holdfast 0.3.0 or 0.4.0 are upgraded one after the other while clients write and read through all of them,
 taken back, and upgraded again. Each version leads the other one, and each holdfastctl works with the other version's nodes.
 """
 from __future__ import annotations
@@ -14,10 +14,13 @@ sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
 import released  # noqa: E402
 import rolling  # noqa: E402
 
+import clones  # noqa: E402
 import cluster as e2e  # noqa: E402
 from acknowledged import Load  # noqa: E402
 
 DOCTOR_FOUND_SOMETHING = 1
+VERSION = (released.ROOT / "VERSION").read_text(encoding="ascii").strip()
+_, CLUSTER_VERSION = released.todays_level()
 
 
 class From0_3(rolling.Rolling):
@@ -32,20 +35,26 @@ class From0_3(rolling.Rolling):
 
     def upgrade(self, load: Load) -> None:
         n1, n2, n3 = self.cluster
+        old_version = self.release.version.rpartition(".")[0]
         self.progress(load, "three nodes of the old version")
         self.exchange(n1, e2e.HOLDFASTD)
         self.lead(n2)
         self.progress(load, "n1 upgraded, the old version leads")
         self.lead(n1)
         self.progress(load, "n1 leads")
-        self.assertEqual([m["version"] for m in self.status(n1)["members"]], ["0.5.0", "0.3.0", "0.3.0"])
-        self.waits_for("older version")
+        self.assertEqual([m["version"] for m in self.status(n1)["members"]], [VERSION, self.release.version, self.release.version])
+        if old_version != CLUSTER_VERSION:
+            self.waits_for("older version")
         self.both_commands_work()
-        for node in (n2, n3):
-            self.exchange(node, e2e.HOLDFASTD)
-        e2e.wait_until(lambda: self.status()["upgrade"]["possible_release"] == "0.4", "all understand the new version")
+        self.exchange(n2, e2e.HOLDFASTD)
+        clone = clones.clone_of(self, n3)
+        clones.start_and_see_rejected(clone, n3)
+        self.progress(load, "a clone of the last old node is rejected")
+        clone.kill9()
+        self.exchange(n3, e2e.HOLDFASTD)
+        e2e.wait_until(lambda: self.status()["upgrade"]["possible_release"] == CLUSTER_VERSION, "all understand the new version")
         self.progress(load, "all upgraded")
-        self.assertEqual(self.status()["upgrade"]["release"], "0.3")
+        self.assertEqual(self.status()["upgrade"]["release"], old_version)
         for node in self.cluster:
             self.exchange(node, self.old)
         self.progress(load, "all taken back")
@@ -53,12 +62,16 @@ class From0_3(rolling.Rolling):
             node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
             self.exchange(node, e2e.HOLDFASTD)
         for node in self.cluster:
-            e2e.wait_until(lambda: self.status(node)["upgrade"]["release"] == "0.4", "the upgrade is finished")
+            e2e.wait_until(lambda: self.status(node)["upgrade"]["release"] == CLUSTER_VERSION, "the upgrade is finished")
         self.progress(load, "the upgrade is finished")
         self.both_commands_work()
 
     def test_upgrade_under_load(self) -> None:
-        self.run_under_load(self.upgrade, "0.4")
+        self.run_under_load(self.upgrade, CLUSTER_VERSION)
+
+
+class From0_4(From0_3):
+    release = released.V0_4
 
 
 if __name__ == "__main__":
