@@ -278,6 +278,7 @@ class AcknowledgedTest(unittest.TestCase):
         newest_revision = self.cluster.wait_equal_revision()
         began = time.monotonic()
         found = load.check_history()
+        self.assertGreater(load.reads, 0, "no linearizable read has succeeded")
         self.assertEqual(found, newest_revision - 1, "one revision for each put found, none beside them")
         e2e.say(f"    {found} revisions of {len(load.keys)} keys checked in {time.monotonic() - began:.1f} s")
 

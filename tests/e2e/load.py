@@ -131,6 +131,8 @@ class Summary:
                 if a.ended - last > GAP_S:
                     self.gaps.append((a.ended - last, a.kind))
             last, failing = a.ended, None
+        if failing is not None:  # the client has never recovered
+            self.longest_failing_s = max(self.longest_failing_s, min(a.ended, self.ended) - max(failing, self.began))
 
 
 # ---- the process -------------------------------------------------------------------------------------
@@ -313,7 +315,9 @@ def main() -> int:
         client.start()
     threading.Thread(target=shared.end_silence, daemon=True).start()
     for client in everyone:
-        client.had_success.wait(e2e.LIMIT_S)
+        if not client.had_success.wait(e2e.LIMIT_S):
+            print(f"{client.name} has had no success", flush=True)
+            return 1
     print("running", flush=True)
     for line in sys.stdin:
         words = json.loads(line)

@@ -12,6 +12,7 @@ import groups
 import pace
 import promises
 import uncaught
+from load import Attempt, Summary
 
 SAMPLE = """
 import contextlib, sys, threading, unittest
@@ -100,6 +101,10 @@ class Checkers(unittest.TestCase):
         self.assertRaisesRegex(AssertionError, "no acknowledged transaction", groups.Writer([], 0, ["a/"]).check, {})
         watchers = promises.Watchers(None, SimpleNamespace(name="n1"), [(b"a", b"b")], False)
         self.assertRaisesRegex(AssertionError, "no event to check", watchers.check, [])
+
+    def test_a_client_that_never_recovers_counts_as_failing(self):
+        attempts = [Attempt("writer", "put", second, second + 1, second < 2, "") for second in range(10)]
+        self.assertEqual(Summary(attempts, 0, 10).longest_failing_s, 8)
 
     def test_a_stall_never_turns_a_missed_limit_into_a_pass(self):
         for stall_s, took_s, failures, skips in (0.8, 0.9, 0, 0), (0.04, 1.1, 1, 0), (0.8, 1.1, 0, 1), (0.1, 10, 1, 0):
