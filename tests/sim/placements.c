@@ -196,7 +196,9 @@ static void call_move(void *context, uint64_t argument)
         return;
     }
     for (size_t i = 0; i < c->node_count; i++) {
-        nodes &= is_doubtful(&c->machines[i]) ? ~(1U << i) : ~0U;
+        /* A corrupt table must not become the only replica of its partition. */
+        bool has_corrupt_table = c->damage.open && c->damage.node == i;
+        nodes &= is_doubtful(&c->machines[i]) || has_corrupt_table ? ~(1U << i) : ~0U;
     }
     struct partition_map map;
     if (read_map(c, &map)) {
