@@ -7,7 +7,7 @@
  * node judges only itself, because a node that is cut off cannot be told anything.
  *
  * A node that has stepped aside hands over what it leads, and loses its vote to a standby (pilot.h, placement.h). If it
- * cannot serve well, it also *sends clients away*: it fails /readyz, and moves clients that know other nodes.
+ * cannot serve well, it also *sends clients away*: it moves clients that know other nodes.
  *
  * Rules
  *  1. A figure counts only if it is several times that of a majority of the voters. So nothing changes if all are slow.

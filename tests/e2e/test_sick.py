@@ -12,8 +12,8 @@ import weather
 PROBLEM = weather.why_not()
 
 
-def readiness(node):
-    return e2e.http_get(node.client_address, "/readyz?exclude=non_learner", e2e.LIMIT_S, node.tls and node.tls.context())[:2]
+def readiness(node, path="/readyz/not_degraded"):
+    return e2e.http_get(node.client_address, path, e2e.LIMIT_S, node.tls and node.tls.context())[:2]
 
 
 def measured_links(node):
@@ -52,7 +52,7 @@ class Sick(unittest.TestCase):
         def look():
             status, text = readiness(node)
             return status == 503 and "aside" in text and text
-        return e2e.wait_until(look, f"{node.name} fails /readyz because it has stepped aside")
+        return e2e.wait_until(look, f"{node.name} says that it has stepped aside")
 
     def check_stepped_aside(self, *nodes):
         self.assertEqual({node.name for node in self.cluster if weather.STEPS_ASIDE in node.log_text()}, {node.name for node in nodes})
@@ -65,6 +65,8 @@ class Sick(unittest.TestCase):
         sick.links(delay_ms=100)
         sick.wait_log(weather.STEPS_ASIDE)
         self.wait_other_leader(sick)
+        for path in "/readyz", "/readyz/linearizable_read", "/livez", "/health":
+            e2e.wait_until(lambda: readiness(sick, path)[0] == 200, f"{sick.name} passes {path}")
         self.assertRegex(self.wait_not_ready(sick), "link|round trip")
         for node in others:
             e2e.wait_until(lambda: readiness(node)[0] == 200, f"{node.name} is ready")

@@ -60,6 +60,7 @@ static const char *const check_names[WEB_CHECK_COUNT] = {
     [WEB_CHECK_LINEARIZABLE_READ] = "linearizable_read",
     [WEB_CHECK_NON_LEARNER] = "non_learner",
     [WEB_CHECK_SETTLED] = "settled",
+    [WEB_CHECK_NOT_DEGRADED] = "not_degraded",
 };
 
 bool web_checks_parse(struct view path, struct view query, struct web_checks *out)
@@ -76,10 +77,11 @@ bool web_checks_parse(struct view path, struct view query, struct web_checks *ou
     bool found = !one;
     for (size_t i = 0; i < WEB_CHECK_COUNT; i++) {
         bool of_path = ready || i == WEB_CHECK_SERIALIZABLE_READ;
-        checks.wanted[i] = of_path && (one ? view_equal(path, view_of_text(check_names[i])) : i != WEB_CHECK_SETTLED);
+        checks.wanted[i] = of_path && (one ? view_equal(path, view_of_text(check_names[i])) : i < WEB_CHECK_SETTLED);
         found = found || checks.wanted[i];
     }
-    checks.wanted[WEB_CHECK_LINEARIZABLE_READ] |= checks.wanted[WEB_CHECK_SETTLED];
+    checks.wanted[WEB_CHECK_LINEARIZABLE_READ] |=
+        checks.wanted[WEB_CHECK_SETTLED] || checks.wanted[WEB_CHECK_NOT_DEGRADED];
     struct view name;
     struct view value;
     bool has_value;
@@ -101,7 +103,7 @@ bool web_checks_parse(struct view path, struct view query, struct web_checks *ou
 
 struct web_answer web_checks_answer(const struct web_checks *checks, struct buffer *body)
 {
-    char line[160];
+    char line[sizeof checks->failure[0] + 64];
     bool failed = false;
     for (size_t i = 0; i < WEB_CHECK_COUNT; i++) {
         failed = failed || (checks->wanted[i] && checks->failure[i][0] != 0);

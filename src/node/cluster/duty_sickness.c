@@ -219,7 +219,7 @@ static void log_standing(const struct raft_actor *a, enum standing before)
                   "sickness=%s reason=\"%s\" consequence=\"it does not lead%s\" "
                   "next=\"mend the disk or the network; the node returns by itself\"",
                   sickness_name(state->sickness.kind), text,
-                  state->standing == STANDING_SENDS_AWAY ? ", fails /readyz, and sends clients to other nodes" : "");
+                  state->standing == STANDING_SENDS_AWAY ? ", and sends clients to other nodes" : "");
     } else if (standing_is_aside(before)) {
         log_event(LOG_NOTICE, "node returns", "reason=\"%s\"",
                   state->is_sick || a->duties->space.low ? "the others cannot do without it"

@@ -220,6 +220,21 @@ static void checks_answer(struct client_actor *a, struct client_call *call)
     buffer_free(&room);
 }
 
+static void note_sickness(const struct client_actor *a, struct checks_carrier *carrier, enum web_check check)
+{
+    char text[SICKNESS_TEXT_MAX];
+    sickness_text(&a->state.sends_away, &a->state.configuration, text);
+    (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], "this node has stepped aside: %s",
+                   text);
+}
+
+/* A linearizable read would only time out. Any other degraded node is ready if the read succeeds: supervisors restart a
+ * node that is not ready, and that does not cure a slow link or a full disk. */
+static bool is_cut_off(const struct client_actor *a)
+{
+    return a->state.sends_away.kind >= SICK_CUT_OFF && a->state.leader_id == 0;
+}
+
 /* Make a check that needs no read, and note a failure. */
 static void check_here(const struct client_actor *a, struct checks_carrier *carrier, enum web_check check)
 {
@@ -227,21 +242,15 @@ static void check_here(const struct client_actor *a, struct checks_carrier *carr
         !configuration_is_voter(&a->state.configuration, a->state.member_id)) {
         (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], "this node has no vote");
     }
+    if (check == WEB_CHECK_NOT_DEGRADED && a->state.sends_away.kind != SICK_NOT) {
+        note_sickness(a, carrier, check);
+    }
     const struct alarm *alarm = client_own_alarm(a);
     if (check == WEB_CHECK_DATA_CORRUPTION && alarm != NULL) {
         (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0],
                        "alarm activated: CORRUPT: the replica of group %" PRIu32 " %s", alarm->group,
                        condition_text((enum condition)alarm->condition));
     }
-}
-
-/* A node that sends its clients away is not ready, although a read might succeed. */
-static void note_sickness(const struct client_actor *a, struct checks_carrier *carrier)
-{
-    char text[SICKNESS_TEXT_MAX];
-    sickness_text(&a->state.sends_away, &a->state.configuration, text);
-    (void)snprintf(carrier->checks.failure[WEB_CHECK_LINEARIZABLE_READ], sizeof carrier->checks.failure[0],
-                   "this node has stepped aside: %s", text);
 }
 
 static bool check_reads(enum web_check check)
@@ -260,8 +269,8 @@ static void checks_go_on(struct client_actor *a, struct client_call *call)
         }
         if (check == WEB_CHECK_LINEARIZABLE_READ && a->state.port == PORT_PROBES) {
             (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], NOT_SERVING);
-        } else if (check == WEB_CHECK_LINEARIZABLE_READ && a->state.sends_away.kind != SICK_NOT) {
-            note_sickness(a, carrier);
+        } else if (check == WEB_CHECK_LINEARIZABLE_READ && is_cut_off(a)) {
+            note_sickness(a, carrier, check);
         } else if (check == WEB_CHECK_SETTLED) {
             call_status(a, call);
             return;

@@ -57,7 +57,7 @@ static bool parses_to(const char *path, const char *query, const char *wanted)
         return !found && wanted == NULL;
     }
     for (size_t i = 0; i < WEB_CHECK_COUNT; i++) {
-        if (c.wanted[i] != (wanted[i] == '1')) {
+        if (c.wanted[i] != (i < strlen(wanted) && wanted[i] == '1')) {
             return false;
         }
     }
@@ -72,6 +72,7 @@ static void checks_are_chosen(void)
     CU_ASSERT_TRUE(parses_to("/readyz/non_learner", "", "0001"));
     CU_ASSERT_TRUE(parses_to("/readyz", "exclude=linearizable_read&verbose&exclude=non_learner", "1100"));
     CU_ASSERT_TRUE(parses_to("/livez/linearizable_read", "", NULL));
+    CU_ASSERT_TRUE(parses_to("/readyz/not_degraded", "", "001001"));
     CU_ASSERT_TRUE(parses_to("/readyz/", "", NULL));
     CU_ASSERT_TRUE(parses_to("/readyzx", "", NULL));
     CU_ASSERT_TRUE(parses_to("/kv/a", "", NULL));
