@@ -6,6 +6,7 @@
 #include "http2_header.h"
 
 #include <string.h>
+#include <strings.h>
 
 static void keep(struct http2_stream *s, char *place, size_t place_size, const uint8_t *value, size_t size)
 {
@@ -23,7 +24,9 @@ static void keep_field(struct http2_stream *s, struct view name, struct view val
     if (s->fields == NULL) {
         s->fields = mem_zalloc(sizeof *s->fields);
     }
-    s->cut = !http_fields_add(s->fields, name, value) || s->cut;
+    if (!http_fields_add(s->fields, name, value)) {
+        s->too_large = true; /* the lost field may be a condition */
+    }
 }
 
 /* Is the field used by a handler of plain HTTP? Not asked for fields with a fixed place. */
@@ -34,6 +37,13 @@ static bool is_wanted(const uint8_t *name, size_t size)
                                          "authorization",
                                          "if-match",
                                          "if-none-match",
+                                         "if-unmodified-since",
+                                         "content-encoding",
+                                         "content-length",
+                                         "content-range",
+                                         "transfer-encoding",
+                                         "expect",
+                                         "grpc-metadata-hasleader",
                                          "idempotency-key",
                                          "last-event-id",
                                          "cache-control",
@@ -42,7 +52,7 @@ static bool is_wanted(const uint8_t *name, size_t size)
                                          "access-control-request-method",
                                          "access-control-request-headers"};
     for (size_t i = 0; i < ARRAY_COUNT(wanted); i++) {
-        if (strlen(wanted[i]) == size && memcmp(wanted[i], name, size) == 0) {
+        if (strlen(wanted[i]) == size && strncasecmp(wanted[i], (const char *)name, size) == 0) {
             return true;
         }
     }
@@ -80,7 +90,10 @@ void http2_stream_keep(struct http2_stream *s, struct view name, struct view val
     case 4:
     case 6:
     case 8:
+    case 14:
     case 17:
+    case 19:
+    case 23:
     case 29:
     case 30:
         if (is_wanted(name.data, name.size)) {
@@ -116,6 +129,8 @@ void http2_stream_keep(struct http2_stream *s, struct view name, struct view val
     case 16:
         if (NAME_IS("max-staleness-ms")) {
             keep(s, s->max_staleness_ms, sizeof s->max_staleness_ms, value.data, value.size);
+        } else if (is_wanted(name.data, name.size)) {
+            keep_field(s, name, value);
         }
         break;
     case 18:

@@ -95,3 +95,21 @@ struct view http_fields_get(const struct http_fields *f, const char *name)
     (void)http_fields_next(f, name, &at, &value);
     return value;
 }
+
+bool http_fields_has(const struct http_fields *f, const char *name)
+{
+    size_t at = 0;
+    struct view value;
+    return http_fields_next(f, name, &at, &value);
+}
+
+bool http_fields_conflict(const struct http_fields *f, const char *name)
+{
+    struct view first = http_fields_get(f, name), value;
+    for (size_t at = 0; http_fields_next(f, name, &at, &value);) {
+        if (!view_equal(value, first)) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -42,5 +42,9 @@ bool http_fields_next(const struct http_fields *f, const char *name, size_t *at,
 
 /* The value of the first field with this name; empty if there is none. */
 struct view http_fields_get(const struct http_fields *f, const char *name);
+/* Whether there is a field with this name, even an empty one. */
+bool http_fields_has(const struct http_fields *f, const char *name);
+/* Whether two fields with this name have different values. */
+bool http_fields_conflict(const struct http_fields *f, const char *name);
 
 #endif

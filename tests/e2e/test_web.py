@@ -6,6 +6,7 @@ with curl, server-sent events, who is turned away, health and metrics.
 import contextlib
 import hashlib
 import http.client
+import itertools
 import json
 import os
 import re
@@ -254,6 +255,31 @@ class Rest(HttpTest):
         self.assertEqual(ask(a, "GET", f"/kv/c/1?rev={tag.strip(chr(34))}").text, "one")
         self.assertEqual(ask(a, "DELETE", "/kv/c/1", headers={"If-Match": new.headers["etag"]}).status, 200)
         self.assertEqual(ask(a, "GET", "/kv/c/1").status, 404)
+
+    def test_headers_that_would_be_misread(self):
+        """Each is rejected by name, on every route that writes and in both versions of HTTP."""
+        address = self.addresses()[0]
+        tag = ask(address, "PUT", "/kv/headers", "1").headers["etag"]
+        routes = [("PUT", "/kv/headers"), ("DELETE", "/kv/headers"), ("DELETE", "/kv/headers?prefix"),
+                  ("POST", "/kv/headers?add=1"), ("POST", "/v3/kv/put")]
+        cases = [["If-Match;"], ["If-Match;", "If-Match;"], ["If-Match: ,"], ["If-Match: **"], ["If-None-Match: 5"],
+                 ["Content-Range: bytes 6-9/10"], ["Content-Range;"], ["Content-Encoding: identity", "Content-Encoding: gzip"],
+                 ["If-Unmodified-Since: Sat, 01 Jan 2000 00:00:00 GMT"], ["Expect: 100-continue", "Expect: more"],
+                 ["Authorization: a", "Authorization: b"]]
+
+        def send(version, method, path, fields, *more):
+            headers = [f"-H{field}" for field in fields]
+            return curl(version, "-X", method, "-w", "%{http_code}", *headers, *more, f"http://{address}{path}").decode()
+
+        http2 = "--http2-prior-knowledge"
+        for version, route, fields in itertools.product(["--http1.1", http2], routes, cases):
+            name = re.split("[:;]", fields[0])[0]
+            self.assertRegex(send(version, *route, fields), f"(?s){name}.*(400|415|417)$", (version, route, fields))
+        self.assertRegex(send(http2, *routes[0], ["Content-Length: 10"]), "(?s)Content-Length.*400$")
+        self.assertRegex(send(http2, *routes[0], ["If-None-Match;"] * 100 + ['If-Match: "1"']), "431$")
+        self.assertRegex(send(http2, *routes[0], [f'If-Match: "0{tag[1:]}']), "412$")
+        harmless = [f"If-Match: {tag}", "If-Unmodified-Since: x", "If-None-Match;", "Content-Encoding: Identity", "Range: bytes=1-"]
+        self.assertRegex(send(http2, *routes[0], harmless, "-d", "2"), "200$")
 
     def test_keys_and_lists(self):
         a, b = self.addresses()[1], self.addresses()[2]

@@ -40,7 +40,7 @@ static bool parse_tags(struct view text, struct rest_tags *out)
             at++;
             continue;
         }
-        if (text.data[at] == '*') {
+        if (text.data[at] == '*' && (at == 0 || text.data[at - 1] != '*')) {
             tags.any = true;
             at++;
             continue;
@@ -56,7 +56,7 @@ static bool parse_tags(struct view text, struct rest_tags *out)
         }
         struct view tag = view_of(text.data + at + 1, (size_t)(end - text.data) - at - 1);
         int64_t revision = -1;
-        if (!web_number(tag, &revision) || revision < 1) {
+        if (!web_number(tag, &revision) || tag.data[0] < '1') { /* tags are opaque, so "07" is not "7" */
             revision = -1;
         }
         tags.revisions[tags.count++] = revision;

@@ -12,6 +12,7 @@
  *  1. Bytes of a request are charged to the bytes in flight before they are kept.
  */
 #include "client_web.h"
+#include "write_headers.h"
 
 #include "node/client/rpc/client_methods.h"
 #include "api/web/web_routes.h"
@@ -375,7 +376,8 @@ static void refuse_method(const struct web_request *request)
 static bool find_timeout(const struct web_request *request, uint64_t *timeout_us)
 {
     char text[16];
-    struct view value = http_fields_get(request->fields, "grpc-timeout");
+    struct view value = request->stream != NULL ? view_of_text(request->stream->grpc_timeout)
+                                                : http_fields_get(request->fields, "grpc-timeout");
     if (value.size == 0) {
         return true;
     }
@@ -396,6 +398,11 @@ static void start(struct client_actor *a, const struct web_request *request, con
         .timeout_us = UINT64_MAX,
         .has_leader = view_equal(http_fields_get(request->fields, "grpc-metadata-hasleader"), view_of_text("true")),
     };
+    struct header_problem header = write_headers_check(request, false);
+    if (header.status != 0) {
+        refuse(request, false, (struct rpc_error){GRPC_INVALID_ARGUMENT, header.text});
+        return;
+    }
     if (!find_timeout(request, &what.timeout_us)) {
         refuse(request, false, (struct rpc_error){GRPC_INVALID_ARGUMENT, "malformed grpc-timeout"});
         return;

@@ -14,6 +14,7 @@
  */
 #include "client_web.h"
 #include "rest_answer.h"
+#include "write_headers.h"
 
 #include "api/web/web_routes.h"
 #include "node/client/rpc/key_write.h"
@@ -273,6 +274,16 @@ static int parse(const struct web_request *request, struct view key, struct rest
     join_fields(request->fields, "if-none-match", &none_match);
     int status = rest_parse(request->method, key, request->target.query, view_of(match.data, match.size),
                             view_of(none_match.data, none_match.size), out, problem);
+    struct header_problem header = {0};
+    if (status == 0 && match.size == 0 && http_fields_has(request->fields, "if-match")) {
+        header = (struct header_problem){400, "If-Match is empty: it needs an entity tag or *"};
+    } else if (status == 0 && out->verb != REST_GET) {
+        header = write_headers_check(request, true);
+    }
+    if (header.status != 0) {
+        status = header.status;
+        (void)snprintf(problem, REST_PROBLEM_MAX, "%s", header.text);
+    }
     buffer_free(&match);
     buffer_free(&none_match);
     size_t at = 0;

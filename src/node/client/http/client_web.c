@@ -53,9 +53,7 @@ static bool shows_a_browser(const struct http_fields *fields)
     static const char *const names[] = {"accept-language", "origin", "referer", "sec-fetch-site", "sec-fetch-mode"};
     struct view agent = http_fields_get(fields, "user-agent");
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
-        size_t at = 0;
-        struct view value;
-        if (http_fields_next(fields, names[i], &at, &value)) {
+        if (http_fields_has(fields, names[i])) {
             return true;
         }
     }
@@ -208,17 +206,37 @@ void web_http2_data(struct client_connection *c, struct http2_stream *s, struct 
     struct client_call *call = s->owner;
     struct web_carrier *carrier = !call_has_ended(call) ? call->carrier : NULL;
     if (carrier != NULL && carrier->data != NULL) {
+        carrier->http2_body_bytes += data.size;
         carrier->data(client_actor_of(c), call, data);
     }
     http2_consume(s, data.size);
+}
+
+/* The HTTP/2 engine does not check this (RFC 9113 §8.1.1), and a truncated upload must not be stored. */
+static bool has_announced_length(const struct http2_stream *s, uint64_t body_bytes)
+{
+    struct view value;
+    for (size_t at = 0; http_fields_next(s->fields, "content-length", &at, &value);) {
+        int64_t announced = 0;
+        if (!web_number(value, &announced) || (uint64_t)announced != body_bytes) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void web_http2_ended(struct client_connection *c, struct http2_stream *s)
 {
     struct client_call *call = s->owner;
     struct web_carrier *carrier = !call_has_ended(call) ? call->carrier : NULL;
-    if (carrier != NULL && carrier->ended != NULL) {
+    if (carrier == NULL || carrier->ended == NULL) {
+        return;
+    }
+    if (has_announced_length(s, carrier->http2_body_bytes)) {
         carrier->ended(client_actor_of(c), call);
+    } else {
+        call_fail(client_actor_of(c), call,
+                  (struct rpc_error){GRPC_INVALID_ARGUMENT, "Content-Length is not the length of the body"});
     }
 }
 

@@ -34,6 +34,7 @@ struct web_request {
 
 /* First member of every carrier. */
 struct web_carrier {
+    uint64_t http2_body_bytes; /* received so far */
     /* A piece of the request's body, and its end. Neither is called after the call was answered. NULL: the body is
      * ignored. */
     void (*data)(struct client_actor *a, struct client_call *call, struct view piece);
