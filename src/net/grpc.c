@@ -199,15 +199,3 @@ void grpc_unknown_text(const char *path, bool known_service, char *out, size_t o
         (void)snprintf(out, out_size, "unknown service %.*s", service_size, service);
     }
 }
-
-enum grpc_library grpc_library_of(const char *user_agent)
-{
-    static const char *const marks[] = {
-        [GRPC_LIBRARY_GO] = "grpc-go/", [GRPC_LIBRARY_JAVA] = "grpc-java-", [GRPC_LIBRARY_C] = "grpc-c/"};
-    for (size_t i = GRPC_LIBRARY_GO; i < ARRAY_COUNT(marks); i++) {
-        if (strstr(user_agent, marks[i]) != NULL) {
-            return (enum grpc_library)i;
-        }
-    }
-    return GRPC_LIBRARY_OTHER;
-}

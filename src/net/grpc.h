@@ -97,8 +97,4 @@ static inline uint32_t grpc_prefix_size(const uint8_t *prefix)
     return ((uint32_t)prefix[1] << 24) | ((uint32_t)prefix[2] << 16) | ((uint32_t)prefix[3] << 8) | (uint32_t)prefix[4];
 }
 
-/* Libraries that repeat a call that a GOAWAY disowns, at another node if they know one. Python uses the C core. */
-enum grpc_library { GRPC_LIBRARY_OTHER, GRPC_LIBRARY_GO, GRPC_LIBRARY_JAVA, GRPC_LIBRARY_C };
-enum grpc_library grpc_library_of(const char *user_agent);
-
 #endif

@@ -25,7 +25,6 @@ struct http2_shared {
 
 struct http2 {
     struct http2_shared *shared;
-    const struct http2_callbacks *callbacks;
     void *context;
     nghttp2_session *session;
     struct http2_stream_list streams; /* open streams, newest first */
@@ -39,13 +38,12 @@ struct http2 {
     uint64_t now_us;
     uint64_t resets_free_at_us; /* leaky bucket: when the debt of the latest reset is paid */
     bool feeding;
-    bool greeted;   /* the client's SETTINGS have arrived */
     bool goes_away; /* http2_go_away has named the last stream */
     bool broken;
-    bool settings_acknowledged;
     bool takes_advice; /* the client has sent GRPC_SETTING_SENDS_AWAY */
-    enum { NOTICE_NONE, NOTICE_QUEUED, NOTICE_SENT, NOTICE_ACKNOWLEDGED } notice;
-    char user_agent[HTTP2_USER_AGENT_MAX + 1];
+    bool has_notice;
+    enum http2_greeting greeting;
+    size_t pings_unanswered;
 };
 
 /* ---- memory: nghttp2 through mem_*, so that exhaustion is fatal here as everywhere --------------- */
@@ -169,7 +167,7 @@ static void stream_destroy(struct http2_stream *s)
         forget_drained(s);
     }
     if (s->owner != NULL) {
-        h->callbacks->closed(h->context, s);
+        h->shared->callbacks->closed(h->context, s);
     }
     stream_drop_output(s);
     mem_free(s->trailer_message);
@@ -227,11 +225,6 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         }
         return 0;
     }
-    static const char user_agent[] = "user-agent";
-    if (name_size == strlen(user_agent) && h->user_agent[0] == 0 && memcmp(name, user_agent, name_size) == 0) {
-        size_t size = MIN(value_size, HTTP2_USER_AGENT_MAX); /* gRPC puts its own name last */
-        memcpy(h->user_agent, value + value_size - size, size);
-    }
     http2_stream_keep(s, view_of(name, name_size), view_of(value, value_size));
     return 0;
 }
@@ -254,7 +247,7 @@ static void count_reset(struct http2 *h)
 static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
     struct http2 *h = user;
-    const struct http2_callbacks *callbacks = h->callbacks;
+    const struct http2_callbacks *callbacks = h->shared->callbacks;
     struct http2_stream *s;
     bool end = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
 
@@ -270,15 +263,16 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         }
         break;
     case NGHTTP2_SETTINGS:
-        h->greeted = true;
-        h->settings_acknowledged = h->settings_acknowledged || (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0;
+        if (h->greeting == HTTP2_GREETING_NONE) {
+            h->greeting = frame->settings.niv == 0 ? HTTP2_GREETING_EMPTY : HTTP2_GREETING_OTHER;
+        }
         for (size_t i = 0; i < frame->settings.niv; i++) {
             h->takes_advice = h->takes_advice || frame->settings.iv[i].settings_id == GRPC_SETTING_SENDS_AWAY;
         }
         return 0;
     case NGHTTP2_PING:
-        if (h->notice == NOTICE_SENT && (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0) {
-            h->notice = NOTICE_ACKNOWLEDGED;
+        if (h->pings_unanswered > 0 && (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0) {
+            h->pings_unanswered--;
         }
         return 0;
     case NGHTTP2_DATA:
@@ -310,7 +304,7 @@ static int on_data_chunk_recv(nghttp2_session *session, uint8_t flags, int32_t s
     h->connection_consumed += size;
     struct http2_stream *s = nghttp2_session_get_stream_user_data(session, stream_id);
     if (s != NULL && s->owner != NULL && !s->finished) {
-        h->callbacks->data(h->context, s, view_of(data, size));
+        h->shared->callbacks->data(h->context, s, view_of(data, size));
     }
     return 0;
 }
@@ -437,7 +431,7 @@ static void tell_drained(struct http2 *h)
         h->drained = s->next_drained;
         s->drain_listed = s->drain_wanted = false;
         if (s->owner != NULL) {
-            h->callbacks->drained(h->context, s);
+            h->shared->callbacks->drained(h->context, s);
         }
     }
 }
@@ -497,10 +491,6 @@ static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, v
     if (frame->hd.type == NGHTTP2_RST_STREAM && frame->rst_stream.error_code != NGHTTP2_NO_ERROR &&
         frame->rst_stream.error_code != NGHTTP2_REFUSED_STREAM) {
         count_reset(h);
-    }
-    if (frame->hd.type == NGHTTP2_GOAWAY && h->notice == NOTICE_QUEUED) {
-        h->notice = NOTICE_SENT; /* nghttp2 would have sent an earlier PING before the GOAWAY */
-        (void)nghttp2_submit_ping(session, NGHTTP2_FLAG_NONE, NULL);
     }
     if ((frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
         (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0 &&
@@ -607,64 +597,41 @@ void http2_go_away(struct http2 *h, uint32_t code)
     }
 }
 
-void http2_set_callbacks(struct http2 *h, const struct http2_callbacks *callbacks)
-{
-    ASSERT(!h->feeding && h->out == NULL);
-    h->callbacks = callbacks != NULL ? callbacks : h->shared->callbacks;
-}
-
-void http2_report_again(struct http2_stream *s, struct view body)
-{
-    struct http2 *h = s->connection;
-    ASSERT(s->owner == NULL && !h->goes_away);
-    bool ended = s->ended;
-    s->ended = ended && body.size == 0;
-    h->callbacks->request(h->context, s);
-    if (body.size > 0 && s->owner != NULL && !s->finished) {
-        h->callbacks->data(h->context, s, body);
-    }
-    s->ended = ended;
-    if (ended && s->owner != NULL) {
-        h->callbacks->ended(h->context, s);
-    }
-}
-
 void http2_give_notice(struct http2 *h)
 {
-    if (h->notice == NOTICE_NONE && !h->goes_away) {
-        h->notice = NOTICE_QUEUED;
+    if (!http2_is_going_away(h)) {
+        h->has_notice = true;
         (void)nghttp2_submit_shutdown_notice(h->session);
     }
 }
 
-bool http2_advise_other_nodes(struct http2 *h)
+bool http2_is_going_away(const struct http2 *h)
+{
+    return h->has_notice || h->goes_away;
+}
+
+void http2_advise_other_nodes(struct http2 *h)
 {
     const nghttp2_settings_entry advice = {GRPC_SETTING_SENDS_AWAY, 1};
-    return h->takes_advice && nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, &advice, 1) == 0;
-}
-
-bool http2_notice_is_acknowledged(const struct http2 *h)
-{
-    return h->notice == NOTICE_ACKNOWLEDGED;
-}
-
-bool http2_settings_are_acknowledged(const struct http2 *h)
-{
-    return h->settings_acknowledged;
-}
-
-void http2_disown_all(struct http2 *h)
-{
-    for (const struct http2_stream *s = LIST_FIRST(&h->streams); s != NULL; s = LIST_NEXT(s, link)) {
-        ASSERT(s->owner == NULL && !s->responded);
+    if (h->takes_advice) {
+        (void)nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, &advice, 1);
     }
-    h->reading = NULL; /* invariant 5: a header that is incomplete now is never reported */
-    go_away(h, 0, HTTP2_NO_ERROR);
 }
 
-const char *http2_user_agent(const struct http2 *h)
+void http2_ping(struct http2 *h)
 {
-    return h->user_agent;
+    h->pings_unanswered++;
+    (void)nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, NULL);
+}
+
+bool http2_pings_are_answered(const struct http2 *h)
+{
+    return h->pings_unanswered == 0;
+}
+
+enum http2_greeting http2_greeting(const struct http2 *h)
+{
+    return h->greeting;
 }
 
 bool http2_take(struct http2 *h, struct buffer *out, size_t limit)
@@ -722,7 +689,7 @@ uint64_t http2_queued_bytes(const struct http2 *h)
 
 bool http2_is_partial(const struct http2 *h)
 {
-    return !h->greeted || h->reading != NULL;
+    return h->greeting == HTTP2_GREETING_NONE || h->reading != NULL;
 }
 
 size_t http2_unread_answers(const struct http2 *h)
@@ -780,7 +747,6 @@ struct http2 *http2_create(struct http2_shared *shared, void *context)
 {
     struct http2 *h = mem_zalloc(sizeof *h);
     h->shared = shared;
-    h->callbacks = shared->callbacks;
     h->context = context;
     nghttp2_mem memory = {
         .malloc = memory_malloc, .free = memory_free, .calloc = memory_calloc, .realloc = memory_realloc};

@@ -18,8 +18,8 @@
  *  4. A window is reopened only for bytes that were consumed: that of the connection at once, or one slow stream would
  *     block all others; that of a stream when its owner calls http2_consume.
  *  5. `request` never reports a stream above the one that a GOAWAY names, or one that gets REFUSED_STREAM. gRPC sends
- *     such a request again by itself, also a write (RFC 9113 §8.7, trap 51). The exception is http2_disown_all, whose
- *     caller has carried out no request of the connection.
+ *     such a request again by itself, also a write (RFC 9113 §8.7, trap 51). The owner may itself reset a stream with
+ *     HTTP2_REFUSED_STREAM, but only if the request has had no effect.
  */
 #ifndef HOLDFAST_HTTP2_H
 #define HOLDFAST_HTTP2_H
@@ -35,8 +35,7 @@
 #define HTTP2_WINDOW_BYTES        (16 << 20)
 #define HTTP2_HEADER_FLOOD        8 /* a header this many times over its limit ends the connection */
 #define HTTP2_PATH_MAX            255
-#define HTTP2_FIELD_MAX           63 /* of the other header fields that are kept */
-#define HTTP2_USER_AGENT_MAX      95
+#define HTTP2_FIELD_MAX           63   /* of the other header fields that are kept */
 #define HTTP2_RESETS_BURST        2000 /* streams of a client that may be reset at once, by either side ... */
 #define HTTP2_RESETS_PER_SECOND   200  /* ... and in the long run */
 #define HTTP2_HEADERS_OUT_MAX     24   /* header fields of one answer */
@@ -192,6 +191,7 @@ void http2_consume(struct http2_stream *s, size_t size);
 #define HTTP2_NO_ERROR          0
 #define HTTP2_PROTOCOL_ERROR    1
 #define HTTP2_INTERNAL_ERROR    2
+#define HTTP2_REFUSED_STREAM    7
 #define HTTP2_CANCEL            8
 #define HTTP2_ENHANCE_YOUR_CALM 11
 void http2_reset(struct http2_stream *s, uint32_t code);
@@ -199,22 +199,19 @@ void http2_reset(struct http2_stream *s, uint32_t code);
 /* Send GOAWAY: open streams continue. Streams that arrive from now on are ignored, and the client sends them again. */
 void http2_go_away(struct http2 *h, uint32_t code);
 
-/* ---- for an owner that decides later whether it carries out the requests of a connection ------ */
+/* ---- for an owner that sheds clients --------------------------------------------------------- */
 
-/* Use these callbacks for this connection; borrowed. NULL: the shared ones. Not allowed inside a callback. */
-void http2_set_callbacks(struct http2 *h, const struct http2_callbacks *callbacks);
-/* Report a stream without an owner to the current callbacks: its request, `body`, and its end if that has come. */
-void http2_report_again(struct http2_stream *s, struct view body);
-/* Send GRPC_SETTING_SENDS_AWAY (grpc.h). False: the client has not said that it knows it, and nothing is sent. */
-bool http2_advise_other_nodes(struct http2 *h);
-/* Send a GOAWAY that disowns no stream (RFC 9113 §6.8), and a PING after it. Does nothing after another GOAWAY. */
+/* Send GRPC_SETTING_SENDS_AWAY (grpc.h), if the client has said that it knows it. */
+void http2_advise_other_nodes(struct http2 *h);
+/* Send a GOAWAY that disowns no stream (RFC 9113 §6.8). Does nothing after another GOAWAY. */
 void http2_give_notice(struct http2 *h);
-/* The client has answered that PING, so it opens no more streams. */
-bool http2_notice_is_acknowledged(const struct http2 *h);
-bool http2_settings_are_acknowledged(const struct http2 *h);
-/* Send a GOAWAY that disowns all streams. None may have an owner, or have been carried out. */
-void http2_disown_all(struct http2 *h);
-/* The first user-agent that a request of the connection has named, or its last HTTP2_USER_AGENT_MAX bytes. */
-const char *http2_user_agent(const struct http2 *h);
+/* Whether http2_give_notice or http2_go_away was called. */
+bool http2_is_going_away(const struct http2 *h);
+void http2_ping(struct http2 *h);
+bool http2_pings_are_answered(const struct http2 *h);
+
+/* The client's first SETTINGS frame. That of grpc-go is empty, unlike those of gRPC's C core and of proxies. */
+enum http2_greeting { HTTP2_GREETING_NONE, HTTP2_GREETING_EMPTY, HTTP2_GREETING_OTHER };
+enum http2_greeting http2_greeting(const struct http2 *h);
 
 #endif

@@ -50,10 +50,11 @@ void socket_address_text(const struct socket_address *address, char *out, size_t
     }
 }
 
-bool socket_remote_address(int fd, struct socket_address *out)
+static bool address_of_end(int fd, bool is_local, struct socket_address *out)
 {
     struct socket_address address = {.size = sizeof(struct sockaddr_in6)};
-    if (getpeername(fd, &address.any, &address.size) != 0) {
+    int failed = is_local ? getsockname(fd, &address.any, &address.size) : getpeername(fd, &address.any, &address.size);
+    if (failed != 0) {
         return false;
     }
     if (address.any.sa_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&address.v6.sin6_addr)) {
@@ -68,6 +69,18 @@ bool socket_remote_address(int fd, struct socket_address *out)
     }
     *out = address;
     return true;
+}
+
+bool socket_remote_address(int fd, struct socket_address *out)
+{
+    return address_of_end(fd, false, out);
+}
+
+void socket_local_text(int fd, char *out, size_t out_size)
+{
+    struct socket_address address = {0};
+    (void)address_of_end(fd, true, &address);
+    socket_address_text(&address, out, out_size);
 }
 
 bool socket_address_equal(const struct socket_address *a, const struct socket_address *b)

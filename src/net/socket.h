@@ -38,6 +38,8 @@ MUST_USE bool socket_remote_address(int fd, struct socket_address *out);
 MUST_USE bool socket_address_equal(const struct socket_address *a, const struct socket_address *b);
 /* socket_address_text of the other end, or "unix:PID" for a process at a Unix socket. */
 void socket_remote_text(int fd, char *out, size_t out_size);
+/* The IP address and port of this end of a connection, or "?". */
+void socket_local_text(int fd, char *out, size_t out_size);
 /* The part of such a text before the port. */
 struct view socket_remote_host(const char *remote);
 

@@ -1011,9 +1011,8 @@ enum client_kind {
 struct client_socket {
     struct msg base;
     int fd;
-    bool metrics_port;      /* it came to listen_metrics */
-    bool plain;             /* it came to an address of listen_client that never uses TLS */
-    bool placed_by_address; /* all connections of the client's address go to this actor now */
+    bool metrics_port; /* it came to listen_metrics */
+    bool plain;        /* it came to an address of listen_client that never uses TLS */
 };
 
 /* apply -> client, raft -> client: the answer to a request. The client actor drops answers to requests that have timed

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-A sick node sends gRPC clients to their other endpoints, and lets in those that have none. The clients are etcdctl and
-Python's gRPC. They all have the same address.
+A degraded node fails no request that it can serve. The clients are etcdctl and Python's gRPC without retries. They all
+have the same address, as behind a load balancer.
 """
 import json
 import os
@@ -19,7 +19,7 @@ from rpc import grpc
 
 MIB = 1 << 20
 EXCEEDED = "etcdserver: mvcc: database space exceeded"
-IN_A_ROW = 30  # so many answers without a node show that the client does not use it
+IN_A_ROW = 30  # so many answers show which nodes a client uses
 WATCHERS_MAX = 40
 
 
@@ -29,7 +29,7 @@ class Writer(threading.Thread):
     def __init__(self, nodes, prefix):
         super().__init__(daemon=True)
         options = [("grpc.lb_policy_name", "round_robin"), ("grpc.enable_http_proxy", 0),
-                   ("grpc.use_local_subchannel_pool", 1)]
+                   ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_retries", 0)]
         self.channel = grpc.insecure_channel("ipv4:" + ",".join(node.client_address for node in nodes), options)
         self.prefix = prefix
         self.ended = threading.Event()
@@ -92,7 +92,7 @@ class SendAway(unittest.TestCase):
             self.skipTest(f"no tmpfs can be mounted: {err.strip()}")
         self.addCleanup(subprocess.run, ["umount", "-l", node.data_dir], timeout=e2e.LIMIT_S, check=False)
 
-    def test_clients_leave_a_full_disk_and_return(self):
+    def test_no_request_fails_at_a_node_that_is_short_of_space(self):
         cluster = e2e.Cluster(3, extra=f"store = {{ reserve_bytes = {MIB}; low_space_bytes = {32 * MIB}; }};")
         self.addCleanup(cluster.close)
         sick = cluster["n3"]
@@ -108,12 +108,14 @@ class SendAway(unittest.TestCase):
 
         disks.fill(sick.data_dir, 24 * MIB)
         wait_until_it_sends_away(sick)
-        e2e.wait_until(lambda: sick_id not in with_all.next_members(), "the client with all endpoints has left")
+        self.assertIn(sick_id, with_all.next_members())
+        for endpoints in [cluster.endpoints, sick.client_address] * 5:
+            for words in ["put", "other", "v"], ["get", "other"]:
+                secured.must("etcdctl", f"--dial-timeout={e2e.LIMIT_S}s", f"--command-timeout={e2e.LIMIT_S}s",
+                             "--endpoints", endpoints, *words)
         self.assertEqual(with_one.next_members(), {sick_id})
         e2e.wait_until(lambda: watchers_at(sick) == 1, "only the watcher with one endpoint is left")
 
-        disks.empty(sick.data_dir)
-        e2e.wait_until(lambda: sick_id in with_all.next_members(), "the client has returned")
         with_all.end()
         with_one.end()
         self.assertLessEqual(with_all.errors | with_one.errors, {EXCEEDED})  # until the node has stepped aside

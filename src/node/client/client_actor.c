@@ -80,7 +80,7 @@ static void move_stream(struct client_actor *a, struct client_call *call)
 {
     bool resumable =
         call->method != NULL && (call->method->kind == METHOD_WATCH || call->method->kind == METHOD_LEASE_KEEPALIVE);
-    if (resumable && call->transport == &grpc_transport && send_away_moves_streams(call->connection)) {
+    if (resumable && call->transport == &grpc_transport && call->connection->is_go_client) {
         call_fail(a, call,
                   (struct rpc_error){GRPC_UNAVAILABLE, "holdfast: this node sends its clients to other nodes"});
     }
@@ -88,10 +88,8 @@ static void move_stream(struct client_actor *a, struct client_call *call)
 
 static void follow_sickness(struct client_actor *a)
 {
-    bool sent_away = a->shared.away != NULL;
     bool serves = a->state.port == PORT_SERVES && !a->stopping;
-    send_away_set(&a->shared, serves ? a->state.sends_away.kind : SICK_NOT);
-    if (!sent_away && a->shared.away != NULL) {
+    if (send_away_set(&a->shared, serves ? &a->state.sends_away : NULL)) {
         calls_each_long_lived(a, move_stream);
     }
 }
@@ -115,7 +113,6 @@ static void open_connection(struct client_actor *a, struct client_socket *socket
     struct client_connection *c = connection_open(&a->shared, socket->fd, now_us);
     socket->fd = -1;
     c->metrics_port = socket->metrics_port;
-    c->placed_by_address = socket->placed_by_address;
     c->tls_mode = socket->metrics_port ? TLS_REQUIRE : a->config.client_tls.mode;
     if (socket->plain) {
         c->tls_mode = TLS_OFF;
@@ -356,7 +353,7 @@ static void stop(void *self, uint64_t now_us)
     if (a->stopping) {
         return;
     }
-    send_away_set(&a->shared, SICK_NOT); /* first, so that the calls that it has kept back are still accepted */
+    (void)send_away_set(&a->shared, NULL);
     a->stopping = true;
     a->stop_at_us = now_us + CLIENT_STOP_US;
     end_connections(a);
@@ -369,7 +366,7 @@ static void destroy(void *self)
     struct client_actor *a = self;
     /* Normally nothing is left after a stop. After a crash in the simulator or a failed start there may be calls. */
     ASSERT(a->shared.count == 0);
-    send_away_set(&a->shared, SICK_NOT);
+    (void)send_away_set(&a->shared, NULL);
     calls_free(a);
     turns_forget_left(&a->turns);
     keepalives_free(a->keepalives);
@@ -387,6 +384,7 @@ static void destroy(void *self)
     id_map_free(&a->requester.open);
     id_map_free(&a->numbers);
     deadlines_clear(&a->deadlines, &a->leaderless); /* set if the node stopped while there was no leader */
+    deadlines_clear(&a->deadlines, &a->stall_check);
     deadlines_free(&a->deadlines);
     http2_shared_destroy(&a->shared.http2);
     buffer_free(&a->shared.scratch);
@@ -422,6 +420,7 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
     a->streams = settings->streams;
     a->bytes = settings->bytes;
     a->leaderless.expired = calls_leaderless;
+    a->stall_check.expired = calls_check_stalls;
     a->links = settings->actors;
     a->armed_us = UINT64_MAX;
     const struct http2_limits http2_limits = {.streams_max = settings->config.client_streams_per_connection_max,

@@ -14,9 +14,12 @@
 #include "client_grpc.h"
 
 #include "access/access.h"
+#include "call/calls.h"
+#include "connection/send_away.h"
 #include "rpc/client_methods.h"
 #include "http/client_web.h"
 
+#include "api/rpc/rpc_txn.h"
 #include "net/grpc_inflate.h"
 
 #include <stdio.h>
@@ -26,6 +29,9 @@
 
 static const struct http2_header status_200 = {
     .name = ":status", .value = {(const uint8_t *)"200", 3}, .no_copy = true};
+
+/* The error of a request that send_away.h refuses. Only logs show it: the client gets REFUSED_STREAM, and retries. */
+static const char shed_text[] = "holdfast: the client is asked to retry at another node";
 
 /* ---- answers -------------------------------------------------------------------------------------- */
 
@@ -100,7 +106,9 @@ static void grpc_finish(struct client_actor *a, struct client_call *call)
 
 static void grpc_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {
-    if (call->output != OUTPUT_NOTHING) {
+    if (error.text == shed_text) {
+        http2_reset(call->stream, HTTP2_REFUSED_STREAM);
+    } else if (call->output != OUTPUT_NOTHING) {
         char text[GRPC_MESSAGE_MAX];
         size_t size = grpc_message_encode(error.text, text);
         http2_finish(call->stream, grpc_code_text((enum grpc_code)error.code), view_of(text, size));
@@ -148,6 +156,77 @@ const struct call_transport grpc_transport = {
     .resume = arm_drained,
     .client_keeps_deadline = true,
 };
+
+/* ---- shedding ------------------------------------------------------------------------------------- */
+
+static bool txn_lacks_leader(struct client_actor *a, struct view message)
+{
+    struct txn_request txn;
+    if (rpc_txn_decode(message, a->config.client_txn_ops_max, a->config.request_bytes_max, &txn) != OK) {
+        return false;
+    }
+    bool lacks = !(txn.read_only && txn.serializable) && calls_keys_lack_leader(a, txn.first_key, (struct view){0});
+    bytes_free(&txn.body);
+    return lacks;
+}
+
+/* Whether the request certainly needs a leader that this node does not know. */
+static bool lacks_leader(struct client_actor *a, const struct client_call *call, struct view message)
+{
+    struct query q;
+    struct command c;
+    size_t size_max = a->config.request_bytes_max;
+    switch (call->method->kind) {
+    case METHOD_RANGE:
+    case METHOD_RANGE_STREAM:
+        return rpc_range_decode(message, &q) == OK && !q.serializable && call->max_staleness_us == 0 &&
+               calls_keys_lack_leader(a, q.key, q.range_end);
+    case METHOD_PUT:
+        return rpc_put_decode(message, size_max, &c) == OK && calls_keys_lack_leader(a, c.key, (struct view){0});
+    case METHOD_DELETE_RANGE:
+        return rpc_delete_range_decode(message, size_max, &c) == OK && calls_keys_lack_leader(a, c.key, c.range_end);
+    case METHOD_TXN:
+        return txn_lacks_leader(a, message);
+    case METHOD_COMPACT:
+    case METHOD_WATCH:
+    case METHOD_LEASE_GRANT:
+    case METHOD_LEASE_REVOKE:
+    case METHOD_LEASE_KEEPALIVE:
+    case METHOD_LEASE_TIME_TO_LIVE:
+    case METHOD_LEASE_LEASES:
+    case METHOD_LOCK:
+    case METHOD_UNLOCK:
+    case METHOD_CAMPAIGN:
+        return a->state.leader_id == 0;
+    default:
+        return call->ops->needs_leader && a->state.leader_id == 0;
+    }
+}
+
+static bool may_be_shed(const struct client_connection *c, const struct http2_stream *s)
+{
+    return c->shared->away != NULL && c->is_go_client && !s->responded;
+}
+
+static RARE bool is_shed(struct client_actor *a, const struct client_call *call, struct view message)
+{
+    const struct shed_request request = {.stream = call->stream,
+                                         .message = message,
+                                         .members = &a->state.configuration,
+                                         .is_read = call->method->kind == METHOD_RANGE,
+                                         .lacks_leader = lacks_leader(a, call, message)};
+    return send_away_refuses(call->connection, &request);
+}
+
+/* Only Watch and LeaseKeepAlive can be shed after an earlier message, and replaying theirs is harmless. */
+static void dispatch(struct client_actor *a, struct client_call *call, struct view message)
+{
+    if (may_be_shed(call->connection, call->stream) && is_shed(a, call, message)) {
+        call_fail(a, call, (struct rpc_error){GRPC_CANCELED, shed_text});
+    } else {
+        call_dispatch(a, call, message);
+    }
+}
 
 /* ---- requests ------------------------------------------------------------------------------------- */
 
@@ -253,6 +332,15 @@ static void on_request(void *context, struct http2_stream *s)
         refuse_encoding(c, s, content_type);
         return;
     }
+    if (s->client_api_version[0] != 0 && http2_greeting(c->http2) == HTTP2_GREETING_EMPTY) {
+        c->is_go_client = true;
+    }
+    /* Admission would reject such a request before its message arrives. */
+    if (may_be_shed(c, s) && s->has_leader && a->state.leader_id == 0 &&
+        send_away_refuses(c, &(struct shed_request){.stream = s, .lacks_leader = true})) {
+        http2_reset(s, HTTP2_REFUSED_STREAM);
+        return;
+    }
     request.ops = ops_of_method(request.method->kind);
     request.has_leader = s->has_leader;
     request.background = s->background;
@@ -305,7 +393,7 @@ static void dispatch_compressed(struct client_actor *a, struct client_call *call
         call_fail_with(a, call, ERR_OVERLOAD);
     } else {
         size_t charged = message.size;
-        call_dispatch(a, call, view_of(message.data, message.size));
+        dispatch(a, call, view_of(message.data, message.size));
         if (call->method->client_streams) {
             call_refund(a, call, charged);
         }
@@ -328,7 +416,7 @@ static void take_data(struct client_actor *a, struct client_call *call, struct v
             if (grpc_reader_is_compressed(&call->reader)) {
                 dispatch_compressed(a, call, message);
             } else {
-                call_dispatch(a, call, message);
+                dispatch(a, call, message);
             }
             if (call->method->client_streams) {
                 call_refund(a, call, charged); /* the next message is charged separately */

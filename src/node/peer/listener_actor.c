@@ -304,7 +304,6 @@ static void accept_clients(struct listener *l, struct port *d, uint64_t now_us)
         m->fd = fd;
         m->metrics_port = d->use == LISTEN_METRICS;
         m->plain = d->plain;
-        m->placed_by_address = l->sends_away;
         struct actor *client = choose_client_actor(l, fd);
         ACTOR_SEND(client, m);
     }

@@ -43,6 +43,7 @@ struct client_actor {
     struct deadline leaderless;                         /* when the next calls with has_leader end */
     /* Since this time the node has served clients without a leader. It counts only while state.leader_id is 0. */
     uint64_t leaderless_since_us;
+    struct deadline stall_check;   /* set while a leader is missing, and once more afterwards */
     struct keepalives *keepalives; /* of client_lease.c; NULL: not used yet */
     uint64_t random;
     bool stopping;

@@ -156,6 +156,11 @@ struct client_call {
     uint64_t max_staleness_us; /* 0: none */
     uint64_t stream_number;    /* 0: none */
 
+    /* A plain HTTP call that ends if its keys have no leader for long (call_leader.c). */
+    bool ends_if_stalled;
+    unsigned stalled_checks;                 /* in a row */
+    struct bytes followed_key, followed_end; /* one range that covers all keys of call_follow_keys; may be empty */
+
     /* Flow control */
     bool paused;       /* further messages wait until call_resume; the ops of a stream may set it */
     bool drain_wanted; /* ops->drained is due when at most drain_mark bytes are queued */

@@ -7,10 +7,15 @@
  * messages is read. An ordinary call is refused when the node has known no leader for one election timeout. A
  * long-lived call ends after three, also if it began earlier. It gets more time because an election that needs a
  * restarted voter takes two.
+ *
+ * Plain HTTP clients such as EventSource cannot require a leader, and would miss changes at an isolated node forever.
+ * So their long-lived calls end when they have been *stalled* for longer than an election with a split vote takes. Each
+ * call has that time for itself, so that a new one can still read history, and its client does not retry in a loop.
  */
 #include "call_parts.h"
 
 #define LEADERLESS_ELECTION_TIMEOUTS 3 /* as long as etcd waits before it ends streams that require a leader */
+#define STALLED_ELECTION_TIMEOUTS    5
 
 uint64_t calls_leaderless_until_us(const struct client_actor *a, bool long_lived)
 {
@@ -55,6 +60,63 @@ void calls_leaderless(void *self, struct deadline *d)
     }
 }
 
+static void replace_bytes(struct bytes *b, struct view with)
+{
+    bytes_free(b);
+    *b = bytes_copy(with);
+}
+
+static bool is_unbounded(struct view range_end)
+{
+    return range_end.size == 1 && range_end.data[0] == 0;
+}
+
+void call_follow_keys(struct client_call *call, struct view key, struct view range_end)
+{
+    if (!call->ends_if_stalled) {
+        return;
+    }
+    struct buffer successor = {0};
+    if (range_end.size == 0) {
+        buffer_append(&successor, key.data, key.size);
+        buffer_u8(&successor, 0);
+        range_end = view_of(successor.data, successor.size);
+    }
+    if (call->followed_key.size == 0 || view_compare(key, bytes_view(&call->followed_key)) < 0) {
+        replace_bytes(&call->followed_key, key);
+    }
+    struct view end = bytes_view(&call->followed_end);
+    if (!is_unbounded(end) && (is_unbounded(range_end) || view_compare(range_end, end) > 0)) {
+        replace_bytes(&call->followed_end, range_end);
+    }
+    buffer_free(&successor);
+}
+
+static void check_stall(struct client_actor *a, struct client_call *call)
+{
+    bool is_stalled = call->ends_if_stalled &&
+                      calls_keys_lack_leader(a, bytes_view(&call->followed_key), bytes_view(&call->followed_end));
+    call->stalled_checks = is_stalled ? call->stalled_checks + 1 : 0;
+    if (call->stalled_checks >= STALLED_ELECTION_TIMEOUTS) {
+        call_fail_with(a, call, ERR_NO_LEADER);
+    }
+}
+
+static void arm_stall_check(struct client_actor *a)
+{
+    if ((serves_without_leader(&a->state) || a->state.outages.count > 0) && !deadline_is_set(&a->stall_check)) {
+        uint64_t timeout_us = MAX(a->config.raft.election_timeout_ms, 1) * UINT64_C(1000);
+        deadlines_set(&a->deadlines, &a->stall_check, a->now_us + timeout_us);
+    }
+}
+
+void calls_check_stalls(void *self, struct deadline *d)
+{
+    UNUSED(d);
+    calls_each_long_lived(self, check_stall);
+    arm_stall_check(self);
+}
+
 void calls_take_state(struct client_actor *a, const struct client_state *state)
 {
     struct msg base = a->state.base;
@@ -65,6 +127,7 @@ void calls_take_state(struct client_actor *a, const struct client_state *state)
     a->state = *state;
     a->state.base = base;
     calls_follow_outages(a);
+    arm_stall_check(a);
     if (!did_without_leader && calls_do_without_leader(a)) {
         calls_go_without_leader(a, NULL);
     } else if (!disk_hung && a->state.disk_hangs) {

@@ -117,6 +117,10 @@ void call_close(struct client_actor *a, struct client_call *call)
     if (call->key.data != NULL) {
         bytes_free(&call->key);
     }
+    if (call->ends_if_stalled) {
+        bytes_free(&call->followed_key);
+        bytes_free(&call->followed_end);
+    }
     grpc_reader_free(&call->reader);
     http2_chunk_free(&call->chunk);
     if (call->transport->release != NULL) {

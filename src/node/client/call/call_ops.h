@@ -34,6 +34,8 @@ struct call_ops {
     /* The method's calls may stay open for long. They use a credit of client.streams_max instead of one of
      * requests_in_flight_max, and have no deadline unless the client sets one. */
     bool long_lived;
+    /* A long-lived call that gets no news at a node without a leader. Over plain HTTP it then ends. */
+    bool follows_cluster;
     /* For calls that are no RPC: they need no user, and their steps are not checked. */
     bool open;
     /* The method cannot succeed without a leader. So a check of rights waits for one before it refuses the call. */
@@ -157,6 +159,9 @@ void call_members(struct client_actor *a, struct client_call *call);
 void call_change_members(struct client_actor *a, struct client_call *call, const struct member_request *request);
 /* Wait for news about the partitions; ops->new_map follows. */
 void call_wait_for_map(struct client_actor *a, struct client_call *call);
+/* The call waits for changes of these keys, so ops->follows_cluster also applies to their partitions. Both are
+ * copied. */
+void call_follow_keys(struct client_call *call, struct view key, struct view range_end);
 /* Forget the current step, if there is one. */
 void call_forget_step(struct client_actor *a, struct client_call *call);
 

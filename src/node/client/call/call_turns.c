@@ -33,6 +33,11 @@ static bool keys_are_down(void *actor, struct view key, struct view range_end)
     return first <= last;
 }
 
+bool calls_keys_lack_leader(struct client_actor *a, struct view key, struct view range_end)
+{
+    return a->state.leader_id == 0 || (key.size > 0 && routes_have_map(&a->routes) && keys_are_down(a, key, range_end));
+}
+
 static bool keys_of_txn_are_down(struct client_actor *a, struct view encoded)
 {
     struct txn_body *body = NULL;

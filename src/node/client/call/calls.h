@@ -21,6 +21,10 @@ void calls_take_state(struct client_actor *a, const struct client_state *state);
 void calls_send_waiting(struct client_actor *a);
 /* Handles the deadline a->leaderless: ends the calls that require a leader and have been without one for too long. */
 void calls_leaderless(void *self, struct deadline *d);
+/* Handles the deadline a->stall_check. */
+void calls_check_stalls(void *self, struct deadline *d);
+/* Whether this node knows no leader of group 0, or of a partition with some of these keys. The key may be empty. */
+bool calls_keys_lack_leader(struct client_actor *a, struct view key, struct view range_end);
 
 /* ---- stopping -------------------------------------------------------------------------------- */
 

@@ -294,7 +294,7 @@ void connection_close(struct client_connection *c)
     http2_destroy(&c->http2);
     http1_destroy(&c->http1);
     if (c->trial != NULL) {
-        trial_closed(c);
+        send_away_release(c);
     }
     shared->tls_counts.plain_connections -= c->plain;
     buffer_free(&c->in);
@@ -324,13 +324,14 @@ static void linger(struct client_connection *c, uint64_t until_us)
 static void feed(struct client_connection *c, struct view in, uint64_t now_us)
 {
     if (c->protocol == PROTOCOL_HTTP2) {
+        enum http2_greeting before = http2_greeting(c->http2);
         enum err error = http2_feed(c->http2, in, now_us);
         connection_touch(c); /* there may be an acknowledgement, an answer or a GOAWAY to send */
         if (error != OK) {
             log_event(LOG_DEBUG, "client violated HTTP/2", "fd=%d", c->fd);
         }
-        if (c->trial != NULL) {
-            trial_take_input(c);
+        if (c->shared->away != NULL) {
+            send_away_on_input(c, http2_greeting(c->http2) != before);
         }
         update_partial(c, now_us);
         return;
@@ -357,9 +358,6 @@ static bool sniff(struct client_connection *c, struct view in)
     } else if (size == SNIFF_BYTES) {
         c->protocol = PROTOCOL_HTTP2;
         c->http2 = http2_create(c->shared->http2, c);
-        if (c->shared->away != NULL) {
-            trial_begin(c);
-        }
     } else {
         return false;
     }
@@ -540,7 +538,7 @@ static void flush_one(struct client_connection *c, uint64_t now_us)
     struct buffer *scratch = &c->shared->scratch;
     size_t room =
         c->shared->waiting_bytes < CONNECTIONS_WAITING_BYTES ? CONNECTION_OUTPUT_BYTES : CONNECTION_OUTPUT_LEAST_BYTES;
-    bool more = c->trial == NULL || !trial_holds(c);
+    bool more = c->shared->away == NULL || !send_away_holds(c);
     if ((c->out.size > 0 || tls_is_blocked(c->tls)) && !write_some(c, &c->out)) {
         connection_close(c);
         return;
@@ -643,7 +641,7 @@ void connection_drain(struct client_connection *c)
         return;
     }
     if (c->trial != NULL) {
-        trial_serve(c);
+        send_away_release(c);
     }
     c->draining = true;
     if (c->http2 != NULL) {

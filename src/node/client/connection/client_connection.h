@@ -116,7 +116,7 @@ struct client_connection {
     bool has_free_call[2];
     enum tls_mode tls_mode; /* of the address that it came to */
     bool metrics_port;      /* it came to listen_metrics: HTTP/1, and only health, version and metrics */
-    bool placed_by_address; /* the listener has chosen this actor by the client's address */
+    bool is_go_client;      /* a request has shown that etcd's Go client is at the other end, and no HTTP/2 proxy */
     bool plain;             /* its first byte has come, and it is served without TLS */
     enum connection_protocol protocol;
     int fd; /* -1: closed */
@@ -131,7 +131,7 @@ struct client_connection {
     struct tls *tls; /* NULL: plain text, or no byte has come yet */
     struct http2 *http2;
     struct http1 *http1;
-    struct trial *trial;          /* send_away.h; NULL: its calls are carried out */
+    struct trial *trial;          /* send_away.h; may be NULL */
     struct client_call *web_call; /* the HTTP/1 request that waits for an answer */
     bool web_long_lived;          /* web_call may wait for long: notice when the client disconnects */
     bool drain_wanted;

@@ -3,98 +3,75 @@
 #include "send_away.h"
 
 #include "client_connection.h"
-#include "disowned_calls.h"
 
 #include "net/grpc.h"
 
+#include <string.h>
+
 #define MS UINT64_C(1000)
 
-#define GATHER_US     (50 * MS)    /* for a client to send the calls that have waited for the connection */
-#define PAUSE_US      (300 * MS)   /* a client that uses one address at a time tries the next one after 250 ms */
-#define HOLD_SHORT_US (1000 * MS)  /* etcdctl waits 2 s for a connection */
-#define HOLD_ALONE_US (3000 * MS)  /* all nodes may be sending clients away, and one of them has to let a client in */
-#define HOLD_LONG_US  (15000 * MS) /* gRPC waits 20 s for a connection */
-#define ANSWER_US     (3000 * MS)  /* for a client to answer the PING, or to close the connection */
-#define SUCCESSOR_US  (1500 * MS)  /* for the successor to arrive, even if its first packet is lost */
+#define REACTION_US (50 * MS)   /* for a client to send a request that it has ready */
+#define TICKET_US   (1500 * MS) /* for a client to reconnect, even if its first packet is lost */
+#define TRIALS_MAX  4096        /* of one actor; further clients are served */
 
-/* A call with a shorter timeout could not come back in time. The way back takes TRIPS_BACK round trips, too. */
-#define TIMEOUT_MIN_US    (450 * MS)
-#define TRIPS_BACK        5
-#define ROUND_TRIP_MAX_US (250 * MS) /* a longer time is taken to be due to a lost packet */
+/* While the node can serve. A cancelled read looks like a probe that went elsewhere, and round robin returns some
+ * probes by chance, so a verdict needs several. */
+#define PROBES_TO_LEAVE   3
+#define PROBES_TO_STAY    8
+#define STAY_US           (60000 * MS)
+#define HOLD_US           (1000 * MS) /* etcdctl waits 2 s for a connection */
+#define HOLDS_PER_PROBE   8
+#define PROBE_TIMEOUT_US  (900 * MS) /* a probed read must have this much time left ... */
+#define PROBE_ROUND_TRIPS 5          /* ... plus so many round trips of a slow link */
 
-#define TRIALS_MAX      4096         /* of one actor */
-#define CALLS_MAX       1024         /* gathered on one connection */
-#define CALL_BYTES_MAX  (192 * 1024) /* gRPC does not repeat a call that has sent more than 256 KiB */
-#define ADDRESS_BUCKETS 256
+/* While the node is cut off. The hold only limits the rate of reconnects. */
+#define CUT_OFF_HOLD_US    (200 * MS)
+#define CUT_OFF_STAY_US    (10000 * MS)
+#define DEADLINE_JITTER_US (CUT_OFF_HOLD_US / 2)
+#define REFUSALS_MAX       1024
+#define REFUSAL_KEEP_US    (2000 * MS)
 
-enum step { STEP_FIRST, STEP_ASK, STEP_SECOND, STEP_ASK_AGAIN, STEP_HOLD_1, STEP_HOLD_2, STEP_HOLD_3, STEP_HOLD_LAST };
-
-/* When a connection that has got its SETTINGS gets the notice. */
-enum notice_time {
-    AFTER_A_CALL,   /* GATHER_US after its first call */
-    AFTER_SETTINGS, /* GATHER_US after the client has them: only to see whether the disowned calls come back */
-    AT_ONCE,        /* only to hold the successor, before the client gives this connection up */
-};
-
-static const struct {
-    uint64_t hold_us;
-    enum notice_time notice;
-    enum step next;
-} steps[] = {
-    [STEP_FIRST] = {GATHER_US, AFTER_A_CALL, STEP_ASK},
-    [STEP_ASK] = {PAUSE_US, AFTER_SETTINGS, STEP_SECOND},
-    [STEP_SECOND] = {HOLD_SHORT_US, AFTER_A_CALL, STEP_ASK_AGAIN},
-    [STEP_ASK_AGAIN] = {PAUSE_US, AFTER_SETTINGS, STEP_HOLD_1},
-    [STEP_HOLD_1] = {HOLD_LONG_US, AT_ONCE, STEP_HOLD_2},
-    [STEP_HOLD_2] = {HOLD_LONG_US, AT_ONCE, STEP_HOLD_3},
-    [STEP_HOLD_3] = {HOLD_LONG_US, AT_ONCE, STEP_HOLD_LAST},
-    [STEP_HOLD_LAST] = {HOLD_LONG_US, AFTER_A_CALL, STEP_ASK_AGAIN},
-};
+#define MESSAGE_BYTES_MAX (192 * 1024) /* gRPC does not retry a request that has sent more than 256 KiB */
 
 enum phase {
-    PHASE_WAITS,    /* held until the trial before it is over, so that the client has repeated its calls by then */
-    PHASE_HELD,     /* held until the deadline */
-    PHASE_GATHERS,  /* it has had SETTINGS */
-    PHASE_NOTICED,  /* it has had the notice and the PING */
-    PHASE_DISOWNED, /* the client is about to close it */
-    PHASE_OVER,     /* the connection is gone, and the successor has not come yet */
+    PHASE_IDLE,      /* the next read may become a probe */
+    PHASE_PROBED,    /* a read was refused; a PING follows at the deadline */
+    PHASE_PINGED,    /* the deadline is set when the PING is answered; then the probe has gone elsewhere */
+    PHASE_STAYS,     /* the client is served unconditionally until the deadline */
+    PHASE_TICKET,    /* the connection was dismissed, and the next one has not arrived */
+    PHASE_HELD,      /* until the deadline */
+    PHASE_LAST_CALL, /* the hold is over, and the connection is dismissed at the deadline */
 };
 
-/* A call that is not carried out yet. It is the owner of its stream. */
-struct gathered {
-    TAILQ_ENTRY(gathered) link;
-    struct http2_stream *stream;
-    struct buffer body;
-    uint64_t arrived_us, charged_bytes;
-    bool compared; /* with the disowned calls, when its fingerprint was complete */
-};
-
-/* `before` and `after` point to each other. Only a trial in PHASE_WAITS has `before`, and only one that has had its
- * notice has `after`. Calls are gathered only until they are disowned. */
+/* What the node knows about one client. A ticket carries it from one connection to the next.
+ * Invariant: exactly the tickets have no connection. */
 struct trial {
     struct deadline deadline;
     LIST_ENTRY(trial) link;
     struct send_away *away;
-    struct client_connection *connection; /* NULL in PHASE_OVER */
-    struct trial *before, *after;
+    struct client_connection *connection;
     enum phase phase;
-    enum step step, next;
-    uint64_t address;                                 /* a hash */
-    uint64_t greeted_us, acknowledged_us, noticed_us; /* SETTINGS, their acknowledgement, the notice; 0: not yet */
-    TAILQ_HEAD(gathered_calls, gathered) calls;
-    size_t call_count;
-    bool over_limit;
-    bool is_undecided; /* its calls are carried out, but its successor goes on with the next step */
+    uint64_t address, probe; /* hashes */
+    unsigned probes_gone, probes_returned;
+    unsigned holds_left;
+    uint64_t hold_us;
+};
+
+/* A request that was refused for lack of a leader. */
+struct refusal {
+    uint64_t address, request; /* hashes */
+    uint64_t opened_us;        /* of its connection */
+    uint64_t deadline_us;      /* the client's; UINT64_MAX: none */
+    uint64_t keep_until_us;
+    bool has_returned;
 };
 
 struct send_away {
     struct connection_shared *shared;
-    enum sickness_kind kind;
+    struct sickness why;
     LIST_HEAD(trials, trial) trials;
     size_t trial_count;
-    struct disowned_calls disowned;
-    /* When a call last came back, by the hash of its address. A collision only makes holds shorter. */
-    uint64_t came_back_us[ADDRESS_BUCKETS];
+    struct refusal refusals[REFUSALS_MAX];
 };
 
 static uint64_t now_of(const struct send_away *away)
@@ -102,113 +79,24 @@ static uint64_t now_of(const struct send_away *away)
     return *away->shared->now_us;
 }
 
-static void enter(struct trial *t, enum phase phase, uint64_t until_us)
+/* ---- trials ---------------------------------------------------------------------------------------- */
+
+/* for_us 0: the phase has no deadline. */
+static void enter(struct trial *t, enum phase phase, uint64_t for_us)
 {
     t->phase = phase;
-    if (until_us == UINT64_MAX) {
+    if (for_us == 0) {
         deadlines_clear(t->away->shared->deadlines, &t->deadline);
     } else {
-        deadlines_set(t->away->shared->deadlines, &t->deadline, until_us);
+        deadlines_set(t->away->shared->deadlines, &t->deadline, now_of(t->away) + for_us);
     }
 }
 
-/* ---- gathering calls ------------------------------------------------------------------------------- */
-
-static void charge(struct client_connection *c, struct gathered *call, size_t bytes)
+static void trial_free(struct trial *t)
 {
-    if (connection_charge(c, bytes, false)) {
-        call->charged_bytes += bytes;
-    } else {
-        c->trial->over_limit = true;
-    }
-}
-
-static void gather_request(void *context, struct http2_stream *s)
-{
-    struct client_connection *c = context;
-    struct trial *t = c->trial;
-    struct gathered *call = mem_zalloc(sizeof *call);
-    call->stream = s;
-    call->arrived_us = now_of(t->away);
-    s->owner = call;
-    TAILQ_INSERT_TAIL(&t->calls, call, link);
-    t->call_count++;
-    t->over_limit = t->over_limit || t->call_count > CALLS_MAX;
-    charge(c, call, sizeof *call + sizeof *s);
-}
-
-static void gather_data(void *context, struct http2_stream *s, struct view data)
-{
-    struct client_connection *c = context;
-    struct gathered *call = s->owner;
-    buffer_append(&call->body, data.data, data.size);
-    c->trial->over_limit = c->trial->over_limit || call->body.size > CALL_BYTES_MAX;
-    charge(c, call, data.size);
-}
-
-/* The stream itself records that it has ended. */
-static void gather_end(void *context, struct http2_stream *s)
-{
-    UNUSED(context);
-    UNUSED(s);
-}
-
-static void forget_call(void *context, struct http2_stream *s)
-{
-    struct client_connection *c = context;
-    struct gathered *call = s->owner;
-    s->owner = NULL;
-    TAILQ_REMOVE(&c->trial->calls, call, link);
-    c->trial->call_count--;
-    connection_discharge(c, call->charged_bytes);
-    buffer_free(&call->body);
-    mem_free(call);
-}
-
-static const struct http2_callbacks gathering = {
-    .request = gather_request, .data = gather_data, .ended = gather_end, .closed = forget_call};
-
-static struct fingerprint fingerprint_of_call(const struct gathered *call)
-{
-    return fingerprint_of(call->stream, view_of(call->body.data, call->body.size), call->arrived_us);
-}
-
-/* ---- from one trial to the next -------------------------------------------------------------------- */
-
-static bool came_back_within(const struct trial *t, uint64_t span_us)
-{
-    uint64_t at_us = t->away->came_back_us[t->address % ADDRESS_BUCKETS];
-    return at_us != 0 && now_of(t->away) - at_us < span_us;
-}
-
-static void hold(struct trial *t, enum step step)
-{
-    if (step == STEP_SECOND && came_back_within(t, HOLD_SHORT_US)) {
-        step = STEP_FIRST; /* the calls that were asked for may have come back on another connection */
-    }
-    uint64_t hold_us = steps[step].hold_us;
-    if (came_back_within(t, HOLD_LONG_US)) {
-        hold_us = MIN(hold_us, HOLD_SHORT_US);
-    } else if (t->away->kind == SICK_ALONE) {
-        hold_us = MIN(hold_us, HOLD_ALONE_US);
-    }
-    t->step = hold_us < steps[step].hold_us ? STEP_HOLD_LAST : step;
-    enter(t, PHASE_HELD, MAX(t->connection->opened_us + hold_us, now_of(t->away) + GATHER_US));
-}
-
-/* Frees the trial. Its successor, if that has come, goes on with the step `next`. */
-static void trial_free(struct trial *t, enum step next)
-{
-    ASSERT(t->call_count == 0);
-    if (t->before != NULL) {
-        t->before->after = NULL;
-    }
-    if (t->after != NULL) {
-        t->after->before = NULL;
-        hold(t->after, next);
-    }
     if (t->connection != NULL) {
         t->connection->trial = NULL;
+        connection_touch(t->connection);
     }
     deadlines_clear(t->away->shared->deadlines, &t->deadline);
     LIST_REMOVE(t, link);
@@ -216,181 +104,18 @@ static void trial_free(struct trial *t, enum step next)
     mem_free(t);
 }
 
-/* The trial leaves its connection. Its successor, when that has come, goes on with the next step. */
-static void trial_go_on(struct trial *t)
+/* Dismisses the connection, and turns its trial into a ticket for so many holds in a row. */
+static void dismiss(struct trial *t, unsigned holds, uint64_t hold_us)
 {
-    if (t->after != NULL) {
-        trial_free(t, t->next);
-        return;
-    }
-    t->connection->trial = NULL;
-    t->connection = NULL;
-    enter(t, PHASE_OVER, now_of(t->away) + SUCCESSOR_US);
-}
-
-void trial_closed(struct client_connection *c)
-{
-    struct trial *t = c->trial;
-    /* A client that has no call on a connection may close it at the notice. */
-    bool as_told = t->phase == PHASE_DISOWNED || (t->phase == PHASE_NOTICED && steps[t->step].notice != AFTER_A_CALL);
-    if (as_told) {
-        trial_go_on(t);
-    } else {
-        trial_free(t, STEP_FIRST);
-    }
-}
-
-/* The trial whose successor the connection may be; of several, the one that leads to the shortest hold. */
-static struct trial *trial_before(const struct send_away *away, const struct client_connection *c)
-{
-    struct trial *best = NULL;
-    for (struct trial *t = LIST_FIRST(&away->trials); t != NULL; t = LIST_NEXT(t, link)) {
-        bool fits = t->address == c->address->hash && t->phase >= PHASE_NOTICED && t->after == NULL &&
-                    t->noticed_us <= c->opened_us;
-        if (fits && (best == NULL || steps[t->next].hold_us <= steps[best->next].hold_us)) {
-            best = t;
-        }
-    }
-    return best;
-}
-
-/* ---- the verdict ----------------------------------------------------------------------------------- */
-
-void trial_serve(struct client_connection *c)
-{
-    struct trial *t = c->trial;
-    http2_set_callbacks(c->http2, NULL);
-    for (struct gathered *call; (call = TAILQ_FIRST(&t->calls)) != NULL;) {
-        struct http2_stream *s = call->stream;
-        struct buffer body = call->body;
-        call->body = (struct buffer){0};
-        forget_call(c, s);
-        http2_report_again(s, view_of(body.data, body.size));
-        buffer_free(&body);
-    }
-    if (t->is_undecided) {
-        ASSERT(t->phase == PHASE_NOTICED);
-        trial_go_on(t);
-    } else {
-        trial_free(t, STEP_FIRST);
-    }
-    connection_touch(c);
-}
-
-static void give_notice(struct trial *t)
-{
-    t->noticed_us = now_of(t->away);
-    t->next = steps[t->step].next;
+    ASSERT(holds > 0 && hold_us <= HOLD_US);
     http2_give_notice(t->connection->http2);
     connection_touch(t->connection);
-    enter(t, PHASE_NOTICED, t->noticed_us + ANSWER_US);
-}
-
-static void disown(struct trial *t)
-{
-    struct client_connection *c = t->connection;
-    uint64_t now_us = now_of(t->away);
-    if (!disowned_calls_have_room(&t->away->disowned, t->call_count, now_us)) {
-        trial_serve(c);
-        return;
-    }
-    if (t->call_count == 0 && steps[t->step].notice == AFTER_A_CALL) {
-        t->next = STEP_FIRST; /* the client has cancelled its calls, so none can come back */
-    }
-    for (struct gathered *call; (call = TAILQ_FIRST(&t->calls)) != NULL;) {
-        const struct disowned_call disowned = {.fingerprint = fingerprint_of_call(call),
-                                               .address = t->address,
-                                               .noticed_us = t->noticed_us,
-                                               .disowned_us = now_us};
-        disowned_calls_add(&t->away->disowned, &disowned);
-        forget_call(c, call->stream);
-    }
-    http2_disown_all(c->http2);
-    connection_touch(c);
-    enter(t, PHASE_DISOWNED, now_us + ANSWER_US);
-}
-
-/* Whether the client would repeat the call in time. */
-static bool would_be_repeated(const struct trial *t, const struct gathered *call, const struct fingerprint *print)
-{
-    struct view content_type;
-    uint64_t round_trip_us = t->acknowledged_us != 0 ? t->acknowledged_us - t->greeted_us : 0;
-    return grpc_content_type(call->stream->content_type, &content_type) &&
-           grpc_library_of(http2_user_agent(t->connection->http2)) != GRPC_LIBRARY_OTHER &&
-           print->timeout_us >= TIMEOUT_MIN_US + TRIPS_BACK * MIN(round_trip_us, ROUND_TRIP_MAX_US);
-}
-
-/* Whether one of the calls must not be disowned. last_look: the rest of a body cannot be waited for. */
-static bool must_serve(struct trial *t, bool last_look)
-{
-    const struct call_arrival arrival = {.address = t->address,
-                                         .opened_us = t->connection->opened_us,
-                                         .greeted_us = t->greeted_us,
-                                         .acknowledged_us = t->acknowledged_us};
-    for (struct gathered *call = TAILQ_FIRST(&t->calls); call != NULL; call = TAILQ_NEXT(call, link)) {
-        if (call->compared) {
-            continue;
-        }
-        struct fingerprint print = fingerprint_of_call(call);
-        if (!would_be_repeated(t, call, &print)) {
-            return true;
-        }
-        call->compared = print.body != 0 || last_look;
-        if (call->compared && disowned_calls_match(&t->away->disowned, &print, &arrival)) {
-            /* A stream without a message looks like any other, and etcd's Go client opens one twice a second while
-             * its keepalives move. So the first such match decides nothing: the client is asked again. */
-            t->is_undecided = print.body == 0 && t->step == STEP_ASK && t->phase == PHASE_NOTICED;
-            if (!t->is_undecided) {
-                t->away->came_back_us[t->address % ADDRESS_BUCKETS] = now_of(t->away);
-            }
-            return true;
-        }
-    }
-    return false;
-}
-
-void trial_take_input(struct client_connection *c)
-{
-    struct trial *t = c->trial;
-    uint64_t now_us = now_of(t->away);
-    if (t->phase == PHASE_DISOWNED) {
-        return;
-    }
-    if (http2_advise_other_nodes(c->http2)) {
-        trial_serve(c);
-        return;
-    }
-    if (trial_holds(c)) {
-        if (t->call_count > 0 || t->over_limit || http2_is_over(c->http2)) {
-            trial_serve(c); /* this client does not wait for SETTINGS, so a hold would only delay it */
-        }
-        return;
-    }
-    if (t->acknowledged_us == 0 && http2_settings_are_acknowledged(c->http2)) {
-        t->acknowledged_us = now_us;
-    }
-    bool has_all_calls = http2_notice_is_acknowledged(c->http2);
-    if (must_serve(t, has_all_calls)) {
-        trial_serve(c);
-    } else if (t->over_limit) {
-        http2_give_notice(c->http2); /* the next calls may be within the limits */
-        trial_serve(c);
-    } else if (has_all_calls) {
-        disown(t);
-    } else if (t->phase == PHASE_GATHERS && !deadline_is_set(&t->deadline) &&
-               (t->call_count > 0 || (steps[t->step].notice == AFTER_SETTINGS && t->acknowledged_us != 0))) {
-        enter(t, PHASE_GATHERS, now_us + GATHER_US);
-    }
-}
-
-static void greet(struct trial *t)
-{
-    t->greeted_us = now_of(t->away);
-    enter(t, PHASE_GATHERS, UINT64_MAX);
-    connection_touch(t->connection);
-    if (steps[t->step].notice == AT_ONCE) {
-        give_notice(t);
-    }
+    t->connection->trial = NULL;
+    t->connection = NULL;
+    t->holds_left = holds;
+    t->hold_us = hold_us;
+    t->probes_returned = 0;
+    enter(t, PHASE_TICKET, TICKET_US);
 }
 
 static void trial_is_due(void *owner, struct deadline *d)
@@ -398,130 +123,269 @@ static void trial_is_due(void *owner, struct deadline *d)
     UNUSED(owner);
     struct trial *t = CONTAINER_OF(d, struct trial, deadline);
     switch (t->phase) {
+    case PHASE_PROBED:
+        http2_ping(t->connection->http2);
+        connection_touch(t->connection);
+        enter(t, PHASE_PINGED, 0);
+        return;
+    case PHASE_PINGED:
+        t->probes_gone++;
+        if (t->probes_gone >= PROBES_TO_LEAVE) {
+            dismiss(t, HOLDS_PER_PROBE, HOLD_US);
+        } else {
+            enter(t, PHASE_IDLE, 0);
+        }
+        return;
     case PHASE_HELD:
-        greet(t);
+        connection_touch(t->connection);
+        t->holds_left--;
+        if (t->holds_left > 0) {
+            enter(t, PHASE_LAST_CALL, REACTION_US);
+        } else {
+            enter(t, PHASE_IDLE, 0);
+        }
         return;
-    case PHASE_GATHERS:
-        give_notice(t);
+    case PHASE_LAST_CALL:
+        dismiss(t, t->holds_left, t->hold_us);
         return;
-    case PHASE_NOTICED:
-        trial_serve(t->connection);
+    case PHASE_STAYS:
+    case PHASE_TICKET:
+        trial_free(t);
         return;
-    case PHASE_DISOWNED:
-    case PHASE_OVER:
-        trial_free(t, t->next);
-        return;
-    case PHASE_WAITS:
+    case PHASE_IDLE:
         break;
     }
-    assert_failed("ASSERT", "a trial that waits has no deadline", __FILE__, __LINE__);
+    ASSERT(t->phase != PHASE_IDLE);
 }
 
-bool trial_holds(const struct client_connection *c)
-{
-    return c->trial->phase <= PHASE_HELD;
-}
-
-void trial_begin(struct client_connection *c)
+/* Creates the trial if necessary. NULL: the connection is dismissed already, or there are too many trials. */
+static struct trial *trial_of(struct client_connection *c)
 {
     struct send_away *away = c->shared->away;
-    if (!c->placed_by_address) {
-        http2_give_notice(c->http2); /* its successor may go to another actor, which would not know its calls */
-        return;
+    if (c->trial == NULL && !http2_is_going_away(c->http2) && away->trial_count < TRIALS_MAX) {
+        c->trial = mem_alloc(sizeof *c->trial);
+        *c->trial = (struct trial){
+            .deadline.expired = trial_is_due, .away = away, .connection = c, .address = c->address->hash};
+        LIST_INSERT_HEAD(&away->trials, c->trial, link);
+        away->trial_count++;
     }
-    if (away->trial_count == TRIALS_MAX) {
-        return;
-    }
-    struct trial *before = trial_before(away, c);
-    struct trial *t = mem_zalloc(sizeof *t);
-    t->deadline.expired = trial_is_due;
-    t->away = away;
-    t->connection = c;
-    t->address = c->address->hash;
-    TAILQ_INIT(&t->calls);
-    LIST_INSERT_HEAD(&away->trials, t, link);
-    away->trial_count++;
-    c->trial = t;
-    http2_set_callbacks(c->http2, &gathering);
-    if (before == NULL) {
-        hold(t, STEP_FIRST);
-        return;
-    }
-    t->before = before;
-    before->after = t;
-    if (before->phase == PHASE_OVER) {
-        trial_free(before, before->next);
-    }
+    return c->trial;
 }
 
-/* ---- beginning and end ----------------------------------------------------------------------------- */
+/* ---- requests -------------------------------------------------------------------------------------- */
 
-static void begin(struct connection_shared *shared)
+static uint64_t hash_of(const struct shed_request *request)
 {
-    shared->away = mem_zalloc(sizeof *shared->away);
-    shared->away->shared = shared;
-    for (struct client_connection *c = LIST_FIRST(&shared->all); c != NULL; c = LIST_NEXT(c, link)) {
-        if (c->http2 != NULL && http2_advise_other_nodes(c->http2)) {
-            connection_touch(c);
-        } else if (c->http2 != NULL &&
-                   (c->calls == 0 || grpc_library_of(http2_user_agent(c->http2)) != GRPC_LIBRARY_OTHER)) {
-            http2_give_notice(c->http2);
-            connection_touch(c);
+    return checksum64(view_of_text(request->stream->path)) ^ checksum64(request->message);
+}
+
+/* UINT64_MAX: none. */
+static uint64_t deadline_of(const struct send_away *away, const struct shed_request *request)
+{
+    uint64_t timeout_us = 0;
+    if (grpc_timeout_parse(request->stream->grpc_timeout, &timeout_us) != OK) {
+        return UINT64_MAX;
+    }
+    return now_of(away) + MIN(timeout_us, UINT64_MAX - now_of(away));
+}
+
+/* Whether the client dials members, and not a load balancer. Older versions always name their first endpoint. */
+static bool is_direct(const struct client_connection *c, const struct shed_request *request)
+{
+    char local[SOCKET_ADDRESS_TEXT_MAX + 1];
+    const char *authority = request->stream->authority;
+    for (size_t i = 0; i < request->members->count; i++) {
+        if (strcmp(authority, request->members->members[i].client) == 0) {
+            return true;
         }
     }
+    socket_local_text(c->fd, local, sizeof local);
+    return strcmp(authority, local) == 0;
 }
 
-static void end(struct connection_shared *shared)
+/* Handles a read that the node can serve. True: it becomes a probe. */
+static bool probe_with(struct trial *t, const struct shed_request *request)
 {
-    struct send_away *away = shared->away;
-    for (struct trial *t; (t = LIST_FIRST(&away->trials)) != NULL;) {
-        if (t->connection != NULL) {
-            trial_serve(t->connection);
+    const struct send_away *away = t->away;
+    if ((t->phase == PHASE_PROBED || t->phase == PHASE_PINGED) && t->probe == hash_of(request)) {
+        t->probes_returned++;
+        if (t->probes_returned >= PROBES_TO_STAY) {
+            enter(t, PHASE_STAYS, STAY_US);
         } else {
-            trial_free(t, STEP_FIRST);
+            enter(t, PHASE_IDLE, 0);
+        }
+        return false;
+    }
+    uint64_t round_trip_us = away->why.kind == SICK_LINK ? away->why.own : 0;
+    bool has_time = deadline_of(away, request) >= now_of(away) + PROBE_TIMEOUT_US + PROBE_ROUND_TRIPS * round_trip_us;
+    if (t->phase != PHASE_IDLE || !has_time || !is_direct(t->connection, request)) {
+        return false;
+    }
+    t->probe = hash_of(request);
+    enter(t, PHASE_PROBED, REACTION_US);
+    return true;
+}
+
+/* gRPC does not mark a retry. It has the same content and deadline, and cannot use the dismissed connection. */
+static bool is_retry_of(const struct refusal *now, const struct refusal *old)
+{
+    return now->request == old->request && now->opened_us != old->opened_us &&
+           (now->deadline_us <= old->deadline_us || now->deadline_us - old->deadline_us <= DEADLINE_JITTER_US);
+}
+
+/* Handles a request that the node cannot serve. True: it is refused. */
+static bool refuse_once(struct client_connection *c, const struct shed_request *request)
+{
+    struct send_away *away = c->shared->away;
+    struct trial *t = trial_of(c);
+    const struct refusal refusal = {.address = c->address->hash,
+                                    .request = hash_of(request),
+                                    .opened_us = c->opened_us,
+                                    .deadline_us = deadline_of(away, request),
+                                    .keep_until_us = now_of(away) + REFUSAL_KEEP_US};
+    struct refusal *unused = NULL;
+    bool address_needs_node = false;
+    for (struct refusal *old = away->refusals; old < away->refusals + REFUSALS_MAX; old++) {
+        if (old->keep_until_us <= now_of(away)) {
+            unused = old;
+        } else if (old->address == refusal.address && is_retry_of(&refusal, old)) {
+            old->has_returned = true;
+            if (t != NULL) {
+                enter(t, PHASE_STAYS, CUT_OFF_STAY_US);
+            }
+            return false;
+        } else if (old->address == refusal.address && old->has_returned) {
+            address_needs_node = true;
         }
     }
-    mem_free(away);
+    if (unused == NULL) {
+        return false;
+    }
+    *unused = refusal;
+    if (t != NULL && !address_needs_node) {
+        dismiss(t, 1, CUT_OFF_HOLD_US);
+    } else {
+        http2_give_notice(c->http2);
+        send_away_release(c);
+    }
+    return true;
+}
+
+bool send_away_refuses(struct client_connection *c, const struct shed_request *request)
+{
+    ASSERT(c->is_go_client);
+    if (request->message.size > MESSAGE_BYTES_MAX || (c->trial != NULL && c->trial->phase == PHASE_STAYS)) {
+        return false;
+    }
+    if (request->lacks_leader && c->shared->away->why.kind >= SICK_CUT_OFF) {
+        return refuse_once(c, request);
+    }
+    struct trial *t = request->is_read ? trial_of(c) : NULL;
+    return t != NULL && probe_with(t, request);
+}
+
+/* ---- connections ----------------------------------------------------------------------------------- */
+
+/* Holds a new connection if its address has a ticket. Otherwise ends all holds of the address. */
+static void redeem_ticket(struct client_connection *c)
+{
+    const struct send_away *away = c->shared->away;
+    for (struct trial *t = LIST_FIRST(&away->trials); t != NULL; t = LIST_NEXT(t, link)) {
+        if (t->phase == PHASE_TICKET && t->address == c->address->hash) {
+            t->connection = c;
+            c->trial = t;
+            enter(t, PHASE_HELD, t->hold_us);
+            return;
+        }
+    }
+    struct trial *next = NULL;
+    for (struct trial *t = LIST_FIRST(&away->trials); t != NULL; t = next) {
+        next = LIST_NEXT(t, link);
+        if (t->phase == PHASE_HELD && t->address == c->address->hash) {
+            trial_free(t);
+        }
+    }
+}
+
+void send_away_on_input(struct client_connection *c, bool is_greeting)
+{
+    struct trial *t = c->trial;
+    bool awaits_settings = c->sent_bytes == 0 && http2_stream_count(c->http2) == 0 && !http2_is_over(c->http2);
+    if (t == NULL && is_greeting) {
+        http2_advise_other_nodes(c->http2);
+        if (awaits_settings && http2_greeting(c->http2) == HTTP2_GREETING_EMPTY && !c->draining) {
+            redeem_ticket(c);
+        }
+    } else if (t != NULL && t->phase == PHASE_HELD && !awaits_settings) {
+        trial_free(t);
+    } else if (t != NULL && t->phase == PHASE_PINGED && !deadline_is_set(&t->deadline) &&
+               http2_pings_are_answered(c->http2)) {
+        enter(t, PHASE_PINGED, REACTION_US); /* the refusal and the PING may have arrived together */
+    }
+}
+
+bool send_away_holds(const struct client_connection *c)
+{
+    if (c->trial != NULL) {
+        return c->trial->phase == PHASE_HELD;
+    }
+    return c->http2 != NULL && http2_greeting(c->http2) == HTTP2_GREETING_NONE && !http2_is_over(c->http2);
+}
+
+void send_away_release(struct client_connection *c)
+{
+    if (c->trial != NULL) {
+        trial_free(c->trial);
+    }
+}
+
+/* ---- start and stop -------------------------------------------------------------------------------- */
+
+static void stop(struct connection_shared *shared)
+{
+    struct trial *next = NULL;
+    for (struct trial *t = LIST_FIRST(&shared->away->trials); t != NULL; t = next) {
+        next = LIST_NEXT(t, link);
+        trial_free(t);
+    }
+    mem_free(shared->away);
     shared->away = NULL;
 }
 
-void send_away_set(struct connection_shared *shared, enum sickness_kind kind)
+/* These dismissals leave no ticket. They let a load balancer choose again, and streams reopen at another node. */
+static void start(struct connection_shared *shared, const struct sickness *why)
 {
-    if (kind == SICK_NOT) {
-        if (shared->away != NULL) {
-            end(shared);
+    shared->away = mem_zalloc(sizeof *shared->away);
+    shared->away->shared = shared;
+    shared->away->why = *why;
+    for (struct client_connection *c = LIST_FIRST(&shared->all); c != NULL; c = LIST_NEXT(c, link)) {
+        if (c->http2 == NULL) {
+            continue;
         }
-        return;
-    }
-    if (shared->away == NULL) {
-        begin(shared);
-    }
-    struct send_away *away = shared->away;
-    bool holds_shrink = kind == SICK_ALONE && away->kind != SICK_ALONE;
-    away->kind = kind;
-    for (struct trial *t = LIST_FIRST(&away->trials); holds_shrink && t != NULL; t = LIST_NEXT(t, link)) {
-        if (t->phase == PHASE_HELD) {
-            hold(t, t->step);
+        http2_advise_other_nodes(c->http2);
+        if (c->is_go_client) {
+            http2_give_notice(c->http2);
         }
+        connection_touch(c);
     }
 }
 
-bool send_away_moves_streams(const struct client_connection *c)
+bool send_away_set(struct connection_shared *shared, const struct sickness *why)
 {
-    return c->http2 != NULL && grpc_library_of(http2_user_agent(c->http2)) == GRPC_LIBRARY_GO;
-}
-
-static void trial_check(const struct trial *t)
-{
-    ASSERT((t->connection == NULL) == (t->phase == PHASE_OVER));
-    ASSERT(t->connection == NULL || t->connection->trial == t);
-    ASSERT((t->before != NULL) == (t->phase == PHASE_WAITS));
-    ASSERT(t->before == NULL || t->before->after == t);
-    ASSERT(t->after == NULL || (t->after->before == t && t->phase >= PHASE_NOTICED && t->phase != PHASE_OVER));
-    ASSERT(t->phase == PHASE_GATHERS || deadline_is_set(&t->deadline) == (t->phase != PHASE_WAITS));
-    ASSERT(t->call_count == 0 || t->phase == PHASE_GATHERS || t->phase == PHASE_NOTICED);
-    ASSERT(t->call_count <= CALLS_MAX && TAILQ_EMPTY(&t->calls) == (t->call_count == 0));
-    ASSERT(t->phase > PHASE_HELD || t->connection->sent_bytes == 0);
+    bool sheds = why != NULL && why->kind != SICK_NOT;
+    /* A node that becomes cut off starts over, because the clients that it has kept so far would now fail. */
+    if (shared->away != NULL && (!sheds || (why->kind >= SICK_CUT_OFF && shared->away->why.kind < SICK_CUT_OFF))) {
+        stop(shared);
+    }
+    if (!sheds) {
+        return false;
+    }
+    if (shared->away != NULL) {
+        shared->away->why = *why;
+        return false;
+    }
+    start(shared, why);
+    return true;
 }
 
 void send_away_check(const struct connection_shared *shared)
@@ -531,8 +395,11 @@ void send_away_check(const struct connection_shared *shared)
     }
     size_t count = 0;
     for (const struct trial *t = LIST_FIRST(&shared->away->trials); t != NULL; t = LIST_NEXT(t, link)) {
-        trial_check(t);
+        ASSERT((t->connection == NULL) == (t->phase == PHASE_TICKET));
+        ASSERT(t->connection == NULL || t->connection->trial == t);
+        ASSERT(t->phase == PHASE_PINGED || deadline_is_set(&t->deadline) == (t->phase != PHASE_IDLE));
+        ASSERT(t->phase != PHASE_HELD || (t->connection->sent_bytes == 0 && t->holds_left > 0));
         count++;
     }
-    ASSERT(shared->away->kind != SICK_NOT && count == shared->away->trial_count && count <= TRIALS_MAX);
+    ASSERT(shared->away->why.kind != SICK_NOT && count == shared->away->trial_count && count <= TRIALS_MAX);
 }

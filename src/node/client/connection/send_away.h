@@ -1,34 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * send_away.h: a sick node (sickness.h) moves gRPC clients that know other nodes to those, without an error. A client
- * that knows only this node still gets in. docs/decisions/0191-sending-clients-away.md has the reasons.
+ * send_away.h: client shedding. A degraded node (sickness.h) moves etcd's Go client to its other endpoints, and advises
+ * holdfastctl to prefer them (net/grpc.h). It serves every other client as a healthy node does, because it cannot tell
+ * whether that client would retry. docs/decisions/0191-sending-clients-away.md has the reasons.
  *
- * The node cannot ask a client which nodes it knows, so it uses three habits of gRPC:
- *  - A client sends no call on a connection until it has the node's SETTINGS. Meanwhile it uses its other nodes. A
- *    connection whose SETTINGS the node keeps back is *held*.
- *  - After a GOAWAY a client opens a new connection, the *successor*. A *notice* is a GOAWAY that lets all calls go on.
- *  - A client repeats a call that a GOAWAY *disowns*, but only once.
+ * The node has three tools:
+ *  - It *refuses* a request with REFUSED_STREAM. The Go client retries at its next endpoint: a write once, and a read
+ *    many times.
+ *  - It *dismisses* a connection with a GOAWAY that lets all requests finish. The client reconnects at once.
+ *  - It *holds* that new connection by delaying its SETTINGS. Meanwhile the client uses its other endpoints.
  *
- * When the node begins to send clients away, open connections get a notice. Each new connection is on *trial*:
- *  1. It is held for a time that depends on its step (the table in send_away.c), and then gets SETTINGS.
- *  2. Its calls are gathered, but not carried out. If one of them is a call that was disowned before, the client has
- *     come back with it and so has no other node. The connection is then served as on a sound node.
- *  3. Otherwise it gets a notice and a PING. When the PING is answered, the node has seen all calls of the connection.
- *     It disowns them, and remembers their fingerprints.
- *  4. The successor goes on with the next step. The longer a client has not come back, the longer it is held.
+ * While the node can serve, it needs evidence that the client has other endpoints. It refuses a read, the *probe*, and
+ * checks whether the retry arrives on the same connection. If several probes go elsewhere, it dismisses the connection
+ * and holds the next few. Each of them is usable for a moment, so that a request that has waited for it is served.
  *
- * The successor is taken to be the next HTTP/2 connection from the same address. The listener gives all connections of
- * one address to one client actor meanwhile. If clients share an address, the guess can be wrong. Therefore a call is
- * recognized on any new connection of its address, and holds are short at an address from which a call has come back.
+ * A request that the node cannot serve, because it is cut off from the leader, is refused and its connection dismissed.
+ * If the retry arrives here too, it waits for a leader like any other request.
  *
- * A connection is served at once if its client might not repeat a call, and whenever a limit is reached.
- * holdfastctl is served at once too, and gets no notice. A setting tells it to prefer other nodes (net/grpc.h).
+ * A new connection is anonymous, so each dismissal leaves a *ticket* for one hold at the client's address. A connection
+ * that finds no ticket shows that another client shares the address and may have taken one. That ends all holds of the
+ * address. While the node sheds clients, the listener gives all connections of an address to one client actor.
  *
  * Invariants
- *  1. A gathered call is either passed to the ordinary callbacks of the engine or disowned, never both.
- *  2. Every disowned call is remembered, and a call that matches a remembered one is not disowned.
- *  3. A held connection has been sent no byte of HTTP/2.
- *  4. There are no trials while the node does not send clients away.
+ *  1. A write that the node can serve is never refused.
+ *  2. No hold lasts longer than a second, and a held connection has been sent no byte of HTTP/2.
+ *  3. A client behind a load balancer is neither probed nor held while the node can serve.
  */
 #ifndef HOLDFAST_CLIENT_SEND_AWAY_H
 #define HOLDFAST_CLIENT_SEND_AWAY_H
@@ -37,27 +33,31 @@
 
 struct client_connection;
 struct connection_shared;
+struct http2_stream;
 
-/* Begins, changes or ends the sending away. With SICK_NOT all connections on trial are served, and all is freed. */
-void send_away_set(struct connection_shared *shared, enum sickness_kind kind);
-/* Whether the client of this connection opens watches and keepalives again without an error. */
-bool send_away_moves_streams(const struct client_connection *c);
+/* Starts, updates or stops shedding. `why` is copied; NULL or SICK_NOT releases all holds and frees the state.
+ * True: the connections of Go clients were dismissed, so their streams should move too. */
+bool send_away_set(struct connection_shared *shared, const struct sickness *why);
 void send_away_check(const struct connection_shared *shared);
 
-/* ---- for client_connection.c ----------------------------------------------------------------- */
+/* The functions below need c->shared->away. */
 
-/* The connection has just got its HTTP/2 engine, and shared->away is set. */
-void trial_begin(struct client_connection *c);
+/* A request of etcd's Go client that has had no effect yet. All is borrowed. */
+struct shed_request {
+    const struct http2_stream *stream;
+    struct view message;
+    const struct configuration *members; /* only if is_read */
+    bool is_read;
+    bool lacks_leader; /* it needs a leader, and this node knows none */
+};
 
-/* The functions below need c->trial. */
-
-/* The engine has processed input. */
-void trial_take_input(struct client_connection *c);
-/* Whether the engine's output must stay where it is. */
-bool trial_holds(const struct client_connection *c);
-/* Ends the trial, and carries out the calls that are gathered. */
-void trial_serve(struct client_connection *c);
-/* The connection is closed, and its engine is destroyed. */
-void trial_closed(struct client_connection *c);
+/* True: the caller must refuse the request. */
+bool send_away_refuses(struct client_connection *c, const struct shed_request *request);
+/* The HTTP/2 engine has processed input. is_greeting: it included the client's first SETTINGS. */
+void send_away_on_input(struct client_connection *c, bool is_greeting);
+/* Whether the engine's output must not be sent yet. */
+bool send_away_holds(const struct client_connection *c);
+/* Ends the connection's hold or probe, if it has one. */
+void send_away_release(struct client_connection *c);
 
 #endif

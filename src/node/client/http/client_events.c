@@ -137,7 +137,7 @@ static size_t send_text(struct client_call *call)
     return size;
 }
 
-static void stream_begin(struct client_actor *a, struct client_call *call, const struct watch_response *response)
+static void stream_open(struct client_call *call)
 {
     struct events_carrier *carrier = carrier_of(call);
     struct web_answer answer = {.status = 200, .content_type = "text/event-stream"};
@@ -145,6 +145,12 @@ static void stream_begin(struct client_actor *a, struct client_call *call, const
     carrier->begun = true;
     web_begin(call, &answer);
     json_write_raw(&carrier->text, "retry: 1000\n");
+}
+
+static void stream_begin(struct client_actor *a, struct client_call *call, const struct watch_response *response)
+{
+    struct events_carrier *carrier = carrier_of(call);
+    stream_open(call);
     if (carrier->request.revision > 0) {
         write_id(&carrier->text, carrier->request.revision - 1);
     } else if (response->revision > 0) {
@@ -221,7 +227,9 @@ static void stream_finish(struct client_actor *a, struct client_call *call)
 static void stream_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {
     struct events_carrier *carrier = carrier_of(call);
-    if (!carrier->begun) {
+    if (!carrier->begun && call->stalled_checks > 0 && error.code == GRPC_UNAVAILABLE) {
+        stream_open(call); /* EventSource reconnects when a stream ends, but gives up after a 503 */
+    } else if (!carrier->begun) {
         answer_text(a, call, web_status_of_error(error), error.text);
         return;
     }
@@ -234,6 +242,7 @@ static void stream_fail(struct client_actor *a, struct client_call *call, struct
 
 static const struct call_ops stream_ops = {
     .long_lived = true,
+    .follows_cluster = true,
     .closed = events_closed,
     .rights_changed = events_rights_changed,
     .watch = stream_watch,
@@ -343,6 +352,7 @@ static void wait_fail(struct client_actor *a, struct client_call *call, struct r
 }
 
 static const struct call_ops wait_ops = {.long_lived = true,
+                                         .follows_cluster = true,
                                          .closed = events_closed,
                                          .rights_changed = events_rights_changed,
                                          .watch = wait_watch,

@@ -226,6 +226,7 @@ struct client_call *web_admit(struct client_actor *a, const struct web_request *
         return NULL;
     }
     call->carrier = carrier;
+    call->ends_if_stalled = call->ops->follows_cluster;
     call->stream = request->stream;
     if (request->stream != NULL) {
         request->stream->owner = call;

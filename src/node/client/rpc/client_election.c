@@ -152,6 +152,7 @@ static void observe_message(struct client_actor *a, struct client_call *call, st
     struct observer *o = mem_zalloc(sizeof *o);
     lock_queue_of(name, &o->queue);
     call->state = o;
+    call_follow_keys(call, bytes_view(&o->queue.prefix), bytes_view(&o->queue.end));
     call_begin(a, call);
     observe_look(a, call);
 }
@@ -282,6 +283,7 @@ static void observe_closed(struct client_actor *a, struct client_call *call)
 
 const struct call_ops client_observe_ops = {
     .long_lived = true,
+    .follows_cluster = true,
     .message = observe_message,
     .reply = observe_reply,
     .refused = observe_refused,

@@ -429,6 +429,7 @@ static void keepalive_closed(struct client_actor *a, struct client_call *call)
 }
 
 const struct call_ops client_lease_keepalive_ops = {.long_lived = true,
+                                                    .follows_cluster = true,
                                                     .message = keepalive_message,
                                                     .half_closed = keepalive_half_closed,
                                                     .drained = keepalive_drained,

@@ -85,6 +85,7 @@ void call_watch(struct client_actor *a, struct client_call *call, struct call_wa
     w->stream = call_stream_number(a, call);
     switch (request->kind) {
     case WATCH_CALL_CREATE:
+        call_follow_keys(call, request->key, request->range_end);
         send_create(a, call, w, request);
         break;
     case WATCH_CALL_CANCEL:
@@ -506,6 +507,7 @@ static void watch_closed(struct client_actor *a, struct client_call *call)
 /* A client that half-closes its stream still gets events. */
 const struct call_ops client_watch_ops = {
     .long_lived = true,
+    .follows_cluster = true,
     .message = watch_message,
     .denied = watch_denied,
     .rights_changed = watch_rights_changed,

@@ -192,21 +192,15 @@ struct caller {
     struct http2_client *client;
 };
 
-static inline int port_connect_as(struct port *p, bool placed_by_address)
+static inline int port_connect(struct port *p)
 {
     int fds[2];
     CU_ASSERT_EQUAL_FATAL(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds), 0);
     CU_ASSERT_TRUE_FATAL(credits_take(p->connections, 1)); /* as the listener does */
     struct client_socket *m = MSG_NEW(struct client_socket, CLIENT_SOCKET, release_client_socket);
     m->fd = fds[1];
-    m->placed_by_address = placed_by_address;
     ACTOR_SEND(p->client, m);
     return fds[0];
-}
-
-static inline int port_connect(struct port *p)
-{
-    return port_connect_as(p, false);
 }
 
 static inline struct caller caller_open(struct port *p)

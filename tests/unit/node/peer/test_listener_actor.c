@@ -124,7 +124,7 @@ static void clients_in_turn(void)
 }
 
 /* Dials, and returns the client actor that gets the socket. */
-static size_t actor_of_next_client(struct rig *rig, bool *placed_by_address)
+static size_t actor_of_next_client(struct rig *rig)
 {
     int dialled = raw_dial(rig->client_port);
     size_t index = 0;
@@ -132,7 +132,6 @@ static size_t actor_of_next_client(struct rig *rig, bool *placed_by_address)
     while ((m = witness_wait(&rig->clients[index], 1)) == NULL) {
         index = 1 - index;
     }
-    *placed_by_address = ((struct client_socket *)m)->placed_by_address;
     msg_free_base(&m);
     close(dialled);
     return index;
@@ -146,14 +145,13 @@ static void clients_by_address(void)
     struct client_state *state = MSG_NEW(struct client_state, LISTENER_STATE, NULL);
     state->sends_away.kind = SICK_LINK;
     ACTOR_SEND(rig.listener, state);
-    bool placed = false;
-    size_t chosen = 0;
-    for (int i = 0; i < 10 && !placed; i++) { /* a connection may overtake the message */
-        chosen = actor_of_next_client(&rig, &placed);
+    size_t before = SIZE_MAX, chosen = actor_of_next_client(&rig);
+    for (int i = 0; i < 10 && chosen != before; i++) { /* a connection may overtake the message */
+        before = chosen;
+        chosen = actor_of_next_client(&rig);
     }
     for (int i = 0; i < 4; i++) {
-        CU_ASSERT_EQUAL(actor_of_next_client(&rig, &placed), chosen);
-        CU_ASSERT_TRUE(placed);
+        CU_ASSERT_EQUAL(actor_of_next_client(&rig), chosen);
     }
     tear_down(&rig);
 }
