@@ -11,9 +11,10 @@
  * from the queue:
  *
  *   GRANTING   the client has given no lease: create one of 60 seconds
- *   ENTERING   put the key and read the first key of the queue, in one transaction
+ *   ENTERING   put the key
  *   LOOKING    read the key before ours, and check that ours still exists
  *   WAITING    watch both keys
+ *   RECALLING  the put has timed out: find out whether it happened
  *   LEAVING    delete our key, or revoke the lease that was created
  *
  * A holder proves that it has the lock by its key and the key's create revision (trap 54). A write with the condition
@@ -23,13 +24,19 @@
  * A client may call again with the same lease, for example on another node after it lost its connection. Its key then
  * exists already. The new call takes it over with a put, which keeps the create revision. A waiter deletes its key only
  * if no other call has put it since. So the old call, when it notices that its client is gone, does not delete the key
- * that the new call needs. In etcd it does.
+ * that the new call needs. In etcd it does. Each put also names the mod revision that it expects, so a delayed put of
+ * the old call cannot take the key back.
+ *
+ * After a timeout the key may be that of this call or of a retry, which may hold the lock by now. Only a receipt
+ * (receipt.h) tells them apart, so the put asks for one. The *recall* is an empty write under the same name. It either
+ * gets the put's answer, or leaves a receipt that keeps the put from happening later.
  *
  * Invariants
  *  1. waiter->client->state == waiter and waiter->worker->state == waiter, as long as the call in question exists.
  *  2. Until its key is removed, a waiter holds one credit of streams in addition to that of its client.
- *  3. After ENTERING was answered, one of three things happens: the client is told that it has the lock, or the key is
- *     removed, or LOCK_LEAVE_TRIES attempts to remove it fail. Then the key goes with its lease.
+ *  3. Once the key was put, one of three things happens: the client is told that it has the lock, or the key is
+ *     removed, or the worker gives up and the key expires with its lease. It gives up after LOCK_LEAVE_US, when the
+ *     node stops, or if the put has timed out and no receipt shows its outcome.
  */
 #include "client_lock.h"
 
@@ -45,12 +52,19 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LOCK_TTL_S       60 /* of a lease that the node creates, as in etcd */
-#define LOCK_LEAVE_TRIES 8
+#define LOCK_TTL_S    60                         /* of a lease that the node creates, as in etcd */
+#define LOCK_LEAVE_US (3600 * UINT64_C(1000000)) /* for leaving the queue; it should outlast an outage */
 
 enum waiter_kind { WAITER_LOCK, WAITER_CAMPAIGN };
 
-enum waiter_stage { WAITER_GRANTING, WAITER_ENTERING, WAITER_LOOKING, WAITER_WAITING, WAITER_LEAVING };
+enum waiter_stage {
+    WAITER_GRANTING,
+    WAITER_ENTERING,
+    WAITER_LOOKING,
+    WAITER_WAITING,
+    WAITER_RECALLING,
+    WAITER_LEAVING
+};
 
 struct lock_waiter {
     enum waiter_kind kind;
@@ -64,7 +78,9 @@ struct lock_waiter {
     bool entered;            /* the key exists, as this call put it at put_revision */
     int64_t create_revision; /* of our key; the key and this revision are the fencing token */
     int64_t put_revision;
-    size_t leave_tries;
+    int64_t expected_revision;   /* the mod revision that the put expects; 0: no key */
+    struct receipt_name receipt; /* of the put, while its outcome is unknown */
+    uint64_t leave_until_us;     /* 0: it is not leaving */
     struct call_watches watches;
     int64_t watch_id;     /* of the newest watch; older ones are from before the last LOOKING */
     int64_t own_watch_id; /* of the watch for our key; 0: none yet */
@@ -115,12 +131,17 @@ bool lock_error_may_pass(enum err error)
            error == ERR_OVERLOAD;
 }
 
-static void propose_body(struct client_actor *a, struct client_call *call, const struct txn_body *body)
+static void propose_body(struct client_actor *a, struct client_call *call, const struct txn_body *body,
+                         const struct receipt_name *receipt)
 {
     struct buffer encoded = {0};
     txn_body_encode(body, &encoded);
     struct command command = {
         .op = COMMAND_TXN, .key = txn_body_first_key(body), .body = view_of(encoded.data, encoded.size)};
+    if (receipt != NULL && receipt_is_wanted(receipt)) {
+        command.flags = COMMAND_FORM_0_4;
+        command.receipt = *receipt;
+    }
     call_propose(a, call, &command);
     buffer_free(&encoded);
 }
@@ -131,7 +152,7 @@ void lock_propose_guarded(struct client_actor *a, struct client_call *call, stru
     struct txn_compare guard = {.result = TXN_EQUAL, .target = TXN_CREATE, .key = key, .number = create_revision};
     struct txn_op once = *op;
     struct txn_body body = {.compares = &guard, .compare_count = 1, .success = &once, .success_count = 1};
-    propose_body(a, call, &body);
+    propose_body(a, call, &body, NULL);
 }
 
 /* ---- the end -------------------------------------------------------------------------------------- */
@@ -153,18 +174,33 @@ static void worker_closed(struct client_actor *a, struct client_call *worker)
     mem_free(w);
 }
 
+static void recall(struct client_actor *a, struct lock_waiter *w)
+{
+    struct txn_op nothing = {.kind = TXN_DELETE_RANGE, .key = bytes_view(&w->key), .range_end = bytes_view(&w->key)};
+    struct txn_body body = {.success = &nothing, .success_count = 1};
+    w->stage = WAITER_RECALLING;
+    propose_body(a, w->worker, &body, &w->receipt);
+}
+
 static void leave(struct client_actor *a, struct lock_waiter *w)
 {
     ASSERT(w->client == NULL);
     ASSERT(w->worker->step.state == STEP_IDLE);
     call_set_timer(a, w->worker, UINT64_MAX);
-    if (w->leave_tries == LOCK_LEAVE_TRIES || (!w->lease_is_ours && !w->entered)) {
+    if (w->leave_until_us == 0) {
+        w->leave_until_us = a->now_us + LOCK_LEAVE_US;
+    }
+    bool is_in_doubt = receipt_is_wanted(&w->receipt);
+    if (a->now_us >= w->leave_until_us || (!w->lease_is_ours && !w->entered && !is_in_doubt)) {
         call_finish(a, w->worker);
         return;
     }
     w->stage = WAITER_LEAVING;
-    w->leave_tries++;
     w->worker->trusted = true; /* a user who has lost the right must not block the queue */
+    if (is_in_doubt) {
+        recall(a, w);
+        return;
+    }
     if (w->lease_is_ours) {
         struct command revoke = {.op = COMMAND_LEASE_REVOKE, .lease_id = w->lease};
         call_propose(a, w->worker, &revoke);
@@ -174,7 +210,7 @@ static void leave(struct client_actor *a, struct lock_waiter *w)
         .result = TXN_EQUAL, .target = TXN_MOD, .key = bytes_view(&w->key), .number = w->put_revision};
     struct txn_op removal = {.kind = TXN_DELETE_RANGE, .key = bytes_view(&w->key)};
     struct txn_body body = {.compares = &guard, .compare_count = 1, .success = &removal, .success_count = 1};
-    propose_body(a, w->worker, &body);
+    propose_body(a, w->worker, &body, NULL);
 }
 
 /* Tell the client why it does not get the lock, then leave the queue. */
@@ -207,6 +243,7 @@ static void client_closed(struct client_actor *a, struct client_call *client)
         call_forget_step(a, w->worker);
         leave(a, w);
         break;
+    case WAITER_RECALLING:
     case WAITER_LEAVING:
         break;
     }
@@ -242,6 +279,29 @@ static void answer(struct client_actor *a, struct lock_waiter *w, int64_t revisi
 
 /* ---- entering ------------------------------------------------------------------------------------- */
 
+/* Puts the key if it is as expected, and reads it otherwise. */
+static void put_key(struct client_actor *a, struct lock_waiter *w, bool may_use_receipt)
+{
+    struct view key = bytes_view(&w->key);
+    struct txn_compare expected = {.result = TXN_EQUAL, .target = TXN_MOD, .key = key, .number = w->expected_revision};
+    struct txn_op put = {.kind = TXN_PUT, .key = key, .value = bytes_view(&w->value), .lease = w->lease};
+    struct txn_op read = {.kind = TXN_RANGE, .range = {.key = key, .keys_only = true}};
+    struct txn_body body = {.compares = &expected,
+                            .compare_count = 1,
+                            .success = &put,
+                            .success_count = 1,
+                            .failure = &read,
+                            .failure_count = 1};
+    ASSERT(!receipt_is_wanted(&w->receipt));
+    /* Revoking our own lease removes the key whether or not the put happened. */
+    if (may_use_receipt && !w->lease_is_ours && a->state.feature_level >= FEATURE_LEVEL_0_4) {
+        w->receipt.request[0] = random_next(&a->random);
+        w->receipt.request[1] = (checksum64(key) ^ a->state.member_id) | 1;
+    }
+    w->stage = WAITER_ENTERING;
+    propose_body(a, w->worker, &body, &w->receipt);
+}
+
 static void enter(struct client_actor *a, struct lock_waiter *w)
 {
     uint64_t positive = w->lease < 0 ? 0 - (uint64_t)w->lease : (uint64_t)w->lease;
@@ -252,22 +312,7 @@ static void enter(struct client_actor *a, struct lock_waiter *w)
     buffer_append(&key, w->queue.prefix.data, w->queue.prefix.size);
     buffer_append(&key, hex, (size_t)size);
     w->key = (struct bytes){.data = key.data, .size = key.size};
-    w->stage = WAITER_ENTERING;
-
-    struct txn_compare absent = {.result = TXN_EQUAL, .target = TXN_CREATE, .key = bytes_view(&w->key)};
-    struct txn_op make[2] = {
-        {.kind = TXN_PUT, .key = bytes_view(&w->key), .value = bytes_view(&w->value), .lease = w->lease},
-        {.kind = TXN_RANGE, .range = lock_queue_first(&w->queue)},
-    };
-    struct txn_op take_over[2] = {make[0], make[1]};
-    take_over[0].flags = COMMAND_PREV_KV;
-    struct txn_body body = {.compares = &absent,
-                            .compare_count = 1,
-                            .success = make,
-                            .success_count = 2,
-                            .failure = take_over,
-                            .failure_count = 2};
-    propose_body(a, w->worker, &body);
+    put_key(a, w, true);
 }
 
 static void granted(struct client_actor *a, struct lock_waiter *w)
@@ -280,24 +325,30 @@ static void granted(struct client_actor *a, struct lock_waiter *w)
     }
 }
 
+/* Handles the answer to the put, or to its recall. */
 static void entered(struct client_actor *a, struct lock_waiter *w, const struct result *result)
 {
-    ASSERT(result->response_count == 2);
-    const struct result *put = result->responses[0].result;
-    const struct result *head = result->responses[1].result;
-    w->entered = true;
-    w->put_revision = result->revision;
-    w->create_revision = result->revision;
-    if (!result->succeeded) {
-        ASSERT(put->kv_count == 1);
-        w->create_revision = put->kvs[0].create_revision;
+    ASSERT(result->response_count == 1);
+    const struct result *inner = result->responses[0].result;
+    w->receipt = (struct receipt_name){0};
+    w->entered = result->responses[0].kind == TXN_PUT;
+    if (w->entered) {
+        w->put_revision = inner->revision;
+        if (w->expected_revision == 0) {
+            w->create_revision = inner->revision;
+        }
+    } else if (inner->kv_count > 0) {
+        w->expected_revision = inner->kvs[0].mod_revision;
+        w->create_revision = inner->kvs[0].create_revision;
+    } else {
+        w->expected_revision = 0;
     }
     if (w->client == NULL) {
         leave(a, w);
-    } else if (head->kv_count == 1 && head->kvs[0].create_revision == w->create_revision) {
-        answer(a, w, result->revision);
-    } else {
+    } else if (w->entered) {
         look(a, w);
+    } else {
+        put_key(a, w, true);
     }
 }
 
@@ -415,6 +466,7 @@ static void worker_reply(struct client_actor *a, struct client_call *worker, con
         granted(a, w);
         return;
     case WAITER_ENTERING:
+    case WAITER_RECALLING:
         entered(a, w, result);
         return;
     case WAITER_LOOKING:
@@ -439,16 +491,24 @@ static void worker_refused(struct client_actor *a, struct client_call *worker, e
         give_up(a, w, rpc_lock_error(error));
         return;
     case WAITER_ENTERING:
-        give_up(a, w, rpc_lock_error(error));
+        if (error != ERR_TIMEOUT) {
+            w->receipt = (struct receipt_name){0}; /* the put certainly had no effect */
+        }
+        if (error == ERR_RECEIPTS_FULL && w->client != NULL) {
+            put_key(a, w, false);
+        } else {
+            give_up(a, w, rpc_lock_error(error));
+        }
         return;
     case WAITER_LOOKING:
+    case WAITER_RECALLING:
     case WAITER_LEAVING:
         if (lock_error_may_pass(error)) {
             call_set_timer(a, worker, a->now_us + LOCK_RETRY_US);
         } else if (w->stage == WAITER_LOOKING) {
             give_up(a, w, rpc_lock_error(error));
         } else {
-            call_finish(a, worker); /* the lease has ended, and the key with it */
+            call_finish(a, worker); /* the key has gone with its lease, or was never put */
         }
         return;
     case WAITER_WAITING:
@@ -463,7 +523,7 @@ static void worker_timer(struct client_actor *a, struct client_call *worker)
     if (w->stage == WAITER_LOOKING) {
         look(a, w);
     } else {
-        ASSERT(w->stage == WAITER_LEAVING);
+        ASSERT(w->stage == WAITER_RECALLING || w->stage == WAITER_LEAVING);
         leave(a, w);
     }
 }
@@ -488,7 +548,7 @@ static void begin(struct client_actor *a, struct client_call *client, enum waite
         call_fail(a, client, rpc_error_too_many_streams);
         return;
     }
-    /* The log entry has the name eight times and the value twice, and must fit the limit for requests. */
+    /* Each step repeats the name several times, and must fit the limit for requests. */
     if (8 * (name.size + 64) + 2 * value.size > a->config.request_bytes_max) {
         credits_give(a->streams, 1);
         call_fail(a, client, rpc_lock_error(ERR_TOO_LARGE));
@@ -502,6 +562,7 @@ static void begin(struct client_actor *a, struct client_call *client, enum waite
     w->worker->state = w;
     access_inherit(w->worker, client);
     lock_queue_of(name, &w->queue);
+    call_follow_keys(client, bytes_view(&w->queue.prefix), bytes_view(&w->queue.end));
     w->name = bytes_copy(name);
     w->value = bytes_copy(value);
     w->lease = lease;
@@ -526,7 +587,8 @@ static void lock_message(struct client_actor *a, struct client_call *call, struc
     begin(a, call, WAITER_LOCK, request.name, (struct view){0}, request.lease);
 }
 
-const struct call_ops client_lock_ops = {.long_lived = true, .message = lock_message, .closed = client_closed};
+const struct call_ops client_lock_ops = {
+    .long_lived = true, .follows_cluster = true, .message = lock_message, .closed = client_closed};
 
 static void campaign_message(struct client_actor *a, struct client_call *call, struct view message)
 {
@@ -539,7 +601,8 @@ static void campaign_message(struct client_actor *a, struct client_call *call, s
     begin(a, call, WAITER_CAMPAIGN, request.name, request.value, request.lease);
 }
 
-const struct call_ops client_campaign_ops = {.long_lived = true, .message = campaign_message, .closed = client_closed};
+const struct call_ops client_campaign_ops = {
+    .long_lived = true, .follows_cluster = true, .message = campaign_message, .closed = client_closed};
 
 /* ---- Unlock --------------------------------------------------------------------------------------- */
 

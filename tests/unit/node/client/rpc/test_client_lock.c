@@ -6,6 +6,7 @@
  */
 #include "../client_harness.h"
 
+#include "feature.h"
 #include "node/client/rpc/client_watch.h"
 
 #define LOCK     "/v3lockpb.Lock/Lock"
@@ -18,6 +19,7 @@ static struct caller caller;
 static void begin(void)
 {
     port_prepare(&port);
+    port.settings->state.feature_level = FEATURE_LEVEL_0_4;
     port_start(&port);
     caller = caller_open(&port);
 }
@@ -55,14 +57,14 @@ static void step_free(struct step *s)
     bytes_free(&s->bytes);
 }
 
-/* Build the replies: to entering (a put and the first key of the queue), and to looking (our key and the one before
- * it). */
+/* Set the answer of one operation in a reply. */
 static void add_answer(struct result *r, size_t at, enum txn_op_kind kind, const char *key, int64_t create_revision)
 {
     r->responses[at].kind = kind;
     r->responses[at].result = result_create();
     if (key != NULL) {
-        struct key_value kv = {.key = view_of_text(key), .create_revision = create_revision};
+        struct key_value kv = {
+            .key = view_of_text(key), .create_revision = create_revision, .mod_revision = create_revision};
         result_add(r->responses[at].result, &kv, false);
     }
 }
@@ -77,12 +79,13 @@ static struct result *two_answers(int64_t revision, bool succeeded)
     return r;
 }
 
-/* The key was created at `revision`; the first key of the queue has head_revision. */
-static struct result *entered_result(int64_t revision, int64_t head_revision)
+/* The reply to a put or a recall. `kind` is the operation that ran; a range finds the key as created at `revision`. */
+static struct result *one_answer(enum txn_op_kind kind, int64_t revision)
 {
-    struct result *r = two_answers(revision, true);
-    add_answer(r, 0, TXN_PUT, NULL, 0);
-    add_answer(r, 1, TXN_RANGE, "L/5", head_revision);
+    struct result *r = two_answers(revision, kind != TXN_RANGE);
+    r->response_count = 1;
+    add_answer(r, 0, kind, kind == TXN_RANGE ? "L/7" : NULL, revision);
+    r->responses[0].result->revision = revision;
     return r;
 }
 
@@ -165,7 +168,7 @@ static int32_t wait_in_line(uint64_t *stream, int64_t *own, int64_t *before)
     int32_t call = caller_unary(&caller, LOCK, L_BY_7, NULL);
     struct step s;
     step_take(&s);
-    port_reply(&port, s.id, entered_result(20, 10));
+    port_reply(&port, s.id, one_answer(TXN_PUT, 20));
     step_free(&s);
     port_reply(&port, take_look(), looked_result(21, 20, "L/5"));
     *own = expect_watch("L/7", 22, stream);
@@ -179,7 +182,7 @@ static int32_t wait_in_line(uint64_t *stream, int64_t *own, int64_t *before)
 
 /* ---- tests ---------------------------------------------------------------------------------------- */
 
-/* The queue is empty: one transaction, and the client has the lock. */
+/* The queue is empty: a put and a read, and the client has the lock. */
 static void first_in_line(void)
 {
     begin();
@@ -187,18 +190,14 @@ static void first_in_line(void)
     struct step s;
     step_take(&s);
     CU_ASSERT_EQUAL_FATAL(s.command.op, COMMAND_TXN);
-    CU_ASSERT_EQUAL(s.body->compares[0].target, TXN_CREATE);
+    CU_ASSERT_EQUAL(s.body->compares[0].target, TXN_MOD);
     CU_ASSERT_EQUAL(s.body->compares[0].number, 0);
     CU_ASSERT_TRUE(view_equal(s.body->compares[0].key, VIEW("L/7")));
-    CU_ASSERT_EQUAL_FATAL(s.body->success_count, 2);
+    CU_ASSERT_EQUAL_FATAL(s.body->success_count, 1);
     CU_ASSERT_EQUAL(s.body->success[0].kind, TXN_PUT);
     CU_ASSERT_EQUAL(s.body->success[0].lease, 7);
-    CU_ASSERT_EQUAL(s.body->success[1].kind, TXN_RANGE);
-    CU_ASSERT_TRUE(view_equal(s.body->success[1].range.key, VIEW("L/")));
-    CU_ASSERT_TRUE(view_equal(s.body->success[1].range.range_end, VIEW("L0")));
-    CU_ASSERT_EQUAL(s.body->success[1].range.limit, 1);
-    CU_ASSERT_EQUAL(s.body->success[1].range.sort_target, SORT_CREATE);
-    port_reply(&port, s.id, entered_result(20, 20));
+    port_reply(&port, s.id, one_answer(TXN_PUT, 20));
+    port_reply(&port, take_look(), looked_result(20, 20, NULL));
     step_free(&s);
     const struct http2_client_answer *a = caller_answer(&caller, call);
     CU_ASSERT_STRING_EQUAL(a->grpc_status, "0");
@@ -228,7 +227,7 @@ static void lease_of_its_own(void)
     http2_client_reset(caller.client, call, 8);
     caller_run(&caller);
     expect_nothing(); /* the reply to entering comes first */
-    port_reply(&port, s.id, entered_result(20, 10));
+    port_reply(&port, s.id, one_answer(TXN_PUT, 20));
     step_free(&s);
     step_take(&s);
     CU_ASSERT_EQUAL(s.command.op, COMMAND_LEASE_REVOKE);
@@ -311,7 +310,7 @@ static void cancelled_wait_removes_its_key(void)
     call = caller_unary(&caller, LOCK, L_BY_7, timeout);
     struct step s;
     step_take(&s);
-    port_reply(&port, s.id, entered_result(20, 10));
+    port_reply(&port, s.id, one_answer(TXN_PUT, 20));
     step_free(&s);
     port_wait(&port, port.now_us + 6 * SECOND); /* during a look */
     caller_expect(&caller, call, "4", "context deadline exceeded");
@@ -349,7 +348,7 @@ static void removal_is_tried_again(void)
         port_refuse(&port, id, ERR_NO_LEADER);
         port_wait(&port, port.now_us + SECOND);
     }
-    CU_ASSERT_EQUAL(tries, 8);
+    CU_ASSERT_EQUAL(tries, 3601); /* at once, and in each second of an hour */
     CU_ASSERT_EQUAL(credits_left(port.streams), PORT_CREDITS);
     end();
 }
@@ -392,13 +391,11 @@ static void takes_its_own_key_over(void)
     int32_t call = caller_unary(&caller, LOCK, L_BY_7, NULL);
     struct step s;
     step_take(&s);
-    CU_ASSERT_EQUAL_FATAL(s.body->failure_count, 2);
-    CU_ASSERT_EQUAL(s.body->failure[0].kind, TXN_PUT);
-    CU_ASSERT_EQUAL(s.body->failure[0].flags, COMMAND_PREV_KV);
-    struct result *r = two_answers(30, false);
-    add_answer(r, 0, TXN_PUT, "L/7", 20); /* as it was */
-    add_answer(r, 1, TXN_RANGE, "L/5", 10);
-    port_reply(&port, s.id, r);
+    port_reply(&port, s.id, one_answer(TXN_RANGE, 20));
+    step_free(&s);
+    step_take(&s);
+    CU_ASSERT_EQUAL(s.body->compares[0].number, 20);
+    port_reply(&port, s.id, one_answer(TXN_PUT, 30));
     step_free(&s);
     port_reply(&port, take_look(), looked_result(31, 20, "L/5"));
     http2_client_reset(caller.client, call, 8);
@@ -446,6 +443,95 @@ static void refused_entry(void)
     end();
 }
 
+/* The key is removed only if the receipt shows that this call put it. Otherwise it may belong to a retry. */
+static void timed_out_put_is_recalled(void)
+{
+    const enum txn_op_kind outcomes[] = {TXN_PUT, TXN_RANGE, TXN_DELETE_RANGE};
+    begin();
+    for (size_t i = 0; i < 2 * ARRAY_COUNT(outcomes); i++) {
+        int32_t call = caller_unary(&caller, i % 2 == 0 ? LOCK : CAMPAIGN, L_BY_7, NULL);
+        struct step put, recall;
+        step_take(&put);
+        port_wait(&port, port.now_us + 7 * SECOND);
+        CU_ASSERT_STRING_EQUAL(caller_answer(&caller, call)->grpc_message, "etcdserver: request timed out");
+        step_take(&recall);
+        step_free(&recall);
+        port_wait(&port, port.now_us + 8 * SECOND); /* the first recall times out too */
+        step_take(&recall);
+        CU_ASSERT_TRUE(receipt_is_wanted(&put.command.receipt));
+        CU_ASSERT_EQUAL(memcmp(&put.command.receipt, &recall.command.receipt, sizeof put.command.receipt), 0);
+        port_reply(&port, recall.id, one_answer(outcomes[i / 2], 20));
+        if (outcomes[i / 2] == TXN_PUT) {
+            expect_removal(20);
+        }
+        expect_nothing();
+        step_free(&put);
+        step_free(&recall);
+    }
+    end();
+}
+
+/* The client has retried at another node, and that call has overtaken this one. */
+static void abandoned_call_takes_no_key_over(void)
+{
+    begin();
+    http2_client_reset(caller.client, caller_unary(&caller, LOCK, L_BY_7, NULL), 8);
+    caller_run(&caller);
+    struct step s;
+    step_take(&s);
+    CU_ASSERT_TRUE(s.body->failure_count == 1 && s.body->failure[0].kind == TXN_RANGE);
+    port_reply(&port, s.id, one_answer(TXN_RANGE, 20));
+    step_free(&s);
+    end();
+}
+
+static void works_without_receipts(void)
+{
+    begin();
+    int32_t call = caller_unary(&caller, LOCK, L_BY_7, NULL);
+    struct step s;
+    step_take(&s);
+    port_refuse(&port, s.id, ERR_RECEIPTS_FULL);
+    step_free(&s);
+    step_take(&s);
+    CU_ASSERT_FALSE(receipt_is_wanted(&s.command.receipt));
+    port_reply(&port, s.id, one_answer(TXN_PUT, 20));
+    step_free(&s);
+    port_reply(&port, take_look(), looked_result(20, 20, NULL));
+    caller_expect(&caller, call, "0", "");
+    end();
+}
+
+/* The times of several elections do not add up. */
+static void http_call_outlasts_an_election_but_not_isolation(void)
+{
+    static const char request[] =
+        "POST /v3/lock/lock HTTP/1.1\r\nContent-Length: 25\r\n\r\n{\"name\":\"TA==\",\"lease\":7}";
+    char answer[512] = "";
+    begin();
+    int fd = port_connect(&port);
+    CU_ASSERT_EQUAL(write(fd, request, sizeof request - 1), (ssize_t)sizeof request - 1);
+    port_run(&port);
+    struct step s;
+    step_take(&s);
+    port_reply(&port, s.id, one_answer(TXN_PUT, 20));
+    step_free(&s);
+    port_reply(&port, take_look(), looked_result(21, 20, "L/5"));
+    for (int i = 0; i < 3; i++) {
+        port_set_leader(&port, 0);
+        port_wait(&port, port.now_us + 4 * SECOND);
+        port_set_leader(&port, 21);
+        port_wait(&port, port.now_us + SECOND);
+    }
+    CU_ASSERT_TRUE(read(fd, answer, sizeof answer - 1) < 0);
+    port_set_leader(&port, 0);
+    port_wait(&port, port.now_us + 5 * SECOND);
+    CU_ASSERT_TRUE(read(fd, answer, sizeof answer - 1) > 0 && strstr(answer, "no leader") != NULL);
+    expect_removal(20);
+    close(fd);
+    end();
+}
+
 /* Each waiting call takes two credits of streams, and is refused without them. */
 static void credits_bound_them(void)
 {
@@ -458,7 +544,8 @@ static void credits_bound_them(void)
     caller_expect(&caller, second, "8", "holdfast: too many streams");
     struct step s;
     step_take(&s);
-    port_reply(&port, s.id, entered_result(20, 20));
+    port_reply(&port, s.id, one_answer(TXN_PUT, 20));
+    port_reply(&port, take_look(), looked_result(20, 20, NULL));
     step_free(&s);
     CU_ASSERT_STRING_EQUAL(caller_answer(&caller, first)->grpc_status, "0");
     credits_give(port.streams, PORT_CREDITS - 3);
@@ -468,4 +555,5 @@ static void credits_bound_them(void)
 SUITE("node client recipes", TEST(first_in_line), TEST(lease_of_its_own), TEST(moves_up),
       TEST(lost_lease_ends_the_wait), TEST(cancelled_wait_removes_its_key), TEST(removal_is_tried_again),
       TEST(stop_is_bounded), TEST(takes_its_own_key_over), TEST(watches_may_end), TEST(refused_entry),
-      TEST(credits_bound_them))
+      TEST(timed_out_put_is_recalled), TEST(abandoned_call_takes_no_key_over), TEST(works_without_receipts),
+      TEST(http_call_outlasts_an_election_but_not_isolation), TEST(credits_bound_them))
