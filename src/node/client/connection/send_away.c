@@ -43,7 +43,7 @@ enum phase {
     PHASE_LAST_CALL, /* the hold is over, and the connection is dismissed at the deadline */
 };
 
-/* What the node knows about one client. A ticket carries it from one connection to the next.
+/* A trial is the state of shedding one client. A ticket carries it from one connection to the next.
  * Invariant: exactly the tickets have no connection. */
 struct trial {
     struct deadline deadline;
