@@ -154,6 +154,18 @@ class Locks(e2e.ClusterTest):
             self.assertIn((after.key, after.create_revision), [(kv.key, kv.create_revision) for kv in before])
             self.unlock(again, key)
 
+    def test_a_cancelled_takeover_leaves_the_queue(self):
+        client = self.cluster["n1"].client
+        holder = self.locking(client, b"takeover", self.grant(client)).result().key
+        lease = self.grant(client)
+        key = b"takeover/%x" % lease
+        client.put(key, "", lease=lease)
+        call = self.locking(client, b"takeover", lease)
+        e2e.wait_until(lambda: client.range(key).kvs[0].version == 2, "the key is taken over")
+        call.cancel()
+        self.wait_in_line(client, b"takeover", 1)
+        self.assertEqual(client.range(holder).count, 1)
+
     def test_over_a_new_leader(self):
         """Who waits goes on waiting when the leader is killed, and gets the lock when it is its turn."""
         leader = self.cluster.leader()

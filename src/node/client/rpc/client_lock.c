@@ -24,8 +24,11 @@
  * A client may call again with the same lease, for example on another node after it lost its connection. Its key then
  * exists already. The new call takes it over with a put, which keeps the create revision. A waiter deletes its key only
  * if no other call has put it since. So the old call, when it notices that its client is gone, does not delete the key
- * that the new call needs. In etcd it does. Each put also names the mod revision that it expects, so a delayed put of
- * the old call cannot take the key back.
+ * that the new call needs. In etcd it does.
+ *
+ * The calls may also run in the opposite order: the old call, delayed on a slow node, takes the key over from a retry
+ * that already holds the lock. So a call that took a key over deletes it only if, in the same transaction, the queue
+ * has an older key. Then no call can have been granted the lock with this key.
  *
  * After a timeout the key may be that of this call or of a retry, which may hold the lock by now. Only a receipt
  * (receipt.h) tells them apart, so the put asks for one. The *recall* is an empty write under the same name. It either
@@ -36,7 +39,8 @@
  *  2. Until its key is removed, a waiter holds one credit of streams in addition to that of its client.
  *  3. Once the key was put, one of three things happens: the client is told that it has the lock, or the key is
  *     removed, or the worker gives up and the key expires with its lease. It gives up after LOCK_LEAVE_US, when the
- *     node stops, or if the put has timed out and no receipt shows its outcome.
+ *     node stops, if the put has timed out and no receipt shows its outcome, or if it took the key over and the key is
+ *     first in the queue.
  */
 #include "client_lock.h"
 
@@ -182,6 +186,26 @@ static void recall(struct client_actor *a, struct lock_waiter *w)
     propose_body(a, w->worker, &body, &w->receipt);
 }
 
+/* Deletes our key, unless another call with the same lease has put it since or may hold the lock with it. */
+static void remove_key(struct client_actor *a, struct lock_waiter *w)
+{
+    ASSERT(w->entered);
+    ASSERT(w->create_revision <= w->put_revision);
+    bool took_over = w->create_revision < w->put_revision;
+    struct txn_op removal = {.kind = TXN_DELETE_RANGE, .key = bytes_view(&w->key)};
+    struct txn_compare is_first = {.result = TXN_GREATER,
+                                   .target = TXN_CREATE,
+                                   .key = bytes_view(&w->queue.prefix),
+                                   .range_end = bytes_view(&w->queue.end),
+                                   .number = w->create_revision - 1};
+    struct txn_body unless_first = {.compares = &is_first, .compare_count = 1, .failure = &removal, .failure_count = 1};
+    struct txn_op step = took_over ? (struct txn_op){.kind = TXN_TXN, .txn = &unless_first} : removal;
+    struct txn_compare is_ours = {
+        .result = TXN_EQUAL, .target = TXN_MOD, .key = bytes_view(&w->key), .number = w->put_revision};
+    struct txn_body body = {.compares = &is_ours, .compare_count = 1, .success = &step, .success_count = 1};
+    propose_body(a, w->worker, &body, NULL);
+}
+
 static void leave(struct client_actor *a, struct lock_waiter *w)
 {
     ASSERT(w->client == NULL);
@@ -206,11 +230,7 @@ static void leave(struct client_actor *a, struct lock_waiter *w)
         call_propose(a, w->worker, &revoke);
         return;
     }
-    struct txn_compare guard = {
-        .result = TXN_EQUAL, .target = TXN_MOD, .key = bytes_view(&w->key), .number = w->put_revision};
-    struct txn_op removal = {.kind = TXN_DELETE_RANGE, .key = bytes_view(&w->key)};
-    struct txn_body body = {.compares = &guard, .compare_count = 1, .success = &removal, .success_count = 1};
-    propose_body(a, w->worker, &body, NULL);
+    remove_key(a, w);
 }
 
 /* Tell the client why it does not get the lock, then leave the queue. */

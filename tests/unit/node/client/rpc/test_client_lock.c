@@ -400,7 +400,18 @@ static void takes_its_own_key_over(void)
     port_reply(&port, take_look(), looked_result(31, 20, "L/5"));
     http2_client_reset(caller.client, call, 8);
     caller_run(&caller);
-    expect_removal(30); /* not 20 */
+    step_take(&s);
+    CU_ASSERT_EQUAL(s.body->compares[0].number, 30); /* not 20 */
+    /* If no key of the queue is older, the other call may hold the lock, so the key stays. */
+    CU_ASSERT_EQUAL_FATAL(s.body->success[0].kind, TXN_TXN);
+    const struct txn_body *inner = s.body->success[0].txn;
+    const struct txn_compare *is_first = &inner->compares[0];
+    CU_ASSERT_TRUE(is_first->target == TXN_CREATE && is_first->result == TXN_GREATER && is_first->number == 19);
+    CU_ASSERT_TRUE(view_equal(is_first->key, VIEW("L/")) && view_equal(is_first->range_end, VIEW("L0")));
+    CU_ASSERT_EQUAL(inner->success_count, 0);
+    CU_ASSERT_TRUE(inner->failure_count == 1 && inner->failure[0].kind == TXN_DELETE_RANGE);
+    port_reply(&port, s.id, result_create());
+    step_free(&s);
     end();
 }
 
