@@ -263,7 +263,7 @@ class Rest(HttpTest):
         routes = [("PUT", "/kv/headers"), ("DELETE", "/kv/headers"), ("DELETE", "/kv/headers?prefix"),
                   ("POST", "/kv/headers?add=1"), ("POST", "/v3/kv/put")]
         cases = [["If-Match;"], ["If-Match;", "If-Match;"], ["If-Match: ,"], ["If-Match: **"], ["If-None-Match: 5"],
-                 ["Content-Range: bytes 6-9/10"], ["Content-Range;"], ["Content-Encoding: identity", "Content-Encoding: gzip"],
+                 ["Content-Range: bytes 6-9/10"], ["Content-Range;"],
                  ["If-Unmodified-Since: Sat, 01 Jan 2000 00:00:00 GMT"], ["Expect: 100-continue", "Expect: more"],
                  ["Authorization: a", "Authorization: b"]]
 
@@ -275,11 +275,28 @@ class Rest(HttpTest):
         for version, route, fields in itertools.product(["--http1.1", http2], routes, cases):
             name = re.split("[:;]", fields[0])[0]
             self.assertRegex(send(version, *route, fields), f"(?s){name}.*(400|415|417)$", (version, route, fields))
+        for version, coding in itertools.product(["--http1.1", http2], ["gzip", "X-GZIP", "utf-8, br", "zstd ,identity"]):
+            fields = ["Content-Encoding: identity", f"Content-Encoding: {coding}"]
+            self.assertRegex(send(version, *routes[0], fields), "(?s)Content-Encoding.*415$")
         self.assertRegex(send(http2, *routes[0], ["Content-Length: 10"]), "(?s)Content-Length.*400$")
         self.assertRegex(send(http2, *routes[0], ["If-None-Match;"] * 100 + ['If-Match: "1"']), "431$")
         self.assertRegex(send(http2, *routes[0], [f'If-Match: "0{tag[1:]}']), "412$")
         harmless = [f"If-Match: {tag}", "If-Unmodified-Since: x", "If-None-Match;", "Content-Encoding: Identity", "Range: bytes=1-"]
         self.assertRegex(send(http2, *routes[0], harmless, "-d", "2"), "200$")
+
+    def test_harmless_headers_are_ignored(self):
+        def check(method, path, body, headers):
+            self.assertEqual(ask(self.addresses()[0], method, path, body, headers=headers).status, 200, (path, headers))
+
+        key = '{"key":"aGFybWxlc3M="}'
+        for path, encoding in itertools.product(["/v3/kv/put", "/v3/kv/range"], ["UTF-8", "gzip"]):
+            check("POST", path, key, {"Content-Encoding": encoding})
+        for encoding in "UTF-8", "ISO-8859-1", "hebrew", "identity, identity", "":
+            check("PUT", "/kv/harmless", "1", {"Content-Encoding": encoding})
+        check("DELETE", "/kv/harmless", None, {"Content-Encoding": "gzip"})
+        for name in "If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range":
+            check("POST", "/v3/kv/range", key, {name: "*"})
+            check("POST", "/v3/maintenance/status", "{}", {name: "*"})
 
     def test_keys_and_lists(self):
         a, b = self.addresses()[1], self.addresses()[2]

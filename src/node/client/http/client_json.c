@@ -389,6 +389,48 @@ static bool find_timeout(const struct web_request *request, uint64_t *timeout_us
     return grpc_timeout_parse(text, timeout_us) == OK;
 }
 
+/* Every request of the gateway is a POST, so only its RPC method shows that it changes nothing. */
+static bool only_reads(const struct method *method)
+{
+    static const enum method_kind reads[] = {METHOD_RANGE,
+                                             METHOD_WATCH,
+                                             METHOD_LEASE_TIME_TO_LIVE,
+                                             METHOD_LEASE_LEASES,
+                                             METHOD_MEMBER_LIST,
+                                             METHOD_STATUS,
+                                             METHOD_HASH,
+                                             METHOD_HASH_KV,
+                                             METHOD_SNAPSHOT,
+                                             METHOD_AUTH_STATUS,
+                                             METHOD_AUTHENTICATE,
+                                             METHOD_AUTH_USER_GET,
+                                             METHOD_AUTH_USER_LIST,
+                                             METHOD_AUTH_ROLE_GET,
+                                             METHOD_AUTH_ROLE_LIST,
+                                             METHOD_LEADER,
+                                             METHOD_OBSERVE,
+                                             METHOD_GET_CLUSTER,
+                                             METHOD_WATCH_STATUS,
+                                             METHOD_GET_LOAD,
+                                             METHOD_GET_CLIENTS,
+                                             METHOD_GET_EVENTS,
+                                             METHOD_GET_PARTITIONS,
+                                             METHOD_EXAMINE,
+                                             METHOD_DIAGNOSE,
+                                             METHOD_PLAN,
+                                             METHOD_WATCH_MEMBERS,
+                                             METHOD_GET_CONFIG,
+                                             METHOD_GET_SIZES,
+                                             METHOD_GET_TIMES,
+                                             METHOD_GET_BACKUP_STATE};
+    for (size_t i = 0; i < ARRAY_COUNT(reads); i++) {
+        if (method->kind == reads[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void start(struct client_actor *a, const struct web_request *request, const struct method *method)
 {
     struct call_request what = {
@@ -399,7 +441,7 @@ static void start(struct client_actor *a, const struct web_request *request, con
         .has_leader = view_equal(http_fields_get(request->fields, "grpc-metadata-hasleader"), view_of_text("true")),
     };
     struct header_problem header = write_headers_check(request, false);
-    if (header.status != 0) {
+    if (header.status != 0 && !only_reads(method)) {
         refuse(request, false, (struct rpc_error){GRPC_INVALID_ARGUMENT, header.text});
         return;
     }

@@ -2,29 +2,66 @@
 /* write_headers.c: see write_headers.h. Sections are those of RFC 9110. */
 #include "write_headers.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <strings.h>
+
+static bool is_word(struct view text, const char *word)
+{
+    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
+}
 
 /* Whether a field of this name has a value other than `harmless`. An empty value is an empty list. */
 static bool has_other_than(const struct http_fields *fields, const char *name, const char *harmless)
 {
     struct view value;
     for (size_t at = 0; http_fields_next(fields, name, &at, &value);) {
-        if (value.size > 0 &&
-            (value.size != strlen(harmless) || strncasecmp((const char *)value.data, harmless, value.size) != 0)) {
+        if (value.size > 0 && !is_word(value, harmless)) {
             return true;
         }
     }
     return false;
 }
 
-struct header_problem write_headers_check(const struct web_request *request, bool has_etags)
+/* The registered content codings, and common unregistered ones. */
+static bool is_coding(struct view word)
+{
+    static const char *const codings[] = {"aes128gcm", "base64", "br",     "brotli",  "bzip2", "chunked",
+                                          "compress",  "dcb",    "dcz",    "deflate", "exi",   "gzip",
+                                          "lz4",       "lzma",   "snappy", "xz",      "zlib",  "zstd"};
+    for (size_t i = 0; i < ARRAY_COUNT(codings); i++) {
+        if (is_word(word, codings[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Some clients put a charset into Content-Encoding, which is harmless. Splitting into words also finds "x-gzip". */
+static bool has_content_coding(const struct http_fields *fields)
+{
+    struct view value;
+    for (size_t at = 0; http_fields_next(fields, "content-encoding", &at, &value);) {
+        for (size_t start = 0, end = 0; start < value.size; end++) {
+            if (end < value.size && isalnum(value.data[end])) {
+                continue;
+            }
+            if (is_coding(view_of(value.data + start, end - start))) {
+                return true;
+            }
+            start = end + 1;
+        }
+    }
+    return false;
+}
+
+struct header_problem write_headers_check(const struct web_request *request, bool is_rest)
 {
     const struct http_fields *fields = request->fields;
     if (http_fields_has(fields, "content-range")) { /* §14.5 */
         return (struct header_problem){400, "Content-Range is not supported: send the whole value"};
     }
-    if (has_other_than(fields, "content-encoding", "identity")) { /* §8.4 */
+    if (is_rest && !web_method_is(request, "DELETE") && has_content_coding(fields)) { /* §8.4 */
         return (struct header_problem){415, "Content-Encoding is not supported: the node does not decode a body"};
     }
     if (request->stream != NULL && http_fields_has(fields, "transfer-encoding")) {
@@ -33,7 +70,7 @@ struct header_problem write_headers_check(const struct web_request *request, boo
     if (has_other_than(fields, "expect", "100-continue")) { /* §10.1.1 */
         return (struct header_problem){417, "Expect supports only 100-continue"};
     }
-    if (!has_etags && (http_fields_has(fields, "if-match") || has_other_than(fields, "if-none-match", ""))) {
+    if (!is_rest && (http_fields_has(fields, "if-match") || has_other_than(fields, "if-none-match", ""))) {
         return (struct header_problem){400, "If-Match and If-None-Match work only with /kv/: use a transaction"};
     }
     if (http_fields_has(fields, "if-unmodified-since") && !http_fields_has(fields, "if-match")) { /* §13.1.4 */

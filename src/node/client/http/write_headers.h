@@ -14,7 +14,10 @@ struct header_problem {
     const char *text; /* static */
 };
 
-/* has_etags: the route evaluates If-Match and If-None-Match. */
-struct header_problem write_headers_check(const struct web_request *request, bool has_etags);
+/*
+ * is_rest  the route is /kv/, which evaluates If-Match and If-None-Match, and stores a body without parsing it.
+ *          The JSON gateway needs no check of Content-Encoding, because an encoded body does not parse.
+ */
+struct header_problem write_headers_check(const struct web_request *request, bool is_rest);
 
 #endif
