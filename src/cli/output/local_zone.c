@@ -16,12 +16,17 @@
 #define SYSTEM_ZONE_FILE "/etc/localtime"
 #define ZONE_DIRECTORY   "/usr/share/zoneinfo"
 
-/* The grammar of TZ in tzset(3). */
+/*
+ * The grammar of TZ in tzset(3), except that daylight saving time needs its transition dates. Without them the C
+ * library uses those of the United States, which is correct only for RULE_US.
+ */
 #define RULE_NAME    "([A-Za-z]{3,}|<[A-Za-z0-9+-]{3,}>)"
 #define RULE_MINUTES "(:[0-5]?[0-9]){0,2}"
 #define RULE_OFFSET  "[+-]?([01]?[0-9]|2[0-4])" RULE_MINUTES
 #define RULE_CHANGE  ",(J?[0-9]{1,3}|M(0?[1-9]|1[0-2])\\.[1-5]\\.[0-6])(/[+-]?[0-9]{1,3}" RULE_MINUTES ")?"
-#define RULE         "^" RULE_NAME RULE_OFFSET "(" RULE_NAME "(" RULE_OFFSET ")?(" RULE_CHANGE RULE_CHANGE ")?)?$"
+#define RULE_SUMMER  RULE_NAME "(" RULE_OFFSET ")?" RULE_CHANGE RULE_CHANGE
+#define RULE_US      "EST5EDT|CST6CDT|MST7MDT|PST8PDT|AKST9AKDT"
+#define RULE         "^(" RULE_NAME RULE_OFFSET "(" RULE_SUMMER ")?|" RULE_US ")$"
 
 /* For these names, the fallback to UTC is correct. */
 static bool is_utc(const char *zone)

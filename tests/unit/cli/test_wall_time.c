@@ -204,8 +204,9 @@ static void a_local_zone_that_is_only_called_utc(void)
 
 static void an_unknown_zone_is_not_taken_for_utc(void)
 {
-    static const char *const unknown[] = {"America/Bogota", ":Asia/Tokyo", "CET", "Etc/GMT+5",   "+02:00",
-                                          "UTC+0530",       "/dev/null",   "/",   "CET-1CEST,M3"};
+    static const char *const unknown[] = {"America/Bogota", ":Asia/Tokyo", "CET",         "Etc/GMT+5",
+                                          "+02:00",         "UTC+0530",    "/dev/null",   "/",
+                                          "CET-1CEST,M3",   "CET-1CEST",   "CET-1CEST-2", "AEST-10AEDT"};
     static const char *const known[] = {"", ":", "UTC", "Etc/UTC", "GMT", "EST5EDT", BERLIN, SAO_PAULO, ST_JOHNS};
     int64_t ms = 0;
     struct problem problem = {""};
