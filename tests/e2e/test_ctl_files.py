@@ -82,7 +82,7 @@ class Lines(Base):
     def test_export_has_only_keys_and_values(self):
         for key, value in ("p/b", "<ü>\n"), ("p/a", ""), (b"p/\xff", b"\xfe"), ("p0", "outside"):
             self.client.put(key, value)
-        expected = '{"key":"p/a","value":""} \t \n{"key":"p/b","value":"<ü>\\n"}\n{"key_base64":"cC//","value_base64":"/g=="}\t \t\n'
+        expected = '{"key":"p/a","value":"" \t }\n{"key":"p/b","value":"<ü>\\n"}\n{"key_base64":"cC//","value_base64":"/g=="\t \t}\n'
         for output in "simple", "json", "table":
             self.assertEqual(self.run_ctl("export", "p/", "-o", output), (expected, ""))
         self.assertEqual(self.run_ctl("export", "")[0].count("\n"), 4)
@@ -103,10 +103,10 @@ class Lines(Base):
     def test_a_truncated_export_prunes_nothing(self):
         self.load({"p/a": "1", "p/b": "2", "p/c": "3"})
         first, second, last = self.run_ctl("export", "p/")[0].splitlines(keepends=True)
-        for text in first, first + second, first + second.rstrip(), (first + second).replace("\n", "\r\n"):
+        for text in first[:first.index("}") + 1], first, first + second, first + second.rstrip(), (first + second).replace("\n", "\r\n"):
             self.refused("input:1: the export that begins here is truncated", "import", "p/", "-", "--prune", input_text=text)
         self.assertRegex(self.run_ctl("import", "p/", "-", text=first)[1], "warning: .* is truncated")
-        for edited in last + second + first, first + last + lines({"p/d": "4"}), first.rstrip() + "\n" + second:
+        for edited in last + second + first, first + last + lines({"p/d": "4"}), first.replace(" \t ", "") + second:
             self.assertEqual(self.run_ctl("import", "p/", "-", "--prune", text=edited)[1], "")
         self.assertEqual(list(self.state()), [b"p/a", b"p/b"])
 
@@ -137,6 +137,18 @@ class Lines(Base):
                                  ({"header": {}, "kvs": [{"key": web.b64("p/e"), "value_base64": "MQ=="}]}, "^$")]:
             self.assertRegex(self.run_ctl("import", "p/", "-", text=json.dumps(content))[1], warning)
         self.assertEqual(list(self.state().values()), [b"true", b"MQ==", b"a b", b"MQ==", b"1"])
+
+    def test_a_value_that_looks_like_base64_can_be_read_both_ways(self):
+        pair = {"key": "p/secret", "value": "q83vEjRWeJA="}
+        for advice in 'To decode them, add "flags":0', "To store them as they are, write JSON Lines":
+            self.refused(advice, "import", "p/", "-", input_text=json.dumps([pair]))
+        self.client.put(pair["key"], pair["value"])
+        for text in (json.dumps(pair), self.run_ctl("export", "p/")[0], self.run_ctl("get", "p/", "--prefix", "-o", "json")[0],
+                     json.dumps(web.ask(self.node.client_address, "GET", "/kv/p/?prefix").json)):
+            self.run_ctl("import", "p/", "-", text=json.dumps([{**pair, "flags": 0}]))
+            self.assertEqual(self.state(), {b"p/secret": bytes.fromhex("abcdef1234567890")})
+            self.assertEqual(self.run_ctl("import", "p/", "-", text=text)[1], "")
+            self.assertEqual(self.state(), {b"p/secret": b"q83vEjRWeJA="})
 
     def test_plan_import_and_prune(self):
         self.load({"p/same": "1", "p/changed": "old", "p/gone": "1"})

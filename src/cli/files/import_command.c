@@ -27,7 +27,7 @@ static enum err reject_truncated(const struct restore_job *job, const struct pai
     enum err error =
         pair_mistake(problem, list->truncated,
                      "the export that begins here is truncated: its last line is missing. Export again; if "
-                     "you removed that line on purpose, delete the whitespace at the end of this one");
+                     "you removed that line on purpose, delete the whitespace before the closing } of this one");
     if (job->deletes) {
         return error;
     }

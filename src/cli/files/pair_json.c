@@ -18,14 +18,14 @@
 /* Of the text of one pair, in which a byte may take six. jansson counts them in an int. */
 #define VALUE_TEXT_BYTES_MAX (8 * PAIR_BYTES_MAX)
 #define END                  (-1)
-#define FIRST_LINE_MARK      " \t "
-#define LAST_LINE_MARK       "\t \t"
+#define FIRST_LINE_MARK      " \t }"
+#define LAST_LINE_MARK       "\t \t}"
 #define ABORTED_LINE         "{\"error\":\"the export failed, so this output is incomplete\""
 
 static void end_inner_line(const struct pair_json_writer *writer)
 {
     if (writer->count > 0) {
-        fputs(writer->count == 1 ? FIRST_LINE_MARK "\n" : "\n", writer->out);
+        fputs(writer->count == 1 ? FIRST_LINE_MARK "\n" : "}\n", writer->out);
     }
 }
 
@@ -36,14 +36,13 @@ void pair_json_write(struct pair_json_writer *writer, struct view key, struct vi
     listing_object(&l, NULL);
     listing_bytes(&l, "key", key);
     listing_bytes(&l, "value", value);
-    listing_close(&l);
     writer->count++;
 }
 
 void pair_json_finish(struct pair_json_writer *writer)
 {
     if (writer->count > 0) {
-        fputs(writer->count > 1 ? LAST_LINE_MARK "\n" : "\n", writer->out);
+        fputs(writer->count > 1 ? LAST_LINE_MARK "\n" : "}\n", writer->out);
     }
 }
 
@@ -296,8 +295,9 @@ static enum err check_encoding(struct reading *r, const struct list_counts *coun
     }
     if (counts->padded > 0 || counts->binary == 0) {
         return pair_mistake(r->problem, origin,
-                            "all values look like base64, as in a file for Consul; add \"flags\":0 to each pair to "
-                            "decode them, or write the pairs without [ ] and \"flags\" to store them as they are");
+                            "all values look like base64, as in a file for Consul. To decode them, add \"flags\":0 to "
+                            "each pair. To store them as they are, write JSON Lines: one pair per line, without [ ] "
+                            "and \"flags\" (jq -c '.[]' converts a list)");
     }
     r->list->may_be_base64 = origin;
     return OK;
@@ -550,20 +550,28 @@ static enum err read_answer(struct reading *r)
     return answer.has_revision ? OK : check_encoding(r, &r->counts, origin, false);
 }
 
+static bool ends_with(struct view text, const char *end)
+{
+    size_t size = strlen(end);
+    return text.size >= size && memcmp(text.data + text.size - size, end, size) == 0;
+}
+
 /* A pair outside of a list, as an export writes it. */
 static enum err read_line(struct reading *r)
 {
     if (continues_with(r, ABORTED_LINE)) {
         return pair_mistake(r->problem, r->at, "the export failed here, so the text is incomplete; export again");
     }
+    struct view pair = r->rest;
     enum err error = read_pair(r, false, &r->lines);
-    if (continues_with(r, FIRST_LINE_MARK)) {
+    pair.size -= r->rest.size;
+    if (ends_with(pair, FIRST_LINE_MARK)) {
         if (r->first_lines <= r->last_lines) {
             r->first_line = r->at;
         }
         r->first_lines++;
     }
-    r->last_lines += continues_with(r, LAST_LINE_MARK);
+    r->last_lines += ends_with(pair, LAST_LINE_MARK);
     return error;
 }
 

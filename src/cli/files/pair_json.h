@@ -12,8 +12,8 @@
  * mark.
  *
  * JSON Lines that are cut between two lines are still valid. So the writer marks the first and the last of several
- * lines with trailing whitespace, which other JSON parsers and older versions ignore. A text with the first mark but
- * not the last one is truncated (docs/decisions/0211-truncated-exports.md).
+ * lines with whitespace before the closing brace, which other JSON parsers and older versions ignore. A text with the
+ * first mark but not the last one is truncated (docs/decisions/0211-truncated-exports.md).
  */
 #ifndef HOLDFAST_CLI_PAIR_JSON_H
 #define HOLDFAST_CLI_PAIR_JSON_H
@@ -30,7 +30,7 @@ struct pair_json_writer {
     uint64_t count; /* of the pairs so far */
 };
 
-/* Write a pair. Its line stays open until the next call, because only that tells whether it is the last. */
+/* Write a pair. Its object stays open until the next call, because only that tells whether it is the last. */
 void pair_json_write(struct pair_json_writer *writer, struct view key, struct view value);
 /* End a complete text. */
 void pair_json_finish(struct pair_json_writer *writer);
