@@ -124,6 +124,23 @@ class Names(unittest.TestCase):
         self.assertNotIn("receiving from peer", clone.log_text())
         self.finish()
 
+    def test_a_returning_original_displaces_its_clone(self):
+        """The clone boots while its original is down, so it is taken for a move. The two must never share a vote."""
+        n1, n2, n3 = self.started()
+        self.network.add_host("n1c", "10.77.6.1")
+        old_id, = (member[0] for member in clones.members(n2) if member[1] == "n1")
+        clone = clones.clone_of(self, n1)
+        n1.kill9()
+        clone.start()
+        clone.wait_healthy()
+        clone.client.put("through the clone", "kept", timeout_s=e2e.LIMIT_S)
+        n1.start()
+        e2e.wait_until(lambda: old_id not in [member[0] for member in clones.members(n2)], "the shared id is retired")
+        self.put_through(n1, "with n1")
+        self.assertEqual(n1.client.range("through the clone").kvs[0].value, b"kept")
+        for node in (n2, n3):
+            self.assertNotIn("clone rejected peer=n1 remote=10.77.1.1 ", node.log_text())
+
     # ---- the name server fails ---------------------------------------------------------------------
 
     def test_name_server_is_dead_at_the_start(self):

@@ -97,7 +97,9 @@ struct outbound {
     uint64_t dial_count;                           /* since the connection was last UP */
     bool wrong_answer; /* the last dial reached a process, but the handshake failed: the address may have a new owner */
     bool called_back;  /* this dial has tried the host of a caller */
-    uint64_t names_logged;                    /* hash of the last logged failure to resolve the name; 0: it works */
+    uint64_t address_tried_us; /* when a dial last began with the peer's own address */
+    size_t resolved_count;     /* the first so many addresses of this dial are those of `dialled` itself */
+    uint64_t names_logged;     /* hash of the last logged failure to resolve the name; 0: it works */
     uint64_t look_at_us, look_received_bytes; /* UP: when to resolve the name again; received_bytes at the last time */
     struct peer_decoder decoder;
     struct buffer unsent; /* the unsent bytes begin at unsent_start */
@@ -208,6 +210,8 @@ void peer_lookup_done(struct peer *p);
 MUST_USE bool peer_lookup_confirms(struct peer *p);
 /* The peer's addresses have failed. Replace out.found by the host of a caller, once per dial. False: there is none. */
 MUST_USE bool peer_lookup_call_back(struct peer *p, uint64_t now_us);
+/* Whether the outbound connection, which must be established, goes to the peer's own address and not to a fallback. */
+bool peer_lookup_is_at_address(const struct peer *p);
 
 /* ---- peer_waiting.c ----------------------------------------------------------------------------- */
 

@@ -79,6 +79,7 @@ static void add_known_addresses(struct peer *p)
 void peer_lookup_done(struct peer *p)
 {
     struct outbound *out = &p->out;
+    out->resolved_count = out->found.count;
     add_known_addresses(p);
     if (out->found.error == OK) {
         if (out->names_logged != 0) {
@@ -100,6 +101,14 @@ bool peer_lookup_confirms(struct peer *p)
     }
     add_known_addresses(p); /* the address from which the peer dials is right too */
     return found_has(&p->out.found, &at);
+}
+
+bool peer_lookup_is_at_address(const struct peer *p)
+{
+    const struct outbound *out = &p->out;
+    ASSERT(out->state == OUT_GREETING || out->state == OUT_UP);
+    return !out->called_back && out->found_next <= out->resolved_count &&
+           strcmp(out->dialled, p->settings.address) == 0;
 }
 
 bool peer_lookup_call_back(struct peer *p, uint64_t now_us)

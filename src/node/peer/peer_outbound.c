@@ -296,6 +296,9 @@ static void dial_found(struct peer *p, uint64_t now_us)
         dial_next(p, now_us, "no address");
         return;
     }
+    if (strcmp(out->dialled, p->settings.address) == 0) {
+        out->address_tried_us = now_us;
+    }
     dial_next(p, now_us, out->found.error != OK ? out->found.reason : "no address");
 }
 
@@ -404,6 +407,13 @@ static void log_connected(struct peer *p)
     p->out.logged = 0;
 }
 
+/* An original that has returned with a new id outranks a clone that is still connected under the old one. */
+static bool displaces_inbound(const struct peer *p, const struct peer_hello *hello)
+{
+    return p->in.fd >= 0 && peer_lookup_is_at_address(p) && hello->cluster_id == p->own.cluster_id &&
+           strcmp(hello->name, p->in.hello.name) == 0 && hello->member_id != p->in.hello.member_id;
+}
+
 static void outbound_welcome(struct peer *p, const struct peer_greeting *greeting, uint64_t now_us)
 {
     struct outbound *out = &p->out;
@@ -415,8 +425,14 @@ static void outbound_welcome(struct peer *p, const struct peer_greeting *greetin
         return;
     }
     if (!peer_certificate_names(out->tls, &p->settings.rules, p->configuration, p->own.name, greeting->hello.name,
-                                greeting->hello.peer, &why) ||
-        !peer_judge(p, greeting, &why) || peer_note(p, &greeting->hello, &why) == PEER_OLDER) {
+                                greeting->hello.peer, &why)) {
+        outbound_refuse(p, now_us, &why);
+        return;
+    }
+    if (displaces_inbound(p, &greeting->hello)) {
+        peer_inbound_close(p, "another process answers at the peer's address");
+    }
+    if (!peer_judge(p, greeting, &why) || peer_note(p, &greeting->hello, &why) == PEER_OLDER) {
         outbound_refuse(p, now_us, &why);
         return;
     }

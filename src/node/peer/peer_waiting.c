@@ -87,13 +87,28 @@ static bool is_unfit(const struct peer *p, const struct peer_socket *m, struct p
     return !peer_judge(p, &greeting, why) || peer_handshake_note(&known, &m->hello, &changed, why) != OK;
 }
 
+/*
+ * Whether the peer's own address must be dialled again before the caller counts as a clone. The connected process may
+ * be the clone instead:
+ *  1. While C is down, A calls back a copy of C, because C may have moved.
+ *  2. C starts again. B has not met the copy, and accepts C.
+ *  3. If A just rejected C, both processes would vote under one id. After the new dial A tells C that its files are
+ *     older, so C takes a new id, and then displaces the copy.
+ */
+static bool needs_recheck(const struct peer *p, const struct peer_caller *caller)
+{
+    bool is_known = caller->rejected_before || peer_callers_is_clone(&p->callers, caller->boot_id, caller->at_us);
+    return !peer_lookup_is_at_address(p) && p->out.address_tried_us < caller->at_us && !is_known;
+}
+
 static void review(struct peer *p, size_t at, uint64_t now_us)
 {
     struct peer_socket *m = p->waiting[at];
     struct peer_refusal why;
     switch (peer_callers_verdict(&p->callers, at, now_us)) {
     case CALLER_WAITS:
-        if (p->out.state != OUT_UP && is_unfit(p, m, &why)) {
+        /* Beside a connected process, the next dial decides which of the two is the clone. */
+        if (p->out.state != OUT_UP && is_unfit(p, m, &why) && (p->in.fd < 0 || why.error == ERR_OLDER_FILES)) {
             peer_inbound_refuse_socket(p, m, &why);
             drop(p, at);
         }
@@ -104,6 +119,10 @@ static void review(struct peer *p, size_t at, uint64_t now_us)
         MSG_FREE(m);
         return;
     case CALLER_IS_CLONE:
+        if (needs_recheck(p, &p->callers.waiting[at])) {
+            peer_outbound_redial(p, "another process with the peer's name has dialled", now_us);
+            return;
+        }
         reject_clone(p, at, now_us);
         return;
     case CALLER_IS_STALE:
