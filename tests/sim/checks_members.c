@@ -138,9 +138,10 @@ static void check_commit(struct checks *c, size_t node, const struct raft_status
     uint64_t term = term_in(&n->told, index);
     term = term == 0 ? s->current_term : term;
     /* A follower may commit before its leader (early_commit.c), also if it has lost the configuration with its table.
-     * Its log then has no configuration, so the leader's is the one that was applied last. */
+     * Its log then has no configuration, so the leader's is the one that was applied last. The same holds if its log
+     * has a configuration that the leader appended after the offer. */
     struct checks_voters settled;
-    if (now->count == 0) {
+    if (now->count == 0 || (s->role != RAFT_LEADER && before->index > index && now->index > index)) {
         voters_of(&c->settled, c->settled_index, 0, &settled);
         before = now = &settled;
     }
