@@ -200,7 +200,7 @@ static void outbound_write(struct peer *p, uint64_t now_us)
 static void outbound_announce(struct peer *p, enum peer_frame_type type)
 {
     if (type == PEER_FRAME_HELLO) {
-        p->out.call_id = random_id(); /* not from p->random, which a memory snapshot shares with its original */
+        p->out.call_id = random_id(); /* lint-allow: a memory snapshot shares p->random with its original */
         peer_waiting_vouch(p);
     }
     struct peer_greeting greeting = peer_own_greeting(p);
