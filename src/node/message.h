@@ -1127,6 +1127,7 @@ struct client_state {
     bool archive_has_eras; /* the archive's newest time is from after a jump of the clock (stamp.h) */
     enum client_port port;
     struct sickness sends_away; /* why this node sends clients to other nodes (sickness.h); SICK_NOT: it does not */
+    uint64_t peers_lost;        /* how many connections to other nodes have broken while it did */
     unsigned feature_level;     /* in use (feature.h); features of higher levels must not be used yet */
     struct configuration configuration;
     struct outages outages;

@@ -97,6 +97,9 @@ static void follow_sickness(struct client_actor *a)
 static void take_state(struct client_actor *a, const struct client_state *state)
 {
     bool served = a->state.port == PORT_SERVES;
+    if (a->shared.away != NULL && state->peers_lost != a->state.peers_lost) {
+        send_away_forget(&a->shared);
+    }
     calls_take_state(a, state);
     if (state->list_ignored) {
         calls_ignore_list(a);

@@ -80,6 +80,10 @@ static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *do
     duty_groups_down(a, down); /* the data groups are told even if group 0 knew it already */
     if (raft_peers_down(&a->peers, down)) {
         duty_peers_lost(&a->duties->peers);
+        if (a->duties->sickness.state.standing == STANDING_SENDS_AWAY) {
+            a->duties->peers_lost++;
+            duty_status_tell(a);
+        }
         cluster_clock_forget(&a->duties->clocks.clock, down->member_id); /* it may return with another clock */
         duty_clocks_hurry(a);
         a->duties->bootstrap_dirty = true; /* a cluster is created only while all members are connected */

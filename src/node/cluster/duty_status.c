@@ -21,6 +21,7 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     if (a->duties->sickness.state.standing == STANDING_SENDS_AWAY) {
         state->sends_away = a->duties->sickness.state.sickness;
     }
+    state->peers_lost = a->duties->peers_lost;
     state->rights_in_doubt = a->duties->rights.in_doubt;
     state->list_ignored = a->duties->list_ignored;
     state->archive_has_eras = stamp_era(a->duties->backups.status.last.report.archived_ms) != 0;

@@ -19,10 +19,10 @@
 #define PROBES_TO_LEAVE   3
 #define PROBES_TO_STAY    8
 #define STAY_US           (60000 * MS)
-#define HOLD_US           (1000 * MS) /* etcdctl waits 2 s for a connection */
-#define HOLDS_PER_PROBE   8
-#define PROBE_TIMEOUT_US  (900 * MS) /* a probed read must have this much time left ... */
-#define PROBE_ROUND_TRIPS 5          /* ... plus so many round trips of a slow link */
+#define SHORT_HOLD_US     (1000 * MS)  /* etcdctl waits 2 s for a connection */
+#define LONG_HOLD_US      (18000 * MS) /* gRPC gives up a connection after 20 s */
+#define PROBE_TIMEOUT_US  (900 * MS)   /* a probed read must have this much time left ... */
+#define PROBE_ROUND_TRIPS 5            /* ... plus so many round trips of a slow link */
 
 /* While the node is cut off. The hold only limits the rate of reconnects. */
 #define CUT_OFF_HOLD_US    (200 * MS)
@@ -34,13 +34,12 @@
 #define MESSAGE_BYTES_MAX (192 * 1024) /* gRPC does not retry a request that has sent more than 256 KiB */
 
 enum phase {
-    PHASE_IDLE,      /* the next read may become a probe */
-    PHASE_PROBED,    /* a read was refused; a PING follows at the deadline */
-    PHASE_PINGED,    /* the deadline is set when the PING is answered; then the probe has gone elsewhere */
-    PHASE_STAYS,     /* the client is served unconditionally until the deadline */
-    PHASE_TICKET,    /* the connection was dismissed, and the next one has not arrived */
-    PHASE_HELD,      /* until the deadline */
-    PHASE_LAST_CALL, /* the hold is over, and the connection is dismissed at the deadline */
+    PHASE_IDLE,   /* the next read may become a probe */
+    PHASE_PROBED, /* a read was refused; a PING follows at the deadline */
+    PHASE_PINGED, /* the deadline is set when the PING is answered; then the probe has gone elsewhere */
+    PHASE_STAYS,  /* the client is served unconditionally until the deadline */
+    PHASE_TICKET, /* the connection was dismissed, and the next one has not arrived */
+    PHASE_HELD,   /* until the deadline */
 };
 
 /* A trial is the state of shedding one client. A ticket carries it from one connection to the next.
@@ -53,8 +52,7 @@ struct trial {
     enum phase phase;
     uint64_t address, probe; /* hashes */
     unsigned probes_gone, probes_returned;
-    unsigned holds_left;
-    uint64_t hold_us;
+    uint64_t hold_us; /* of its ticket or its last hold; 0: it has had none */
 };
 
 /* A request that was refused for lack of a leader. */
@@ -104,15 +102,14 @@ static void trial_free(struct trial *t)
     mem_free(t);
 }
 
-/* Dismisses the connection, and turns its trial into a ticket for so many holds in a row. */
-static void dismiss(struct trial *t, unsigned holds, uint64_t hold_us)
+/* Dismisses the connection, and turns its trial into a ticket for one hold. */
+static void dismiss(struct trial *t, uint64_t hold_us)
 {
-    ASSERT(holds > 0 && hold_us <= HOLD_US);
+    ASSERT(hold_us > 0 && hold_us <= LONG_HOLD_US);
     http2_give_notice(t->connection->http2);
     connection_touch(t->connection);
     t->connection->trial = NULL;
     t->connection = NULL;
-    t->holds_left = holds;
     t->hold_us = hold_us;
     t->probes_returned = 0;
     enter(t, PHASE_TICKET, TICKET_US);
@@ -131,22 +128,15 @@ static void trial_is_due(void *owner, struct deadline *d)
     case PHASE_PINGED:
         t->probes_gone++;
         if (t->probes_gone >= PROBES_TO_LEAVE) {
-            dismiss(t, HOLDS_PER_PROBE, HOLD_US);
+            bool is_certain = t->hold_us >= SHORT_HOLD_US && t->probes_returned == 0;
+            dismiss(t, is_certain ? LONG_HOLD_US : SHORT_HOLD_US);
         } else {
             enter(t, PHASE_IDLE, 0);
         }
         return;
     case PHASE_HELD:
         connection_touch(t->connection);
-        t->holds_left--;
-        if (t->holds_left > 0) {
-            enter(t, PHASE_LAST_CALL, REACTION_US);
-        } else {
-            enter(t, PHASE_IDLE, 0);
-        }
-        return;
-    case PHASE_LAST_CALL:
-        dismiss(t, t->holds_left, t->hold_us);
+        enter(t, PHASE_IDLE, 0);
         return;
     case PHASE_STAYS:
     case PHASE_TICKET:
@@ -263,7 +253,7 @@ static bool refuse_once(struct client_connection *c, const struct shed_request *
     }
     *unused = refusal;
     if (t != NULL && !address_needs_node) {
-        dismiss(t, 1, CUT_OFF_HOLD_US);
+        dismiss(t, CUT_OFF_HOLD_US);
     } else {
         http2_give_notice(c->http2);
         send_away_release(c);
@@ -341,13 +331,18 @@ void send_away_release(struct client_connection *c)
 
 /* ---- start and stop -------------------------------------------------------------------------------- */
 
-static void stop(struct connection_shared *shared)
+void send_away_forget(struct connection_shared *shared)
 {
     struct trial *next = NULL;
     for (struct trial *t = LIST_FIRST(&shared->away->trials); t != NULL; t = next) {
         next = LIST_NEXT(t, link);
         trial_free(t);
     }
+}
+
+static void stop(struct connection_shared *shared)
+{
+    send_away_forget(shared);
     mem_free(shared->away);
     shared->away = NULL;
 }
@@ -398,7 +393,7 @@ void send_away_check(const struct connection_shared *shared)
         ASSERT((t->connection == NULL) == (t->phase == PHASE_TICKET));
         ASSERT(t->connection == NULL || t->connection->trial == t);
         ASSERT(t->phase == PHASE_PINGED || deadline_is_set(&t->deadline) == (t->phase != PHASE_IDLE));
-        ASSERT(t->phase != PHASE_HELD || (t->connection->sent_bytes == 0 && t->holds_left > 0));
+        ASSERT(t->phase != PHASE_HELD || t->connection->sent_bytes == 0);
         count++;
     }
     ASSERT(shared->away->why.kind != SICK_NOT && count == shared->away->trial_count && count <= TRIALS_MAX);

@@ -12,7 +12,8 @@
  *
  * While the node can serve, it needs evidence that the client has other endpoints. It refuses a read, the *probe*, and
  * checks whether the retry arrives on the same connection. If several probes go elsewhere, it dismisses the connection
- * and holds the next few. Each of them is usable for a moment, so that a request that has waited for it is served.
+ * and holds the next one for a second. Then it serves what has waited, and probes again. Only if that probe goes
+ * elsewhere too does a long hold follow.
  *
  * A request that the node cannot serve, because it is cut off from the leader, is refused and its connection dismissed.
  * If the retry arrives here too, it waits for a leader like any other request.
@@ -23,7 +24,7 @@
  *
  * Invariants
  *  1. A write that the node can serve is never refused.
- *  2. No hold lasts longer than a second, and a held connection has been sent no byte of HTTP/2.
+ *  2. A client's first hold lasts at most a second, and a held connection has been sent no byte of HTTP/2.
  *  3. A client behind a load balancer is neither probed nor held while the node can serve.
  */
 #ifndef HOLDFAST_CLIENT_SEND_AWAY_H
@@ -41,6 +42,9 @@ bool send_away_set(struct connection_shared *shared, const struct sickness *why)
 void send_away_check(const struct connection_shared *shared);
 
 /* The functions below need c->shared->away. */
+
+/* Ends all holds and drops all evidence. For when a member goes down: it may have been a client's other endpoint. */
+void send_away_forget(struct connection_shared *shared);
 
 /* A request of etcd's Go client that has had no effect yet. All is borrowed. */
 struct shed_request {

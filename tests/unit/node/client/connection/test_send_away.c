@@ -20,6 +20,7 @@ static const struct http2_client_header go_hurried[] = {
 static const struct http2_client_header python[] = {{"user-agent", "grpc-c/22.0.0"}, {NULL, NULL}};
 
 static struct port port;
+static uint64_t peers_lost;
 static const char *advertised; /* the test's clients dial "localhost" */
 
 static void pass_ms(uint64_t ms)
@@ -36,6 +37,7 @@ static void set_sickness(enum sickness_kind kind)
     text_copy(own->client, sizeof own->client, advertised);
     m->leader_id = kind == SICK_ALONE ? 0 : 21;
     m->sends_away.kind = kind;
+    m->peers_lost = peers_lost;
     ACTOR_SEND(port.client, m);
     pass_ms(0);
 }
@@ -148,16 +150,30 @@ static void a_client_with_other_endpoints_is_held(void)
 {
     begin(SICK_LINK);
     prove_other_endpoints();
-    for (int i = 0; i < 7; i++) {
-        struct caller c = dial_and_wait(1000);
-        CU_ASSERT_TRUE(is_served(&c, PUT, KEY_A, go) && is_served(&c, RANGE, KEY_A, go));
-        pass_ms(50);
+    for (int i = 0; i < 3; i++) {
+        struct caller c = dial_and_wait(i == 0 ? 1000 : 18000);
+        CU_ASSERT_TRUE(is_served(&c, PUT, KEY_A, go));
+        probe_goes_elsewhere(&c);
         CU_ASSERT_TRUE(is_dismissed(&c));
         caller_close(&c);
     }
+    struct caller c = dial();
+    peers_lost++; /* that may have been its other endpoint */
+    set_sickness(SICK_LINK);
+    CU_ASSERT_EQUAL(held_ms(&c), 0);
+    end(&c);
+}
+
+static void a_probe_that_returns_keeps_the_hold_short(void)
+{
+    begin(SICK_LINK);
+    prove_other_endpoints();
     struct caller c = dial_and_wait(1000);
+    CU_ASSERT_FALSE(is_served(&c, RANGE, KEY_A, go));
+    CU_ASSERT_TRUE(is_served(&c, RANGE, KEY_A, go));
     probe_goes_elsewhere(&c);
-    CU_ASSERT_TRUE(is_dismissed(&c));
+    caller_close(&c);
+    c = dial_and_wait(1000);
     end(&c);
 }
 
@@ -294,5 +310,6 @@ static void holdfastctl_is_advised_at_once(void)
 SUITE("node client send away", TEST(a_client_with_other_endpoints_is_held), TEST(a_client_with_one_endpoint_stays),
       TEST(writes_and_hurried_reads_are_no_probes), TEST(a_client_of_a_load_balancer_is_not_probed),
       TEST(other_libraries_are_always_served), TEST(a_shared_address_ends_its_holds), TEST(a_ticket_expires),
-      TEST(a_hold_ends_with_a_request_a_close_or_recovery), TEST(an_isolated_node_refuses_once_what_needs_a_leader),
-      TEST(only_streams_of_the_go_client_are_moved), TEST(holdfastctl_is_advised_at_once))
+      TEST(a_probe_that_returns_keeps_the_hold_short), TEST(a_hold_ends_with_a_request_a_close_or_recovery),
+      TEST(an_isolated_node_refuses_once_what_needs_a_leader), TEST(only_streams_of_the_go_client_are_moved),
+      TEST(holdfastctl_is_advised_at_once))
