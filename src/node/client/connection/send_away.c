@@ -347,16 +347,15 @@ static void stop(struct connection_shared *shared)
     shared->away = NULL;
 }
 
-/* These dismissals leave no ticket. They let a load balancer choose again, and streams reopen at another node. */
-static void start(struct connection_shared *shared, const struct sickness *why)
+/* These dismissals leave no ticket. They let a load balancer choose again, and streams reopen at another node.
+ * Holds go on, or a lossy node would get its clients back whenever it is cut off for a moment. */
+static void dismiss_all(struct connection_shared *shared)
 {
-    shared->away = mem_zalloc(sizeof *shared->away);
-    shared->away->shared = shared;
-    shared->away->why = *why;
     for (struct client_connection *c = LIST_FIRST(&shared->all); c != NULL; c = LIST_NEXT(c, link)) {
-        if (c->http2 == NULL) {
+        if (c->http2 == NULL || (c->trial != NULL && c->trial->phase == PHASE_HELD)) {
             continue;
         }
+        send_away_release(c);
         http2_advise_other_nodes(c->http2);
         if (c->is_go_client) {
             http2_give_notice(c->http2);
@@ -367,20 +366,23 @@ static void start(struct connection_shared *shared, const struct sickness *why)
 
 bool send_away_set(struct connection_shared *shared, const struct sickness *why)
 {
-    bool sheds = why != NULL && why->kind != SICK_NOT;
-    /* A node that becomes cut off starts over, because the clients that it has kept so far would now fail. */
-    if (shared->away != NULL && (!sheds || (why->kind >= SICK_CUT_OFF && shared->away->why.kind < SICK_CUT_OFF))) {
-        stop(shared);
-    }
-    if (!sheds) {
+    if (why == NULL || why->kind == SICK_NOT) {
+        if (shared->away != NULL) {
+            stop(shared);
+        }
         return false;
     }
-    if (shared->away != NULL) {
-        shared->away->why = *why;
-        return false;
+    /* A node that becomes cut off dismisses again, because the clients that it has kept so far would now fail. */
+    bool dismisses = shared->away == NULL || (why->kind >= SICK_CUT_OFF && shared->away->why.kind < SICK_CUT_OFF);
+    if (shared->away == NULL) {
+        shared->away = mem_zalloc(sizeof *shared->away);
+        shared->away->shared = shared;
     }
-    start(shared, why);
-    return true;
+    shared->away->why = *why;
+    if (dismisses) {
+        dismiss_all(shared);
+    }
+    return dismisses;
 }
 
 void send_away_check(const struct connection_shared *shared)

@@ -177,6 +177,16 @@ static void a_probe_that_returns_keeps_the_hold_short(void)
     end(&c);
 }
 
+static void a_hold_goes_on_when_the_node_is_cut_off(void)
+{
+    begin(SICK_LINK);
+    prove_other_endpoints();
+    struct caller c = dial();
+    set_sickness(SICK_ALONE);
+    CU_ASSERT_EQUAL(held_ms(&c), 1000);
+    end(&c);
+}
+
 static void a_client_with_one_endpoint_stays(void)
 {
     begin(SICK_LINK);
@@ -310,6 +320,6 @@ static void holdfastctl_is_advised_at_once(void)
 SUITE("node client send away", TEST(a_client_with_other_endpoints_is_held), TEST(a_client_with_one_endpoint_stays),
       TEST(writes_and_hurried_reads_are_no_probes), TEST(a_client_of_a_load_balancer_is_not_probed),
       TEST(other_libraries_are_always_served), TEST(a_shared_address_ends_its_holds), TEST(a_ticket_expires),
-      TEST(a_probe_that_returns_keeps_the_hold_short), TEST(a_hold_ends_with_a_request_a_close_or_recovery),
-      TEST(an_isolated_node_refuses_once_what_needs_a_leader), TEST(only_streams_of_the_go_client_are_moved),
-      TEST(holdfastctl_is_advised_at_once))
+      TEST(a_hold_goes_on_when_the_node_is_cut_off), TEST(a_probe_that_returns_keeps_the_hold_short),
+      TEST(a_hold_ends_with_a_request_a_close_or_recovery), TEST(an_isolated_node_refuses_once_what_needs_a_leader),
+      TEST(only_streams_of_the_go_client_are_moved), TEST(holdfastctl_is_advised_at_once))
