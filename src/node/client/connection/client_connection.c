@@ -293,9 +293,7 @@ void connection_close(struct client_connection *c)
     shared->closed(shared->owner, c);
     http2_destroy(&c->http2);
     http1_destroy(&c->http1);
-    if (c->trial != NULL) {
-        send_away_release(c);
-    }
+    send_away_release(c);
     shared->tls_counts.plain_connections -= c->plain;
     buffer_free(&c->in);
     buffer_free(&c->out);
@@ -640,9 +638,7 @@ void connection_drain(struct client_connection *c)
     if (c->draining || c->fd < 0) {
         return;
     }
-    if (c->trial != NULL) {
-        send_away_release(c);
-    }
+    send_away_release(c);
     c->draining = true;
     if (c->http2 != NULL) {
         http2_go_away(c->http2, HTTP2_NO_ERROR);

@@ -40,6 +40,8 @@ struct http2_stream;
  * True: the connections of Go clients were dismissed, so their streams should move too. */
 bool send_away_set(struct connection_shared *shared, const struct sickness *why);
 void send_away_check(const struct connection_shared *shared);
+/* Ends the connection's hold or probe, if it has one. */
+void send_away_release(struct client_connection *c);
 
 /* The functions below need c->shared->away. */
 
@@ -61,7 +63,5 @@ bool send_away_refuses(struct client_connection *c, const struct shed_request *r
 void send_away_on_input(struct client_connection *c, bool is_greeting);
 /* Whether the engine's output must not be sent yet. */
 bool send_away_holds(const struct client_connection *c);
-/* Ends the connection's hold or probe, if it has one. */
-void send_away_release(struct client_connection *c);
 
 #endif
