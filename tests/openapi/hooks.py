@@ -5,7 +5,7 @@ hooks.py: tells schemathesis what the OpenAPI file can say only in words, and ad
  1. Some parameters need or exclude each other, and `after` begins with the prefix. A request that breaks such a rule gets
     400, which hides all other faults.
  2. A request that waits for a change must end. So it starts at a compacted revision.
- 3. An empty header counts as absent, except for Idempotency-Key.
+ 3. An empty header counts as absent, except for Idempotency-Key and If-Match.
 """
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def number_in(parameters: MutableMapping[str, Any], name: str) -> int | None:
 @schemathesis.hook
 def before_call(_context: Any, case: Any, _options: Any) -> None:
     query, headers = case.query, case.headers
-    for name in [name for name, value in headers.items() if not str(value).strip() and name != "Idempotency-Key"]:
+    for name in [name for name, value in headers.items() if not str(value).strip() and name not in ("Idempotency-Key", "If-Match")]:
         del headers[name]
     if case.path == "/kv/{key}":
         # The coverage phase makes headers only of letters and digits. It finds no entity tag, and sends 0 as a valid one.
