@@ -12,6 +12,10 @@
 void text_copy(char *to, size_t size, const char *from);
 /* The text after the prefix; NULL: it begins otherwise. */
 const char *text_after(const char *text, const char *prefix);
+/* The suffix must not be empty. Case matters. */
+bool text_ends_with(struct view text, const char *suffix);
+/* Only ASCII letters have a case. */
+bool text_equal_ignoring_case(struct view text, const char *word);
 /* The next word of a list whose separators are blanks and commas. *list advances. False: there is none. */
 bool text_next_word(const char **list, struct view *word);
 

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 void text_copy(char *to, size_t size, const char *from)
 {
@@ -15,6 +16,18 @@ void text_copy(char *to, size_t size, const char *from)
 const char *text_after(const char *text, const char *prefix)
 {
     return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+bool text_ends_with(struct view text, const char *suffix)
+{
+    size_t size = strlen(suffix);
+    ASSERT(size > 0);
+    return text.size >= size && memcmp(text.data + text.size - size, suffix, size) == 0;
+}
+
+bool text_equal_ignoring_case(struct view text, const char *word)
+{
+    return text.size == strlen(word) && (text.size == 0 || strncasecmp((const char *)text.data, word, text.size) == 0);
 }
 
 bool text_next_word(const char **list, struct view *word)

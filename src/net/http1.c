@@ -8,11 +8,11 @@
 #include "http1.h"
 
 #include "http1_strict.h"
+#include "text.h"
 
 #include <http_parser.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 enum input {
     INPUT_IDLE,   /* between requests */
@@ -131,7 +131,7 @@ static int look_at_framing(const struct http1 *h)
     if (coded && (h->parser.flags & F_CHUNKED) == 0) {
         return HTTP_STATUS_BAD_REQUEST; /* RFC 9112 §6.3: the end of the body cannot be determined */
     }
-    if (coded && (coding.size != 7 || strncasecmp((const char *)coding.data, "chunked", 7) != 0)) {
+    if (coded && !text_equal_ignoring_case(coding, "chunked")) {
         return HTTP_STATUS_NOT_IMPLEMENTED;
     }
     /* Other programs may read a bare line feed as part of the line and see different fields. That is harmless only if
@@ -162,7 +162,7 @@ static int look_at_header(struct http1 *h)
     }
     at = 0;
     if (http_fields_next(&h->fields, "expect", &at, &value)) {
-        if (value.size != 12 || strncasecmp((const char *)value.data, "100-continue", 12) != 0) {
+        if (!text_equal_ignoring_case(value, "100-continue")) {
             return HTTP_STATUS_EXPECTATION_FAILED;
         }
         h->wants_continue = h->parser.http_minor > 0;

@@ -13,11 +13,6 @@
 
 #define HOST_MAX 255
 
-static bool same_text(struct view v, const char *text)
-{
-    return v.size == strlen(text) && strncasecmp((const char *)v.data, text, v.size) == 0;
-}
-
 /* The host without port, brackets and a dot at the end. */
 static struct view bare_host(struct view host)
 {
@@ -103,14 +98,15 @@ static bool is_known_host(const struct config *config, struct view host, bool st
     if (name.size == 0) {
         return false;
     }
-    if (same_text(name, "localhost") || is_address(name) || is_listened_on(name, config->listen_client) ||
-        is_listened_on(name, config->listen_peer) || same_text(name, config->discovery_dns) ||
-        same_text(name, config->peer_tls.shared_name)) {
+    if (text_equal_ignoring_case(name, "localhost") || is_address(name) ||
+        is_listened_on(name, config->listen_client) || is_listened_on(name, config->listen_peer) ||
+        text_equal_ignoring_case(name, config->discovery_dns) ||
+        text_equal_ignoring_case(name, config->peer_tls.shared_name)) {
         return true;
     }
     for (size_t i = 0; i < config->member_count; i++) {
         const struct config_member *m = &config->members[i];
-        if (is_host_of(name, m->client) || is_host_of(name, m->peer) || same_text(name, m->name)) {
+        if (is_host_of(name, m->client) || is_host_of(name, m->peer) || text_equal_ignoring_case(name, m->name)) {
             return true;
         }
     }
@@ -127,12 +123,6 @@ bool web_host_allowed(const struct config *config, struct view host)
     return host.size == 0 || is_known_host(config, host, true);
 }
 
-static bool ends_with(struct view v, const char *end)
-{
-    size_t size = strlen(end);
-    return v.size > size && memcmp(v.data + v.size - size, end, size) == 0;
-}
-
 static bool begins_with(struct view v, const char *begin)
 {
     size_t size = strlen(begin);
@@ -142,9 +132,9 @@ static bool begins_with(struct view v, const char *begin)
 /* The origin as a browser writes it: without the default port of its scheme (RFC 6454 §6.1). */
 static struct view usual_form(struct view origin)
 {
-    if (begins_with(origin, "https://") && ends_with(origin, ":443")) {
+    if (begins_with(origin, "https://") && text_ends_with(origin, ":443")) {
         origin.size -= strlen(":443");
-    } else if (begins_with(origin, "http://") && ends_with(origin, ":80")) {
+    } else if (begins_with(origin, "http://") && text_ends_with(origin, ":80")) {
         origin.size -= strlen(":80");
     }
     return origin;
@@ -179,14 +169,14 @@ static struct view port_of(struct view address, const char *usual)
 
 static bool is_loopback_host(struct view host)
 {
-    return same_text(host, "localhost") || same_text(host, "::1") ||
+    return text_equal_ignoring_case(host, "localhost") || text_equal_ignoring_case(host, "::1") ||
            (host.size > 4 && memcmp(host.data, "127.", 4) == 0 && is_address(host));
 }
 
 /* An operator types "localhost" for a member at 127.0.0.1, and the reverse. */
 static bool is_localhost(struct view host)
 {
-    return same_text(host, "localhost") || same_text(host, "127.0.0.1");
+    return text_equal_ignoring_case(host, "localhost") || text_equal_ignoring_case(host, "127.0.0.1");
 }
 
 static bool same_address(struct view a, struct view b, const char *usual_port)

@@ -550,12 +550,6 @@ static enum err read_answer(struct reading *r)
     return answer.has_revision ? OK : check_encoding(r, &r->counts, origin, false);
 }
 
-static bool ends_with(struct view text, const char *end)
-{
-    size_t size = strlen(end);
-    return text.size >= size && memcmp(text.data + text.size - size, end, size) == 0;
-}
-
 /* A pair outside of a list, as an export writes it. */
 static enum err read_line(struct reading *r)
 {
@@ -565,13 +559,13 @@ static enum err read_line(struct reading *r)
     struct view pair = r->rest;
     enum err error = read_pair(r, false, &r->lines);
     pair.size -= r->rest.size;
-    if (ends_with(pair, FIRST_LINE_MARK)) {
+    if (text_ends_with(pair, FIRST_LINE_MARK)) {
         if (r->first_lines <= r->last_lines) {
             r->first_line = r->at;
         }
         r->first_lines++;
     }
-    r->last_lines += ends_with(pair, LAST_LINE_MARK);
+    r->last_lines += text_ends_with(pair, LAST_LINE_MARK);
     return error;
 }
 

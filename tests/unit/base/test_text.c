@@ -51,4 +51,17 @@ static void strays_are_named(void)
     CU_ASSERT_FALSE(text_find_stray(view_of_text("m\u00fcde \xff \"x\""), out));
 }
 
-SUITE("text", TEST(marks_are_passed_over), TEST(strays_are_named))
+static void comparisons_stay_within_the_view(void)
+{
+    struct view text = view_of("GZip, br", 4);
+    CU_ASSERT_TRUE(text_equal_ignoring_case(text, "gzip"));
+    CU_ASSERT_FALSE(text_equal_ignoring_case(text, "gzi"));
+    CU_ASSERT_FALSE(text_equal_ignoring_case(text, "gzip,"));
+    CU_ASSERT_TRUE(text_equal_ignoring_case((struct view){0}, ""));
+    CU_ASSERT_TRUE(text_ends_with(text, "ip"));
+    CU_ASSERT_TRUE(text_ends_with(text, "GZip"));
+    CU_ASSERT_FALSE(text_ends_with(text, "zip"));
+    CU_ASSERT_FALSE(text_ends_with(text, "x-GZip"));
+}
+
+SUITE("text", TEST(marks_are_passed_over), TEST(strays_are_named), TEST(comparisons_stay_within_the_view))

@@ -63,11 +63,6 @@ static enum err from_environment(struct s3_credentials *out, struct problem *why
 
 /* ---- the file ---------------------------------------------------------------------------------------- */
 
-static bool is_word(struct view text, const char *word)
-{
-    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
-}
-
 /* ~/.aws/config may call the section [profile default]. */
 static bool begins_default(struct view line)
 {
@@ -102,11 +97,11 @@ static enum err take_setting(const struct secret_file *file, struct view line, s
     if (text_find_stray(name, stray)) {
         return refuse_line(file, name, why);
     }
-    if (is_word(name, "credential_process")) {
+    if (text_equal_ignoring_case(name, "credential_process")) {
         *command = value;
     }
     for (enum s3_credential i = 0; i < S3_CREDENTIAL_COUNT; i++) {
-        if (is_word(name, names[i]) && !s3_credentials_set(out, i, first_word(value))) {
+        if (text_equal_ignoring_case(name, names[i]) && !s3_credentials_set(out, i, first_word(value))) {
             return refuse_line(file, value, why);
         }
     }

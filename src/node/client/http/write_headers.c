@@ -2,21 +2,16 @@
 /* write_headers.c: see write_headers.h. Sections are those of RFC 9110. */
 #include "write_headers.h"
 
-#include <ctype.h>
-#include <string.h>
-#include <strings.h>
+#include "text.h"
 
-static bool is_word(struct view text, const char *word)
-{
-    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
-}
+#include <ctype.h>
 
 /* Whether a field of this name has a value other than `harmless`. An empty value is an empty list. */
 static bool has_other_than(const struct http_fields *fields, const char *name, const char *harmless)
 {
     struct view value;
     for (size_t at = 0; http_fields_next(fields, name, &at, &value);) {
-        if (value.size > 0 && !is_word(value, harmless)) {
+        if (value.size > 0 && !text_equal_ignoring_case(value, harmless)) {
             return true;
         }
     }
@@ -30,7 +25,7 @@ static bool is_coding(struct view word)
                                           "compress",  "dcb",    "dcz",    "deflate", "exi",   "gzip",
                                           "lz4",       "lzma",   "snappy", "xz",      "zlib",  "zstd"};
     for (size_t i = 0; i < ARRAY_COUNT(codings); i++) {
-        if (is_word(word, codings[i])) {
+        if (text_equal_ignoring_case(word, codings[i])) {
             return true;
         }
     }
