@@ -118,7 +118,7 @@ def make_three() -> None:
 
 
 def archive_all(cluster: Archived, client: User) -> dict[str, object]:
-    """The archive gets a full copy, and changes after it. Returns the responses of the writes that have receipts."""
+    """The archive gets a full backup, and changes after it. Returns the responses of the writes that have receipts."""
     receipts: dict[str, object] = {}
 
     def add_receipts(folder: str) -> None:
