@@ -21,7 +21,7 @@ import threading
 import time
 import unittest
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import grpc
 
@@ -162,6 +162,7 @@ class Load:
 
         with ThreadPoolExecutor(WALKERS) as pool:
             walks = {key: pool.submit(walk, number, key) for number, key in enumerate(self.keys)}
+            assert not wait(walks.values(), 2 * e2e.LIMIT_S).not_done, "walking the history takes too long"
         problems += [f"{key}: {done.exception()!r}" for key, done in walks.items() if done.exception()]
         assert not problems, problems
         found = sum(done.result() for done in walks.values())

@@ -296,10 +296,10 @@ class Conditions(Examined):
         disk.thaw()
 
     def test_a_disk_is_slow(self) -> None:
-        n1, n2, _ = self.begin(election_timeout_ms=2000)
-        self.machines[n2].add(sync_ms=SLOW_SYNC_MS)
+        n1, n2, _ = self.begin()
+        self.machines[n2].add(sync_ms=150)
         self.see("disk_slow", r"n2 has stepped aside, because its disk takes \d+ ms", n2, meanwhile=lambda: put(n1))
-        self.machines[n2].add(sync_ms=-SLOW_SYNC_MS)
+        self.machines[n2].add(sync_ms=-150)
         self.let_pass(60)
 
     def test_a_member_stays_aside_after_its_disk_was_slow(self) -> None:

@@ -65,12 +65,13 @@ def watchers_at(node):
     return int(re.search(r"\netcd_debugging_mvcc_watcher_total (\d+)", e2e.http_get(node.client_address, "/metrics")[1])[1])
 
 
-def wait_until_it_sends_away(node, context=None):
-    def sends_away():
-        text = e2e.http_get(node.client_address, "/metrics", e2e.LIMIT_S, context)[1]
-        return re.search(r"\nholdfast_sends_clients_away\S* 1\n", text)
+def sends_away(node, context=None):
+    text = e2e.http_get(node.client_address, "/metrics", e2e.LIMIT_S, context)[1]
+    return re.search(r"\nholdfast_sends_clients_away\S* 1\n", text)
 
-    e2e.wait_until(sends_away, f"{node.name} sends clients away")
+
+def wait_until_it_sends_away(node, context=None):
+    e2e.wait_until(lambda: sends_away(node, context), f"{node.name} sends clients away")
 
 
 class SendAway(unittest.TestCase):
@@ -116,6 +117,9 @@ class SendAway(unittest.TestCase):
         self.assertEqual(with_one.next_members(), {sick_id})
         e2e.wait_until(lambda: watchers_at(sick) == 1, "only the watcher with one endpoint is left")
 
+        disks.empty(sick.data_dir)
+        e2e.wait_until(lambda: not sends_away(sick), "the node stops shedding clients")
+        e2e.wait_until(lambda: sick_id in with_all.next_members(), "the recovered node serves the client")
         with_all.end()
         with_one.end()
         self.assertLessEqual(with_all.errors | with_one.errors, {EXCEEDED})  # until the node has stepped aside
