@@ -28,6 +28,9 @@
 #include "pilot.h"
 
 bool placement_is_host(const struct partition *p, const char *name);
+/* Whether the member is drained, or is no host any more. Relay clients then avoid its replica, because the outcome of a
+ * write that is in flight when a replica goes is unknown. */
+bool placement_is_leaving(const struct partition *p, const struct configuration *cluster, uint64_t id);
 /* How many members should vote in the partition's group. 0: no member of the cluster is a host. */
 size_t placement_voters(const struct partition *p, const struct configuration *cluster);
 /* Sets the founders of a new partition: the members that vote when its group begins. If no member is a host, the voters
@@ -60,7 +63,7 @@ enum replica_flag {
     REPLICA_VOTED = 2, /* it votes in the outgoing majority; this differs from REPLICA_VOTES only during a change */
     REPLICA_READY = 4, /* alive and caught up */
     REPLICA_MAY_LEAD = 8,
-    REPLICA_SENDS_AWAY = 16, /* its node cannot serve well (sickness.h); leaders of 0.3 do not say that */
+    REPLICA_SENDS_AWAY = 16, /* its node is degraded (sickness.h; since 0.4), or it is leaving (since 0.5) */
 };
 
 /* The leader of a group sends this report to all nodes. The struct has no padding, so that memcmp can compare two

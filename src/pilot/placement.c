@@ -41,6 +41,12 @@ bool placement_may_lead(const struct partition *p, const struct configuration *c
     return at >= 0 && may_vote(p, &cluster->members[at]) && !cluster->members[at].draining;
 }
 
+bool placement_is_leaving(const struct partition *p, const struct configuration *cluster, uint64_t id)
+{
+    int at = configuration_find(cluster, id);
+    return at >= 0 && (cluster->members[at].draining || !placement_is_host(p, cluster->members[at].name));
+}
+
 size_t placement_voters(const struct partition *p, const struct configuration *cluster)
 {
     size_t wanted = p->voters != 0 ? p->voters : configuration_voter_count(cluster);

@@ -3,10 +3,12 @@
 import glob
 import os
 import pathlib
+import re
 
 import cluster as e2e
 import groups
 import growing
+import puts
 import rpc
 
 
@@ -43,6 +45,18 @@ class Removal(growing.GrowingTest):
         self.refused("n3 stays a member", "cluster", "leave", "n3")
         for key in "az":
             self.wait("both partitions survive it", lambda: n4.client.put(key, "v"))
+
+    def test_no_relayed_write_fails_when_its_server_leaves(self):
+        """n1 has no replica, and relays to the partition's leader. No member can take that vote, so `leave` has no move to wait for."""
+        self.cluster = e2e.Cluster(5, election_timeout_ms=1000, extra="""membership = { voters = 5; };
+            partitions = ( { name = "all"; voters = 3; nodes = ("n3", "n4", "n5"); } );""")
+        self.addCleanup(self.cluster.close)
+        n1 = self.cluster.start()["n1"]
+        groups.at_rest(n1)
+        with puts.Puts([n1]) as load:
+            server = re.findall(r"requests go to another node .*member=(\w+)", n1.log_text())[-1]
+            self.ctl("cluster", "leave", next(n.name for n in self.cluster if n.client.status().header.member_id == int(server, 16)))
+            load.wait_for_more()
 
     def test_a_member_with_priority_0_hands_over(self):
         self.begin(growing.automatic(["g", "m"]))

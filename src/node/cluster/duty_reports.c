@@ -5,6 +5,9 @@
 
 #include <string.h>
 
+/* Time between a drain and the removal of a member with replicas, in units of raft_members_look_us. */
+#define DRAIN_LOOKS 2
+
 bool duty_reports_are_complete(const struct raft_actor *a)
 {
     const struct groups_view groups = duty_reports_view(a);
@@ -117,6 +120,27 @@ static bool loses_next_voter(const struct raft_actor *a, const struct group_repo
     return false;
 }
 
+/* Whether the change removes a live, drained member that may still have relayed writes in flight. The removal closes its
+ * connections, so those writes would fail. Relay clients leave after the drain, or when the member loses its vote if it
+ * was their only server. In that case the group is about to drop the replica, and the removal waits for that. */
+static bool interrupts_relay(const struct raft_actor *a, const struct group_report *report,
+                             const struct pilot_view *view, const struct configuration *after)
+{
+    const struct partition *p = partition_map_running(&a->duties->map, report->group);
+    bool is_recent = view->since_change_us < DRAIN_LOOKS * raft_members_look_us(a);
+    for (size_t i = 0; p != NULL && i < view->configuration->count; i++) {
+        const struct member *m = &view->configuration->members[i];
+        int flags = group_report_flags(report, m->id);
+        if (flags < 0 || !m->draining || !pilot_seen(view, m->id)->alive || configuration_find(after, m->id) >= 0) {
+            continue;
+        }
+        if (is_recent || ((flags & REPLICA_VOTES) == 0 && !placement_is_host(p, m->name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view *view,
                             const struct configuration *cluster)
 {
@@ -132,7 +156,7 @@ enum err duty_reports_allow(const struct raft_actor *a, const struct pilot_view 
             }
             continue;
         }
-        if (loses_two(report, view->configuration, cluster)) {
+        if (loses_two(report, view->configuration, cluster) || interrupts_relay(a, report, view, cluster)) {
             return ERR_CHANGE_PENDING;
         }
         if (group_report_survives(report, cluster) && !loses_next_voter(a, report, view, cluster)) {

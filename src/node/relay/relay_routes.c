@@ -204,7 +204,7 @@ static size_t first_to_try(const struct relay_actor *a, const struct relay_route
     return leader_at + 1 + (size_t)(a->own.member_id % (report->count - 1));
 }
 
-/* Chooses a server. One that sends its own clients away is the last choice. 0: none is known. */
+/* Chooses a server. One that is degraded or leaving is the last choice. 0: none is known. */
 static uint64_t next_server(const struct relay_actor *a, const struct relay_route *route,
                             const struct group_report *report)
 {
@@ -295,15 +295,19 @@ static const struct request_ops proof_ops = {.reply = take_proof};
 static const struct request_ops catch_up_ops = {.reply = take_catch_up};
 
 /* Moves the route to this node's replica. New calls wait, so that the writes at the server can end. But such a write
- * may wait for the FINISH of a two-phase commit, which is a new call. So calls wait only for a moment at a time. */
+ * may wait for the FINISH of a two-phase commit, which is a new call. So calls wait only for a moment at a time. Each
+ * pause is twice as long as the last, or a route with slow writes would never move. */
 static void switch_to_own(struct relay_actor *a, struct relay_route *route, const struct group_actors *own)
 {
     if (route->writes > 0 && route->session != NULL) {
         if (a->now_us >= route->drains_until_us + a->beat_us) {
-            route->drains_until_us = route->retry_at_us = a->now_us + a->beat_us;
+            route->drain_us = MAX(2 * route->drain_us, a->beat_us);
+            route->drain_us = MIN(route->drain_us, RELAY_DRAIN_TIMEOUTS * a->timeout_us);
+            route->drains_until_us = route->retry_at_us = a->now_us + route->drain_us;
         }
         return;
     }
+    route->drain_us = 0;
     session_leave(a, route);
     if (!route->served) {
         use(a, route, own);
@@ -351,7 +355,9 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
     }
     if (own != NULL) {
         switch_to_own(a, route, own);
-        return;
+        if (route->session == NULL || serves_well(a, report, route->session->stream.member)) {
+            return; /* otherwise the calls between the pauses need another server */
+        }
     }
     request_forget(&a->requester, &route->proof);
     route->proof_until_us = 0;

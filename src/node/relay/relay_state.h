@@ -34,6 +34,7 @@
 #include "relay_wire.h"
 
 #define RELAY_SILENT_TIMEOUTS 2                  /* a session ends after this many election timeouts of silence */
+#define RELAY_DRAIN_TIMEOUTS  1                  /* limits relay_route.drain_us, in election timeouts */
 #define RELAY_BACKLOG_MAX     ((size_t)64 << 20) /* unsent bytes of a session at which requests are refused */
 #define RELAY_STATUS_US       UINT64_C(10000000) /* the timeout of status requests, which bring no deadline */
 /* A route is *busy* for RELAY_BUSY_US after it last had RELAY_BUSY_WRITES writes under way. */
@@ -65,6 +66,7 @@ struct relay_route {
     uint64_t failed_server; /* of the last session that failed, or that its server left */
     uint64_t retry_at_us;
     uint64_t drains_until_us; /* new calls wait until then, so that the writes at the server can end */
+    uint64_t drain_us;        /* the length of that pause; 0 once the writes have ended */
     /* A linearizable read at this node's replica. If the route has `served` before, the clients use that replica only
      * after this read has succeeded (invariant 2). */
     struct request proof;

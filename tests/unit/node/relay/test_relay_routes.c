@@ -71,14 +71,17 @@ static uint64_t server_after_writes(size_t count)
     return server_after_answer(false);
 }
 
-static void tell_map(void)
+static void tell_map(bool has_replica)
 {
     uint8_t bound = 'g';
     const struct bytes between = {.data = &bound, .size = 1};
-    struct client_groups *groups = client_groups_new(1);
+    struct client_groups *groups = client_groups_new(2);
     partition_map_add(&groups->map, &(struct partition){.name = "a", .group = 0, .to = between});
     partition_map_add(&groups->map, &(struct partition){.name = "b", .group = 1, .from = between});
     groups->items[groups->count++] = group_actors_of(&links);
+    if (has_replica) {
+        groups->items[groups->count++] = (struct group_actors){.group = 1, .raft = links.raft};
+    }
     ACTOR_SEND(relay, groups);
 }
 
@@ -89,7 +92,7 @@ static void begin(uint64_t own_id)
     newest = (struct raft_message){0};
     relay = links.relay = relay_actor_create(
         &(struct relay_actor_settings){.config = &config, .hello = {.member_id = own_id}, .actors = &links});
-    tell_map();
+    tell_map(false);
     for (uint32_t i = 0; i < VOTERS; i++) {
         struct raft_peer_up *up = MSG_NEW(struct raft_peer_up, RAFT_PEER_UP, NULL);
         up->peer_index = i;
@@ -176,6 +179,35 @@ static void a_route_waits_for_a_leader_to_return_to(void)
     end();
 }
 
-SUITE("relay routes", TEST(a_route_waits_for_a_leader_to_return_to), TEST(busy_routes_spread_over_the_followers),
+/* This node, member 4, gets a replica while a write is in flight at member 1. */
+static uint64_t server_with_own_replica(uint8_t flags_of_1)
+{
+    const uint8_t fit = REPLICA_VOTES | REPLICA_READY;
+    struct group_reports *m = msg_new(sizeof(*m) + sizeof(m->reports[0]), RAFT_REPORTS, NULL);
+    m->count = 1;
+    m->reports[0] = (struct group_report){.group = 1,
+                                          .term = 1,
+                                          .leader = 2,
+                                          .count = VOTERS + 1,
+                                          .ids = {1, 2, 3, 4},
+                                          .flags = {flags_of_1, fit, fit, fit}};
+    tell_map(true);
+    ACTOR_SEND(relay, m);
+    return server_after_round();
+}
+
+static void a_route_that_waits_for_its_writes_avoids_a_leaving_server(void)
+{
+    begin(4);
+    CU_ASSERT_EQUAL(server_with_leader(1), 1);
+    CU_ASSERT_EQUAL(server_after_writes(1), 1);
+    CU_ASSERT_EQUAL(server_with_own_replica(REPLICA_VOTES | REPLICA_READY), 1);
+    (void)server_with_own_replica(REPLICA_VOTES | REPLICA_READY | REPLICA_SENDS_AWAY);
+    CU_ASSERT_EQUAL(server_after_round(), 2); /* the second pause has ended */
+    end();
+}
+
+SUITE("relay routes", TEST(a_route_that_waits_for_its_writes_avoids_a_leaving_server),
+      TEST(a_route_waits_for_a_leader_to_return_to), TEST(busy_routes_spread_over_the_followers),
       TEST(a_busy_route_keeps_its_server_until_that_leads), TEST(the_leader_serves_a_busy_route_if_the_followers_fail),
       TEST(a_route_returns_to_the_leader_once))
