@@ -21,14 +21,15 @@ ETCD compares with another etcd than Debian's. BENCH passes options to the bench
   rights      what users and the audit log add
   partitions  what Raft groups cost
   capacity    what more machines gain; needs root
-  snapshot    a node that joins a large store
+  replace     a node of a large store loses its disk under load; needs root
+  snapshot    put latency, memory and CPU time while a node joins
   scan        puts while all nodes scan for damage
   backup      full copies, trial restores, restores and undo
   etcd-files  a million keys from etcd and back
-  all         all that have tables in docs/benchmarks.md, which they replace; about 90 minutes
+  all         all that have tables in docs/benchmarks.md, which they replace; about two hours
 endef
-BENCH_BESIDE_ETCD := requests rented tail start growth curves scale sick pages tls
-BENCH_ON_PAGE     := capacity partitions backup requests rented tail start growth scale sick http
+BENCH_BESIDE_ETCD := requests rented tail start growth curves scale sick pages tls replace
+BENCH_ON_PAGE     := capacity partitions backup requests rented tail start growth scale sick http replace
 BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-capacity.py [--write | --quick]: what more machines gain, if each has a tenth of a processor. Needs root, for the control groups.
+capacity.py [--write | --quick] [--only-changes]: what more machines gain, if each has a tenth of a processor.
+Needs root, for the control groups. --only-changes measures only the cluster that grows and shrinks.
 docs/benchmarks.md has the method. rented.py calls rates() for nine machines.
 """
 from __future__ import annotations
@@ -15,7 +16,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
@@ -174,18 +175,23 @@ def growth() -> list[str]:
     return lines
 
 
-def main() -> None:
-    if not set(sys.argv[1:]) < {"--write", "--quick"} or os.geteuid() != 0:
-        sys.exit(__doc__)
+def report(block: str, measure: Callable[[], list[str]]) -> None:
     work = bench.ForeignWork()
-    changes = growth()
-    tables = [*curve(), "", *changes]
+    lines = measure()
     share = work.share()
     text = "\n".join([f"holdfast {bench.our_version()}, {datetime.date.today()}. Nodes and load share {os.cpu_count()} processors. "
-                      f"Other work took {share * 100:.0f} % of them.", "", *tables])
+                      f"Other work took {share * 100:.0f} % of them.", "", *lines])
     e2e.say("\n" + text)
     if "--write" in sys.argv:
-        bench.write("capacity", text, share)
+        bench.write(block, text, share)
+
+
+def main() -> None:
+    if not set(sys.argv[1:]) - {"--only-changes"} < {"--write", "--quick"} or os.geteuid() != 0:
+        sys.exit(__doc__)
+    report("changes of capacity", growth)
+    if "--only-changes" not in sys.argv:
+        report("capacity", curve)
 
 
 if __name__ == "__main__":
