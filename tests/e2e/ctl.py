@@ -14,6 +14,7 @@ import queue
 import selectors
 import signal
 import socket
+import subprocess
 import threading
 import unittest
 from collections.abc import Callable, Sequence
@@ -31,6 +32,22 @@ def ctl(endpoints: str, *words: str, input_text: str | None = None,
         env: dict[str, str] | None = None) -> tuple[int, str, str]:
     """Run it to its end: (exit code, stdout, stderr)."""
     return e2e.run([e2e.HOLDFASTCTL, "--endpoints", endpoints, *words], input_text=input_text, env=env)
+
+
+def on_terminal(*words: str, env: dict[str, str] | None = None) -> tuple[int, str]:
+    """Runs holdfastctl with a terminal as its standard error. Returns the exit code, and what the terminal got."""
+    ours, theirs = os.openpty()
+    process = e2e.start_process([e2e.HOLDFASTCTL, *words], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=theirs,
+                                env={**os.environ, **(env or {}), "TERM": "xterm"})
+    os.close(theirs)
+    text = b""
+    try:
+        while piece := os.read(ours, 65536):
+            text += piece
+    except OSError:  # the process has closed the terminal
+        pass
+    os.close(ours)
+    return process.wait(e2e.LIMIT_S), text.decode()
 
 
 def etcdctl(endpoints: str, *words: str, input_text: str | None = None) -> tuple[int, str, str]:

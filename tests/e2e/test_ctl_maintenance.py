@@ -17,7 +17,7 @@ import tempfile
 import threading
 
 import cluster as e2e
-from ctl import OK, REFUSED, SERVER, UNREACHABLE, USAGE, CtlTest
+from ctl import OK, REFUSED, SERVER, UNREACHABLE, USAGE, CtlTest, on_terminal
 
 
 class Maintenance(CtlTest):
@@ -285,6 +285,29 @@ class Maintenance(CtlTest):
         commands[1].wait_err("waiting for the hash of m1")
         done.set()
         self.assertEqual([command.wait() for command in commands], [OK, OK])
+
+    def test_keepalives_outlast_the_timeout(self):
+        """The stream goes on only after the first progress line, which is later than --timeout."""
+        response = __import__("rpc").proto("rpc").SnapshotResponse
+        done = threading.Event()
+        self.addCleanup(done.set)
+
+        def serve(_requests, _context):
+            yield response(blob=b"data", remaining_bytes=1 << 20).SerializeToString()
+            while not done.wait(0.05):
+                yield b""
+            yield response(blob=hashlib.sha256(b"data").digest()).SerializeToString()
+
+        server = self.fake({"/etcdserverpb.Maintenance/Snapshot": serve})
+        save = self.begin("--timeout", "4s", "snapshot", "save", self.file, endpoints=server.address)
+        save.wait_err("has sent 0 of 1 MiB")
+        done.set()
+        self.assertEqual(save.wait(), OK)
+
+    def test_a_stream_fails_near_its_end(self):
+        code, text = on_terminal("-e", self.snapshots([b"data", b""], "DATA_LOSS"), "snapshot", "save", self.file)
+        self.assertRegex(text, r"^saving the snapshot: 4 B[^\n]*\r\x1b\[Kholdfastctl: .*told so")
+        self.assertEqual((code, os.listdir(self.directory)), (REFUSED, []))
 
     def test_silent_and_interrupted(self):
         way = self.proxy()

@@ -333,7 +333,12 @@ static enum err read_route(struct extraction *x, struct extracted *out)
         order->announce(order->context, x->target);
     }
     out->point = x->target;
-    return order->only_fetch ? fetch_all(x) : make_file(x, out);
+    if (!order->paced) { /* the backup service writes a log, even on a terminal */
+        (void)progress_live_begin();
+    }
+    enum err result = order->only_fetch ? fetch_all(x) : make_file(x, out);
+    progress_live_end();
+    return result;
 }
 
 /* Extracts along the route that leads to the entry `end`. ERR_CORRUPT: one of its files is now marked as bad. */

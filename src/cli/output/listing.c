@@ -2,6 +2,7 @@
 /* listing.c: see listing.h. */
 #include "listing.h"
 
+#include "base/amount.h"
 #include "cli/output/escape.h"
 
 #include "api/json/base64.h"
@@ -183,14 +184,8 @@ void listing_value(struct listing *l, const char *name, const char *column, cons
 
 void listing_size(struct listing *l, const char *name, const char *column, uint64_t bytes)
 {
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-    double amount = (double)bytes;
-    size_t unit = 0;
-    for (; amount >= 1024 && unit + 1 < ARRAY_COUNT(units); unit++) {
-        amount /= 1024;
-    }
     listing_value(l, name, NULL, "%" PRIu64, bytes);
-    listing_value(l, NULL, column, "%.*f %s", unit > 0 ? 1 : 0, amount, units[unit]);
+    listing_value(l, NULL, column, "%s", amount_of_bytes(bytes).text);
 }
 
 void listing_end(struct listing *l)

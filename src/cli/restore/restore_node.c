@@ -178,9 +178,12 @@ static enum err restore(const struct config *config, const struct restore_source
         .seed = random_id(),
         .cluster_id = random_id(),
     };
-    progress_follow_sqlite(&(struct progress){.what = "writing the data directory"});
+    struct progress writing = {.what = "writing the data directory", .all_bytes = backup_facts(source->backup)->bytes};
+    (void)progress_live_begin();
+    progress_follow_sqlite(&writing);
     enum err error = restore_run(source->backup, &settings, done, problem);
     progress_follow_sqlite(NULL);
+    progress_live_end();
     return error;
 }
 

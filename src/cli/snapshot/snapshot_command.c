@@ -6,8 +6,9 @@
  * against all bytes before it. As with etcdctl the digest stays at the end of the file, so that `status` can check it
  * later. SQLite and etcd's restore accept the file with it.
  *
- * A node copies its whole store before it sends the first byte. Until then save waits for as long as the node answers
- * the pings of the channel. Afterwards --timeout limits each pause.
+ * A node with partitions, or one before 0.5, copies its whole store before it sends the first byte. Until then save
+ * waits for as long as the node answers the pings of the channel. Afterwards --timeout limits each pause. A node that
+ * is still checking its rows sends empty messages as keepalives, and fails the stream if it finds corruption.
  */
 #include "snapshot_command.h"
 
@@ -19,6 +20,7 @@
 #include "base/sha256.h"
 #include "cli/connection/message.h"
 #include "cli/output/listing.h"
+#include "cli/output/progress.h"
 #include "cli/output/table.h"
 #include "net/grpc.h"
 #include "source.h"
@@ -86,7 +88,8 @@ struct save {
     struct grpc_call *call;
     struct backup_file file;
     struct tail_digest digest;
-    uint64_t remaining_bytes;
+    struct progress progress;
+    bool has_live_line;
     uint64_t began_ms, heard_ms, reported_ms;
 };
 
@@ -108,13 +111,14 @@ static void on_message(void *context, struct view message)
     struct view blob = cli_view(&response->blob);
     if (blob.size > 0) {
         tail_add(&save->digest, blob);
-        save->remaining_bytes = response->remaining_bytes;
+        save->progress.all_bytes = save->progress.bytes + blob.size + response->remaining_bytes;
+        progress_add(&save->progress, blob.size);
         if (!backup_file_write(&save->file, blob)) {
             cli_loop_stop(&save->loop, CLI_FAILED);
             grpc_call_cancel(&save->call);
         }
-        save->heard_ms = grpc_channel_clock_ms(); /* the write may have waited for a slow reader */
     }
+    save->heard_ms = grpc_channel_clock_ms(); /* the write may have waited for a slow reader */
     cli_free(response);
 }
 
@@ -150,6 +154,7 @@ static void on_up(void *context)
         return;
     }
     tail_start(&save->digest);
+    save->progress = (struct progress){.what = "saving the snapshot", .only_live = true};
     save->began_ms = save->reported_ms = save->loop.now_ms;
     struct grpc_stream_settings settings = {
         .method = METHOD_SNAPSHOT, .message = on_message, .done = on_done, .context = save};
@@ -197,9 +202,9 @@ static void on_tick(void *context, uint64_t now_ms)
     } else if (save->file.bytes == 0) {
         fprintf(stderr, "holdfastctl: waiting for %s to copy its store, %" PRIu64 " s so far\n", endpoint,
                 (now_ms - save->began_ms) / 1000);
-    } else {
+    } else if (!save->has_live_line) {
         fprintf(stderr, "holdfastctl: %s has sent %" PRIu64 " of %" PRIu64 " MiB\n", endpoint, save->file.bytes >> 20,
-                (save->file.bytes + save->remaining_bytes) >> 20);
+                save->progress.all_bytes >> 20);
     }
 }
 
@@ -224,11 +229,13 @@ static enum cli_exit save_to(const struct cli_arguments *arguments, const char *
     struct save save = {.arguments = arguments};
     (void)signal(SIGPIPE, SIG_IGN);
     cli_loop_start(&save.loop, arguments, &loop_user, &save); /* from here on a signal also removes FILE.part */
+    save.has_live_line = progress_live_begin();
     enum cli_exit code =
         backup_file_open(&save.file, path, &save.loop.mask_before) ? cli_loop_run(&save.loop) : CLI_FAILED;
     if (code == CLI_OK && !backup_file_finish(&save.file)) {
         code = CLI_FAILED;
     }
+    progress_live_end();
     if (code == CLI_OK && prints) {
         print_saved(&save, path);
     }

@@ -4,6 +4,7 @@
 
 #include "base/sha256.h"
 #include "cli/backup/scratch.h"
+#include "cli/output/progress.h"
 #include "files/foreign/bolt.h"
 #include "files/foreign/etcd_file.h"
 #include "files/foreign/etcd_log.h"
@@ -189,6 +190,16 @@ static enum err open_foreign(int fd, bool force, struct source *s, struct proble
     return OK;
 }
 
+/* The checks read the file several times, so their total is unknown. */
+static enum err open_backup(const char *path, struct source *s, struct problem *problem)
+{
+    struct progress checking = {.what = "checking the backup", .only_live = true};
+    progress_follow_sqlite(&checking);
+    enum err error = backup_open(path, &s->backup, problem);
+    progress_follow_sqlite(NULL);
+    return error;
+}
+
 enum err source_open(const char *path, bool force, struct source *out, struct problem *problem)
 {
     struct problem inner = {""};
@@ -199,13 +210,16 @@ enum err source_open(const char *path, bool force, struct source *out, struct pr
         problem_set(problem, "%s cannot be opened: %s", out->path, strerror(errno));
         return ERR_IO;
     }
+    (void)progress_live_begin();
     enum err error = open_foreign(fd, force, out, &inner);
     (void)close(fd);
     if (error != OK) {
         problem_set(problem, "%s: %s", out->path, inner.text);
-        return error;
+    } else if (out->kind == SOURCE_HOLDFAST) {
+        error = open_backup(path, out, problem);
     }
-    return out->kind == SOURCE_HOLDFAST ? backup_open(path, &out->backup, problem) : OK;
+    progress_live_end();
+    return error;
 }
 
 void source_close(struct source *s)
