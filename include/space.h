@@ -8,6 +8,7 @@
 struct space;
 
 #define SPACE_TIGHT_BYTES (UINT64_C(1) << 30)
+#define SPACE_INODES_MIN  8 /* a snapshot or a new replica creates several files */
 
 struct disk_usage {
     uint64_t free_bytes;    /* on the file system of the data directory, for this process */
@@ -15,7 +16,15 @@ struct disk_usage {
     uint64_t room_bytes;    /* can be written before `low` begins */
     bool low;               /* writes that need room must wait */
     bool tight;             /* room_bytes is below SPACE_TIGHT_BYTES, so the log does not spend room to save writes */
+    bool limits_inodes;     /* the file system has a limit, so free_inodes is known */
+    uint64_t free_inodes;
 };
+
+/* Writes to open files still work then, so this does not set `low`. */
+static inline bool space_lacks_inodes(const struct disk_usage *usage)
+{
+    return usage->limits_inodes && usage->free_inodes < SPACE_INODES_MIN;
+}
 
 /*
  * data_dir is copied. reserve_bytes 0: no reserve file. low_space_bytes 0: space is low only when the reserve is lost.

@@ -141,6 +141,16 @@ enum err host_free_bytes(const char *folder, uint64_t *out)
     return OK;
 }
 
+bool host_free_inodes(const char *folder, uint64_t *out)
+{
+    struct statvfs facts;
+    if (!vfs_is_host() || statvfs(folder, &facts) != 0 || facts.f_files == 0) {
+        return false;
+    }
+    *out = facts.f_favail;
+    return true;
+}
+
 bool host_maps_without_room(const char *folder)
 {
     struct statfs facts;

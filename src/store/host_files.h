@@ -27,6 +27,8 @@ MUST_USE enum err host_inode(const char *path, uint64_t *inode);
  * Bytes that an unprivileged process may still write to the folder's file system; UINT64_MAX in the simulator. ERR_IO.
  */
 MUST_USE enum err host_free_bytes(const char *folder, uint64_t *out);
+/* The same for inodes. False: the file system has no limit or does not report it, as in the simulator. */
+bool host_free_inodes(const char *folder, uint64_t *out);
 
 /*
  * Whether the folder is on a file system (btrfs) that needs new room to overwrite a page of a mapped file. On a full

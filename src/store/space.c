@@ -31,6 +31,7 @@ struct space {
     char *data_dir, *reserve_path;
     uint64_t reserve_bytes, low_space_bytes;
     bool low, failure_logged; /* failure_logged: the reserve could not be made or given up */
+    bool lacks_inodes;
 };
 
 struct space *space_open(const char *data_dir, uint64_t reserve_bytes, uint64_t low_space_bytes)
@@ -95,6 +96,21 @@ static enum err measure(const struct space *s, struct disk_usage *out)
     return error == OK ? host_reserve_size(s->reserve_path, &out->reserve_bytes) : error;
 }
 
+/* This is not left to the space actor, because a lack of inodes can also fail the start, before that actor runs. */
+static void log_inodes(struct space *s, const struct disk_usage *now)
+{
+    bool lacks = space_lacks_inodes(now);
+    if (lacks && !s->lacks_inodes) {
+        log_event(LOG_WARNING, "disk is out of inodes",
+                  "free_inodes=%" PRIu64 " consequence=\"snapshots, repairs and restarts can fail\" "
+                  "next=\"delete unrelated files on the file system of the data directory; see df -i\"",
+                  now->free_inodes);
+    } else if (!lacks && s->lacks_inodes) {
+        log_event(LOG_NOTICE, "disk has inodes again", "free_inodes=%" PRIu64, now->free_inodes);
+    }
+    s->lacks_inodes = lacks;
+}
+
 enum err space_look(struct space *s, bool starting, struct disk_usage *out)
 {
     struct disk_usage now = {0};
@@ -115,6 +131,8 @@ enum err space_look(struct space *s, bool starting, struct disk_usage *out)
     now.low = s->low;
     now.room_bytes = s->low ? 0 : now.free_bytes - least;
     now.tight = now.room_bytes < SPACE_TIGHT_BYTES;
+    now.limits_inodes = host_free_inodes(s->data_dir, &now.free_inodes);
+    log_inodes(s, &now);
     *out = now;
     return OK;
 }
