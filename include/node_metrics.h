@@ -12,6 +12,7 @@
 #define HOLDFAST_NODE_METRICS_H
 
 #include "actor.h"
+#include "catch_up.h"
 #include "certificate_facts.h"
 #include "damage.h"
 #include "histogram.h"
@@ -79,6 +80,7 @@ struct metrics_clients {
     uint64_t pending_events;             /* sent to watching clients that have not received them yet */
     uint64_t received_bytes, sent_bytes; /* of protobuf messages */
     uint64_t connections, calls;
+    bool at_connection_limit;
     uint64_t healthy, unhealthy; /* answers of /health */
     struct histogram write_us;   /* from the proposal to its answer, in the client actor */
 };
@@ -144,6 +146,8 @@ struct node_metrics {
     uint64_t wall_offset_us;
     size_t check_count, check_capacity;
     struct replica_check *checks; /* owned; of all replicas, also those that serve no clients */
+    size_t catch_up_count, catch_up_capacity;
+    struct catch_up *catch_ups; /* owned; those that these replicas know */
 
     size_t peer_count; /* peers whose id is known */
     struct metrics_peer peers[MEMBERS_MAX];
@@ -159,6 +163,8 @@ struct node_metrics *node_metrics_create(const struct node_actors *actors, struc
 struct metrics_group *node_metrics_group(struct node_metrics *m, uint32_t group);
 /* Adds a copy of the check. */
 void node_metrics_add_check(struct node_metrics *m, const struct replica_check *check);
+/* Adds a copy of the progress. */
+void node_metrics_add_catch_up(struct node_metrics *m, const struct catch_up *progress);
 /* Insert a stop before those that are left. */
 void node_metrics_visit(struct node_metrics *m, struct actor *actor, uint32_t kind);
 /* Remove the stops at the actors that write files. They would hold the message for as long as the disk hangs. */

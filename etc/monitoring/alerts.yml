@@ -69,6 +69,20 @@ groups:
             The leader does not hear this member, so the cluster survives fewer further failures. Start the node, or repair the
             network between the peer addresses. If the machine is gone for good, use `holdfastctl cluster replace`.
 
+      - alert: HoldfastCatchUpFailing
+        expr: |
+          count by (job, cluster_name, member) (
+            (holdfast_catch_up_stalled == 1 or holdfast_catch_up_attempt > 1 or holdfast_catch_up_info{cause!=""})
+            * on (job, instance) group_left (cluster_name) holdfast_member_info
+          )
+          unless on (job, cluster_name, member) member:holdfast_silent_seconds:max > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.member }} of {{ $labels.cluster_name }} has trouble catching up."
+          description: >-
+            Its transfer has stalled or was retried, so the cluster has less redundancy. `holdfastctl doctor` names the cause.
+
       # The alerts about a silent member and about a full, hanging or slow disk take precedence.
       - alert: HoldfastMemberAside
         expr: |
@@ -222,6 +236,17 @@ groups:
             A program keeps a read transaction open, so the write-ahead log of this file grows until the disk is full. End that
             program. Often it is a session of sqlite3. Once the file is large, the node logs the process id. The alert ends with
             the writes that follow.
+
+      - alert: HoldfastDiskOutOfInodes
+        expr: |
+          (holdfast_disk_free_inodes < 8)
+          * on (job, instance) group_left (cluster_name, member) holdfast_member_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is out of inodes."
+          description: >-
+            Snapshots, repairs and restarts can fail. Delete unrelated files on the file system of the data directory.
 
       - alert: HoldfastManyOpenFiles
         expr: |

@@ -506,6 +506,10 @@ static void write_own(const struct node_metrics *f, struct buffer *out)
               f->space.reserve_bytes);
         gauge(out, "holdfast_disk_low_space", "Whether this member is short of disk space.", f->space.low);
     }
+    if (f->space.limits_inodes) {
+        gauge(out, "holdfast_disk_free_inodes", "Free inodes on the data directory's file system.",
+              f->space.free_inodes);
+    }
     gauge(out, "holdfast_cluster_low_space", "Whether writes that need disk space are refused.",
           f->raft.cluster_low_space);
     gauge(out, "holdfast_disk_hangs", "Whether a disk write is older than raft.disk_stall_ms.", f->disk_hangs);
@@ -707,6 +711,44 @@ static void write_zones(const struct outlook *outlook, struct buffer *out)
     }
 }
 
+static void write_catch_ups(const struct node_metrics *f, uint64_t member_id, struct buffer *out)
+{
+    enum { PHASE, DONE, SIZE, RATE, LEFT, ATTEMPT, STALLED, THROTTLES, GAUGES };
+    static const struct {
+        const char *name, *help;
+    } gauges[GAUGES] = {
+        [PHASE] = {"holdfast_catch_up_info",
+                   "The phase of a replica that catches up, and its last failure, as labels."},
+        [DONE] = {"holdfast_catch_up_done_bytes", "Bytes that this phase has completed."},
+        [SIZE] = {"holdfast_catch_up_size_bytes", "Bytes of this phase in total."},
+        [RATE] = {"holdfast_catch_up_bytes_per_second", "Throughput of the last few seconds."},
+        [LEFT] = {"holdfast_catch_up_remaining_seconds", "Estimated time until this phase ends."},
+        [ATTEMPT] = {"holdfast_catch_up_attempt", "1 for the first snapshot; 0: the replica has needed none."},
+        [STALLED] = {"holdfast_catch_up_stalled", "Whether the replica has stopped making progress."},
+        [THROTTLES] = {"holdfast_catch_up_throttles", "Whether the leader delays writes for the replica."},
+    };
+    for (size_t g = 0; g < GAUGES && f->catch_up_count > 0; g++) {
+        head(out, gauges[g].name, "gauge", gauges[g].help);
+        for (const struct catch_up *c = f->catch_ups; c < f->catch_ups + f->catch_up_count; c++) {
+            const uint64_t values[GAUGES] = {
+                [PHASE] = 1,        [DONE] = c->done_bytes, [SIZE] = c->total_bytes, [RATE] = c->bytes_per_second,
+                [LEFT] = c->left_s, [ATTEMPT] = c->attempt, [STALLED] = c->stalled,  [THROTTLES] = c->throttles};
+            /* A node that joins has no member list until its snapshot is installed. */
+            const char *name = c->member == member_id ? f->node : member_name(f, c->member);
+            if (name[0] == '\0' || (g == LEFT && c->left_s == CATCH_UP_UNKNOWN_S)) {
+                continue;
+            }
+            buffer_printf(out, "%s{group=\"%" PRIu32 "\"", gauges[g].name, c->group);
+            put_label(out, "member", name, ",", "");
+            if (g == PHASE) {
+                put_label(out, "phase", catch_up_phase_text(c->phase), ",", "");
+                put_label(out, "cause", catch_up_cause_text(c->cause), ",", "");
+            }
+            buffer_printf(out, "} %" PRIu64 "\n", values[g]);
+        }
+    }
+}
+
 void metrics_write(const struct node_metrics *metrics, const struct metrics_keys *keys,
                    const struct process_metrics *process, uint64_t member_id, struct buffer *out)
 {
@@ -725,6 +767,7 @@ void metrics_write(const struct node_metrics *metrics, const struct metrics_keys
         write_silence(metrics, out);
     }
     write_checks(metrics, out);
+    write_catch_ups(metrics, member_id, out);
     write_backup(metrics, out);
     write_groups(metrics, out);
     write_zones(&metrics->outlook, out);

@@ -232,3 +232,15 @@ bool stuck_writes_is_full(const struct stuck_writes *stuck, uint32_t group)
     }
     return false;
 }
+
+static void release_node_status(struct msg *m)
+{
+    mem_free(((struct node_status *)m)->catch_ups);
+}
+
+void node_status_add_catch_up(struct node_status *m, const struct catch_up *progress)
+{
+    m->base.release = release_node_status;
+    ARRAY_RESERVE(m->catch_ups, m->catch_up_capacity, m->catch_up_count + 1);
+    m->catch_ups[m->catch_up_count++] = *progress;
+}

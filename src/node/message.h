@@ -224,8 +224,8 @@ struct raft_change_members {
 /*
  * client -> raft -> apply -> client (CLIENT_STATUS). raft and apply fill in their fields.
  *
- * In a partitioned cluster, the client actor sends it on to apply of each other group on this node. These add their
- * files and revisions, so that the answer is about all keys here.
+ * In a partitioned cluster, the client actor sends it on through raft and apply of each other group on this node. These
+ * add their catch-ups, files and revisions, so that the answer is about all keys here.
  */
 struct node_status {
     struct msg base;
@@ -247,7 +247,11 @@ struct node_status {
     uint64_t entries_per_second; /* the recent rate of commits in this group */
     uint64_t stages_since_us;    /* not 0: fill `stages` for the entries that were under way since then */
     struct stage_durations stages;
+    size_t catch_up_count, catch_up_capacity;
+    struct catch_up *catch_ups; /* owned */
 };
+/* Adds a copy of the progress. */
+void node_status_add_catch_up(struct node_status *m, const struct catch_up *progress);
 
 /* apply of group 0 -> raft: the newest revision that has a time of day (stamp.h), that time, and the state of backups.
  * It comes before RAFT_APPLIED. */

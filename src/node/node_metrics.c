@@ -20,6 +20,7 @@ static void release(struct msg *m)
 {
     mem_free(((struct node_metrics *)m)->actors);
     mem_free(((struct node_metrics *)m)->checks);
+    mem_free(((struct node_metrics *)m)->catch_ups);
 }
 
 struct node_metrics *node_metrics_create(const struct node_actors *actors, struct actor *reply_to, uint32_t reply_kind,
@@ -62,6 +63,13 @@ void node_metrics_add_check(struct node_metrics *m, const struct replica_check *
     m->base.release = release;
     ARRAY_RESERVE(m->checks, m->check_capacity, m->check_count + 1);
     m->checks[m->check_count++] = *check;
+}
+
+void node_metrics_add_catch_up(struct node_metrics *m, const struct catch_up *progress)
+{
+    m->base.release = release;
+    ARRAY_RESERVE(m->catch_ups, m->catch_up_capacity, m->catch_up_count + 1);
+    m->catch_ups[m->catch_up_count++] = *progress;
 }
 
 void node_metrics_visit(struct node_metrics *m, struct actor *actor, uint32_t kind)

@@ -40,6 +40,8 @@ import released  # noqa: E402
 
 MIB, DAY_S = 1 << 20, 86400
 SLOW_SYNC_MS = 500  # far more than a node attributes to a busy CPU
+SHORT_LOG = f"log_keep_bytes = {MIB}; cache_bytes_max = 0;"
+SLOW_SNAPSHOTS = "snapshot_bytes_per_second = 1000;"
 CODES = {"NOTE": 0, "WARNING": 1, "CRITICAL": 2}
 
 
@@ -81,6 +83,32 @@ def restart(node: e2e.Node) -> None:
 
 def put(node: e2e.Node, key: bytes = b"k", value: bytes = b"v") -> None:
     e2e.wait_until(lambda: node.client.put(key, value, timeout_s=2), f"{node.name} takes a put")
+
+
+def write_until_trimmed(nodes: list[e2e.Node], index: int, group: int = 0, prefix: bytes = b"") -> None:
+    """Writes a few large values until the logs start after the index. The cluster must have SHORT_LOG."""
+    def trimmed() -> bool:
+        for _ in range(8):
+            put(nodes[0], prefix + os.urandom(8), bytes(MIB // 2))
+        for node in nodes:
+            with contextlib.closing(sqlite3.connect(f"file:{node.data_dir}/raft.db?mode=ro", uri=True)) as db:
+                assert db.execute("SELECT min(idx) FROM log WHERE group_id = ?", [group]).fetchone()[0] > index
+        return True
+    e2e.wait_until(trimmed, "the logs are trimmed", every_s=0.5)
+
+
+def leave_behind(node: e2e.Node) -> None:
+    """Stops the node, and writes until it needs a snapshot."""
+    assert node.terminate() == 0
+    others = node.cluster.running()
+    put(others[0])
+    write_until_trimmed(others, others[0].client.status().raftIndex + 1)
+
+
+def lift_snapshot_limit(cluster: e2e.Cluster) -> None:
+    for node in cluster:
+        edit(node, SLOW_SNAPSHOTS, "")
+        node.signal(signal.SIGHUP)
 
 
 def report_backup(at: e2e.Node | users.User, **fields: Any) -> None:
@@ -254,6 +282,17 @@ class Conditions(Examined):
             edit(node, "snapshot_bytes_per_second = 1000;", "")
             node.signal(signal.SIGHUP)
 
+    def test_a_member_does_not_serve_for_an_unknown_cause(self) -> None:
+        """It lacks only a few entries, and a sender of 0.4 reports no progress."""
+        n1, n2, n3 = self.prepare(e2e.Cluster(3, raft=SHORT_LOG + SLOW_SNAPSHOTS))
+        self.ignored.add("upgrade_unfinished")
+        n1.program = n2.program = str(released.programs(released.V0_4) / "holdfastd")
+        self.cluster.start()
+        leave_behind(n3)
+        n3.start()
+        self.see("member_not_serving", r"n3 does not serve linearizable reads: .* It lacks \d+ entries", n3)
+        lift_snapshot_limit(self.cluster)
+
     def test_a_member_runs_0_2(self) -> None:
         old = str(released.programs(released.V0_2) / "holdfastd")
         n1, n2, n3 = self.prepare(e2e.Cluster(3))
@@ -294,6 +333,24 @@ class Conditions(Examined):
         put(n1)
         self.see("disk_hangs", "n3 hangs", n3, "CRITICAL")
         disk.thaw()
+
+    @unittest.skipUnless(os.geteuid() == 0, "mounting a file system needs root")
+    def test_a_disk_runs_out_of_inodes(self) -> None:
+        _, _, n3 = self.prepare(e2e.Cluster(3, raft=SHORT_LOG, extra=f"store = {{ reserve_bytes = {MIB}; low_space_bytes = {MIB}; }};"))
+        self.addCleanup(disks.Disk(n3.data_dir, inodes=128).close)
+        self.cluster.start()
+        self.see()
+        disks.use_up_inodes(n3.data_dir)
+        self.see("disk_out_of_inodes", "The disk of n3 is out of inodes", n3)
+        n3.wait_log("disk is out of inodes")
+        self.ignored.add("disk_out_of_inodes")
+        leave_behind(n3)
+        n3.start()
+        self.see("catch_up_failing", "n3 is catching up.* last failure: the receiver is out of disk space or inodes", n3)
+        self.assertRegex(self.run_ctl("status")[1], "\nwarning: n3 is catching up.* inodes")
+        self.ignored.remove("disk_out_of_inodes")
+        disks.free_inodes(n3.data_dir)
+        n3.wait_log("disk has inodes again")
 
     def test_a_disk_is_slow(self) -> None:
         n1, n2, _ = self.begin()
@@ -351,6 +408,23 @@ class Conditions(Examined):
             for _ in range(350 - len(os.listdir(f"/proc/{n1.pid}/fd"))):
                 secured.get(connections.enter_context(socket.create_connection(("127.0.0.1", n1.client_port))), "/version")
             self.see("many_open_files", "of its 400 file descriptors", n1)
+
+    def test_a_member_is_out_of_file_descriptors(self) -> None:
+        _, _, n3 = self.begin()
+        self.ignored.add("many_open_files")  # that alert fires only if Prometheus keeps its connection
+        limits = resource.prlimit(n3.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(n3.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        self.see("connections_refused", "n3 .* is out of file descriptors", n3)
+        resource.prlimit(n3.pid, resource.RLIMIT_NOFILE, limits)
+
+    def test_a_member_reaches_its_connection_limit(self) -> None:
+        _, _, n3 = self.begin(extra="client = { connections_max = 32; };")
+        with contextlib.ExitStack() as connections:
+            def connect() -> None:
+                with contextlib.suppress(OSError):
+                    for _ in range(32):
+                        connections.enter_context(socket.create_connection(("127.0.0.1", n3.client_port)))
+            self.see("connections_refused", "n3 .* has reached client.connections_max", n3, meanwhile=connect)
 
     def test_a_clock_is_wrong(self) -> None:
         n1, n2, n3 = self.begin()

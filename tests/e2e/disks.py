@@ -66,10 +66,21 @@ def empty(place: str) -> None:
     os.remove(os.path.join(place, "filler"))
 
 
+def use_up_inodes(place: str) -> None:
+    assert os.path.ismount(place)
+    os.mkdir(os.path.join(place, "fillers"))
+    for i in range(os.statvfs(place).f_favail):
+        pathlib.Path(place, "fillers", str(i)).touch()
+
+
+def free_inodes(place: str) -> None:
+    shutil.rmtree(os.path.join(place, "fillers"))
+
+
 class Disk:
     """A file system in a sparse file, mounted at `place`. Only one with a journal is whole after a power cut."""
 
-    def __init__(self, place: str, journal: bool = False, size: int = 384 << 20, image: str = "") -> None:
+    def __init__(self, place: str, journal: bool = False, size: int = 384 << 20, image: str = "", inodes: int = 0) -> None:
         self.place, self.image, self.frozen = place, image or place + ".img", False
         with open(self.image, "wb") as file:
             file.truncate(size)
@@ -77,7 +88,8 @@ class Disk:
         self.guard = subprocess.Popen(["setsid", "sh", "-c", GUARD, "guard", place, self.image], stdin=subprocess.PIPE,
                                       stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         # With "-m 0" no blocks are kept for root, so a full disk is also full for nodes that run as root.
-        problem = problem_of("mkfs.ext4", "-q", "-m", "0", "-O", "has_journal" if journal else "^has_journal", self.image) or self.mount()
+        options = ["-m", "0", "-O", "has_journal" if journal else "^has_journal", *(["-N", str(inodes)] if inodes else [])]
+        problem = problem_of("mkfs.ext4", "-q", *options, self.image) or self.mount()
         if problem:
             self.close()
             raise unittest.SkipTest(f"no file system can be mounted from a file here: {problem.splitlines()[0]}")

@@ -159,6 +159,31 @@ class Calls(conditions.Examined):
         for teller in 1, 2:
             self.assertRegex(findings("CUT_OFF", teller, heard=False), f"^WARNING . member_down . {name} runs, .*because it is ill")
 
+    def test_catch_ups_are_merged_from_all_members(self):
+        self.begin(election_timeout_ms=3000)
+        n1, n2, n3 = (self.examine(node) for node in self.cluster)
+        report = {"group": 4, "member_id": n3["member_id"], "member": "n3", "sender_id": n2["member_id"], "sender": "n2", "attempt": 1,
+                  "phase": "log", "done_bytes": 1 << 29, "total_bytes": 1 << 31, "bytes_per_second": 1 << 20, "left_s": 1536}
+        text = "n3 is catching up in group 4 from n2: phase log, 512.0 MiB of 2.0 GiB (25 %), 1.0 MiB/s"
+
+        def findings(**newer):
+            n1["facts"]["cluster"]["catch_ups"] = n3["facts"]["cluster"]["catch_ups"] = [report]
+            n2["facts"]["cluster"]["catch_ups"] = [{**report, **newer}]
+            return self.diagnose(n1, n2, n3)
+        self.assertEqual(findings(throttles=True), {"member_behind": text + ", 25 min left; writes are throttled."})
+        self.assertEqual(findings(stalled=True, left_s=-1), {"catch_up_failing": text + "; stalled."})
+        self.assertEqual(findings(attempt=2, cause="x", left_s=3), {"catch_up_failing": text + ", 3 s left; attempt 2; last failure: x."})
+        report["throttles"] = True
+        self.assertIn("writes are throttled", findings(throttles=False)["member_behind"])
+        n2["facts"]["cluster"]["catch_ups"] = [dict(report, group=group) for group in range(2000)]
+        self.assertRegex(self.diagnose(n1, n2, n3)["member_behind"], r"lists \d+ more.$")
+
+    def test_a_member_that_knows_no_leader_is_named(self):
+        self.begin(election_timeout_ms=3000)
+        leader, one, two = (self.examine(node) for node in (self.cluster.leader(), *self.cluster.followers()))
+        del two["facts"]["cluster"]["leader_id"]
+        self.assertIn("knows no leader", self.diagnose(leader, one, two)["member_not_serving"])
+
     def test_plan_says_what_is_wrong_with_its_input(self):
         (node,) = self.prepare(e2e.Cluster(1)).start()
         present = web.post(node.client_address, "/v3/cluster", {}).json

@@ -505,9 +505,9 @@ class Health(HttpTest):
                 names = metrics_of(ask(address, "GET", "/metrics"))
                 return names if names.keys() >= {"etcd_network_known_peers", "holdfast_disk_free_bytes"} else None
             names = e2e.wait_until(known, "everything is known")
-            # Only the leader has the first one, and the others come with the first measurement.
+            # Only the leader has the first one, and the others come with the first measurement. Some file systems have no inode limit.
             some = {"holdfast_member_silent_seconds", "holdfast_disk_write_seconds", "holdfast_link_round_trip_seconds",
-                    "holdfast_link_delayed_ratio"}
+                    "holdfast_link_delayed_ratio", "holdfast_disk_free_inodes"}
             self.assertEqual(set(names) - some, etcds | ours)
             self.assertFalse(absent & set(names))
             for name, count in (("etcd_network_known_peers", 3), ("etcd_network_active_peers", 2),

@@ -107,6 +107,9 @@ static size_t find_members(struct doctor *d, Holdfast__V1__Examination *const *a
     }
     for (struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         m->aside = aside_of(d, m);
+        if (m->facts != NULL) {
+            catch_ups_merge(&d->catch_ups, m->facts->cluster);
+        }
     }
     return examined;
 }
@@ -234,6 +237,7 @@ void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagno
             }
         }
     }
+    catch_ups_free(&d->catch_ups);
     mem_free(d);
 }
 

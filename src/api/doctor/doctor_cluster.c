@@ -11,6 +11,10 @@
 #define BEHIND_ENTRIES     1000
 #define CLONE_GONE_S       60 /* a clone that runs dials again within an election timeout */
 #define LEADER_CHANGES_MAX 7  /* restarting seven voters one after another can cause this many */
+#define CATCH_UPS_SHOWN    3  /* in one finding */
+
+#define BEHIND_ADVICE \
+    "Wait while it catches up. If it does not, check its disk, its network and raft.snapshot_bytes_per_second."
 
 /* Whether the member runs holdfast 0.1 or 0.2. These lack the method Examine, so they tell no facts. */
 static bool is_old(const struct doctor_member *m)
@@ -132,34 +136,96 @@ static void check_aside(struct doctor *d, const struct doctor_member *m)
     }
 }
 
+/* The member that catches up. NULL: it is unknown, or another finding says why it cannot catch up at all. */
+static const struct doctor_member *receiver_of(const struct doctor *d, const Holdfast__V1__CatchUp *c)
+{
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        if (m->seen->id == c->member_id) {
+            const Holdfast__V1__Alarm *alarm = alarm_of(d, m);
+            bool is_stuck = alarm != NULL && (enum condition)alarm->condition != CONDITION_REPAIRING;
+            return m->down || is_stuck ? NULL : m;
+        }
+    }
+    return NULL;
+}
+
+/* Reports either the catch-ups that fail, or the others. */
+static void check_catch_ups(struct doctor *d, bool failing)
+{
+    const struct doctor_member *receivers[CATCH_UPS_MAX];
+    struct phrase p = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < d->catch_ups.count; i++) {
+        const Holdfast__V1__CatchUp *c = d->catch_ups.items[i];
+        const struct doctor_member *m = receiver_of(d, c);
+        if (m == NULL || catch_ups_is_failing(c) != failing) {
+            continue;
+        }
+        receivers[count++] = m;
+        if (count <= CATCH_UPS_SHOWN) {
+            phrase_add(&p, " %s.", catch_ups_describe(c).text);
+        }
+    }
+    if (count > CATCH_UPS_SHOWN) {
+        phrase_add(&p, " `holdfastctl status` lists %zu more.", count - CATCH_UPS_SHOWN);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (failing) {
+            doctor_report(
+                d, "catch_up_failing", WARNING, receivers[i],
+                "Check the logs, disks and network of receiver and sender. The transfer is retried automatically.",
+                "%s", p.text + 1);
+        } else {
+            doctor_report(d, "member_behind", WARNING, receivers[i], BEHIND_ADVICE, "%s", p.text + 1);
+        }
+    }
+}
+
+/* The fallback for a member that does not serve, for a cause that no other check knows. */
+static void check_serving(struct doctor *d, const struct doctor_member *m)
+{
+    static const char advice[] = "Read the node's log, and check its disk, its CPU load and its network to the leader.";
+    if (m->facts->cluster->leader_id == 0) {
+        doctor_report(d, "member_not_serving", WARNING, m, advice, "%s does not serve, because it knows no leader.",
+                      m->name);
+    } else if (m->asked->read_error[0] != '\0') {
+        struct phrase lag = {0};
+        if (d->cluster->from_leader && !m->seen->caught_up) {
+            phrase_add(&lag, " It lacks %" PRIu64 " entries of the log.", m->seen->lag_entries);
+        }
+        doctor_report(d, "member_not_serving", WARNING, m, advice, "%s does not serve linearizable reads: %s.%s",
+                      m->name, m->asked->read_error, lag.text);
+    }
+}
+
 static void check_member(struct doctor *d, const struct doctor_member *m, const char *risk)
 {
     if (m->down && !doctor_has(d, "partition_down")) {
         report_down(d, m, risk);
     }
     check_aside(d, m);
-    if (m->down || m->aside != NULL || alarm_of(d, m) != NULL ||
-        (m->facts != NULL && (m->facts->disk_hangs || m->facts->low_space))) {
+    if (m->down || m->aside != NULL || alarm_of(d, m) != NULL || doctor_names(d, "member_behind", m) ||
+        doctor_names(d, "catch_up_failing", m) || (m->facts != NULL && (m->facts->disk_hangs || m->facts->low_space))) {
         return; /* each of these explains why it lags or does not answer */
     }
     if (d->cluster->from_leader && !m->seen->caught_up && m->seen->lag_entries >= BEHIND_ENTRIES) {
-        doctor_report(
-            d, "member_behind", WARNING, m,
-            "Wait while it catches up. If it does not, check its disk, its network and raft.snapshot_bytes_per_second.",
-            "%s has not confirmed the last %" PRIu64 " entries of the log.", m->name, m->seen->lag_entries);
+        doctor_report(d, "member_behind", WARNING, m, BEHIND_ADVICE,
+                      "%s has not confirmed the last %" PRIu64 " entries of the log.", m->name, m->seen->lag_entries);
     } else if (m->facts == NULL && !is_old(m)) {
         const char *why = m->asked == NULL ? "it was not asked" : m->asked->error;
         doctor_report(d, "member_unreachable", WARNING, m,
                       "Read the node's log. A node before 0.4 must be reachable from here at its client address.",
                       "%s is connected to the cluster, but could not be examined from here: %s.", m->name,
                       why[0] != '\0' ? why : "another node answers at its address");
+    } else if (m->facts != NULL) {
+        check_serving(d, m);
     }
 }
 
 static void check_survival(struct doctor *d, const char *risk)
 {
-    static const char *const causes[] = {"partition_down", "member_down", "member_behind", "replica_damaged",
-                                         "disk_hangs"};
+    static const char *const causes[] = {"partition_down",  "member_down", "member_behind",
+                                         "replica_damaged", "disk_hangs",  "catch_up_failing"};
     for (size_t i = 0; i < ARRAY_COUNT(causes); i++) {
         if (doctor_has(d, causes[i])) {
             return;
@@ -270,6 +336,8 @@ void doctor_check_cluster(struct doctor *d)
                       (int)(more != NULL ? (size_t)(more - outage) : strlen(outage)), outage,
                       more != NULL ? " More partitions are down." : "", missing_members(d).text);
     }
+    check_catch_ups(d, true);
+    check_catch_ups(d, false);
     struct phrase risk = at_risk(d);
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         check_member(d, m, risk.text);

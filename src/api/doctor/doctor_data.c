@@ -12,8 +12,8 @@
 
 static void check_damage(struct doctor *d, const struct doctor_member *m)
 {
-    static const char *const obstacles[] = {"no_leader",     "partition_down", "member_down",
-                                            "member_behind", "disk_hangs",     "upgrade_unfinished"};
+    static const char *const obstacles[] = {"no_leader",  "partition_down",     "member_down",     "member_behind",
+                                            "disk_hangs", "upgrade_unfinished", "catch_up_failing"};
     static const char advice[] = "Run `holdfastctl check`. If scans take too long, raise store.scan_bytes_per_second.";
     bool can_compare = true;
     for (size_t i = 0; i < ARRAY_COUNT(obstacles); i++) {
@@ -68,8 +68,9 @@ static size_t add_growth(struct growth *all, size_t count, const Holdfast__V1__G
 static void check_history(struct doctor *d)
 {
     struct growth *all = mem_zalloc(sizeof(*all) * DOCTOR_MEMBERS_MAX * DOCTOR_LOAD_ROWS);
-    bool can_check_rights =
-        !doctor_has(d, "no_leader") && !doctor_has(d, "member_behind"); /* in those states even root is refused */
+    /* in these states even root is refused */
+    bool can_check_rights = !doctor_has(d, "no_leader") && !doctor_has(d, "member_behind") &&
+                            !doctor_has(d, "catch_up_failing") && !doctor_has(d, "member_not_serving");
     size_t count = 0;
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (m->facts != NULL && m->asked->load != NULL) {

@@ -7,6 +7,7 @@
 #ifndef HOLDFAST_API_DOCTOR_INTERNAL_H
 #define HOLDFAST_API_DOCTOR_INTERNAL_H
 
+#include "api/catch_ups.h"
 #include "doctor.h"
 
 #define NOTE     HOLDFAST__V1__FINDING__SEVERITY__NOTE
@@ -42,6 +43,7 @@ struct doctor_finding {
 struct doctor {
     const Holdfast__V1__ExamineResponse *view;       /* of the leader, or else of the best informed member */
     const Holdfast__V1__GetClusterResponse *cluster; /* view->cluster */
+    struct catch_ups catch_ups;                      /* merged from all members */
     size_t count, finding_count;
     struct doctor_member members[DOCTOR_MEMBERS_MAX];
     struct doctor_finding findings[DOCTOR_FINDINGS_MAX];

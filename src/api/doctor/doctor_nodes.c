@@ -14,6 +14,9 @@
 #define CLOCK_MS               2000
 #define CERTIFICATE_CRITICAL_S (2 * DAY_S)
 
+#define OPEN_FILES_ADVICE \
+    "Raise LimitNOFILE= of the unit, or find the client with many connections: `holdfastctl clients`."
+
 static void report_full(struct doctor *d, const struct doctor_member *m)
 {
     struct phrase p = {0};
@@ -44,6 +47,11 @@ static void report_slow(struct doctor *d, const struct doctor_member *m)
 static void check_space(struct doctor *d, const struct doctor_member *m)
 {
     const Holdfast__V1__ExamineResponse *f = m->facts;
+    if (f->lacks_inodes) {
+        doctor_report(d, "disk_out_of_inodes", WARNING, m,
+                      "Delete unrelated files on the file system of the data directory. `df -i` shows its inodes.",
+                      "The disk of %s is out of inodes, so snapshots, repairs and restarts can fail.", m->name);
+    }
     if (f->low_space) {
         report_full(d, m);
     } else if (f->free_bytes != 0 && f->free_bytes < f->wanted_bytes) {
@@ -68,11 +76,28 @@ static void check_files(struct doctor *d, const struct doctor_member *m)
                       "A read transaction has been open at %s for %s, so a write-ahead log keeps growing.", m->name,
                       phrase_of_seconds(f->wal_pinned_s).text);
     }
-    if (f->open_files_max != 0 && f->open_files > f->open_files_max / 5 * 4) {
-        doctor_report(
-            d, "many_open_files", WARNING, m,
-            "Raise LimitNOFILE= of the unit, or find the client with many connections: `holdfastctl clients`.",
-            "%s uses %" PRIu64 " of its %" PRIu64 " file descriptors.", m->name, f->open_files, f->open_files_max);
+    if (f->open_files < f->open_files_max && f->open_files > f->open_files_max / 5 * 4) {
+        doctor_report(d, "many_open_files", WARNING, m, OPEN_FILES_ADVICE,
+                      "%s uses %" PRIu64 " of its %" PRIu64 " file descriptors.", m->name, f->open_files,
+                      f->open_files_max);
+    }
+}
+
+/* A member that refuses connections is still examined, because the others forward the request to it. */
+static void check_connections(struct doctor *d, const struct doctor_member *m)
+{
+    const Holdfast__V1__ExamineResponse *f = m->facts;
+    if (f->open_files_max != 0 && f->open_files >= f->open_files_max) {
+        doctor_report(d, "connections_refused", WARNING, m, OPEN_FILES_ADVICE,
+                      "%s refuses new connections, because it is out of file descriptors: its limit is %" PRIu64 ".",
+                      m->name, f->open_files_max);
+    } else if (f->at_connection_limit) {
+        doctor_report(d, "connections_refused", WARNING, m,
+                      "Raise client.connections_max and LimitNOFILE= of the unit, "
+                      "or find the client with many connections: `holdfastctl clients`.",
+                      "%s refuses new connections, because it has reached client.connections_max, "
+                      "or as many as its file descriptors allow.",
+                      m->name);
     }
 }
 
@@ -273,6 +298,7 @@ void doctor_check_nodes(struct doctor *d)
         if (m->facts != NULL) {
             check_space(d, m);
             check_files(d, m);
+            check_connections(d, m);
             check_certificates(d, m);
             check_stored_keys(d, m);
         }

@@ -27,7 +27,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #define JSON_PROBLEM_MAX 160
-#define JSON_FIELDS_MAX  32 /* of one message; json_knows checks it */
+#define JSON_FIELDS_MAX  40 /* of one message; json_knows checks it */
 #define JSON_NAME_MAX    63 /* of a field */
 
 /*

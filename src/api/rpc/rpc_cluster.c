@@ -5,6 +5,7 @@
  */
 #include "rpc_cluster.h"
 
+#include "api/catch_ups.h"
 #include "holdfast.pb-c.h"
 #include "proto.h"
 #include "rpc_answer.h"
@@ -377,6 +378,13 @@ uint8_t *rpc_get_cluster_encode(const struct response_header *header, const stru
     response.n_alarms = facts->alarms.count;
     struct rpc_backup backup;
     response.backup = rpc_backup_of(&facts->backup, &facts->backup_ages, &backup);
+    struct catch_ups catch_ups = {0};
+    for (size_t i = 0; i < facts->catch_up_count; i++) {
+        catch_ups_add(&catch_ups, &facts->catch_ups[i], facts->configuration);
+    }
+    response.catch_ups = catch_ups.items;
+    response.n_catch_ups = catch_ups.count;
+    response.partitioned = facts->partitioned;
     response.from_leader = facts->report->leads;
     response.configuration_index = facts->configuration_index;
     response.change_pending = facts->change_pending;
@@ -391,6 +399,7 @@ uint8_t *rpc_get_cluster_encode(const struct response_header *header, const stru
         response.voters_wanted = facts->report->voters_wanted;
     }
     uint8_t *out = rpc_pack(&response.base, prefix_size, size);
+    catch_ups_free(&catch_ups);
     mem_free(list);
     return out;
 }

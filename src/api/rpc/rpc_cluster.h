@@ -8,6 +8,7 @@
 
 #include "api/plan/stored_keys.h"
 #include "backup_report.h"
+#include "catch_up.h"
 #include "config.h"
 #include "certificate_facts.h"
 #include "damage.h"
@@ -41,6 +42,9 @@ struct cluster_facts {
     struct balance_plan plan;
     struct backup_call backup;
     struct backup_ages backup_ages;
+    const struct catch_up *catch_ups;
+    size_t catch_up_count;
+    bool partitioned;
 };
 
 /* Encode responses, as in rpc_members.h. */

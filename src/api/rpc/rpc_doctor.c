@@ -124,6 +124,8 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
     out.free_bytes = metrics->space.free_bytes;
     out.wanted_bytes = metrics_wanted_bytes(metrics);
     out.low_space = metrics->space.low;
+    out.lacks_inodes = space_lacks_inodes(&metrics->space);
+    out.at_connection_limit = metrics->clients.at_connection_limit;
     out.writes_refused = metrics->raft.cluster_low_space;
     out.permissions_not_enforced = auth != NULL && !auth->enabled && auth->users.count + auth->roles.count > 0;
     out.disk_hangs = metrics->disk_hangs;

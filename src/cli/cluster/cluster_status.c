@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cluster_status.c: `cluster status`. The commands that change the cluster print the same afterwards. */
 #include "backup_status.h"
+#include "catch_up_status.h"
 #include "cluster_manage.h"
 
 #include "api/plan/cluster_plan.h"
 #include "cli/commands.h"
+#include "cli/connection/ask.h"
 #include "cli/partition/partition_commands.h"
 #include "feature.h"
 
 #include <string.h>
 
-#define ROLE_TEXT_MAX 80
+#define ROLE_TEXT_MAX     80
+#define MEMBER_TIMEOUT_MS 1000U
 
 static void print_policy(const Holdfast__V1__GetClusterResponse *c)
 {
@@ -110,7 +113,8 @@ static void list_zones(struct listing *l, const Holdfast__V1__GetClusterResponse
 }
 
 /* The members, as a table or as a JSON array. */
-static void list_members(struct listing *l, const Holdfast__V1__GetClusterResponse *c)
+static void list_members(struct listing *l, const Holdfast__V1__GetClusterResponse *c,
+                         const struct catch_ups *catch_ups)
 {
     listing_array(l, "members");
     for (size_t i = 0; i < c->n_members; i++) {
@@ -145,6 +149,8 @@ static void list_members(struct listing *l, const Holdfast__V1__GetClusterRespon
         listing_text(l, "client", NULL, m->client);
         listing_known(l, m->version[0] != '\0', true);
         listing_text(l, "version", "VERSION", m->version);
+        listing_known(l, true, true);
+        catch_up_status_list(l, catch_ups, m->id);
         listing_close(l);
     }
     listing_close(l);
@@ -156,12 +162,13 @@ static bool has_partitions(const Holdfast__V1__GetClusterResponse *c)
     return c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS;
 }
 
-static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1__GetClusterResponse *c)
+static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1__GetClusterResponse *c,
+                                const struct catch_ups *catch_ups)
 {
     enum cli_exit code = CLI_OK;
     struct listing l = {.json = true};
     listing_object(&l, NULL);
-    list_members(&l, c);
+    list_members(&l, c, catch_ups);
     list_zones(&l, c);
     listing_flag(&l, "from_leader", NULL, c->from_leader);
     listing_flag(&l, "change_pending", NULL, c->change_pending);
@@ -199,6 +206,40 @@ static enum cli_exit print_json(struct cli_session *session, const Holdfast__V1_
     return code;
 }
 
+/* The leader may have no replica of some partitions, so the members that it hears are asked too. */
+static void collect_catch_ups(const struct cli_session *session, const Holdfast__V1__GetClusterResponse *c,
+                              struct catch_ups *out)
+{
+    catch_ups_merge(out, c);
+    if (!c->partitioned) {
+        return;
+    }
+    struct cli_question *questions = mem_zalloc(c->n_members * sizeof(*questions));
+    size_t count = 0;
+    for (size_t i = 0; i < c->n_members; i++) {
+        const Holdfast__V1__Member *m = c->members[i];
+        if (m->alive && !m->leader) {
+            questions[count++] = (struct cli_question){.address = m->client,
+                                                       .entry = cli_session_endpoint(session),
+                                                       .member_id = m->id,
+                                                       .method = METHOD_GET_CLUSTER};
+        }
+    }
+    struct cli_asking asking;
+    cli_ask_start(&asking, questions, count, session->arguments->credentials,
+                  MIN(session->arguments->timeout_ms, MEMBER_TIMEOUT_MS));
+    (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
+    for (size_t i = 0; i < count; i++) {
+        Holdfast__V1__GetClusterResponse *response = cli_ask_response(&questions[i]);
+        if (response != NULL) {
+            catch_ups_merge(out, response);
+            cli_free(response);
+        }
+    }
+    cli_ask_end(&asking);
+    mem_free(questions);
+}
+
 enum cli_exit cluster_print(struct cli_session *session, bool fails_on_outage)
 {
     Holdfast__V1__GetClusterResponse *cluster = NULL;
@@ -206,13 +247,16 @@ enum cli_exit cluster_print(struct cli_session *session, bool fails_on_outage)
     if (code != CLI_OK) {
         return code;
     }
+    struct catch_ups catch_ups = {0};
+    collect_catch_ups(session, cluster, &catch_ups);
     if (session->arguments->output == OUTPUT_JSON) {
-        code = print_json(session, cluster);
+        code = print_json(session, cluster, &catch_ups);
     } else {
         struct listing members = {.json = false}, groups = {.json = false};
-        list_members(&members, cluster);
+        list_members(&members, cluster, &catch_ups);
         listing_end(&members);
         print_asides(cluster);
+        catch_up_status_print(&catch_ups);
         print_policy(cluster);
         print_zones(cluster);
         print_upgrade(cluster);
@@ -224,6 +268,7 @@ enum cli_exit cluster_print(struct cli_session *session, bool fails_on_outage)
     }
     bool troubled = cluster->outage[0] != '\0' || cluster->damage[0] != '\0';
     code = cluster->leader_id != 0 && (!fails_on_outage || !troubled) ? code : CLI_FAILED;
+    catch_ups_free(&catch_ups);
     cli_free(cluster);
     return code;
 }

@@ -8,11 +8,12 @@
 #include "cli/output/listing.h"
 #include "cli/output/wall_time.h"
 #include "cli/connection/each_member.h"
+#include "cli/connection/grpc_channel.h"
 #include "net/grpc.h"
 
 /*
  * The command has three steps: it fetches the list of members, calls Examine, and calls GetLoad or Status. They share
- * --timeout, because a monitor ends a slow check.
+ * --timeout, because a monitor ends a slow check. If the time of one step is left, it also tries a read at each member.
  */
 #define STEPS 3
 
@@ -45,7 +46,36 @@ static const char *find_waiting(struct each_member *all)
     return waiting;
 }
 
-static void examine(struct each_member *all, struct diagnosis *out)
+static bool is_catching_up(const Holdfast__V1__GetClusterResponse *cluster, uint64_t member_id)
+{
+    for (size_t i = 0; i < cluster->n_catch_ups; i++) {
+        if (cluster->catch_ups[i]->member_id == member_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Tries a linearizable read at each member whose facts do not show that it would fail. */
+static void try_reads(struct each_member *all, Holdfast__V1__Examination *members, size_t count)
+{
+    Holdfast__V1__ExamineRequest request = HOLDFAST__V1__EXAMINE_REQUEST__INIT;
+    request.linearizable = true;
+    for (size_t i = 0; i < count; i++) {
+        const Holdfast__V1__ExamineResponse *f = members[i].facts;
+        all->members[i].skipped = f == NULL || f->cluster == NULL || f->cluster->leader_id == 0 || f->disk_hangs ||
+                                  is_catching_up(f->cluster, members[i].member_id);
+    }
+    (void)each_member_ask(all, METHOD_EXAMINE, &request.base);
+    for (size_t i = 0; i < count; i++) {
+        struct asked_member *m = &all->members[i];
+        if (!m->skipped && m->response == NULL) {
+            members[i].read_error = m->problem;
+        }
+    }
+}
+
+static void examine(struct each_member *all, uint64_t end_ms, struct diagnosis *out)
 {
     Holdfast__V1__Examination members[MEMBERS_MAX], *list[MEMBERS_MAX];
     Holdfast__V1__DiagnoseRequest request = HOLDFAST__V1__DIAGNOSE_REQUEST__INIT;
@@ -71,10 +101,15 @@ static void examine(struct each_member *all, struct diagnosis *out)
     (void)each_member_ask(all, METHOD_GET_LOAD, &load.base);
     for (size_t i = 0; i < request.n_members; i++) {
         members[i].load = all->members[i].response;
+        all->members[i].response = NULL;
+    }
+    if (grpc_channel_clock_ms() + all->timeout_ms <= end_ms) {
+        try_reads(all, members, request.n_members);
     }
     doctor_diagnose(&request, out);
     for (size_t i = 0; i < request.n_members; i++) {
         cli_free(members[i].facts);
+        cli_free(members[i].load);
     }
     const char *waiting = answers == 0 ? find_waiting(all) : NULL;
     if (waiting != NULL) {
@@ -131,11 +166,12 @@ int command_doctor(const struct cli_arguments *arguments)
     struct each_member all;
     struct diagnosis d = {0};
     size_t member_count = 0;
+    uint64_t end_ms = grpc_channel_clock_ms() + arguments->timeout_ms;
     struct cli_arguments step = *arguments;
     step.timeout_ms = MAX(arguments->timeout_ms / STEPS, 1U);
     if (each_member_open(&step, &all) == CLI_OK) {
         member_count = all.count;
-        examine(&all, &d);
+        examine(&all, end_ms, &d);
         each_member_close(&all);
     }
     enum state state = d.count == 0 ? STATE_OK : (enum state)d.findings[0]->severity;

@@ -4,6 +4,7 @@
  * take longer than STATUS_PATIENCE_MS are printed below the others after they have answered or failed.
  */
 #include "cli/cluster/backup_status.h"
+#include "cli/cluster/catch_up_status.h"
 #include "cli/commands.h"
 #include "cli/connection/ask.h"
 #include "certificate_facts.h"
@@ -43,6 +44,7 @@ struct status {
     const char *entry;         /* the endpoint through which they are asked */
     struct member_status *all; /* in the order of the members */
     struct cli_question *questions;
+    struct catch_ups catch_ups;
     uint64_t committed;      /* the highest commit index of all members */
     bool shows_certificates; /* the table has that column */
 };
@@ -83,7 +85,7 @@ static bool is_known(const struct member_status *of)
 }
 
 /* Read the answer to GetCluster. etcd does not have that call, so its version comes from the status. */
-static void read_version(struct member_status *of)
+static void read_version(struct status *s, struct member_status *of)
 {
     const struct cli_question *q = of->version_question;
     if (!q->answered || (q->answer.status != GRPC_OK && q->answer.status != GRPC_UNIMPLEMENTED)) {
@@ -111,6 +113,7 @@ static void read_version(struct member_status *of)
                 (void)snprintf(of->certificate.name, sizeof(of->certificate.name), "%s", c->name);
             }
         }
+        catch_ups_merge(&s->catch_ups, cluster);
         of->backup = cluster->backup;
         cluster->backup = NULL;
         cli_free(cluster);
@@ -134,7 +137,7 @@ static void read_answers(struct status *s)
             (void)snprintf(of->problem, sizeof(of->problem), "%s: the answer cannot be read", of->address);
             continue;
         }
-        read_version(of);
+        read_version(s, of);
         s->committed = MAX(of->status->raftindex, s->committed);
     }
 }
@@ -261,6 +264,7 @@ static void add_row(struct listing *l, const struct status *s, const struct memb
     listing_known(l, true, true);
     backup_status_list(l, of->backup);
     listing_text(l, "cluster", NULL, of->cluster);
+    catch_up_status_list(l, &s->catch_ups, of->member->id);
     listing_close(l);
 }
 
@@ -342,6 +346,7 @@ static void print_table(struct status *s, struct cli_asking *asking)
     listing_end(&l);
     print_cluster_name(s);
     print_problems(s);
+    catch_up_status_print(&s->catch_ups);
 }
 
 static void print_json(struct status *s, struct cli_asking *asking)
@@ -378,6 +383,7 @@ static void release(struct status *s)
         cli_free(s->all[i].status);
         cli_free(s->all[i].backup);
     }
+    catch_ups_free(&s->catch_ups);
     mem_free(s->all);
     mem_free(s->questions);
 }

@@ -16,6 +16,9 @@ void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id)
 
 void raft_actor_status(struct raft_actor *a, struct node_status *status)
 {
+    if (status->all_groups && status->group != a->to.group) {
+        return; /* group 0 has filled in the other fields */
+    }
     raft_status(a->core, &status->raft);
     status->configuration = *raft_configuration(a->core);
     status->configuration.cluster_id = a->own.cluster_id;

@@ -65,6 +65,47 @@ static bool says(const struct buffer *text, const char *line)
     return found;
 }
 
+/* A node that joins names itself although it has no member list. An unknown time is omitted. */
+static void catch_ups_of_each_group(void)
+{
+    struct node_metrics *f = some_metrics();
+    struct catch_up all[] = {{.member = 9,
+                              .phase = CATCH_UP_LOG,
+                              .done_bytes = 10,
+                              .total_bytes = 40,
+                              .bytes_per_second = 5,
+                              .left_s = 6,
+                              .throttles = true},
+                             {.group = 3,
+                              .member = 9,
+                              .left_s = CATCH_UP_UNKNOWN_S,
+                              .attempt = 2,
+                              .cause = CATCH_UP_STALLED,
+                              .stalled = true}};
+    struct buffer text = {0};
+    memcpy(f->node, "n9", sizeof("n9"));
+    f->catch_ups = all;
+    f->catch_up_count = ARRAY_COUNT(all);
+    metrics_write(f, &(struct metrics_keys){0}, &(struct process_metrics){0}, 9, &text);
+    buffer_u8(&text, 0);
+    static const char *const lines[] = {
+        "_catch_up_info{group=\"0\",member=\"n9\",phase=\"log\",cause=\"\"} 1\n",
+        "_catch_up_info{group=\"3\",member=\"n9\",phase=\"waiting\",cause=\"the receiver",
+        "_catch_up_done_bytes{group=\"0\",member=\"n9\"} 10\n",
+        "_catch_up_size_bytes{group=\"0\",member=\"n9\"} 40\n",
+        "_catch_up_bytes_per_second{group=\"0\",member=\"n9\"} 5\n",
+        "_catch_up_remaining_seconds{group=\"0\",member=\"n9\"} 6\n#",
+        "_catch_up_throttles{group=\"0\",member=\"n9\"} 1\n",
+        "_catch_up_attempt{group=\"3\",member=\"n9\"} 2\n",
+        "_catch_up_stalled{group=\"3\",member=\"n9\"} 1\n",
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(lines); i++) {
+        CU_ASSERT_TRUE(says(&text, lines[i]));
+    }
+    buffer_free(&text);
+    mem_free(f);
+}
+
 static void names_and_numbers(void)
 {
     struct node_metrics *f = some_metrics();
@@ -235,5 +276,5 @@ static void histograms_count_right(void)
     }
 }
 
-SUITE("api metrics", TEST(names_and_numbers), TEST(labels_are_whole), TEST(sickness_of_this_member),
-      TEST(histograms_count_right))
+SUITE("api metrics", TEST(names_and_numbers), TEST(labels_are_whole), TEST(catch_ups_of_each_group),
+      TEST(sickness_of_this_member), TEST(histograms_count_right))

@@ -70,9 +70,9 @@ static bool status_goes_on(const struct client_actor *a, struct node_status **st
         return false;
     }
     m->last_group = next->group;
-    m->base.kind = APPLY_STATUS;
+    m->base.kind = RAFT_STATUS;
     *status = NULL;
-    ACTOR_SEND(next->apply, m);
+    ACTOR_SEND(next->raft, m);
     return true;
 }
 
@@ -156,6 +156,7 @@ static void add_metrics(struct metrics_clients *sum, const struct client_actor *
     sum->healthy += own->healthy;
     sum->unhealthy += own->unhealthy;
     sum->connections += a->shared.count;
+    sum->at_connection_limit = credits_left(a->connections) == 0;
     sum->calls += a->call_count;
 }
 

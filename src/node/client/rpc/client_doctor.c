@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* client_doctor.c: Examine and Diagnose of holdfast.v1.Cluster. Examine asks for the status, and then for the
- * metrics. */
+ * metrics. A linearizable one starts with a read, which proves that the node serves. */
 #include "client_methods.h"
 
+#include "api/rpc/rpc_cluster.h"
 #include "api/rpc/rpc_doctor.h"
-#include "api/rpc/rpc_figures.h"
 #include "process_metrics.h"
 
 #include <string.h>
@@ -17,12 +17,22 @@ struct examined {
 
 static void examine_message(struct client_actor *a, struct client_call *call, struct view message)
 {
-    enum err error = rpc_figures_decode(message); /* the request has no fields, like that of WatchStatus */
+    bool linearizable = false;
+    enum err error = rpc_get_cluster_decode(message, &linearizable); /* the two requests have the same field */
     if (error != OK) {
         call_fail_with(a, call, error);
+    } else if (linearizable) {
+        call->uncounted = true;
+        call_query(a, call, &(struct query){.kind = QUERY_REVISION, .ignores_prepared = true});
     } else {
         call_status(a, call);
     }
+}
+
+static void examine_reply(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    UNUSED(result);
+    call_status(a, call);
 }
 
 static void examine_status(struct client_actor *a, struct client_call *call, const struct node_status *status)
@@ -48,8 +58,11 @@ static void examine_metrics(struct client_actor *a, struct client_call *call, co
     call_answer_encoded(a, call, &message, size);
 }
 
-const struct call_ops client_examine_ops = {
-    .message = examine_message, .status = examine_status, .metrics = examine_metrics, .closed = call_free_state};
+const struct call_ops client_examine_ops = {.message = examine_message,
+                                            .reply = examine_reply,
+                                            .status = examine_status,
+                                            .metrics = examine_metrics,
+                                            .closed = call_free_state};
 
 static void diagnose_message(struct client_actor *a, struct client_call *call, struct view message)
 {

@@ -189,6 +189,9 @@ static void fill_facts(const struct client_actor *a, const struct node_status *s
         .plan = status->plan,
         .backup = status->backup.last,
         .backup_ages = status->backup.ages,
+        .catch_ups = status->catch_ups,
+        .catch_up_count = status->catch_up_count,
+        .partitioned = a->routes.partitioned,
     };
     client_outages_text(a, out->outage);
     client_damage_text(a, out->damage);

@@ -5,6 +5,7 @@
 #include "process_metrics.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -63,12 +64,13 @@ static void read_stat(struct process_metrics *out)
     }
 }
 
-static int64_t count_descriptors(void)
+/* Counting needs a descriptor itself. If none is left, the count is the limit. */
+static int64_t count_descriptors(int64_t limit)
 {
     DIR *all = opendir("/proc/self/fd");
     int64_t count = -1;
     if (all == NULL) {
-        return count;
+        return errno == EMFILE ? limit : -1;
     }
     /* do not count ".", ".." and the descriptor of this directory */
     for (count = -3; readdir(all) != NULL; count++) {}
@@ -80,12 +82,8 @@ void process_metrics_read(struct process_metrics *out)
 {
     struct rusage usage;
     struct rlimit limit;
-    *out = (struct process_metrics){.cpu_s = -1,
-                                    .start_s = -1,
-                                    .resident_bytes = -1,
-                                    .virtual_bytes = -1,
-                                    .open_fds = count_descriptors(),
-                                    .max_fds = -1};
+    *out =
+        (struct process_metrics){.cpu_s = -1, .start_s = -1, .resident_bytes = -1, .virtual_bytes = -1, .max_fds = -1};
     read_stat(out);
     if (getrusage(RUSAGE_SELF, &usage) == 0) {
         out->cpu_s = (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
@@ -94,4 +92,5 @@ void process_metrics_read(struct process_metrics *out)
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
         out->max_fds = (int64_t)limit.rlim_cur;
     }
+    out->open_fds = count_descriptors(out->max_fds);
 }

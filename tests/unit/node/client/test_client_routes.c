@@ -360,7 +360,7 @@ static void a_status_visits_every_group(void)
         ACTOR_SEND(g.port.client, m);
         port_run(&g.port);
         CU_ASSERT_FALSE(caller_answer(&g.caller, call)->closed);
-        m = taken_status(g.apply[i], APPLY_STATUS);
+        m = taken_status(g.raft[i], RAFT_STATUS);
     }
     CU_ASSERT_EQUAL(waiting(&g), 0);
     ACTOR_SEND(g.port.client, m);
