@@ -23,7 +23,9 @@ import {firstOrigins, originOf} from "./page.js";
  *     backup?: {vacant?: boolean, unarchived_ms?: string, verified_ago_ms?: string,
  *         report?: Partial<Record<"node" | "archived_ms" | "archived_revision" | "full_copy_ms" | "verified_ms" | "problem", string>>},
  *     certificates?: {name: string, expires_s?: string, remaining_s?: string}[], certificate_files_invalid?: boolean,
- *     upgrade?: {release?: string, waits_for?: string}}} Cluster
+ *     upgrade?: {release?: string, waits_for?: string}, catch_ups?: CatchUp[]}} Cluster
+ * @typedef {{group?: number, member_id: string, member: string, phase: string, attempt?: number, stalled?: boolean, throttles?: boolean}
+ *     & Partial<Record<"sender_id" | "sender" | "done_bytes" | "total_bytes" | "bytes_per_second" | "left_s" | "cause", string>>} CatchUp
  * @typedef {"writes" | "ranges" | "syncs" | "stage_disk" | "stage_commit" | "stage_apply"} Timed
  * @typedef {"clock_ms" | "applied_index" | "revision" | "compact_revision" | "free_bytes" | "connections" | "watchers" | "leases"
  *     | "reads"} Counted
@@ -110,6 +112,21 @@ export function failureOf(member) {
  * @param {Counted} name
  */
 export const greatest = name => Math.max(0, ...liveFeeds().map(feed => Number(feed.recent[0][name] ?? 0)));
+
+/** The replicas that catch up. A node knows only those of its own groups, and the sender's report is the newest. */
+export function catchUps() {
+    /** @type {Map<string, CatchUp>} */
+    const all = new Map();
+    for (const feed of liveFeeds()) {
+        for (const one of feed.recent[0].cluster.catch_ups ?? []) {
+            const key = `${one.member_id}/${one.group}`;
+            const known = all.get(key) ?? one;
+            const throttles = known.throttles || one.throttles; // a sender that no longer leads does not know it
+            all.set(key, {...one.sender_id === feed.id ? one : known, throttles});
+        }
+    }
+    return [...all.values()];
+}
 
 /**
  * Call the listener after news from the nodes, until the signal ends.

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The state of a member and of the autopilot, for the views that share them.
 
-import {cluster, failureOf, feedOf, liveFeeds, members, nameOf, outage, votes} from "../data/cluster.js";
+import {catchUps, cluster, failureOf, feedOf, liveFeeds, members, nameOf, outage, votes} from "../data/cluster.js";
 import {h} from "../lib/dom.js";
-import {age, duration, number} from "../lib/format.js";
-import {badge, card, facts, row} from "./widgets.js";
+import {age, duration, number, size} from "../lib/format.js";
+import {badge, card, facts, nodeLink, row, share, table} from "./widgets.js";
 
 /** @typedef {import("../data/cluster.js").Member} Member */
 
@@ -66,6 +66,9 @@ export function healthOf(member) {
     if (status?.low_space) {
         return ["disk full", status.writes_refused ? "bad" : "warn"];
     }
+    if (catchUps().some(one => one.member_id === member.id)) {
+        return ["catching up", "warn"];
+    }
     if (asideOf(member) && cluster?.leader_id) {
         return ["stepped aside", "warn"];
     }
@@ -83,6 +86,29 @@ export function healthOf(member) {
  */
 export const progressOf = member =>
     [member.match_index, member.lag_entries].map(value => number(member.match_index && !outage() ? value ?? 0 : NaN));
+
+/** @param {import("../data/cluster.js").CatchUp} one */
+function catchUpRow(one) {
+    const {group = 0, attempt = 0} = one;
+    const [done, total, rate, left] = [one.done_bytes, one.total_bytes, one.bytes_per_second, one.left_s].map(value => Number(value ?? 0));
+    const phase = row(badge(one.phase, "accent"), one.stalled && badge("stalled", "bad"),
+        attempt > 1 && badge(`attempt ${attempt}`, "warn"), one.throttles && badge("writes throttled", "warn"));
+    return {
+        key: `${one.member_id}/${group}`,
+        cells: [nodeLink(one.member), String(group), one.sender ?? "–", phase, share(done, total),
+            total ? `${size(done)} of ${size(total)}` : "–", `${size(rate)}/s`, left < 0 ? "–" : duration(left)],
+    };
+}
+
+/** Nothing unless a replica catches up. */
+export function catchUpCard() {
+    const all = catchUps();
+    const failures = new Set(all.filter(one => one.cause).map(one => `A transfer to ${one.member} failed: ${one.cause}.`));
+    return all.length > 0 && card("catch-up", "Catching up", null,
+        table("Replicas that catch up", ["Node", "Group", "From", "Phase", ">Progress", ">Bytes", ">Rate", ">Time left"],
+            all.map(catchUpRow)),
+        failures.size > 0 && h("ul.note", {}, [...failures].map(line => h("li", {}, line))));
+}
 
 /**
  * Names the nodes whose answers are missing.

@@ -12,7 +12,7 @@ import {commandButton} from "../parts/commands.js";
 import {confirmAction} from "../parts/dialog.js";
 import {plannerCard} from "../parts/planner.js";
 import {roundTripsCard} from "../parts/round_trips.js";
-import {asideNote, asideOf, autopilotCard, healthOf, roleBadges} from "../parts/status.js";
+import {asideNote, asideOf, autopilotCard, catchUpCard, healthOf, roleBadges} from "../parts/status.js";
 import {action, badge, button, card, empty, form, heading, nodeLink, problem, select, table} from "../parts/widgets.js";
 
 /** @typedef {import("../data/cluster.js").Member} Member */
@@ -107,6 +107,7 @@ export function members({signal, draw}) {
         card("members", count(allMembers().length, "member"), null, table("Members",
             ["Member", "Role", "State", "Client address", "Peer address", ...mayManage() ? [">Actions"] : []],
                 allMembers().map(memberRow)), asideNote(allMembers())),
+        catchUpCard(),
         roundTripsCard(),
         autopilotCard(cluster.upgrade?.waits_for &&
             h("p.quiet", {}, `The cluster uses version ${cluster.upgrade.release}: ${cluster.upgrade.waits_for}`),

@@ -10,7 +10,7 @@ import {chart} from "../parts/chart.js";
 import {commandButton} from "../parts/commands.js";
 import {liveFindings} from "../parts/findings.js";
 import {partitionsBar, partitionsTable} from "../parts/partitions.js";
-import {autopilotCard, healthOf, progressOf, roleBadges} from "../parts/status.js";
+import {autopilotCard, catchUpCard, healthOf, progressOf, roleBadges} from "../parts/status.js";
 import {address, badge, card, empty, facts, heading, nodeLink, table, whenLoaded} from "../parts/widgets.js";
 
 const COMMANDS = [
@@ -69,6 +69,7 @@ export function overview({signal, draw}) {
         card("nodes", "Nodes", null, table("Nodes",
             ["Node", "Role", "State", ">Term", ">Log index", ">Lag", ">Disk delay", ">Free space", ">Version"],
                 members().map(nodeRow))),
+        catchUpCard(),
         h("div.charts", {},
             chart("requests", "Requests", ["writes", "reads"], rate),
             chart("latency", "Mean latency", ["write", "read"], delay),
