@@ -54,47 +54,74 @@ void kv_hasher_abandon(struct kv_hasher *h);
 
 /* ---- snapshots to send ------------------------------------------------------------------------------ */
 
-#define KV_SNAPSHOT_SLOTS        2
+#define KV_SNAPSHOT_SLOTS        4
 #define KV_SNAPSHOT_SHRINK_BYTES (UINT64_C(2) << 20)
+
+/* A table that stays readable as of one commit. Its writer saves the old version of each page that it changes, in
+ * group-<g>/snapshot-<slot>.pages (src/store/saved_pages.h). */
+struct kv_frozen {
+    uint32_t group, slot;
+    uint64_t generation;
+    uint32_t page_count;
+};
+
+struct kv_writer;
+/* Freezes the committed data in a slot that is not in use. ERR_BUSY_FILE, ERR_DISK_FULL, ERR_IO, ERR_CORRUPT. If the
+ * writer itself has failed, its next call reports that. */
+MUST_USE enum err kv_writer_freeze(struct kv_writer *w, const char *data_dir, uint32_t slot, struct kv_frozen *out);
+/* Stops saving pages; harmless if the slot is not in use. A snapshot stays readable if the writer is closed instead. */
+void kv_writer_thaw(struct kv_writer *w, uint32_t slot);
+/* While the disk is short of space, a snapshot fails with ERR_DISK_FULL if it needs more than a few saved pages. */
+void kv_writer_set_scarce(struct kv_writer *w, bool scarce);
 
 struct kv_snapshot_facts {
     uint64_t applied_index, applied_term;
-    int64_t revision, compact_revision;
-    uint64_t unknown_leases; /* named by keys of kv_snapshot_fill; they end a second after a restore */
-    uint64_t bytes;          /* of the file; an estimate until it is complete */
-    bool partitioned;        /* the source is one group of a cluster with partitions */
+    int64_t revision;
+    uint64_t unknown_leases; /* named by keys of kv_merged_fill; they end a second after a restore */
+    uint64_t bytes;          /* of the file */
+    uint64_t verified_bytes; /* grows with each slice of the verification, to roughly `bytes` */
+    bool verified;           /* all rows are intact. Until then, no receiver may get the end of the file */
+    bool has_checksums;
+    bool partitioned; /* the source is one group of a cluster with partitions */
 };
 
-/* A copy of kv.db, as of one commit, in group-<g>/snapshot-<slot>.db. */
+/* Reads a frozen table as the bytes of a file, in any thread. All functions fail with ERR_IO, with ERR_DISK_FULL if
+ * the writer could not save a page, or with ERR_CORRUPT. After an error, only close. */
 struct kv_snapshot;
-/* Starts to copy the committed data. A file in the slot is removed. A read transaction stays open until the copy is
- * complete. ERR_DISK_FULL also when there is no room for the whole copy. */
-MUST_USE enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t generation, uint32_t slot,
-                                    struct kv_snapshot **out, struct problem *problem);
-/*
- * Copies or checks about `pages` pages of 4096 bytes. *done: the copy is complete, sound and on the disk. ERR_CORRUPT:
- * the copy is damaged, and probably the table too. After an error, only close.
- */
-MUST_USE enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done);
-/*
- * Turns the complete copy of group 0 into the table of a cluster without partitions. Call it with each part of a range
- * over all keys. They replace the keys and the history of the copy, which is complete again after the last part. After
- * an error, only close.
- */
-struct result;
-MUST_USE enum err kv_snapshot_fill(struct kv_snapshot *s, const struct result *part);
-void kv_snapshot_facts(const struct kv_snapshot *s, struct kv_snapshot_facts *out);
-/* Reads bytes of the complete copy. */
+MUST_USE enum err kv_snapshot_open(const char *data_dir, const struct kv_frozen *frozen, struct kv_snapshot **out);
+/* Borrowed from the snapshot. */
+const struct kv_snapshot_facts *kv_snapshot_facts(const struct kv_snapshot *s);
 MUST_USE enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, size_t size);
-/* Cuts KV_SNAPSHOT_SHRINK_BYTES off a copy, complete or not, that is no longer needed. Freeing a large file at once
- * would block the disk.
- * False: little is left, or it failed. Then close the copy and remove it. After the first call, only shrink or
- * close. */
-bool kv_snapshot_shrink(struct kv_snapshot *s);
-/* Closes; the file stays until kv_snapshot_remove. NULL is fine. */
+/* Verifies the next slice of rows. Call it until the facts say `verified`. */
+MUST_USE enum err kv_snapshot_verify(struct kv_snapshot *s);
+/* Whether kv_snapshot_read has passed the pages of the next slice. They stay in memory only for a few megabytes. */
+bool kv_snapshot_verify_is_due(const struct kv_snapshot *s);
+/* The files of the slot stay until kv_snapshot_remove. NULL is fine. */
 void kv_snapshot_close(struct kv_snapshot **s);
-/* Removes a slot's file, and the files that a crash left with it. */
+
+/* Cuts KV_SNAPSHOT_SHRINK_BYTES off the files of a slot that is no longer read. Freeing a large file at once would
+ * block the disk. False: little is left, or it failed. */
+bool kv_snapshot_shrink(const char *data_dir, uint32_t group, uint32_t slot);
+/* Removes the files of a slot, also those that a crash left. */
 MUST_USE enum err kv_snapshot_remove(const char *data_dir, uint32_t group, uint32_t slot);
+
+/* ---- the keys of all groups in one file ------------------------------------------------------------- */
+
+/* The table of a cluster without partitions, built in group-0/snapshot-<slot>.db from a snapshot of group 0. Errors
+ * are those of kv_snapshot; ERR_DISK_FULL also when the file would not fit. After an error, only close. */
+struct kv_merged;
+MUST_USE enum err kv_merged_begin(const char *data_dir, uint32_t slot, const struct kv_snapshot *source,
+                                  struct kv_merged **out);
+/* Copies or verifies a slice of the source. *done: the source is no longer needed. */
+MUST_USE enum err kv_merged_copy(struct kv_merged *s, struct kv_snapshot *source, bool *done);
+/* Call it next with each part of a range over all keys. They replace the keys and the history of group 0. After the
+ * last part the facts say `verified`, and the file can be read. */
+struct result;
+MUST_USE enum err kv_merged_fill(struct kv_merged *s, const struct result *part);
+const struct kv_snapshot_facts *kv_merged_facts(const struct kv_merged *s);
+MUST_USE enum err kv_merged_read(struct kv_merged *s, uint64_t offset, void *out, size_t size);
+/* The file stays until kv_snapshot_remove. NULL is fine. */
+void kv_merged_close(struct kv_merged **s);
 
 /* ---- a snapshot that arrives ------------------------------------------------------------------------ */
 
@@ -103,7 +130,8 @@ struct kv_incoming;
 /* Identifies the copy. Bytes of another copy cannot continue it. */
 struct kv_incoming_source {
     uint64_t member, index, term;
-    uint64_t bytes; /* of the whole copy */
+    uint64_t bytes;   /* of the whole copy */
+    bool is_page_sum; /* its digest (stream_digest.h) */
 };
 /*
  * Starts or continues to receive a table. Bytes of the same source from an earlier call are kept, also after a restart
@@ -117,11 +145,11 @@ MUST_USE enum err kv_incoming_begin(const char *data_dir, uint32_t group, uint64
 MUST_USE enum err kv_incoming_write(struct kv_incoming *in, uint64_t offset, struct view chunk);
 uint64_t kv_incoming_received(const struct kv_incoming *in);
 /*
- * Call it when all bytes have arrived. Compares them with the sender's SHA-256, makes them durable, and reads the
+ * Call it when all bytes have arrived. Compares them with the sender's digest, makes them durable, and reads the
  * table's kv_meta. After ERR_CHECKSUM, ERR_NEWER_FORMAT, ERR_CORRUPT or ERR_IO the transfer starts from the beginning.
  * Close it in any case.
  */
-MUST_USE enum err kv_incoming_complete(struct kv_incoming *in, struct view sha256, struct kv_meta *out);
+MUST_USE enum err kv_incoming_complete(struct kv_incoming *in, struct view digest, struct kv_meta *out);
 /* The file stays; kv_generation_remove removes it. NULL is fine. */
 void kv_incoming_close(struct kv_incoming **in);
 

@@ -87,11 +87,11 @@ enum raft_message_type {
  *                         offered_index: equals read_index if the leader has not committed that yet
  *   install_snapshot      last_included_index and _term (with `from` they identify the snapshot), offset, chunk,
  *                         chunk_checksum, total_bytes; done: the last chunk. The core of the receiver gets
- *                         the message for its term only; the node takes the chunk. repairs: the receiver has asked for
- *                         it, and the sender need not lead
- *   install_snapshot_     the same identity; offset: bytes that are durable, so the next one to send (an
+ *                         the message for its term only; the node takes the chunk. any_sender: the sender need not
+ *                         lead; before 0.5 only for a repair. is_page_sum: since 0.5, the kind of the final digest
+ *   install_snapshot_     the same identity; offset: bytes that are written, so the next one to send (an
  *     reply               interrupted transfer continues there); granted: accepted; done: installed and durable,
- *                         or not needed; neither: given up, or from an old term
+ *                         or not needed; neither: rejected, and offset is an enum catch_up_cause or 0
  *   timeout_now           last_log_index: the leader's, when it sent this
  *   forward               entries: commands to append; their indexes and terms mean nothing; sequencer_term
  *   members(_reply)       entries: one, whose data is the request (the reply) in the form of the raft actor
@@ -137,12 +137,13 @@ struct raft_message {
         bool granted;
         bool from_server; /* relay: the sender has the replica */
         bool renews;      /* leases */
+        bool is_page_sum; /* install_snapshot */
     };
     union {
         /* the leader asked this candidate to take over: the vote is not refused because a leader is alive (trap 6) */
         bool flag_transfer;
         bool server_leaves; /* relay: the server is about to stop */
-        bool repairs;       /* install_snapshot */
+        bool any_sender;    /* install_snapshot */
     };
     /* forward_refused: ERR_NOT_LEADER, ERR_OVERLOAD, ERR_NOT_AGREED, or ERR_LEADER_CHANGED while the leader hands
      * over */
@@ -257,6 +258,7 @@ enum raft_event_type {
     RAFT_EVENT_SNAPSHOT_READY,       /* leader: the snapshot for a member has been made */
     RAFT_EVENT_SNAPSHOT_SENT,        /* leader: the snapshot has been sent, or cannot be sent */
     RAFT_EVENT_SNAPSHOT_INSTALLED,   /* a whole snapshot was received and is durable in a file of its own */
+    RAFT_EVENT_HOLD_LOG,             /* keep the entries after `index` beyond log_keep_bytes; UINT64_MAX: none */
     RAFT_EVENT_TRANSFER,             /* hand leadership to another member */
     RAFT_EVENT_SPACE,                /* this node's disk has become nearly full, or no longer is */
     RAFT_EVENT_PROBE_DISK,           /* make a persist even if nothing has changed, to measure the disk */
@@ -286,7 +288,7 @@ struct raft_event {
         };
         bool low_space; /* SPACE */
         struct {
-            uint64_t index; /* APPLIED, KV_DURABLE */
+            uint64_t index; /* APPLIED, KV_DURABLE, HOLD_LOG */
             /* APPLIED: the greatest time stamp among all entries applied here; 0: none has one */
             uint64_t cluster_time_us;
             bool has_leases; /* APPLIED: leases exist */
@@ -504,6 +506,8 @@ struct raft_progress {
 };
 bool raft_progress_of(const struct raft *r, uint64_t member, struct raft_progress *out);
 
+/* An estimate of the bytes of the entries after index. It never grows with the index. */
+uint64_t raft_bytes_after(const struct raft *r, uint64_t index);
 /* The term of the entry at index; 0: this node's log does not have the entry (any more). */
 uint64_t raft_term_at(const struct raft *r, uint64_t index);
 

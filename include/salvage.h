@@ -46,7 +46,7 @@ struct salvage {
 MUST_USE enum err salvage_look(const char *data_dir, struct salvage *out, struct problem *problem);
 /* Makes the backup in snapshot slot 0 of group 0, without the missing ranges. The caller closes *out and removes the
  * slot, also after an error. Errors are those of kv_snapshot_begin. */
-MUST_USE enum err salvage_copy(struct salvage *s, struct kv_snapshot **out, struct problem *problem);
+MUST_USE enum err salvage_copy(struct salvage *s, struct kv_merged **out, struct problem *problem);
 void salvage_free(struct salvage *s);
 
 #endif

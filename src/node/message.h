@@ -869,7 +869,7 @@ struct watch_ack {
 
 /* ---- to flush ----------------------------------------------------------------------------------- */
 
-enum flush_kind { FLUSH_BATCH = 500, FLUSH_METRICS, FLUSH_INSTALL, FLUSH_SPACE, FLUSH_HOLD };
+enum flush_kind { FLUSH_BATCH = 500, FLUSH_METRICS, FLUSH_INSTALL, FLUSH_SPACE, FLUSH_HOLD, FLUSH_FREEZE, FLUSH_THAW };
 
 /* apply -> flush: write this batch in one transaction. Answered by APPLY_FLUSHED, and by RAFT_KV_DURABLE to raft. */
 struct flush_batch {
@@ -901,6 +901,22 @@ enum snapshot_kind {
     SNAPSHOT_FILL,
     SNAPSHOT_RELOAD,
     SNAPSHOT_SCAN, /* struct msg; raft or apply -> snapshot: scan kv.db now, as fast as possible */
+    SNAPSHOT_FROZEN,
+    SNAPSHOT_ABANDON,
+};
+
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define PEER_SNAPSHOT_CHUNK_BYTES (UINT64_C(128) << 10)
+#else /* the simulator: small files have several chunks */
+#define PEER_SNAPSHOT_CHUNK_BYTES (UINT64_C(16) << 10)
+#endif
+
+/* snapshot -> flush (FLUSH_FREEZE): keep kv.db readable as it is now, in frozen.slot. The message comes back as
+ * SNAPSHOT_FROZEN with the other fields. snapshot -> flush (FLUSH_THAW): the slot is no longer read. */
+struct snapshot_frozen {
+    struct msg base;
+    enum err error;
+    struct kv_frozen frozen;
 };
 
 /*
@@ -915,6 +931,7 @@ struct snapshot_request {
     uint64_t number;       /* call_stream_number of the client's call */
     bool snapshot;         /* false: a hash */
     uint64_t member;       /* the copy is for this member, or the hash for raft; 0: for a client */
+    bool is_page_sum;      /* the digest of the copy (stream_digest.h) */
     int64_t hash_revision; /* 0: the newest */
     bool at_watermark;     /* from multi: hash only this group, at a revision up to its watermark */
     enum kv_hash_form hash_form;
@@ -943,16 +960,17 @@ struct snapshot_ack {
 /*
  * raft -> snapshot. SNAPSHOT_GO: continue to send to the member, which has everything up to `offset`. `again`: chunks
  * after that were lost. SNAPSHOT_STOP: the member needs no snapshot any more. SNAPSHOT_DISCARD (no member): this node
- * does not need the snapshot that it receives.
+ * does not need the snapshot that it has received. SNAPSHOT_ABANDON: likewise, unless the file is complete by now.
  */
 struct snapshot_go {
     struct msg base;
     uint64_t member;
     uint64_t offset;
+    uint64_t window_bytes; /* may be sent beyond the offset */
     bool again;
 };
 
-/* snapshot -> raft (RAFT_SNAPSHOT_READY): the copy for a member is complete, or it failed. */
+/* snapshot -> raft (RAFT_SNAPSHOT_READY): the copy for a member can be sent, or it failed. */
 struct snapshot_ready {
     struct msg base;
     uint64_t member;
@@ -970,7 +988,10 @@ struct snapshot_chunk {
     /* On the receiving node: the transfer pauses unless this much disk space would remain after the whole snapshot. 0:
      * it never pauses. */
     uint64_t keep_free_bytes;
-    struct bytes content; /* if `done`: the SHA-256 of the whole file, and no part of it */
+    uint64_t verified_bytes; /* on the sending node: as in struct kv_snapshot_facts */
+    /* If `done`: the digest of the whole file, and no part of it. Empty: the sender is still verifying the rows. */
+    struct bytes content;
+    bool is_page_sum;
     bool done;
 };
 

@@ -476,6 +476,9 @@ void raft_step(struct raft *r, struct raft_event *event, struct raft_effects *ou
     case RAFT_EVENT_TRANSFER:
         transfer_request(r, event);
         break;
+    case RAFT_EVENT_HOLD_LOG:
+        r->hold_index = event->index;
+        break;
     case RAFT_EVENT_SPACE:
         r->disk.low_space = event->low_space;
         break;
@@ -529,6 +532,7 @@ struct raft *raft_create(const struct raft_boot *boot)
     r->cache_bytes_max = boot->cache_bytes_max;
     r->uncommitted_bytes_max = boot->uncommitted_bytes_max;
     r->apply_bytes_max = boot->apply_bytes_max;
+    r->hold_index = UINT64_MAX;
     r->trim_slack_entries = LOG_TRIM_SLACK_ENTRIES;
     r->trim_step_entries = LOG_TRIM_STEP_ENTRIES;
     r->random = boot->seed;
@@ -581,6 +585,11 @@ void raft_destroy(struct raft **r)
 uint64_t raft_known_commit_index(const struct raft *r)
 {
     return raft_max(r->commit_index, r->leader_commit_index);
+}
+
+uint64_t raft_bytes_after(const struct raft *r, uint64_t index)
+{
+    return raft_log_bytes_after(&r->log, index);
 }
 
 void raft_status(const struct raft *r, struct raft_status *out)

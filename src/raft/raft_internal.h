@@ -50,7 +50,6 @@
 #define LOG_TRIM_SLACK_BYTES           (1 << 20) /* of large entries, fewer are kept and fewer are worth a trim */
 #define LOG_MEAN_ENTRIES               16        /* about so many count for raft_log.mean_bytes */
 #define LOG_KEEP_MARKS                 16        /* log_keep_bytes is kept to a sixteenth */
-#define LOG_KEEP_FACTOR                4         /* of log_keep_bytes may lie behind a snapshot that is on its way */
 #define PROGRESS_MAX                   (2 * MEMBERS_MAX) /* members, and former ones that do not know it yet */
 #define TELL_REMOVED_ELECTION_TIMEOUTS 10                /* how long a former member is told of its removal */
 #define CLUSTER_TIME_MAX_US            (UINT64_MAX / 2)  /* no cluster lives that long; a greater time could overflow */
@@ -71,6 +70,11 @@ struct log_chunk {
     size_t data_used, data_size;
     uint8_t *data;
     struct log_item items[LOG_CHUNK_ITEMS];
+};
+
+struct log_mark {
+    uint64_t index;
+    uint64_t appended_bytes; /* up to and including this entry */
 };
 
 struct log_pending {
@@ -96,11 +100,12 @@ struct raft_log {
 
     /* One mark for each keep_bytes / LOG_KEEP_MARKS bytes appended. From them follows how many entries at the end of
      * the log are how many bytes. */
-    uint64_t keep_bytes;                                  /* 0: no marks are made */
-    uint64_t mean_bytes;                                  /* of the newest entries */
-    uint64_t mark_bytes;                                  /* appended since the last mark */
-    uint64_t marks[LOG_KEEP_FACTOR * LOG_KEEP_MARKS + 1]; /* indexes, ascending: a ring */
-    size_t mark_start, mark_count;
+    uint64_t keep_bytes;                     /* 0: no marks are made */
+    uint64_t mean_bytes;                     /* of the newest entries */
+    uint64_t appended_bytes, appended_count; /* since the start */
+    uint64_t marked_bytes;                   /* appended_bytes at the last mark */
+    struct log_mark *marks;                  /* marks[mark_start .. mark_start + mark_count), ascending */
+    size_t mark_start, mark_count, mark_capacity;
     uint64_t last_index;
 
     struct raft_term_run *runs;
@@ -156,9 +161,11 @@ void raft_log_durable(struct raft_log *log, uint64_t sequence);
 void raft_log_reset(struct raft_log *log, uint64_t index, uint64_t term);
 /* A reset is not on disk yet: nothing that depends on it may be sent or done. */
 bool raft_log_reset_pending(const struct raft_log *log);
-/* The entries after the returned index are at most about times * keep_bytes. trimmed_index if all entries fit or there
- * is no bound. */
-uint64_t raft_log_keep_after(const struct raft_log *log, size_t times);
+/* The entries after the returned index are at most about keep_bytes. trimmed_index if all entries fit or there is no
+ * bound. */
+uint64_t raft_log_keep_after(const struct raft_log *log);
+/* As raft_bytes_after. */
+uint64_t raft_log_bytes_after(const struct raft_log *log, uint64_t index);
 void raft_log_check(const struct raft_log *log);
 
 /* ---- membership.c: configurations in the log ----------------------------------------------------- */
@@ -332,6 +339,7 @@ struct raft {
     uint64_t apply_handed_index;  /* entries up to here were handed out for apply */
     uint64_t boot_applied_index;  /* applied before this start */
     uint64_t kv_durable_index;
+    uint64_t hold_index;        /* RAFT_EVENT_HOLD_LOG */
     uint64_t leader_trim_index; /* every member has applied the log durably up to here */
 
     /* configurations[count-1] is in force; [0] is the newest that cannot be rolled back. */
@@ -501,7 +509,7 @@ void replication_probe_at(struct progress *p, uint64_t next_index);
 /* ---- snapshot.c ------------------------------------------------------------------------------------------- */
 
 /* The member needs entries that have been trimmed. */
-void snapshot_begin(struct raft *r, struct progress *p);
+void snapshot_begin(struct progress *p);
 void snapshot_wanted_flush(struct raft *r, struct raft_effects *out);
 void snapshot_on_ready(struct raft *r, struct raft_event *event);
 void snapshot_on_sent(struct raft *r, uint64_t member, bool installed);

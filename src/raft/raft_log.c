@@ -191,42 +191,63 @@ struct entries *raft_log_slice(const struct raft_log *log, uint64_t first, uint6
 
 /* ---- growing and shrinking -------------------------------------------------------------------------------- */
 
-static uint64_t *mark_at(struct raft_log *log, size_t i)
+static struct log_mark mark_at(const struct raft_log *log, size_t i)
 {
-    return &log->marks[(log->mark_start + i) % ARRAY_COUNT(log->marks)];
+    ASSERT(i < log->mark_count);
+    return log->marks[log->mark_start + i];
 }
 
-/* The last entry adds this many bytes to the log. */
+/* Counts the entry that was just appended. */
 static void mark(struct raft_log *log, uint64_t bytes)
 {
     log->mean_bytes = (log->mean_bytes * (LOG_MEAN_ENTRIES - 1) + bytes) / LOG_MEAN_ENTRIES;
-    log->mark_bytes += bytes;
-    if (log->keep_bytes == 0 || log->mark_bytes < log->keep_bytes / LOG_KEEP_MARKS) {
+    log->appended_bytes += bytes;
+    log->appended_count++;
+    if (log->keep_bytes == 0 || log->appended_bytes - log->marked_bytes < log->keep_bytes / LOG_KEEP_MARKS) {
         return;
     }
-    log->mark_bytes = 0;
-    if (log->mark_count == ARRAY_COUNT(log->marks)) {
-        log->mark_start = (log->mark_start + 1) % ARRAY_COUNT(log->marks);
+    while (log->mark_count > 1 && mark_at(log, 1).index <= log->trimmed_index) {
+        log->mark_start++;
         log->mark_count--;
     }
-    *mark_at(log, log->mark_count++) = log->last_index;
+    QUEUE_RESERVE(log->marks, log->mark_start, log->mark_count, log->mark_capacity);
+    log->marked_bytes = log->appended_bytes;
+    log->marks[log->mark_start + log->mark_count++] =
+        (struct log_mark){.index = log->last_index, .appended_bytes = log->appended_bytes};
 }
 
 static void marks_cut(struct raft_log *log)
 {
-    while (log->mark_count > 0 && *mark_at(log, log->mark_count - 1) > log->last_index) {
+    while (log->mark_count > 0 && mark_at(log, log->mark_count - 1).index > log->last_index) {
         log->mark_count--;
     }
 }
 
-uint64_t raft_log_keep_after(const struct raft_log *log, size_t times)
+uint64_t raft_log_keep_after(const struct raft_log *log)
 {
-    size_t back = times * LOG_KEEP_MARKS + 1;
-    if (log->mark_count < back) {
+    if (log->mark_count <= LOG_KEEP_MARKS) {
         return log->trimmed_index;
     }
-    size_t at = (log->mark_start + log->mark_count - back) % ARRAY_COUNT(log->marks);
-    return raft_max(log->marks[at], log->trimmed_index);
+    return raft_max(mark_at(log, log->mark_count - LOG_KEEP_MARKS - 1).index, log->trimmed_index);
+}
+
+/* Entries between two marks count as equally large. Those before the first mark have the average size. */
+uint64_t raft_log_bytes_after(const struct raft_log *log, uint64_t index)
+{
+    if (index >= log->last_index) {
+        return 0;
+    }
+    struct log_mark above = {.index = log->last_index, .appended_bytes = log->appended_bytes};
+    uint64_t entry_bytes = log->appended_bytes / raft_max(log->appended_count, 1);
+    for (size_t i = log->mark_count; i-- > 0;) {
+        const struct log_mark below = mark_at(log, i);
+        if (below.index <= index) {
+            entry_bytes = (above.appended_bytes - below.appended_bytes) / (above.index - below.index);
+            break;
+        }
+        above = below;
+    }
+    return log->appended_bytes - above.appended_bytes + (above.index - index) * entry_bytes;
 }
 
 void raft_log_append(struct raft_log *log, const struct entry *e)
@@ -474,6 +495,7 @@ void raft_log_release(struct raft_log *log)
     }
     mem_free(log->chunks);
     mem_free(log->runs);
+    mem_free(log->marks);
     memset(log, 0, sizeof(*log));
 }
 

@@ -346,7 +346,7 @@ static void on_refused(struct raft *r, struct progress *p, const struct raft_mes
     }
     if (p->state == PROGRESS_PROBE && needs_snapshot(r, p, m)) {
         ring_clear(p);
-        snapshot_begin(r, p);
+        snapshot_begin(p);
         return;
     }
     uint64_t next = backed_up_index(r, p, m);

@@ -4,8 +4,7 @@
  * and how a log starts again after one. Raft §7.
  *
  * The contents are not here. The core names the member in snapshots_wanted and sends it heartbeats meanwhile. The node
- * makes the file and sends it in chunks (install_snapshot). The core keeps the log from the snapshot's index on, so
- * that the member can continue from there (trap 48).
+ * makes the file and sends it in chunks (install_snapshot).
  *
  * On the receiver (trap 46):
  *  1. The whole file is durable under a name of its own. The node reports SNAPSHOT_INSTALLED.
@@ -13,26 +12,24 @@
  *  3. Until that persist is durable, the node acknowledges nothing new and applies nothing.
  *
  * The log keeps up to log_keep_bytes for members that lag. A member that needs older entries gets a snapshot, so that
- * it does not fill the disks of all others. While a snapshot is on its way, the log after its index may grow to
- * LOG_KEEP_FACTOR times that size. Then the snapshot is given up, and the member needs a newer one.
+ * it does not fill the disks of all others. With HOLD_LOG the node keeps more for a member that is catching up, so that
+ * it can continue after its snapshot (trap 48).
  *
  * Invariants
  *  1. A log never starts again at or below commit_index. An old snapshot changes nothing (trap 47). The exception
  *     is a node that lacks its table: it has applied nothing, and its log has all committed entries after the snapshot.
  *  2. Entries after the snapshot's last entry stay if the log has that entry (trap 47).
- *  3. No trim passes the index of a snapshot that is being made or sent, up to the limit above.
+ *  3. No trim passes hold_index.
  */
 #include "raft_internal.h"
 
 /* ---- the leader's side ----------------------------------------------------------------------------- */
 
-void snapshot_begin(struct raft *r, struct progress *p)
+void snapshot_begin(struct progress *p)
 {
     p->state = PROGRESS_SNAPSHOT;
     p->snapshot_requested = false;
     p->snapshot_ready = false;
-    /* The snapshot will include at least what is durable now. */
-    p->snapshot_index = r->kv_durable_index;
 }
 
 void snapshot_wanted_flush(struct raft *r, struct raft_effects *out)
@@ -106,17 +103,10 @@ void snapshot_trim_flush(struct raft *r, struct raft_effects *out)
     if (raft_log_reset_pending(&r->log)) {
         return;
     }
-    uint64_t go = raft_max(r->leader_trim_index, raft_log_keep_after(&r->log, 1));
-    for (size_t i = 0; i < r->progress_count; i++) {
-        const struct progress *p = &r->progress[i];
-        if (p->state == PROGRESS_SNAPSHOT) {
-            /* The limit protects the disk, so it takes precedence over the snapshot. */
-            uint64_t held = raft_max(p->snapshot_index, raft_log_keep_after(&r->log, LOG_KEEP_FACTOR));
-            go = raft_min(go, held);
-        }
-    }
+    uint64_t go = raft_max(r->leader_trim_index, raft_log_keep_after(&r->log));
+    go = raft_min(go, r->hold_index);
     go = raft_min(go, own_safe_index(r));
-    uint64_t too_much = raft_min(go, raft_log_keep_after(&r->log, 1));
+    uint64_t too_much = raft_min(go, raft_log_keep_after(&r->log));
     go = raft_max(go - raft_min(go, slack_of(r)), too_much);
     bool few_will_do = r->disk.low_space || too_much > r->log.trimmed_index;
     if (go < r->log.trimmed_index + (few_will_do ? 1 : few_of(r, r->trim_step_entries))) {

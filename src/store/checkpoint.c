@@ -124,6 +124,8 @@ static enum err checkpoint(struct db *db, uint64_t pages_max)
     if (rc == CHECKPOINT_SLICE_FULL) {
         return OK;
     }
+    db->checkpoint_frames = frames;
+    db->checkpoint_copied = copied;
     bool busy = (rc & 0xff) == SQLITE_BUSY;
     if (busy && frames < 0) { /* another connection runs a checkpoint */
         count_blocked(db);

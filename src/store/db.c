@@ -419,11 +419,27 @@ static int on_commit(void *context, sqlite3 *handle, const char *name, int frame
     return SQLITE_OK;
 }
 
+static int open_handle(struct db *db)
+{
+    if (db->settings.serve_reads == NULL) {
+        int flags = db->settings.schema != NULL ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY;
+        return sqlite3_open_v2(db->path, &db->handle, flags | SQLITE_OPEN_NOMUTEX, NULL);
+    }
+    sqlite3_file *file = NULL;
+    int rc = db_open_immutable(db->path, &db->handle);
+    if (rc == SQLITE_OK) {
+        rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    }
+    if (rc == SQLITE_OK) {
+        db->settings.serve_reads(db->settings.context, file);
+    }
+    return rc;
+}
+
 static enum err open_connection(struct db *db, bool *created, struct problem *problem)
 {
-    int flags = db->settings.schema != NULL ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY;
     errno = 0;
-    enum err error = db_error(db, sqlite3_open_v2(db->path, &db->handle, flags | SQLITE_OPEN_NOMUTEX, NULL), "open");
+    enum err error = db_error(db, open_handle(db), "open");
     if (error != OK) {
         return error;
     }

@@ -73,6 +73,9 @@ struct db_settings {
     int keep_bytes;       /* a WAL file that grew longer is truncated when it restarts */
     uint64_t warn_bytes;  /* log a reader that pins the WAL once it is this long */
     bool urgent;          /* clients wait for commits and checkpoints (writeback.h, and the zeros of write_gather.h) */
+    /* Not NULL: the file is opened as immutable, and this function replaces its methods before any page is read. */
+    void (*serve_reads)(void *context, sqlite3_file *file);
+    void *context;
 };
 
 /*
@@ -110,6 +113,8 @@ struct db {
     uint64_t commit_pages; /* written by the newest commit */
     uint64_t wal_frames;
     uint64_t wal_frames_before; /* at the last checkpoint */
+    /* The frames that the last checkpoint found, and how many of them are copied. -1: another one was running. */
+    int checkpoint_frames, checkpoint_copied;
     bool wal_copied;
     uint64_t postponed_bytes;     /* set by the owner: db_maintain runs no checkpoint until the WAL is longer */
     uint64_t postponed_bytes_max; /* since the last checkpoint began */

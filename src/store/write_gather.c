@@ -102,6 +102,9 @@ static void write_zeros_ahead(struct write_gather *g)
 static int frame_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
 {
     struct write_gather *g = gather_of(file);
+    if (g->on_frame != NULL && size == FRAME_HEADER_BYTES && g->on_frame(g->context, data) != OK) {
+        return SQLITE_IOERR;
+    }
     int rc = gather_write(file, data, size, offset);
     if (rc != SQLITE_OK) {
         return rc;
@@ -212,6 +215,7 @@ void write_gather_commit_begin(struct write_gather *g, sqlite3 *handle, bool zer
     g->zeros_ahead = zeros_ahead;
     g->commit_bytes = 0;
     attach(g, handle, SQLITE_FCNTL_JOURNAL_POINTER);
+    ASSERT(g->file != NULL || g->on_frame == NULL);
     g->methods.xWrite = frame_write;
 }
 

@@ -42,6 +42,10 @@ struct write_gather {
     size_t commit_bytes;              /* that SQLite has written in this commit */
     const void *dropped;              /* as in write_gather_drop; NULL: none */
     int unreported, unreported_errno; /* the last write of a checkpoint failed, and SQLite does not know yet */
+
+    /* Set by the owner, or NULL: sees the header of each frame before it is written. An error fails the commit. */
+    enum err (*on_frame)(void *context, const uint8_t *frame_header);
+    void *context;
 };
 
 /* Call before COMMIT. The struct must stay in its place until write_gather_commit_end.

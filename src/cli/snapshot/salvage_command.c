@@ -101,27 +101,25 @@ static void print_json(const struct salvage *s)
 }
 
 /* The digest follows the database, as with snapshot save. False: errno says why. */
-static bool write_copy(struct kv_snapshot *copy, FILE *file)
+static bool write_copy(struct kv_merged *copy, FILE *file)
 {
-    struct kv_snapshot_facts facts;
+    const struct kv_snapshot_facts facts = *kv_merged_facts(copy);
     struct sha256 sum;
     uint8_t bytes[COPY_BYTES];
     bool good = true;
-    kv_snapshot_facts(copy, &facts);
     sha256_start(&sum);
     for (uint64_t at = 0; good && at < facts.bytes; at += COPY_BYTES) {
         size_t size = facts.bytes - at < COPY_BYTES ? (size_t)(facts.bytes - at) : COPY_BYTES;
-        good = kv_snapshot_read(copy, at, bytes, size) == OK && fwrite(bytes, size, 1, file) == 1;
+        good = kv_merged_read(copy, at, bytes, size) == OK && fwrite(bytes, size, 1, file) == 1;
         sha256_add(&sum, view_of(bytes, good ? size : 0));
     }
     sha256_finish(&sum, bytes);
     return good && fwrite(bytes, SHA256_BYTES, 1, file) == 1 && fflush(file) == 0 && fsync(fileno(file)) == 0;
 }
 
-static void warn_of_leases(const struct kv_snapshot *copy)
+static void warn_of_leases(const struct kv_merged *copy)
 {
-    struct kv_snapshot_facts facts;
-    kv_snapshot_facts(copy, &facts);
+    const struct kv_snapshot_facts facts = *kv_merged_facts(copy);
     if (facts.unknown_leases > 0) {
         fprintf(stderr,
                 "holdfastctl: group-0 lacks %" PRIu64
@@ -141,7 +139,7 @@ static bool save(struct salvage *s, const char *path, bool force, struct problem
     }
     FILE *file = fdopen(fd, "w");
     ASSERT(file != NULL); /* fails only without memory */
-    struct kv_snapshot *copy = NULL;
+    struct kv_merged *copy = NULL;
     char *folder = mem_strdup(path);
     bool good = salvage_copy(s, &copy, problem) == OK;
     if (good && !is_sound(s) && (!force || s->key_count == 0)) {
@@ -160,7 +158,7 @@ static bool save(struct salvage *s, const char *path, bool force, struct problem
         (void)unlink(path);
     }
     mem_free(folder);
-    kv_snapshot_close(&copy);
+    kv_merged_close(&copy);
     enum err removed = kv_snapshot_remove(s->data_dir, 0, 0);
     UNUSED(removed); /* a node removes it at its start, too */
     return good;

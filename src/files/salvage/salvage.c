@@ -13,7 +13,6 @@
 #include <string.h>
 
 #define PART_BYTES ((size_t)1 << 20)
-#define COPY_PAGES 256
 #define TABLES_MAX (PARTITIONS_MAX + 2)
 
 struct table {
@@ -292,7 +291,7 @@ static enum err read_part(struct walk *w, struct result *part, bool *done)
     return OK;
 }
 
-static enum err copy_range(struct salvage *s, const struct salvage_range *range, struct kv_snapshot *copy,
+static enum err copy_range(struct salvage *s, const struct salvage_range *range, struct kv_merged *copy,
                            struct problem *problem)
 {
     struct walk w = {.s = s, .range = range};
@@ -307,7 +306,7 @@ static enum err copy_range(struct salvage *s, const struct salvage_range *range,
         part->partial = true;
         error = read_part(&w, part, &done);
         if (error == OK) {
-            error = kv_snapshot_fill(copy, part);
+            error = kv_merged_fill(copy, part);
         }
         result_free(&part);
     }
@@ -349,8 +348,9 @@ static enum err read_system(struct sound_rows *rows, const struct kv_state *stat
  * Writes the members, leases and system rows of group 0 into a new table with the generation KV_GENERATION_EMPTY. The
  * backup starts as a copy of that table, so it contains no page of a damaged file.
  */
-static enum err make_base(struct salvage *s, struct problem *problem)
+static enum err make_base(struct salvage *s, struct kv_frozen *frozen, struct problem *problem)
 {
+    struct kv_writer *writer = NULL;
     struct sound_rows rows;
     struct kv_meta meta = {0};
     struct kv_state state = {0};
@@ -384,28 +384,46 @@ static enum err make_base(struct salvage *s, struct problem *problem)
     batch->cluster_time_us = meta.cluster_time_us;
     batch->revision = s->revision;
     batch->number = 1;
-    error = kv_writer_write_once(s->data_dir, 0, KV_GENERATION_EMPTY, batch, problem);
+    error = kv_writer_open(s->data_dir, 0, KV_GENERATION_EMPTY, &writer, &meta, problem);
+    if (error != OK) {
+        goto out;
+    }
+    error = kv_writer_write(writer, batch);
+    if (error == OK) {
+        error = kv_writer_freeze(writer, s->data_dir, 0, frozen);
+    }
 out:
+    kv_writer_close(&writer);
     kv_batch_free(&batch);
     sound_rows_close(&rows);
     return error;
 }
 
-static enum err copy_all(struct salvage *s, struct kv_snapshot **out, struct problem *problem)
+static enum err copy_base(struct salvage *s, struct kv_merged **out, struct problem *problem)
 {
-    enum err error = make_base(s, problem);
+    struct kv_frozen frozen;
+    struct kv_snapshot *base = NULL;
+    enum err error = make_base(s, &frozen, problem);
     if (error != OK) {
         return error;
     }
-    error = kv_snapshot_begin(s->data_dir, 0, KV_GENERATION_EMPTY, 0, out, problem);
+    error = kv_snapshot_open(s->data_dir, &frozen, &base);
     if (error != OK) {
         return error;
     }
-    for (bool done = false; !done;) {
-        error = kv_snapshot_step(*out, COPY_PAGES, &done);
-        if (error != OK) {
-            return error;
-        }
+    error = kv_merged_begin(s->data_dir, 0, base, out);
+    for (bool done = false; error == OK && !done;) {
+        error = kv_merged_copy(*out, base, &done);
+    }
+    kv_snapshot_close(&base);
+    return error;
+}
+
+static enum err copy_all(struct salvage *s, struct kv_merged **out, struct problem *problem)
+{
+    enum err error = copy_base(s, out, problem);
+    if (error != OK) {
+        return error;
     }
     error = kv_generation_remove(s->data_dir, 0, KV_GENERATION_EMPTY);
     if (error != OK) {
@@ -419,10 +437,10 @@ static enum err copy_all(struct salvage *s, struct kv_snapshot **out, struct pro
             }
         }
     }
-    return kv_snapshot_fill(*out, &(struct result){.revision = s->revision});
+    return kv_merged_fill(*out, &(struct result){.revision = s->revision});
 }
 
-enum err salvage_copy(struct salvage *s, struct kv_snapshot **out, struct problem *problem)
+enum err salvage_copy(struct salvage *s, struct kv_merged **out, struct problem *problem)
 {
     enum err error = copy_all(s, out, problem);
     if (error != OK && problem->text[0] == '\0') {

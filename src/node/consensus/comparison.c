@@ -28,6 +28,9 @@ void check_report_encode(const struct check_report *report, struct buffer *out)
     for (size_t p = 0; p < DIGEST_LEVELS; p++) {
         buffer_u64(out, report->digests.at[p]);
     }
+    if (report->laggards.size > 0) {
+        buffer_view(out, report->laggards);
+    }
 }
 
 enum err check_report_decode(struct view in, uint64_t member, struct check_report *out)
@@ -49,6 +52,8 @@ enum err check_report_decode(struct view in, uint64_t member, struct check_repor
     for (size_t p = 0; p < DIGEST_LEVELS; p++) {
         report.digests.at[p] = reader_u64(&r);
     }
+    struct reader optional = r;
+    report.laggards = reader_view(&optional);
     if (r.failed || condition > CONDITION_STUCK || report.alarm.condition > CONDITION_STUCK ||
         (report.round.number != 0 && report.round.revision < 1)) {
         return ERR_MALFORMED;

@@ -36,6 +36,8 @@ struct check_report {
     bool wants_answer;
     uint64_t copy_wanted; /* not 0: the number of the sender's request for a copy of the receiver's table */
     uint64_t copy_ended;  /* the receiver's request of this number is not being served any more */
+
+    struct view laggards; /* for raft_catch_up.h; borrowed, so a stored report has none. Empty before 0.5 */
 };
 
 void check_report_encode(const struct check_report *report, struct buffer *out);

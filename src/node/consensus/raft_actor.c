@@ -43,7 +43,7 @@ void raft_actor_start(struct raft_actor *a, uint64_t now_us)
     mem_free(boot);
     a->boot = NULL;
     raft_peers_init(&a->peers, &a->to);
-    raft_snapshots_init(&a->snapshots, a->core, &a->effects, &a->peers, &a->to, a->own.member_id, &a->config);
+    raft_snapshots_init(&a->snapshots, a);
     raft_revisions_init(a);
     a->effects.state_changed = true;          /* announce the state at the start */
     a->seen.configuration_index = UINT64_MAX; /* so that the first configuration counts as a change */
@@ -72,9 +72,9 @@ static void take_snapshot_message(struct raft_actor *a, struct raft_message *mes
     struct bytes chunk = message->chunk;
     message->chunk = (struct bytes){0};
     const struct raft_message head = *message;
-    /* The sender of a repair need not lead. But a node that installs its snapshot must not follow a leader of an
+    /* The sender need not lead. But a node that installs its snapshot must not follow a leader of an
      * earlier term. */
-    message->type = head.type == RAFT_INSTALL_SNAPSHOT && head.repairs ? RAFT_CHECK : head.type;
+    message->type = head.type == RAFT_INSTALL_SNAPSHOT && head.any_sender ? RAFT_CHECK : head.type;
     struct raft_event event = {.type = RAFT_EVENT_RECEIVED, .now_us = now_us, .received = message};
     raft_actor_step(a, &event);
     if (head.type == RAFT_INSTALL_SNAPSHOT_REPLY) {
@@ -100,7 +100,7 @@ static void take_received(struct raft_actor *a, struct raft_received *received, 
     }
     switch (message->type) {
     case RAFT_FORWARD:
-        raft_proposals_forward(a, message, now_us);
+        raft_throttle_forward(a, message, now_us);
         return;
     case RAFT_FORWARD_REFUSED:
         raft_proposals_refused(a, message, now_us);
@@ -148,7 +148,7 @@ void raft_actor_peer_up(struct raft_actor *a, uint64_t member_id, uint64_t now_u
 {
     struct raft_event event = {.type = RAFT_EVENT_PEER_UP, .now_us = now_us, .peer = member_id};
     raft_actor_step(a, &event);
-    raft_snapshots_peer_up(&a->snapshots, member_id, now_us);
+    raft_snapshots_peer_up(&a->snapshots, member_id);
     raft_checks_hurry(&a->checks);
 }
 
@@ -391,6 +391,8 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         raft_checks_hashed(&a->checks, (const struct client_snapshot *)m);
         break;
     case RAFT_SPACE:
+        a->catch_up.knows_room = true;
+        a->catch_up.room_bytes = ((const struct raft_space *)m)->usage.room_bytes;
         event.type = RAFT_EVENT_SPACE;
         event.low_space = ((const struct raft_space *)m)->usage.low;
         raft_actor_step(a, &event);
@@ -470,7 +472,8 @@ static void round_once(struct raft_actor *a, uint64_t now_us)
 {
     struct raft_status status;
     duties_step(a, ROUND_BEGINS, NULL, now_us);
-    raft_proposals_flush(a, now_us);
+    raft_catch_up_flush(a, now_us);
+    raft_throttle_flush(a, now_us);
     duties_step(a, ROUND_AFTER_PROPOSALS, NULL, now_us);
     raft_proposals_flush_leader_only(a, now_us);
     raft_renewals_flush(a, now_us);
@@ -569,6 +572,8 @@ static void destroy(void *self)
     raft_reads_free(a);
     raft_renewals_free(&a->renewals);
     raft_revisions_free(a);
+    raft_catch_up_free(&a->catch_up);
+    raft_throttle_free(&a->throttle);
     raft_checks_free(&a->checks);
     duties_free(&a->duties);
     raft_peers_free(&a->peers);

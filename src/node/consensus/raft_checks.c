@@ -98,13 +98,16 @@ static void send_report(struct raft_actor *a, uint64_t member)
     const struct raft_checks *c = &a->checks;
     const struct check_report *theirs = raft_checks_report_of(c, member);
     struct check_report report = c->own;
-    struct buffer encoded = {0};
+    struct buffer encoded = {0}, laggards = {0};
     report.wants_answer = theirs == NULL;
     report.copy_wanted = member == c->repair.source ? c->repair.number : 0;
     if (theirs != NULL && !raft_snapshots_sends_to(&a->snapshots, member)) {
         report.copy_ended = c->copies_begun[theirs - c->others];
     }
+    raft_catch_up_encode(a, &laggards);
+    report.laggards = view_of(laggards.data, laggards.size);
     check_report_encode(&report, &encoded);
+    buffer_free(&laggards);
     struct raft_message m = {
         .type = RAFT_CHECK, .from = a->own.member_id, .to = member, .chunk = {encoded.data, encoded.size}};
     raft_peers_send(&a->peers, &m);
@@ -153,8 +156,13 @@ void raft_checks_received(struct raft_actor *a, const struct raft_message *m)
     struct raft_checks *c = &a->checks;
     struct check_report report;
     struct check_report *kept = raft_checks_report_of(c, m->from);
-    if (m->to != a->own.member_id || !talks_to(a, m->from) || (kept == NULL && c->count == MEMBERS_MAX) ||
+    if (m->to != a->own.member_id || m->from == a->own.member_id ||
         check_report_decode(bytes_view(&m->chunk), m->from, &report) != OK) {
+        return;
+    }
+    raft_catch_up_on_report(a, m->from, report.laggards); /* also in a new replica, which knows no members yet */
+    report.laggards = (struct view){0};
+    if (!talks_to(a, m->from) || (kept == NULL && c->count == MEMBERS_MAX)) {
         return;
     }
     if (kept == NULL) {
@@ -216,6 +224,9 @@ static void hash_if_due(struct raft_actor *a)
     if (c->own.round.number == 0 || c->own.hashed || c->hashing.number != 0 || c->revision < c->own.round.revision ||
         condition_lacks_table(c->own.condition)) {
         return;
+    }
+    if (raft_catch_up_is_laggard(a, a->own.member_id)) {
+        return; /* it needs its disk for the log first */
     }
     struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
     m->group = a->to.group;

@@ -77,6 +77,7 @@ static uint64_t next_deadline(const struct raft_actor *a, const struct raft_stat
         at_us = MIN(at_us, a->members.look_at_us);
     }
     at_us = MIN(at_us, raft_revisions_deadline_us(a, now_us));
+    at_us = MIN(at_us, raft_throttle_deadline_us(a, now_us));
     at_us = MIN(at_us, raft_checks_deadline_us(a));
     at_us = MIN(at_us, raft_renewals_deadline_us(&a->renewals));
     if (a->stopping) {

@@ -87,6 +87,7 @@ enum err raft_proposals_append(struct raft_actor *a, struct entries *block, uint
 static enum err append(struct raft_actor *a, struct entries **block, const struct raft_message *forward,
                        uint64_t now_us)
 {
+    a->throttle.unpaid_bytes += (*block)->bytes;
     if (raft_revisions_wanted(*block)) {
         return raft_revisions_hold(a, block, forward);
     }

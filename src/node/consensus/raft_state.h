@@ -13,6 +13,7 @@
  *   raft_revisions.c  partitioned cluster: revisions for the writes and reads of this group
  *   raft_confirm.c    ... and the proof that the sequencer may give them out
  *   raft_snapshots.c  sends and receives snapshots
+ *   raft_catch_up.c   keeps the log for members that are far behind; raft_throttle.c slows writes down for them
  *   raft_checks.c     compares the state with that of the other members; raft_repair.c replaces a damaged table
  *   raft_peers.c      which nodes are connected; sends messages to them
  *   raft_members.c    requests about members wait here; hands over the leadership
@@ -30,12 +31,14 @@
 #include "node/groups/group_links.h"
 #include "proposal_queue.h"
 #include "raft_actor.h"
+#include "raft_catch_up.h"
 #include "raft_checks.h"
 #include "raft_members.h"
 #include "raft_peers.h"
 #include "raft_renewals.h"
 #include "raft_revisions.h"
 #include "raft_snapshots.h"
+#include "raft_throttle.h"
 #include "request_outcome.h"
 #include "recent_count.h"
 #include "stage_times.h"
@@ -79,6 +82,8 @@ struct raft_actor {
     bool ends;           /* RAFT_ENDS has come */
     uint64_t stop_at_us; /* the latest time to stop at */
     struct raft_snapshots snapshots;
+    struct raft_catch_up catch_up;
+    struct raft_throttle throttle;
     struct raft_checks checks;
     uint64_t random_state;
     /* On the leader: since when every member has understood a higher feature level than the one in use. 0: some member

@@ -87,6 +87,25 @@ static void started(void *self, uint64_t now_us)
     actor_set_deadline(actor_self(), a->quiet_at_us);
 }
 
+static void maintain(struct flush_actor *a, bool idle)
+{
+    enum err error = kv_writer_maintain(a->writer, idle);
+    if (error != OK && !is_stall(error)) {
+        fail(a, error, "checkpoint");
+    }
+}
+
+static void freeze(struct flush_actor *a, struct snapshot_frozen *m)
+{
+    m->error = kv_writer_freeze(a->writer, a->data_dir, m->frozen.slot, &m->frozen);
+    if (m->error != OK) {
+        maintain(a, true); /* invariant 3, if the error was in kv.db itself */
+    }
+    kv_writer_set_scarce(a->writer, a->scarce);
+    m->base.kind = SNAPSHOT_FROZEN;
+    ACTOR_SEND(a->links->snapshot, m);
+}
+
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct flush_actor *a = self;
@@ -114,6 +133,14 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case FLUSH_SPACE:
         a->scarce = ((const struct raft_space *)m)->usage.low;
         a->may_give_back = a->may_give_back || a->scarce;
+        kv_writer_set_scarce(a->writer, a->scarce);
+        break;
+    case FLUSH_FREEZE:
+        freeze(a, (struct snapshot_frozen *)m);
+        return;
+    case FLUSH_THAW:
+        kv_writer_thaw(a->writer, ((const struct snapshot_frozen *)m)->frozen.slot);
+        a->may_give_back = true;
         break;
     }
     msg_free_base(&m);
@@ -146,14 +173,6 @@ static void report_stall(struct flush_actor *a, enum err error)
               error == ERR_DISK_FULL ? "the disk is full" : "another process holds a write lock on kv.db");
     struct msg *stalled = MSG_NEW(struct msg, APPLY_FLUSH_STALLED, NULL);
     actor_send_base(a->apply, &stalled);
-}
-
-static void maintain(struct flush_actor *a, bool idle)
-{
-    enum err error = kv_writer_maintain(a->writer, idle);
-    if (error != OK && !is_stall(error)) {
-        fail(a, error, "checkpoint");
-    }
 }
 
 static void write_waiting(struct flush_actor *a, uint64_t now_us)

@@ -5,8 +5,8 @@
  * chunk of a newer snapshot ends an older transfer.
  *
  * Each chunk is answered by RAFT_CHUNK_TAKEN, which says how much was received or why the transfer failed. The
- * exception is a snapshot that waits for disk space. Without an answer the leader keeps its copy, and repeats the chunk
- * now and then.
+ * exception is a snapshot of a sender before 0.5 that waits for disk space. Without an answer that sender keeps its
+ * copy of the file, instead of making one after the other.
  */
 #ifndef HOLDFAST_NODE_SNAPSHOT_INCOMING_H
 #define HOLDFAST_NODE_SNAPSHOT_INCOMING_H
@@ -19,6 +19,7 @@ struct snapshot_incoming {
     struct kv_incoming *file; /* NULL: none */
     uint64_t from, index, term, total_bytes;
     uint64_t generation;
+    bool is_page_sum;
     bool complete;
     bool waits; /* for disk space, without a file */
 };

@@ -7,86 +7,99 @@
  * Chunks are accepted only in order. After a break, the sender asks how much has arrived (kv_incoming_received). The
  * break may be a restart of this process: kv-<n>.db-part records whose copy the unfinished file is.
  *
- * The file is synced from time to time, so that no other sync has to wait for much of it. That gives no guarantee. If a
- * power cut lost part of the file, the digest of the whole does not match, and the transfer starts again from the
- * beginning.
+ * The file is synced from time to time, so that no other sync has to wait for much of it. The part file then records
+ * the size and the page sum, so the transfer resumes there even after a power cut. A sender before 0.5 uses SHA-256,
+ * for which the file is read again. If a power cut lost some of it, the digest fails and the transfer starts over.
  */
 #include "store/db.h"
 
-#include "base/sha256.h"
 #include "store/host_files.h"
 #include "kv_meta.h"
 #include "kv_schema.h"
 #include "kv_snapshot.h"
 #include "store/vfs_file.h"
+#include "stream_digest.h"
 
 #include <string.h>
 
 #define KV_INCOMING_ROOM_BYTES (UINT64_C(16) << 20) /* to stay free besides the table */
 #define KV_INCOMING_CACHE_KIB  256
 #define KV_INCOMING_READ_BYTES ((size_t)65536)
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define KV_INCOMING_SYNC_BYTES (UINT64_C(32) << 20)
+#else /* the simulator: small files */
+#define KV_INCOMING_SYNC_BYTES (UINT64_C(32) << 10)
+#endif
 
 struct kv_incoming {
     char *path;
     char *part_path;
     struct vfs_file *file;
     uint64_t generation;
-    uint64_t bytes, received, synced;
-    struct sha256 digest;
+    struct kv_incoming_source source;
+    uint64_t received, synced;
+    struct stream_digest digest;
 };
 
 /* ---- the beginning of a copy ------------------------------------------------------------------------- */
 
-enum { PART_MEMBER, PART_INDEX, PART_TERM, PART_BYTES, PART_CHECKSUM, PART_WORDS };
+/* The part file. Versions before 0.5 read and write only the first four fields and a checksum of them, so they do not
+ * resume a transfer of this version, nor the reverse. */
+struct part {
+    uint64_t member, index, term, bytes, is_page_sum;
+    uint64_t synced, page_sum;
+    uint64_t checksum; /* of the other fields */
+};
 
-static void part_words(const struct kv_incoming_source *source, uint64_t out[PART_WORDS])
+static struct part part_of(const struct kv_incoming_source *source, uint64_t synced, uint64_t page_sum)
 {
-    out[PART_MEMBER] = source->member;
-    out[PART_INDEX] = source->index;
-    out[PART_TERM] = source->term;
-    out[PART_BYTES] = source->bytes;
-    out[PART_CHECKSUM] = checksum64(view_of(out, PART_CHECKSUM * sizeof(*out)));
+    struct part part = {.member = source->member,
+                        .index = source->index,
+                        .term = source->term,
+                        .bytes = source->bytes,
+                        .is_page_sum = source->is_page_sum,
+                        .synced = synced,
+                        .page_sum = page_sum};
+    part.checksum = checksum64(view_of(&part, offsetof(struct part, checksum)));
+    return part;
 }
 
-static enum err part_is_of(const char *part_path, const struct kv_incoming_source *source, bool *out)
+/* *same: the part file is intact and of this source. */
+static enum err part_read(const struct kv_incoming *in, struct part *out, bool *same)
 {
-    uint64_t wanted[PART_WORDS];
-    uint64_t found[PART_WORDS];
     struct vfs_file *file = NULL;
-    part_words(source, wanted);
-    *out = false;
-    enum err error = vfs_file_open_read(part_path, &file);
+    *same = false;
+    enum err error = vfs_file_open_read(in->part_path, &file);
     if (error == OK) {
-        error = vfs_file_read(file, 0, found, sizeof(found));
-        *out = error == OK && memcmp(found, wanted, sizeof(found)) == 0;
+        error = vfs_file_read(file, 0, out, sizeof(*out));
+    }
+    if (error == OK) {
+        const struct part wanted = part_of(&in->source, out->synced, out->page_sum);
+        *same = memcmp(out, &wanted, sizeof(wanted)) == 0;
     }
     vfs_file_close(&file);
     return error == ERR_NOT_FOUND || error == ERR_TRUNCATED ? OK : error;
 }
 
-static enum err part_write(const char *part_path, const struct kv_incoming_source *source)
+static enum err part_write(const struct kv_incoming *in)
 {
-    uint64_t words[PART_WORDS];
-    struct vfs_file *file = NULL;
-    part_words(source, words);
-    enum err error = vfs_file_open_write(part_path, &file);
-    if (error == OK) {
-        error = vfs_file_write(file, 0, words, sizeof(words));
-    }
-    vfs_file_close(&file);
-    return error;
+    ASSERT(in->synced == in->received);
+    const struct part part = part_of(&in->source, in->synced, in->digest.page_sum);
+    return vfs_file_store(in->part_path, view_of(&part, sizeof(part)));
 }
 
-/*
- * Continues an interrupted transfer. The bytes that the file already has are read again, because the digest must
- * include them.
- */
-static enum err resume(struct kv_incoming *in)
+/* Continues an interrupted transfer. */
+static enum err resume(struct kv_incoming *in, const struct part *part)
 {
     uint64_t size = 0;
     enum err error = vfs_file_size(in->file, &size);
-    if (error != OK || size > in->bytes) {
+    if (error != OK || size > in->source.bytes || size < part->synced) {
         return error;
+    }
+    if (in->source.is_page_sum) {
+        in->received = in->synced = part->synced;
+        in->digest.page_sum = part->page_sum;
+        return OK;
     }
     uint8_t *block = mem_alloc(KV_INCOMING_READ_BYTES);
     while (error == OK && in->received < size) {
@@ -94,7 +107,7 @@ static enum err resume(struct kv_incoming *in)
         size_t piece = left < KV_INCOMING_READ_BYTES ? (size_t)left : KV_INCOMING_READ_BYTES;
         error = vfs_file_read(in->file, in->received, block, piece);
         if (error == OK) {
-            sha256_add(&in->digest, view_of(block, piece));
+            stream_digest_add(&in->digest, view_of(block, piece));
             in->received += piece;
         }
     }
@@ -103,9 +116,9 @@ static enum err resume(struct kv_incoming *in)
 }
 
 /* Opens the file with the bytes that have come from this source before, or else an empty one. */
-static enum err open_file(struct kv_incoming *in, const char *data_dir, uint32_t group,
-                          const struct kv_incoming_source *source)
+static enum err open_file(struct kv_incoming *in, const char *data_dir, uint32_t group)
 {
+    struct part part = {0};
     bool same = false;
     enum err error = kv_path(data_dir, group, in->generation, &in->path);
     if (error != OK) {
@@ -115,7 +128,7 @@ static enum err open_file(struct kv_incoming *in, const char *data_dir, uint32_t
     if (error != OK) {
         return error;
     }
-    error = part_is_of(in->part_path, source, &same);
+    error = part_read(in, &part, &same);
     if (error != OK) {
         return error;
     }
@@ -124,7 +137,7 @@ static enum err open_file(struct kv_incoming *in, const char *data_dir, uint32_t
         if (error != OK) {
             return error;
         }
-        error = part_write(in->part_path, source);
+        error = part_write(in);
         if (error != OK) {
             return error;
         }
@@ -133,7 +146,7 @@ static enum err open_file(struct kv_incoming *in, const char *data_dir, uint32_t
     if (error != OK) {
         return error;
     }
-    return same ? resume(in) : OK;
+    return same ? resume(in, &part) : OK;
 }
 
 static enum err check_room(const struct kv_incoming *in, const char *data_dir)
@@ -143,7 +156,8 @@ static enum err check_room(const struct kv_incoming *in, const char *data_dir)
     if (error != OK) {
         return error;
     }
-    bool fits = free_bytes >= KV_INCOMING_ROOM_BYTES && free_bytes - KV_INCOMING_ROOM_BYTES >= in->bytes - in->received;
+    bool fits =
+        free_bytes >= KV_INCOMING_ROOM_BYTES && free_bytes - KV_INCOMING_ROOM_BYTES >= in->source.bytes - in->received;
     return fits ? OK : ERR_DISK_FULL;
 }
 
@@ -152,9 +166,9 @@ enum err kv_incoming_begin(const char *data_dir, uint32_t group, uint64_t genera
 {
     struct kv_incoming *in = mem_zalloc(sizeof(*in));
     in->generation = generation;
-    in->bytes = source->bytes;
-    sha256_start(&in->digest);
-    enum err error = open_file(in, data_dir, group, source);
+    in->source = *source;
+    in->digest.is_page_sum = source->is_page_sum;
+    enum err error = open_file(in, data_dir, group);
     if (error == OK) {
         error = check_room(in, data_dir);
     }
@@ -170,20 +184,22 @@ enum err kv_incoming_begin(const char *data_dir, uint32_t group, uint64_t genera
 
 enum err kv_incoming_write(struct kv_incoming *in, uint64_t offset, struct view chunk)
 {
-    if (offset != in->received || chunk.size > in->bytes - in->received) {
+    if (offset != in->received || chunk.size > in->source.bytes - in->received ||
+        !stream_digest_may_cut(&in->digest, chunk.size)) {
         return ERR_INVALID;
     }
     enum err error = vfs_file_write(in->file, offset, chunk.data, chunk.size);
     if (error != OK) {
         return error;
     }
-    sha256_add(&in->digest, chunk);
+    stream_digest_add(&in->digest, chunk);
     in->received += chunk.size;
-    if (in->received - in->synced < KV_COPY_SYNC_BYTES) {
+    if (in->received - in->synced < KV_INCOMING_SYNC_BYTES) {
         return OK;
     }
     in->synced = in->received;
-    return vfs_file_sync(in->file);
+    error = vfs_file_sync(in->file);
+    return error == OK ? part_write(in) : error;
 }
 
 uint64_t kv_incoming_received(const struct kv_incoming *in)
@@ -204,11 +220,11 @@ static enum err read_table(const char *path, struct kv_meta *out)
 }
 
 /* Checks the digest of the file, makes it durable, closes it, and reads it as a table. */
-static enum err check_file(struct kv_incoming *in, struct view sha256, struct kv_meta *out)
+static enum err check_file(struct kv_incoming *in, struct view digest, struct kv_meta *out)
 {
-    uint8_t found[SHA256_BYTES];
-    sha256_finish(&in->digest, found);
-    enum err error = view_equal(sha256, view_of(found, sizeof(found))) ? vfs_file_sync(in->file) : ERR_CHECKSUM;
+    uint8_t found[STREAM_DIGEST_BYTES];
+    stream_digest_finish(&in->digest, found);
+    enum err error = view_equal(digest, view_of(found, sizeof(found))) ? vfs_file_sync(in->file) : ERR_CHECKSUM;
     vfs_file_close(&in->file); /* before SQLite opens it (trap 57) */
     if (error != OK) {
         return error;
@@ -216,12 +232,12 @@ static enum err check_file(struct kv_incoming *in, struct view sha256, struct kv
     return read_table(in->path, out);
 }
 
-enum err kv_incoming_complete(struct kv_incoming *in, struct view sha256, struct kv_meta *out)
+enum err kv_incoming_complete(struct kv_incoming *in, struct view digest, struct kv_meta *out)
 {
-    ASSERT(in->received == in->bytes);
+    ASSERT(in->received == in->source.bytes);
     ASSERT(in->file != NULL);
     struct kv_meta meta = {.generation = in->generation};
-    enum err error = check_file(in, sha256, &meta);
+    enum err error = check_file(in, digest, &meta);
     enum err removed = vfs_file_remove(in->part_path); /* the file is complete, or useless */
     if (error != OK) {
         return error;
@@ -239,7 +255,7 @@ void kv_incoming_close(struct kv_incoming **in)
     if (freed == NULL) {
         return;
     }
-    sha256_drop(&freed->digest);
+    stream_digest_free(&freed->digest);
     vfs_file_close(&freed->file);
     mem_free(freed->part_path);
     mem_free(freed->path);

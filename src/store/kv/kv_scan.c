@@ -15,11 +15,15 @@
  *   - for an entry in the index of leases: its row in `current`
  *
  * This holds only for the keys that the table serves. A split or merge adds or removes the rows of other keys in steps.
+ *
+ * These lookups are random reads. A table that does not change needs none, because sums show the same
+ * (kv_references.h). Only if the sums differ does phase 3 run again with lookups, to name what is missing.
  */
 #include "kv_scan.h"
 
 #include "kv_damage.h"
 #include "kv_meta.h"
+#include "kv_references.h"
 #include "kv_schema.h"
 
 #include <fcntl.h>
@@ -38,7 +42,7 @@
 #define SCAN_CACHE_KIB    1024
 #define SCAN_ROWS_WEIGHT  4 /* for the progress: phase 3 takes so many times as long as phase 1 */
 
-enum phase { DISK, STRUCTURE, SYSTEM, LEASES, CURRENT, HISTORY, LEASE_INDEX, DONE };
+enum phase { DISK, STRUCTURE, SYSTEM, LEASES, HISTORY, CURRENT, LEASE_INDEX, DONE };
 
 struct kv_scan {
     struct db *db, own; /* db is &own, unless the caller has the connection */
@@ -52,6 +56,8 @@ struct kv_scan {
     uint64_t last_change;   /* later rows were written during the scan */
     uint64_t file_bytes, disk_bytes, row_bytes;
     bool had_checksums;
+    bool by_sums; /* `references` replaces the lookups */
+    struct kv_references references;
 
     struct kv_state state; /* read again for each slice, as are the bounds */
     struct kv_bounds bounds;
@@ -213,8 +219,22 @@ static enum err has_history(struct kv_scan *s, struct view key, uint64_t change)
                   "a revision of a key is missing in history");
 }
 
+static void sum_current(struct kv_scan *s, const struct kv_current *row)
+{
+    if (kv_bounds_have(&s->bounds, row->key)) {
+        kv_references_add_source(&s->references, row->key, row->change);
+    }
+    if (row->lease != 0) {
+        kv_references_add_source(&s->references, row->key, (uint64_t)row->lease);
+    }
+}
+
 static enum err check_current(struct kv_scan *s, const struct kv_current *row)
 {
+    if (s->by_sums) {
+        sum_current(s, row);
+        return OK;
+    }
     enum err error = kv_bounds_have(&s->bounds, row->key) ? has_history(s, row->key, row->change) : OK;
     if (error != OK || row->lease == 0) {
         return error;
@@ -229,14 +249,32 @@ static enum err check_history(struct kv_scan *s, const struct kv_history *row)
     if (!kv_bounds_have(&s->bounds, row->key)) {
         return OK;
     }
+    if (s->by_sums) {
+        kv_references_add_history(&s->references, row, s->state.compact_revision);
+        return OK;
+    }
     enum err error = exists(s, &s->current_of, "SELECT 1 FROM current WHERE key = ?1 AND change >= ?2", row->key,
                             row->change, "the newest state of a key is missing in current");
-    /* Compaction keeps the newest row at or below its revision, unless that is an earlier deletion (kv_compact.h). */
-    bool follows_put = row->deleted || row->version > 1;
-    bool previous_stays = change_revision(row->change) > s->state.compact_revision &&
-                          (follows_put || change_revision(row->previous_change) >= s->state.compact_revision);
-    return error == OK && row->previous_change != 0 && previous_stays ? has_history(s, row->key, row->previous_change)
-                                                                      : error;
+    if (error != OK || !kv_references_need_previous(row, s->state.compact_revision)) {
+        return error;
+    }
+    return has_history(s, row->key, row->previous_change);
+}
+
+static enum err check_indexed(struct kv_scan *s, struct view key, int64_t lease)
+{
+    if (s->by_sums) {
+        kv_references_add_target(&s->references, key, (uint64_t)lease);
+        return OK;
+    }
+    return kv_rows_check_indexed(&s->rows[TABLE_CURRENT], key, lease);
+}
+
+/* Adds a row whose key and value have this size to the progress, and to the cost of the slice. */
+static void count_row(struct kv_scan *s, uint64_t size, uint64_t *bytes)
+{
+    s->row_bytes += size + SCAN_ROW_BYTES;
+    *bytes += size + SCAN_ROW_BYTES + (s->by_sums ? 0 : SCAN_SEARCH_BYTES);
 }
 
 /* Checks the cursor's row, and moves the start of the next slice behind it. *size: of the row's key and value. */
@@ -271,8 +309,7 @@ static enum err check_rows(struct kv_scan *s, enum kv_table table, uint64_t *byt
     while (error == OK && *bytes < SCAN_ROWS_BYTES && (error = kv_cursor_next(c)) == OK) {
         uint64_t size = 0;
         error = take_row(s, c, &size);
-        s->row_bytes += size + SCAN_ROW_BYTES;
-        *bytes += size + SCAN_ROW_BYTES + SCAN_SEARCH_BYTES;
+        count_row(s, size, bytes);
     }
     kv_cursor_end(c);
     return error;
@@ -299,12 +336,10 @@ static enum err check_index(struct kv_scan *s, uint64_t *bytes)
         int64_t lease = sqlite3_column_int64(s->index_from, 0), before = (int64_t)s->from_number;
         bool in_order =
             lease != before ? lease > before : view_compare(key, view_of(s->from_key.data, s->from_key.size)) >= 0;
-        error = in_order ? kv_rows_check_indexed(&s->rows[TABLE_CURRENT], key, lease)
-                         : db_damaged(s->db, "the index of leases is out of order");
+        error = in_order ? check_indexed(s, key, lease) : db_damaged(s->db, "the index of leases is out of order");
         s->from_number = (uint64_t)lease;
         buffer_key_after(&s->from_key, key);
-        s->row_bytes += key.size + SCAN_ROW_BYTES;
-        *bytes += key.size + SCAN_ROW_BYTES + SCAN_SEARCH_BYTES;
+        count_row(s, key.size, bytes);
     }
     db_done(s->index_from);
     bytes_free(&from_key);
@@ -342,6 +377,19 @@ static enum err work(struct kv_scan *s, uint64_t *bytes)
     return ERR_INVALID;
 }
 
+static void next_phase(struct kv_scan *s)
+{
+    s->phase++;
+    s->from_number = (uint64_t)INT64_MIN;
+    s->from_key.size = 0;
+    if (s->phase == DONE && s->references.balance != 0) {
+        log_event(LOG_DEBUG, "sums of rows differ", "file=\"%s\"", s->db->settings.name);
+        kv_references_free(&s->references);
+        s->by_sums = false;
+        s->phase = HISTORY;
+    }
+}
+
 static enum err read_slice(struct kv_scan *s, uint64_t *bytes)
 {
     enum err error = db_execute(s->db, "BEGIN");
@@ -356,9 +404,7 @@ static enum err read_slice(struct kv_scan *s, uint64_t *bytes)
         error = work(s, bytes);
         if (error == ERR_NOT_FOUND) {
             error = OK;
-            s->phase++;
-            s->from_number = (uint64_t)INT64_MIN;
-            s->from_key.size = 0;
+            next_phase(s);
         }
     }
     (void)sqlite3_exec(s->db->handle, "COMMIT", NULL, NULL, NULL); /* a read transaction has nothing to lose */
@@ -393,6 +439,7 @@ struct kv_scan *kv_scan_on(struct db *db, uint64_t structure_bytes_max)
     struct kv_scan *s = mem_zalloc(sizeof(*s));
     s->db = db != NULL ? db : &s->own;
     s->phase = db != NULL ? STRUCTURE : DISK;
+    s->by_sums = db != NULL;
     s->structure_bytes_max = structure_bytes_max;
     s->meta = (struct kv_cursor){.db = s->db, .table = TABLE_META};
     s->system = (struct kv_cursor){.db = s->db, .table = TABLE_SYSTEM};
@@ -440,6 +487,7 @@ void kv_scan_close(struct kv_scan **s)
     }
     kv_cursor_free(&freed->system);
     kv_bounds_free(&freed->bounds);
+    kv_references_free(&freed->references);
     buffer_free(&freed->from_key);
     mem_free(freed->data_dir);
     mem_free(freed);

@@ -6,7 +6,8 @@
 #include "store/db.h"
 #include "kv_check.h"
 
-/* A scan on a connection that the caller keeps open until kv_scan_close. It does not bypass the kernel's cache. */
+/* A scan of a table that does not change, on a connection that the caller keeps open until kv_scan_close. It does not
+ * bypass the kernel's cache. */
 struct kv_scan *kv_scan_on(struct db *db, uint64_t structure_bytes_max);
 
 #endif

@@ -19,13 +19,15 @@
 #include "store/log/log_schema.h"
 #include "stamp.h"
 
-#define KV_COPY_SYNC_BYTES (8u << 20) /* a growing copy is synced each time this much was written */
-
 /* Absolute path of the group's table in data_dir; free with mem_free. ERR_IO. */
 MUST_USE enum err kv_path(const char *data_dir, uint32_t group, uint64_t generation, char **out);
 /* Path of the file that describes the source of a partly received table. While it exists, the file at kv_path is
  * incomplete. */
 MUST_USE enum err kv_part_path(const char *data_dir, uint32_t group, uint64_t generation, char **out);
+/* Path of a file of a snapshot's slot, with one of these suffixes. */
+#define KV_SLOT_PAGES  ".pages"
+#define KV_SLOT_MERGED ".db"
+MUST_USE enum err kv_slot_path(const char *data_dir, uint32_t group, uint32_t slot, const char *suffix, char **out);
 
 /* Opens the table at `path` for reading. Waits a moment if another process recovers the WAL. name: of the file, for
  * messages. Errors and problem are those of db_open. */

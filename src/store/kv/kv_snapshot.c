@@ -1,426 +1,336 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_snapshot.c: copies a KV table as of one commit, page by page, while the table is being written.
+ * kv_snapshot.c: reads a frozen KV table (store/saved_pages.h) as the bytes of a file, and verifies its rows.
  *
- * SQLite's backup interface copies from a connection that holds a read transaction. So commits of the writer neither
- * change the copy nor make it start again.
+ * The verification is a scan on a connection whose reads this module serves from the frozen image. The scan follows
+ * the stream at a short distance, and takes its pages from the blocks that the stream has just read. So the file is
+ * read once, as far as `history` lies in the order of its rows. Other pages are read singly.
  *
- * The copy is written without a journal, because it is not used until it is complete and synced. After a crash the next
- * start removes it. At the end the copy leaves WAL mode. It is then a single file that any sqlite3 can open, also where
- * it has no write permission.
+ * Invariants
+ *  1. Every read of a page gives the same bytes, or fails. So what is sent is what the scan has verified, even if the
+ *     disk corrupts a page between the two reads.
+ *  2. The image is not in WAL mode. It is a single file that any sqlite3 can open, also without write permission.
  *
- * The copy is synced in small steps as it grows. On a journaling file system, the sync of any other file, the log's
- * included, may have to wait for data written here. When the whole copy was synced at the end, a put took 370 ms (p99)
- * instead of 80 ms.
- *
- * A scan checks the finished copy, so that damage does not spread to other members or to a backup.
- *
- * File names contain a slot number, not a log index. So the files that a crash left are found without listing a folder,
- * which an SQLite VFS cannot do.
+ * File names contain a slot number, not a log index. So the files that a crash left are found without listing a
+ * directory, which an SQLite VFS cannot do.
  */
-#include "store/host_files.h"
-#include "kv_fill.h"
+#include "kv_snapshot.h"
+
 #include "kv_meta.h"
 #include "kv_scan.h"
 #include "kv_schema.h"
-#include "kv_snapshot.h"
+#include "store/saved_pages.h"
 #include "store/vfs_file.h"
-#include "command.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#define KV_SNAPSHOT_CACHE_KIB  1024
-#define KV_SNAPSHOT_SCAN_KIB   16384
-#define KV_SNAPSHOT_NAME_MAX   64
-#define KV_SNAPSHOT_ROOM_BYTES (UINT64_C(16) << 20) /* to stay free besides the copy */
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define BLOCK_PAGES 32
+#define BLOCKS_KEPT 32
+#else /* the simulator: small files */
+#define BLOCK_PAGES 1
+#define BLOCKS_KEPT 4
+#endif
+#define BLOCK_BYTES         ((uint64_t)BLOCK_PAGES * DB_PAGE_BYTES)
+#define SCAN_DISTANCE_BYTES (BLOCKS_KEPT / 4 * BLOCK_BYTES)
+#define SCAN_CACHE_KIB      2048
+#define SLOT_NAME_MAX       64
+#define HEADER_VERSIONS_AT  18 /* two bytes of SQLite's header: 2 in WAL mode, otherwise 1 */
 
-struct kv_snapshot {
-    struct db source; /* the table; the copy while it is scanned */
-    struct kv_scan *scan;
-    bool has_checksums;
-    sqlite3 *copy;
-    sqlite3_backup *backup;
-    char *path;
-    char *folder;
-    struct kv_snapshot_facts facts;
-    uint32_t unsynced_pages;
-    struct kv_fill fill;   /* used by kv_snapshot_fill */
-    struct vfs_file *file; /* opened when the copy is complete */
+struct block {
+    uint64_t offset;
+    uint8_t *data; /* NULL: unused */
 };
 
-static enum err slot_path(const char *data_dir, uint32_t group, uint32_t slot, char **out)
+struct kv_snapshot {
+    sqlite3_io_methods methods; /* first member: the file's pointer to it also leads to this struct */
+    const sqlite3_io_methods *original;
+    sqlite3_file *file;
+    struct db db;
+    struct saved_pages_reader *saved;
+    struct kv_snapshot_facts facts;
+    enum err read_error; /* the first one; SQLite would hide its reason */
+
+    uint32_t *checksums; /* for each page; 0: not read yet */
+    struct block blocks[BLOCKS_KEPT];
+    uint64_t stream_offset; /* the furthest that kv_snapshot_read has come */
+
+    struct kv_scan *scan; /* NULL: it has passed */
+    uint64_t scan_offset; /* the lowest that its last slice has read */
+};
+
+/* ---- the files of a slot --------------------------------------------------------------------------- */
+
+static const char *const slot_suffixes[] = {KV_SLOT_PAGES, KV_SLOT_MERGED};
+
+enum err kv_slot_path(const char *data_dir, uint32_t group, uint32_t slot, const char *suffix, char **out)
 {
-    char name[KV_SNAPSHOT_NAME_MAX];
-    (void)snprintf(name, sizeof(name), "group-%" PRIu32 "/snapshot-%" PRIu32 ".db", group, slot);
+    char name[SLOT_NAME_MAX];
+    (void)snprintf(name, sizeof(name), "group-%" PRIu32 "/snapshot-%" PRIu32 "%s", group, slot, suffix);
     return vfs_path(data_dir, name, out);
 }
 
 enum err kv_snapshot_remove(const char *data_dir, uint32_t group, uint32_t slot)
 {
-    char *path = NULL;
-    enum err error = slot_path(data_dir, group, slot, &path);
-    if (error == OK) {
-        error = db_files_remove(path);
+    enum err error = OK;
+    for (size_t i = 0; error == OK && i < ARRAY_COUNT(slot_suffixes); i++) {
+        char *path = NULL;
+        error = kv_slot_path(data_dir, group, slot, slot_suffixes[i], &path);
+        if (error == OK) {
+            error = db_files_remove(path);
+        }
+        mem_free(path);
     }
-    mem_free(path);
     return error;
 }
 
-/* errno must have been 0 before the call (vfs_no_room). */
-static enum err copy_error(int rc)
+static bool shrink_file(const char *path)
 {
-    if (vfs_no_room(rc)) {
-        return ERR_DISK_FULL;
+    struct vfs_file *file = NULL;
+    uint64_t bytes = 0;
+    bool exists = false;
+    if (vfs_file_exists(path, &exists) != OK || !exists || vfs_file_open_write(path, &file) != OK) {
+        return false;
     }
-    switch (rc & 0xff) {
-    case SQLITE_OK:
-    case SQLITE_DONE:
-        return OK;
-    case SQLITE_BUSY:
-    case SQLITE_LOCKED:
-        return ERR_BUSY_FILE;
-    case SQLITE_CORRUPT:
-    case SQLITE_NOTADB:
-        return ERR_CORRUPT;
-    default:
-        return ERR_IO;
+    /* The sync is for journaling file systems, which free blocks only at a commit. */
+    bool shrunk = vfs_file_size(file, &bytes) == OK && bytes > KV_SNAPSHOT_SHRINK_BYTES &&
+                  vfs_file_truncate(file, bytes - KV_SNAPSHOT_SHRINK_BYTES) == OK && vfs_file_sync(file) == OK;
+    vfs_file_close(&file);
+    return shrunk;
+}
+
+bool kv_snapshot_shrink(const char *data_dir, uint32_t group, uint32_t slot)
+{
+    bool shrunk = false;
+    for (size_t i = 0; !shrunk && i < ARRAY_COUNT(slot_suffixes); i++) {
+        char *path = NULL;
+        shrunk = kv_slot_path(data_dir, group, slot, slot_suffixes[i], &path) == OK && shrink_file(path);
+        mem_free(path);
     }
+    return shrunk;
+}
+
+/* ---- pages ----------------------------------------------------------------------------------------- */
+
+/* Invariant 1. */
+static enum err compare_with_earlier_read(struct kv_snapshot *s, uint32_t page, const uint8_t *data)
+{
+    uint32_t checksum = checksum32(view_of(data, DB_PAGE_BYTES)) | 1;
+    if (s->checksums[page] == 0) {
+        s->checksums[page] = checksum;
+    }
+    return s->checksums[page] == checksum ? OK : ERR_CORRUPT;
+}
+
+/* Invariant 2. Other values are corruption, which the scan must see. */
+static void leave_wal_mode(uint8_t *header)
+{
+    if (memcmp(header + HEADER_VERSIONS_AT, "\2\2", 2) == 0) {
+        memset(header + HEADER_VERSIONS_AT, 1, 2);
+    }
+}
+
+static enum err read_pages(struct kv_snapshot *s, uint64_t offset, uint64_t size, uint8_t *out)
+{
+    ASSERT(offset % DB_PAGE_BYTES == 0 && size % DB_PAGE_BYTES == 0);
+    uint32_t first = (uint32_t)(offset / DB_PAGE_BYTES), count = (uint32_t)(size / DB_PAGE_BYTES);
+    if (s->read_error != OK) {
+        return s->read_error;
+    }
+    int rc = s->original->xRead(s->file, out, (int)size, (sqlite3_int64)offset);
+    if (rc != SQLITE_OK && rc != SQLITE_IOERR_SHORT_READ) { /* the last pages may have been only in the WAL */
+        s->read_error = rc == SQLITE_IOERR_CORRUPTFS ? ERR_CORRUPT : ERR_IO;
+        return s->read_error;
+    }
+    s->read_error = saved_pages_overlay(s->saved, first, count, out);
+    for (uint32_t i = 0; s->read_error == OK && i < count; i++) {
+        s->read_error = compare_with_earlier_read(s, first + i, out + (size_t)i * DB_PAGE_BYTES);
+    }
+    if (offset == 0) {
+        leave_wal_mode(out);
+    }
+    return s->read_error;
+}
+
+static struct block *block_for(struct kv_snapshot *s, uint64_t offset)
+{
+    return &s->blocks[offset / BLOCK_BYTES % BLOCKS_KEPT];
+}
+
+static bool block_has(const struct block *b, uint64_t offset)
+{
+    return b->data != NULL && b->offset == offset - offset % BLOCK_BYTES;
+}
+
+enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, size_t size)
+{
+    uint64_t end = offset + size;
+    ASSERT(end <= s->facts.bytes);
+    s->stream_offset = MAX(s->stream_offset, end);
+    for (uint64_t at = offset; s->read_error == OK && at < end;) {
+        struct block *b = block_for(s, at);
+        if (!block_has(b, at)) {
+            b->data = b->data != NULL ? b->data : mem_alloc(BLOCK_BYTES);
+            b->offset = at - at % BLOCK_BYTES;
+            if (read_pages(s, b->offset, MIN(BLOCK_BYTES, s->facts.bytes - b->offset), b->data) != OK) {
+                break;
+            }
+        }
+        uint64_t piece = MIN(end, b->offset + BLOCK_BYTES) - at;
+        memcpy((uint8_t *)out + (at - offset), b->data + (at - b->offset), piece);
+        at += piece;
+    }
+    return s->read_error;
+}
+
+/* ---- the connection of the scan -------------------------------------------------------------------- */
+
+static struct kv_snapshot *snapshot_of(const sqlite3_file *file)
+{
+    union {
+        const sqlite3_io_methods *methods;
+        struct kv_snapshot *snapshot;
+    } pointer = {.methods = file->pMethods};
+    return pointer.snapshot;
+}
+
+static int image_read(sqlite3_file *file, void *out, int size, sqlite3_int64 offset)
+{
+    struct kv_snapshot *s = snapshot_of(file);
+    uint64_t at = (uint64_t)offset, within = at % DB_PAGE_BYTES;
+    if (at >= s->facts.bytes || within + (uint64_t)size > DB_PAGE_BYTES) {
+        return SQLITE_CORRUPT; /* the header has a wrong page size or page count */
+    }
+    s->scan_offset = MIN(s->scan_offset, at);
+    const struct block *b = block_for(s, at);
+    if (block_has(b, at)) {
+        memcpy(out, b->data + (at - b->offset), (size_t)size);
+        return SQLITE_OK;
+    }
+    uint8_t page[DB_PAGE_BYTES];
+    if (read_pages(s, at - within, sizeof(page), page) != OK) {
+        return SQLITE_IOERR_READ;
+    }
+    memcpy(out, page + within, (size_t)size);
+    return SQLITE_OK;
+}
+
+static int image_size(sqlite3_file *file, sqlite3_int64 *out)
+{
+    *out = (sqlite3_int64)snapshot_of(file)->facts.bytes;
+    return SQLITE_OK;
+}
+
+static void serve_reads(void *context, sqlite3_file *file)
+{
+    struct kv_snapshot *s = context;
+    s->file = file;
+    s->original = file->pMethods;
+    s->methods = *s->original;
+    s->methods.xRead = image_read;
+    s->methods.xFileSize = image_size;
+    file->pMethods = &s->methods;
 }
 
 static enum err read_facts(struct kv_snapshot *s)
 {
-    struct kv_cursor meta = {.db = &s->source, .table = TABLE_META}, system = {.db = &s->source, .table = TABLE_SYSTEM};
+    struct kv_cursor meta = {.db = &s->db, .table = TABLE_META}, system = {.db = &s->db, .table = TABLE_SYSTEM};
     struct kv_state state = {0};
     struct kv_bounds bounds = {0};
-    int64_t pages = 0;
-    enum err error = db_execute(&s->source, "BEGIN");
-    if (error != OK) {
-        goto out;
+    enum err error = kv_state_read(&meta, &state);
+    if (error == OK) {
+        error = kv_bounds_read(&system, &state, &bounds);
     }
-    error = kv_state_read(&meta, &state);
-    if (error != OK) {
-        goto out;
-    }
-    error = kv_bounds_read(&system, &state, &bounds);
-    if (error != OK) {
-        goto out;
-    }
-    error = db_number(&s->source, "PRAGMA page_count", &pages);
-    s->has_checksums = state.has_checksums;
-    s->facts = (struct kv_snapshot_facts){.applied_index = state.applied_index,
-                                          .applied_term = state.applied_term,
-                                          .revision = state.revision,
-                                          .compact_revision = state.compact_revision,
-                                          .bytes = (uint64_t)pages * DB_PAGE_BYTES,
-                                          .partitioned = bounds.partitioned};
-out:
+    s->facts.applied_index = state.applied_index;
+    s->facts.applied_term = state.applied_term;
+    s->facts.revision = state.revision;
+    s->facts.has_checksums = state.has_checksums;
+    s->facts.partitioned = bounds.partitioned;
     kv_bounds_free(&bounds);
     kv_cursor_free(&system);
     return error;
 }
 
-/* Checks that there is room for the whole copy, before the first page is written. */
-static enum err check_room(const struct kv_snapshot *s)
+static enum err open_files(struct kv_snapshot *s, const char *data_dir, const struct kv_frozen *frozen)
 {
-    uint64_t free_bytes = 0;
-    enum err error = host_free_bytes(s->folder, &free_bytes);
-    if (error == OK && free_bytes < s->facts.bytes + KV_SNAPSHOT_ROOM_BYTES) {
-        error = ERR_DISK_FULL;
-    }
-    return error;
-}
-
-static int copy_connect(struct kv_snapshot *s)
-{
-    errno = 0;
-    int rc = sqlite3_open_v2(s->path, &s->copy, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
-    if (rc == SQLITE_OK) {
-        (void)sqlite3_extended_result_codes(s->copy, 1);
-        /* an unfinished copy is thrown away, so it needs neither a journal nor SQLite's syncs */
-        rc = sqlite3_exec(s->copy, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF", NULL, NULL, NULL);
-    }
-    return rc;
-}
-
-static enum err copy_open(struct kv_snapshot *s)
-{
-    int rc = copy_connect(s);
-    if (rc != SQLITE_OK) {
-        return copy_error(rc);
-    }
-    s->backup = sqlite3_backup_init(s->copy, "main", s->source.handle, "main");
-    return s->backup != NULL ? OK : copy_error(sqlite3_errcode(s->copy));
-}
-
-static enum err begin_copy(struct kv_snapshot *s, const char *data_dir, uint32_t group, const char *table_path,
-                           uint32_t slot, struct problem *problem)
-{
-    s->folder = mem_strdup(data_dir);
-    enum err error = slot_path(data_dir, group, slot, &s->path);
-    if (error != OK) {
-        return error;
-    }
-    error = kv_snapshot_remove(data_dir, group, slot);
-    if (error != OK) {
-        return error;
-    }
-    error = kv_connect(&s->source, table_path, "kv.db", KV_SNAPSHOT_CACHE_KIB, problem);
-    if (error != OK) {
-        return error;
-    }
-    error = read_facts(s);
-    if (error != OK) {
-        return error;
-    }
-    error = check_room(s);
-    if (error != OK) {
-        return error;
-    }
-    return copy_open(s);
-}
-
-enum err kv_snapshot_begin(const char *data_dir, uint32_t group, uint64_t generation, uint32_t slot,
-                           struct kv_snapshot **out, struct problem *problem)
-{
-    struct kv_snapshot *s = mem_zalloc(sizeof(*s));
     char *path = NULL;
-    problem->text[0] = '\0';
-    enum err error = kv_path(data_dir, group, generation, &path);
-    if (error == OK) {
-        error = begin_copy(s, data_dir, group, path, slot, problem);
-    }
+    enum err error = kv_slot_path(data_dir, frozen->group, frozen->slot, KV_SLOT_PAGES, &path);
     if (error != OK) {
-        if (problem->text[0] == '\0') {
-            problem_set(problem, "kv.db cannot be copied to snapshot-%" PRIu32 ".db: %s", slot, err_text(error));
-        }
-        kv_snapshot_close(&s);
-    } else {
-        *out = s;
+        return error;
     }
+    error = saved_pages_open(path, frozen->page_count, &s->saved);
+    mem_free(path);
+    if (error != OK) {
+        return ERR_IO;
+    }
+    error = kv_path(data_dir, frozen->group, frozen->generation, &path);
+    if (error != OK) {
+        return error;
+    }
+    const struct db_settings settings = {.path = path,
+                                         .name = "snapshot of kv.db",
+                                         .application_id = DB_APPLICATION_KV,
+                                         .format = KV_DB_FORMAT,
+                                         .first_format = DB_FORMAT_0_1,
+                                         .cache_kib = SCAN_CACHE_KIB,
+                                         .serve_reads = serve_reads,
+                                         .context = s};
+    struct problem problem;
+    bool created = false;
+    error = db_open(&s->db, &settings, &created, &problem);
     mem_free(path);
     return error;
 }
 
-static void sources_close(struct kv_snapshot *s)
+enum err kv_snapshot_open(const char *data_dir, const struct kv_frozen *frozen, struct kv_snapshot **out)
 {
-    kv_fill_free(&s->fill);
-    if (s->backup != NULL) {
-        (void)sqlite3_backup_finish(s->backup);
-        s->backup = NULL;
+    struct kv_snapshot *s = mem_zalloc(sizeof(*s));
+    s->facts.bytes = (uint64_t)frozen->page_count * DB_PAGE_BYTES;
+    s->checksums = mem_zalloc(frozen->page_count * sizeof(*s->checksums));
+    enum err error = open_files(s, data_dir, frozen);
+    if (error == OK) {
+        error = read_facts(s);
     }
-    if (s->copy != NULL) {
-        (void)sqlite3_close(s->copy);
-        s->copy = NULL;
-    }
-    kv_scan_close(&s->scan);
-    db_close(&s->source);
-}
-
-/* Takes the copy out of WAL mode, which its header has inherited from the original. */
-static enum err leave_wal(const char *path)
-{
-    sqlite3 *copy = NULL;
-    errno = 0;
-    int rc = sqlite3_open_v2(path, &copy, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
-    if (rc == SQLITE_OK) {
-        (void)sqlite3_extended_result_codes(copy, 1);
-        rc = sqlite3_exec(copy, "PRAGMA journal_mode=DELETE", NULL, NULL, NULL);
-    }
-    int closed = sqlite3_close(copy);
-    return copy_error(rc != SQLITE_OK ? rc : closed);
-}
-
-static enum err end_writing(struct kv_snapshot *s)
-{
-    int rc = sqlite3_backup_finish(s->backup);
-    s->backup = NULL;
-    enum err error = copy_error(rc);
-    sources_close(s);
-    return error == OK ? leave_wal(s->path) : error;
-}
-
-static enum err complete(struct kv_snapshot *s)
-{
-    sources_close(s);
-    enum err error = vfs_file_open_write(s->path, &s->file);
     if (error != OK) {
+        error = s->read_error != OK ? s->read_error : error;
+        kv_snapshot_close(&s);
         return error;
     }
-    error = vfs_file_sync(s->file);
-    if (error != OK) {
-        return error;
-    }
-    return vfs_file_size(s->file, &s->facts.bytes);
-}
-
-static enum err begin_scan(struct kv_snapshot *s)
-{
-    struct problem problem;
-    enum err error = end_writing(s);
-    if (error != OK) {
-        return error;
-    }
-    error = kv_connect(&s->source, s->path, "copy of kv.db", KV_SNAPSHOT_SCAN_KIB, &problem);
-    if (error != OK) {
-        return error;
-    }
-    s->scan = kv_scan_on(&s->source, KV_STRUCTURE_FAST_BYTES);
+    s->scan = kv_scan_on(&s->db, KV_STRUCTURE_FAST_BYTES);
+    *out = s;
     return OK;
 }
 
-static enum err scan_some(struct kv_snapshot *s, uint32_t pages, bool *done)
+const struct kv_snapshot_facts *kv_snapshot_facts(const struct kv_snapshot *s)
 {
+    return &s->facts;
+}
+
+bool kv_snapshot_verify_is_due(const struct kv_snapshot *s)
+{
+    return s->scan != NULL && s->scan_offset + SCAN_DISTANCE_BYTES < s->stream_offset;
+}
+
+enum err kv_snapshot_verify(struct kv_snapshot *s)
+{
+    ASSERT(!s->facts.verified && s->read_error == OK);
     uint64_t bytes = 0;
-    bool scanned = false;
-    for (uint64_t all = 0; !scanned && all < (uint64_t)pages * DB_PAGE_BYTES; all += bytes) {
-        enum err error = kv_scan_step(s->scan, &bytes, &scanned);
-        if (error != OK) {
-            return error;
-        }
+    bool done = false;
+    s->scan_offset = UINT64_MAX;
+    enum err error = kv_scan_step(s->scan, &bytes, &done);
+    if (s->scan_offset == UINT64_MAX) { /* SQLite had all pages in its cache */
+        s->scan_offset = 0;
     }
-    if (!scanned) {
-        return OK;
+    if (s->read_error != OK) {
+        return s->read_error;
     }
-    enum err error = complete(s);
-    *done = error == OK;
+    s->facts.verified_bytes += bytes;
+    if (done) {
+        s->facts.verified = true;
+        kv_scan_close(&s->scan);
+    }
     return error;
-}
-
-static enum err sync_some(struct kv_snapshot *s, uint32_t pages)
-{
-    sqlite3_file *file = NULL;
-    s->unsynced_pages += pages;
-    if (s->unsynced_pages < KV_COPY_SYNC_BYTES / DB_PAGE_BYTES) {
-        return OK;
-    }
-    s->unsynced_pages = 0;
-    int rc = sqlite3_file_control(s->copy, "main", SQLITE_FCNTL_FILE_POINTER, &file);
-    if (rc == SQLITE_OK && file->pMethods != NULL) {
-        rc = file->pMethods->xSync(file, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY);
-    }
-    return copy_error(rc);
-}
-
-enum err kv_snapshot_step(struct kv_snapshot *s, uint32_t pages, bool *done)
-{
-    *done = false;
-    if (s->scan != NULL) {
-        return scan_some(s, pages, done);
-    }
-    ASSERT(s->backup != NULL);
-    errno = 0;
-    int rc = sqlite3_backup_step(s->backup, (int)pages);
-    if (rc == SQLITE_DONE) {
-        return begin_scan(s);
-    }
-    return rc == SQLITE_OK ? sync_some(s, pages) : copy_error(rc);
-}
-
-/* ---- the keys of all groups ---------------------------------------------------------------------- */
-
-/* Of the system rows, a backup keeps the users and roles. It also keeps the map, under a name that only a restore
- * reads. */
-#define REMOVE_ROWS_OF_GROUP                                                                         \
-    "DELETE FROM system WHERE CAST(name AS TEXT) NOT GLOB '" AUTH_ROW_PREFIX "*'"                    \
-    " AND CAST(name AS TEXT) <> '" KV_MAP_ROW "';"                                                   \
-    "INSERT INTO system(name, value) SELECT CAST('" KV_SAVED_MAP_ROW "' AS BLOB), value FROM system" \
-    " WHERE CAST(name AS TEXT) = '" KV_MAP_ROW "';"                                                  \
-    "DELETE FROM system WHERE CAST(name AS TEXT) = '" KV_MAP_ROW "'"
-
-/* Opens the complete copy again, and removes its keys. It will count as compacted at the revision. */
-static int fill_begin(struct kv_snapshot *s, int64_t revision)
-{
-    const char *remove_history =
-        s->has_checksums ? "DELETE FROM history_rows; DELETE FROM history_tails" : "DELETE FROM history";
-    s->facts.revision = s->facts.compact_revision = revision;
-    vfs_file_close(&s->file);
-    int rc = copy_connect(s);
-    if (rc != SQLITE_OK) {
-        return rc;
-    }
-    rc = kv_fill_begin(&s->fill, s->copy, s->has_checksums);
-    if (rc != SQLITE_OK) {
-        return rc;
-    }
-    rc = sqlite3_exec(s->copy, remove_history, NULL, NULL, NULL);
-    if (rc != SQLITE_OK) {
-        return rc;
-    }
-    return sqlite3_exec(s->copy, "DELETE FROM current;" REMOVE_ROWS_OF_GROUP, NULL, NULL, NULL);
-}
-
-static int fill_end(struct kv_snapshot *s)
-{
-    int rc = kv_fill_missing_leases(&s->fill, KV_FILL_ENDED_TTL_S, &s->facts.unknown_leases);
-    if (rc != SQLITE_OK) {
-        return rc;
-    }
-    rc = kv_fill_events_after(&s->fill, s->facts.revision);
-    if (rc != SQLITE_OK) {
-        return rc;
-    }
-    rc = kv_fill_commit(&s->fill, s->facts.revision, s->facts.revision);
-    if (rc != SQLITE_OK) {
-        return rc;
-    }
-    return sqlite3_exec(s->copy, "PRAGMA incremental_vacuum", NULL, NULL, NULL);
-}
-
-enum err kv_snapshot_fill(struct kv_snapshot *s, const struct result *part)
-{
-    s->facts.bytes = part->bytes;
-    enum err error = check_room(s);
-    if (error != OK) {
-        return error;
-    }
-    errno = 0;
-    int rc = s->copy == NULL ? fill_begin(s, part->revision) : SQLITE_OK;
-    for (size_t i = 0; rc == SQLITE_OK && i < part->kv_count; i++) {
-        rc = kv_fill_add(&s->fill, &part->kvs[i]);
-    }
-    if (rc != SQLITE_OK) {
-        return copy_error(rc);
-    }
-    if (part->partial) {
-        return sync_some(s, (uint32_t)(part->bytes / DB_PAGE_BYTES));
-    }
-    error = copy_error(fill_end(s));
-    if (error != OK) {
-        return error;
-    }
-    error = end_writing(s);
-    if (error != OK) {
-        return error;
-    }
-    return complete(s);
-}
-
-/* ---- the complete copy --------------------------------------------------------------------------- */
-
-void kv_snapshot_facts(const struct kv_snapshot *s, struct kv_snapshot_facts *out)
-{
-    *out = s->facts;
-}
-
-enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, size_t size)
-{
-    ASSERT(s->file != NULL);
-    ASSERT(offset + size <= s->facts.bytes);
-    return vfs_file_read(s->file, offset, out, size);
-}
-
-bool kv_snapshot_shrink(struct kv_snapshot *s)
-{
-    uint64_t bytes = 0;
-    sources_close(s);
-    if (s->file == NULL && vfs_file_open_write(s->path, &s->file) != OK) {
-        return false;
-    }
-    /* The sync is for journaling file systems, which free blocks only at a commit. */
-    return vfs_file_size(s->file, &bytes) == OK && bytes > KV_SNAPSHOT_SHRINK_BYTES &&
-           vfs_file_truncate(s->file, bytes - KV_SNAPSHOT_SHRINK_BYTES) == OK && vfs_file_sync(s->file) == OK;
 }
 
 void kv_snapshot_close(struct kv_snapshot **s)
@@ -430,9 +340,12 @@ void kv_snapshot_close(struct kv_snapshot **s)
     if (freed == NULL) {
         return;
     }
-    sources_close(freed);
-    vfs_file_close(&freed->file);
-    mem_free(freed->path);
-    mem_free(freed->folder);
+    kv_scan_close(&freed->scan);
+    db_close(&freed->db);
+    saved_pages_close(&freed->saved);
+    for (size_t i = 0; i < BLOCKS_KEPT; i++) {
+        mem_free(freed->blocks[i].data);
+    }
+    mem_free(freed->checksums);
     mem_free(freed);
 }

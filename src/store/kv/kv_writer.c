@@ -13,6 +13,8 @@
 #include "kv_damage.h"
 #include "kv_partitions.h"
 #include "kv_schema.h"
+#include "kv_snapshot.h"
+#include "store/saved_pages.h"
 #include "store/vfs_file.h"
 
 #include <stdio.h>
@@ -35,12 +37,16 @@
 _Static_assert(KV_WAL_HARD_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_WAL_WARN_BYTES,
                "a WAL is copied before it is truncated, and only a pinned one is worth a warning");
 #define KV_NAME_MAX 48
+#define KV_SAVED_SCARCE_BYTES \
+    (UINT64_C(16) << 20) /* of saved pages for one snapshot while the disk is short of space */
 
 #define DROPPED_ROWS "FROM history WHERE change > ?1 AND change <= ?2 AND key >= ?3 AND (length(?4) = 0 OR key < ?4)"
 
 struct kv_writer {
     struct db db;
     uint32_t group;
+    uint64_t generation;
+    struct saved_pages *frozen[KV_SNAPSHOT_SLOTS]; /* NULL: the slot is not in use */
     uint64_t postponed_at; /* the number of commits when the checkpoint was postponed; 0: never */
     struct kv_compact compact;
     struct kv_backfill backfill;
@@ -147,6 +153,7 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     bool created = false;
     problem->text[0] = '\0';
     w->group = group;
+    w->generation = generation;
     enum err error = folder_make(data_dir, group, problem);
     if (error != OK) {
         goto out;
@@ -244,10 +251,65 @@ void kv_writer_close(struct kv_writer **w)
     struct kv_writer *writer = *w;
     *w = NULL;
     if (writer != NULL) {
+        for (uint32_t slot = 0; slot < KV_SNAPSHOT_SLOTS; slot++) {
+            kv_writer_thaw(writer, slot);
+        }
         kv_compact_free(&writer->compact);
         kv_backfill_free(&writer->backfill);
         db_close(&writer->db);
         mem_free(writer);
+    }
+}
+
+/* ---- snapshots --------------------------------------------------------------------------------- */
+
+static bool is_frozen(const struct kv_writer *w)
+{
+    bool frozen = false;
+    for (size_t slot = 0; slot < KV_SNAPSHOT_SLOTS; slot++) {
+        frozen = frozen || w->frozen[slot] != NULL;
+    }
+    return frozen;
+}
+
+static enum err save_old_page(void *context, const uint8_t *frame_header)
+{
+    struct kv_writer *w = context;
+    enum err error = OK;
+    for (size_t slot = 0; error == OK && slot < KV_SNAPSHOT_SLOTS; slot++) {
+        error = w->frozen[slot] != NULL ? saved_pages_on_frame(w->frozen[slot], frame_header) : OK;
+    }
+    return error;
+}
+
+enum err kv_writer_freeze(struct kv_writer *w, const char *data_dir, uint32_t slot, struct kv_frozen *out)
+{
+    ASSERT(slot < KV_SNAPSHOT_SLOTS && w->frozen[slot] == NULL);
+    char *path = NULL;
+    *out = (struct kv_frozen){.group = w->group, .slot = slot, .generation = w->generation};
+    enum err error = kv_slot_path(data_dir, w->group, slot, KV_SLOT_PAGES, &path);
+    if (error == OK) {
+        error = saved_pages_begin(&w->db, path, &w->frozen[slot], &out->page_count);
+    }
+    mem_free(path);
+    w->db.gather.on_frame = is_frozen(w) ? save_old_page : NULL;
+    w->db.gather.context = w;
+    return error;
+}
+
+void kv_writer_thaw(struct kv_writer *w, uint32_t slot)
+{
+    ASSERT(slot < KV_SNAPSHOT_SLOTS);
+    saved_pages_end(&w->frozen[slot]);
+    w->db.gather.on_frame = is_frozen(w) ? save_old_page : NULL;
+}
+
+void kv_writer_set_scarce(struct kv_writer *w, bool scarce)
+{
+    for (size_t slot = 0; slot < KV_SNAPSHOT_SLOTS; slot++) {
+        if (w->frozen[slot] != NULL) {
+            saved_pages_set_limit(w->frozen[slot], scarce ? KV_SAVED_SCARCE_BYTES : UINT64_MAX);
+        }
     }
 }
 
@@ -632,7 +694,8 @@ enum err kv_writer_maintain(struct kv_writer *w, bool idle)
 
 enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more)
 {
-    return db_give_back(&w->db, scarce, more);
+    *more = false;
+    return is_frozen(w) ? OK : db_give_back(&w->db, scarce, more); /* a snapshot reads the file to its old end */
 }
 
 void kv_writer_release_idle(struct kv_writer *w)

@@ -5,10 +5,10 @@
  *
  * These calls are long-lived: hashing a large store takes time, and only the client's own deadline ends it. Chunks of a
  * snapshot are acknowledged when the socket has taken them. So a client that does not read uses at most
- * CLIENT_SNAPSHOT_WINDOW_BYTES (snapshot_actor.c).
+ * CLIENT_WINDOW_BYTES (snapshot_outgoing.c).
  *
- * The first chunk comes when the whole copy is made. Until then the client gets messages without bytes, so that neither
- * it nor a proxy takes the stream for dead.
+ * The last chunk waits for the verification of the rows, and with partitions the first one waits for the keys of all
+ * groups. Meanwhile the client gets messages without bytes, so that neither it nor a proxy takes the stream for dead.
  *
  * In a partitioned cluster the requests go to the multi actor, which asks all groups. If this actor does not know of
  * the partitions yet, group 0 refuses with ERR_MOVED. The request then waits for the map, but no longer than the
@@ -27,6 +27,7 @@ struct snapshot_state {
     int64_t hash_revision;
     /* bytes of chunks in the client's queue that the snapshot actor has no acknowledgement for */
     uint64_t unacknowledged;
+    uint64_t remaining; /* as of the last chunk */
 };
 
 static struct actor *keeper_of_requests(const struct client_actor *a)
@@ -179,7 +180,8 @@ static void snapshot_message(struct client_actor *a, struct client_call *call, s
 static void snapshot_show_life(struct client_actor *a, struct client_call *call)
 {
     const struct view nothing = view_of("", 0);
-    const uint64_t remaining = 1; /* the size is not known yet, and some clients take 0 for the end */
+    const struct snapshot_state *state = call->state;
+    const uint64_t remaining = MAX(state->remaining, UINT64_C(1)); /* some clients take 0 for the end */
     if (call_queued_bytes(call) == 0) {
         rpc_snapshot_write(nothing, remaining, call_reserve(a, call, rpc_snapshot_size(nothing, remaining)));
         call_commit(a, call);
@@ -194,7 +196,8 @@ static void snapshot_chunk(struct client_actor *a, struct client_call *call, con
         take_refusal(a, call, m->error);
         return;
     }
-    call_set_timer(a, call, UINT64_MAX);
+    call_set_timer(a, call, m->remaining > 0 ? a->now_us + SNAPSHOT_ALIVE_US : UINT64_MAX);
+    state->remaining = m->remaining;
     struct view blob = bytes_view(&m->content);
     rpc_snapshot_write(blob, m->remaining, call_reserve(a, call, rpc_snapshot_size(blob, m->remaining)));
     call_commit(a, call);

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* raft_throttle.c: see raft_throttle.h. */
+#include "raft_state.h"
+
+#define REQUEST_TIMEOUT_PARTS 8 /* a transaction over several groups may wait at several gates */
+
+static bool is_closed(const struct raft_actor *a, uint64_t now_us)
+{
+    const struct raft_throttle *t = &a->throttle;
+    return t->bytes_per_second != 0 && now_us < t->opens_at_us && a->seen.role == RAFT_LEADER && !a->stopping &&
+           t->waiting_bytes + a->proposals.bytes < a->config.raft.uncommitted_bytes_max / 2;
+}
+
+void raft_throttle_forward(struct raft_actor *a, struct raft_message *message, uint64_t now_us)
+{
+    struct raft_throttle *t = &a->throttle;
+    if (message->entries == NULL || (t->count == 0 && !is_closed(a, now_us))) {
+        raft_proposals_forward(a, message, now_us);
+        return;
+    }
+    ARRAY_RESERVE(t->forwards, t->capacity, t->count + 1);
+    t->forwards[t->count++] = *message;
+    t->waiting_bytes += message->entries->bytes;
+    message->entries = NULL;
+}
+
+/* Time in which nothing was written counts for as long as the gate may stay closed, so a short burst passes. */
+static void close_gate(struct raft_actor *a, uint64_t now_us)
+{
+    struct raft_throttle *t = &a->throttle;
+    uint64_t longest_us =
+        UINT64_C(1000) * MIN(a->config.raft.election_timeout_ms, a->config.request_timeout_ms / REQUEST_TIMEOUT_PARTS);
+    uint64_t from_us = MAX(t->opens_at_us, now_us - MIN(now_us, longest_us));
+    t->opens_at_us = MIN(from_us + t->unpaid_bytes * 1000000 / t->bytes_per_second, now_us + longest_us);
+}
+
+void raft_throttle_flush(struct raft_actor *a, uint64_t now_us)
+{
+    struct raft_throttle *t = &a->throttle;
+    if (is_closed(a, now_us)) {
+        t->delayed_us = t->count + a->proposals.count > 0 ? now_us : t->delayed_us;
+        return;
+    }
+    for (size_t i = 0; i < t->count; i++) {
+        raft_proposals_forward(a, &t->forwards[i], now_us);
+        raft_message_free(&t->forwards[i]);
+    }
+    t->count = 0;
+    t->waiting_bytes = 0;
+    raft_proposals_flush(a, now_us);
+    if (t->bytes_per_second != 0) {
+        close_gate(a, now_us);
+    }
+    t->unpaid_bytes = 0;
+}
+
+uint64_t raft_throttle_deadline_us(const struct raft_actor *a, uint64_t now_us)
+{
+    const struct raft_throttle *t = &a->throttle;
+    bool waits = t->count > 0 || (a->proposals.count > 0 && t->opens_at_us > now_us);
+    return waits ? t->opens_at_us : UINT64_MAX;
+}
+
+void raft_throttle_free(struct raft_throttle *t)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        raft_message_free(&t->forwards[i]);
+    }
+    mem_free(t->forwards);
+}

@@ -1,0 +1,445 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* snapshot_outgoing.c: see snapshot_outgoing.h. */
+#include "snapshot_outgoing.h"
+
+#include "node/request/answers.h"
+#include "snapshot_slots.h"
+#include "stream_digest.h"
+
+#define RECEIVERS_MAX       16 /* waiting or being served; further requests are rejected */
+#define CHUNKS_PER_ROUND    8  /* to one receiver */
+#define CLIENT_STALL_US     (60 * UINT64_C(1000000))
+#define CLIENT_CHUNK_BYTES  UINT64_C(32768) /* as etcd */
+#define CLIENT_WINDOW_BYTES (UINT64_C(512) << 10)
+#define BURST_US            UINT64_C(100000) /* the rate limit lets this much time's bytes go at once */
+#define VERIFYING_TELL_US   UINT64_C(50000)  /* between two empty chunks for a member that waits */
+
+_Static_assert(CLIENT_CHUNK_BYTES <= CLIENT_WINDOW_BYTES, "a window holds a chunk");
+_Static_assert(PEER_SNAPSHOT_CHUNK_BYTES <= SNAPSHOT_CHUNK_BYTES_MAX, "other nodes reject larger chunks");
+
+/* A client's call or a member. Free if both ids are 0. */
+struct receiver {
+    uint64_t number;            /* of the client's call; 0: a member */
+    uint64_t member;            /* member id; 0: a client */
+    uint64_t fill_id;           /* as in its request. If it is not 0, the receiver has a slot to itself */
+    struct snapshot_slot *slot; /* NULL: waits for the next snapshot */
+    uint64_t chunk_bytes;
+    uint64_t window_bytes; /* 0 for a member until raft wants chunks */
+    uint64_t offset;       /* bytes sent */
+    uint64_t outstanding;  /* bytes sent and not acknowledged */
+    uint64_t heard_us;     /* client: when it last acknowledged something, or had nothing to acknowledge */
+    uint64_t told_us;      /* member: when it last got a chunk */
+    bool ended;            /* member: the digest was sent */
+
+    struct stream_digest digest;
+    uint64_t digested;                /* bytes; less than offset when a member resumes an earlier transfer */
+    uint8_t sum[STREAM_DIGEST_BYTES]; /* once the whole file is digested */
+};
+
+struct snapshot_outgoing {
+    const struct node_actors *links;
+    struct table_scan *scan;
+    uint64_t bytes_per_second;
+    uint64_t allowed_bytes, allowed_at_us; /* bytes that the limit allowed at that time */
+    size_t turn;                           /* the receiver that goes first, so that members share the rate limit */
+    struct snapshot_slot slots[KV_SNAPSHOT_SLOTS];
+    struct receiver receivers[RECEIVERS_MAX];
+};
+
+/* ---- receivers ------------------------------------------------------------------------------------ */
+
+static bool is_receiver(const struct receiver *r)
+{
+    return r->number != 0 || r->member != 0;
+}
+
+/* Finds a client's call (member 0) or a member (number 0). Both 0: finds a free place. */
+static struct receiver *receiver_find(struct snapshot_outgoing *o, uint64_t number, uint64_t member)
+{
+    for (struct receiver *r = o->receivers; r < o->receivers + RECEIVERS_MAX; r++) {
+        if (r->number == number && r->member == member) {
+            return r;
+        }
+    }
+    return NULL;
+}
+
+/* slot NULL: the first receiver that waits for one. */
+static struct receiver *first_receiver_of(struct snapshot_outgoing *o, const struct snapshot_slot *slot)
+{
+    for (struct receiver *r = o->receivers; r < o->receivers + RECEIVERS_MAX; r++) {
+        if (is_receiver(r) && r->slot == slot) {
+            return r;
+        }
+    }
+    return NULL;
+}
+
+static bool is_served(const struct receiver *r)
+{
+    return r != NULL && r->slot != NULL && r->slot->state == SLOT_READY;
+}
+
+/* Invariant 2. */
+static bool waits_for_verification(const struct receiver *r)
+{
+    const struct kv_snapshot_facts *facts = snapshot_slot_facts(r->slot);
+    return !facts->verified && r->offset + r->chunk_bytes >= facts->bytes;
+}
+
+static void receiver_end(struct receiver *r)
+{
+    stream_digest_free(&r->digest);
+    *r = (struct receiver){0};
+}
+
+static void report_ready(struct snapshot_outgoing *o, const struct receiver *r, enum err error)
+{
+    struct snapshot_ready *m = MSG_NEW(struct snapshot_ready, RAFT_SNAPSHOT_READY, NULL);
+    m->member = r->member;
+    m->error = error;
+    if (error == OK) {
+        const struct kv_snapshot_facts *facts = snapshot_slot_facts(r->slot);
+        m->index = facts->applied_index;
+        m->term = facts->applied_term;
+        m->total_bytes = facts->bytes;
+    }
+    ACTOR_SEND(o->links->raft, m);
+}
+
+static void receiver_reject(struct snapshot_outgoing *o, struct receiver *r, enum err error)
+{
+    ASSERT(error != OK);
+    if (r->member != 0) {
+        report_ready(o, r, error);
+    } else {
+        answer_send(o->links, r->number, &answer_snapshot_new(r->number, error)->base);
+    }
+    receiver_end(r);
+}
+
+/* ---- slots ---------------------------------------------------------------------------------------- */
+
+static void slot_fail(struct snapshot_outgoing *o, struct snapshot_slot *slot, enum err error)
+{
+    log_event(LOG_WARNING, "kv.db cannot be copied", "error=\"%s\"", err_text(error));
+    if (error == ERR_CORRUPT) {
+        table_scan_hurry(o->scan);
+    }
+    for (struct receiver *r = first_receiver_of(o, slot); r != NULL; r = first_receiver_of(o, slot)) {
+        receiver_reject(o, r, error);
+    }
+    snapshot_slot_end(slot);
+}
+
+/* Begins a snapshot for the first receiver that waits, and for all that can share it. */
+static void slot_begin(struct snapshot_outgoing *o, struct snapshot_slot *slot, uint64_t now_us)
+{
+    snapshot_slot_begin(slot, first_receiver_of(o, NULL)->fill_id, now_us);
+    for (struct receiver *r = o->receivers; r < o->receivers + RECEIVERS_MAX; r++) {
+        if (is_receiver(r) && r->slot == NULL && r->fill_id == slot->fill_id) {
+            r->slot = slot;
+        }
+    }
+}
+
+/* True: there is more to do at once. */
+static bool slot_work(struct snapshot_outgoing *o, struct snapshot_slot *slot, uint64_t now_us)
+{
+    bool is_open = slot->state == SLOT_COPYING || slot->state == SLOT_FILLING || slot->state == SLOT_READY;
+    bool is_wanted = first_receiver_of(o, NULL) != NULL;
+    if (is_open && first_receiver_of(o, slot) == NULL) {
+        snapshot_slot_end(slot);
+    }
+    if (is_wanted && slot->state == SLOT_REMOVING) {
+        snapshot_slot_remove(slot); /* at once, because the next snapshot may need the space */
+    }
+    if (is_wanted && slot->state == SLOT_FREE) {
+        slot_begin(o, slot, now_us);
+    }
+    bool hurry = false, more = false;
+    for (const struct receiver *r = o->receivers; r < o->receivers + RECEIVERS_MAX; r++) {
+        hurry = hurry || (r->slot == slot && is_served(r) && waits_for_verification(r));
+    }
+    enum err error = snapshot_slot_work(slot, hurry, now_us, &more);
+    if (error != OK) {
+        slot_fail(o, slot, error);
+        return true;
+    }
+    return more;
+}
+
+/* ---- sending -------------------------------------------------------------------------------------- */
+
+/* Reads a chunk at `offset`, which is at most r->digested, and adds its new bytes to the digest. False: the slot has
+ * failed, and the receiver is gone. */
+static bool read_chunk(struct snapshot_outgoing *o, struct receiver *r, uint64_t offset, struct bytes *out)
+{
+    uint64_t total_bytes = snapshot_slot_facts(r->slot)->bytes;
+    ASSERT(offset <= r->digested && offset < total_bytes);
+    out->size = MIN(total_bytes - offset, r->chunk_bytes);
+    out->data = mem_alloc(out->size);
+    enum err error = snapshot_slot_read(r->slot, offset, out);
+    if (error != OK) {
+        bytes_free(out);
+        slot_fail(o, r->slot, error);
+        return false;
+    }
+    if (offset + out->size > r->digested) {
+        size_t known = r->digested - offset;
+        stream_digest_add(&r->digest, view_of(out->data + known, out->size - known));
+        r->digested = offset + out->size;
+        if (r->digested == total_bytes) {
+            stream_digest_finish(&r->digest, r->sum);
+        }
+    }
+    return true;
+}
+
+/* Sends the bytes at r->offset, or with `last` the digest. Takes the content. */
+static void send_chunk(struct snapshot_outgoing *o, const struct receiver *r, struct bytes content, bool last)
+{
+    const struct kv_snapshot_facts *facts = snapshot_slot_facts(r->slot);
+    if (r->member == 0) {
+        struct client_snapshot *m = answer_snapshot_new(r->number, OK);
+        m->revision = facts->revision;
+        m->content = content;
+        m->remaining = last ? 0 : facts->bytes - r->offset - content.size;
+        m->last = last;
+        answer_send(o->links, m->number, &m->base);
+        return;
+    }
+    struct snapshot_chunk *m = MSG_NEW(struct snapshot_chunk, RAFT_SNAPSHOT_CHUNK, release_snapshot_chunk);
+    m->member = r->member;
+    m->index = facts->applied_index;
+    m->term = facts->applied_term;
+    m->offset = r->offset;
+    m->total_bytes = facts->bytes;
+    m->verified_bytes = facts->verified_bytes;
+    m->is_page_sum = r->digest.is_page_sum;
+    m->content = content;
+    m->done = last;
+    o->allowed_bytes -= MIN(content.size, o->allowed_bytes);
+    ACTOR_SEND(o->links->raft, m);
+}
+
+static void send_next(struct snapshot_outgoing *o, struct receiver *r)
+{
+    struct bytes content = {0};
+    /* A member may resume a transfer that began with an earlier snapshot of the same log index. The digest covers the
+     * part that it has already, so it notices if the two differ. */
+    if (r->digested < r->offset) {
+        if (read_chunk(o, r, r->digested, &content)) {
+            bytes_free(&content);
+        }
+        return;
+    }
+    if (r->offset == snapshot_slot_facts(r->slot)->bytes) { /* as etcd: the last message holds only the digest */
+        send_chunk(o, r, bytes_copy(view_of(r->sum, sizeof(r->sum))), true);
+        r->ended = true;
+        if (r->member == 0) {
+            receiver_end(r);
+        }
+        return;
+    }
+    if (read_chunk(o, r, r->offset, &content)) {
+        send_chunk(o, r, content, false);
+        r->offset += content.size;
+        r->outstanding += content.size;
+    }
+}
+
+/* When the rate limit allows the next chunk for a member. Unused time counts up to BURST_US. */
+static uint64_t allowed_at_us(struct snapshot_outgoing *o, uint64_t now_us)
+{
+    if (o->bytes_per_second == 0) {
+        return now_us;
+    }
+    uint64_t burst = o->bytes_per_second * BURST_US / 1000000 + PEER_SNAPSHOT_CHUNK_BYTES;
+    uint64_t passed_us = now_us - MIN(o->allowed_at_us, now_us);
+    uint64_t more =
+        passed_us >= burst * 1000000 / o->bytes_per_second ? burst : o->bytes_per_second * passed_us / 1000000;
+    if (more > 0) {
+        o->allowed_at_us = now_us;
+        o->allowed_bytes = MIN(o->allowed_bytes + more, burst);
+    }
+    if (o->allowed_bytes >= PEER_SNAPSHOT_CHUNK_BYTES) {
+        return now_us;
+    }
+    return now_us + (PEER_SNAPSHOT_CHUNK_BYTES - o->allowed_bytes) * 1000000 / o->bytes_per_second + 1;
+}
+
+/* Sends what the window and the rate limit allow. Returns as snapshot_outgoing_work. */
+static uint64_t receiver_work(struct snapshot_outgoing *o, struct receiver *r, uint64_t now_us)
+{
+    if (r->outstanding == 0) {
+        r->heard_us = now_us;
+    }
+    uint64_t stalled_at_us = r->member == 0 ? r->heard_us + CLIENT_STALL_US : UINT64_MAX;
+    if (now_us >= stalled_at_us) {
+        log_event(LOG_INFO, "snapshot cancelled", "reason=\"the client does not read it\"");
+        receiver_reject(o, r, ERR_TIMEOUT);
+    }
+    for (int i = 0; i < CHUNKS_PER_ROUND && is_receiver(r); i++) {
+        if (r->ended || r->outstanding >= r->window_bytes) {
+            return stalled_at_us;
+        }
+        if (waits_for_verification(r)) {
+            if (r->member != 0 && now_us >= r->told_us + VERIFYING_TELL_US) {
+                send_chunk(o, r, (struct bytes){0}, false);
+                r->told_us = now_us;
+            }
+            break;
+        }
+        r->told_us = now_us;
+        uint64_t at_us = r->member != 0 ? allowed_at_us(o, now_us) : now_us;
+        if (at_us > now_us) {
+            return at_us;
+        }
+        send_next(o, r);
+        o->turn = (size_t)(r - o->receivers) + 1;
+    }
+    return now_us;
+}
+
+uint64_t snapshot_outgoing_work(struct snapshot_outgoing *o, uint64_t now_us)
+{
+    uint64_t at_us = UINT64_MAX;
+    size_t first = o->turn;
+    for (size_t i = 0; i < RECEIVERS_MAX; i++) {
+        struct receiver *r = &o->receivers[(first + i) % RECEIVERS_MAX];
+        uint64_t next_us = is_served(r) ? receiver_work(o, r, now_us) : UINT64_MAX;
+        at_us = MIN(next_us, at_us);
+    }
+    for (size_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
+        if (slot_work(o, &o->slots[i], now_us)) {
+            at_us = now_us;
+        }
+    }
+    return at_us;
+}
+
+/* ---- messages ------------------------------------------------------------------------------------- */
+
+void snapshot_outgoing_cancel(struct snapshot_outgoing *o, uint64_t number, uint64_t member)
+{
+    struct receiver *r = receiver_find(o, number, member);
+    if (r != NULL) {
+        receiver_end(r);
+    }
+}
+
+void snapshot_outgoing_on_request(struct snapshot_outgoing *o, const struct snapshot_request *m)
+{
+    bool is_member = m->member != 0;
+    struct receiver wanted = {.number = is_member ? 0 : m->number,
+                              .member = m->member,
+                              .fill_id = m->fill_id,
+                              .chunk_bytes = is_member ? PEER_SNAPSHOT_CHUNK_BYTES : CLIENT_CHUNK_BYTES,
+                              .window_bytes = is_member ? 0 : CLIENT_WINDOW_BYTES,
+                              .digest.is_page_sum = m->is_page_sum};
+    snapshot_outgoing_cancel(o, 0, m->member); /* raft has given an earlier transfer up */
+    struct receiver *r = receiver_find(o, 0, 0);
+    if (r != NULL) {
+        *r = wanted;
+    } else {
+        receiver_reject(o, &wanted, ERR_OVERLOAD);
+    }
+}
+
+void snapshot_outgoing_on_frozen(struct snapshot_outgoing *o, const struct snapshot_frozen *m)
+{
+    ASSERT(m->frozen.slot < KV_SNAPSHOT_SLOTS);
+    struct snapshot_slot *slot = &o->slots[m->frozen.slot];
+    enum err error = snapshot_slot_frozen(slot, m);
+    if (error != OK) {
+        slot_fail(o, slot, error);
+        return;
+    }
+    for (struct receiver *r = o->receivers; r < o->receivers + RECEIVERS_MAX; r++) {
+        if (r->slot != slot || !is_served(r)) {
+            continue;
+        }
+        if (r->member != 0) {
+            report_ready(o, r, OK);
+        } else if (snapshot_slot_facts(slot)->partitioned) { /* invariant 6 */
+            receiver_reject(o, r, ERR_MOVED);
+        }
+    }
+}
+
+/* After an error, the multi actor tells the client and cancels the snapshot. */
+void snapshot_outgoing_on_fill(struct snapshot_outgoing *o, const struct snapshot_fill *m)
+{
+    const struct receiver *r = receiver_find(o, m->number, 0);
+    bool has_slot = r != NULL && r->slot != NULL;
+    answer_error(o->links, m->request_id, has_slot ? snapshot_slot_fill(r->slot, m->part) : ERR_STOPPED);
+}
+
+void snapshot_outgoing_on_ack(struct snapshot_outgoing *o, const struct snapshot_ack *m, uint64_t now_us)
+{
+    struct receiver *r = receiver_find(o, m->number, 0);
+    if (is_served(r)) {
+        ASSERT(m->bytes <= r->outstanding);
+        r->outstanding -= m->bytes;
+        r->heard_us = now_us;
+    }
+}
+
+/* The member may have more than was read so far, if it resumes a transfer. */
+void snapshot_outgoing_on_go(struct snapshot_outgoing *o, const struct snapshot_go *m)
+{
+    struct receiver *r = receiver_find(o, 0, m->member);
+    if (!is_served(r)) {
+        return; /* about an earlier snapshot */
+    }
+    if (m->offset > snapshot_slot_facts(r->slot)->bytes || !stream_digest_may_cut(&r->digest, m->offset)) {
+        receiver_reject(o, r, ERR_INVALID); /* the member has part of another file */
+        return;
+    }
+    if (m->again || m->offset > r->offset) {
+        r->offset = m->offset;
+        r->ended = false;
+    }
+    r->outstanding = r->offset - m->offset;
+    r->window_bytes = m->window_bytes;
+}
+
+/* ---- start and stop ------------------------------------------------------------------------------- */
+
+struct snapshot_outgoing *snapshot_outgoing_create(const struct node_actors *links, const char *data_dir,
+                                                   struct table_scan *scan)
+{
+    struct snapshot_outgoing *o = mem_zalloc(sizeof(*o));
+    o->links = links;
+    o->scan = scan;
+    for (uint32_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
+        o->slots[i] = (struct snapshot_slot){.links = links, .data_dir = data_dir, .number = i};
+    }
+    return o;
+}
+
+void snapshot_outgoing_set_rate(struct snapshot_outgoing *o, uint64_t bytes_per_second)
+{
+    o->bytes_per_second = bytes_per_second;
+}
+
+void snapshot_outgoing_remove_unused(struct snapshot_outgoing *o)
+{
+    for (struct snapshot_slot *s = o->slots; s < o->slots + KV_SNAPSHOT_SLOTS; s++) {
+        if (s->state == SLOT_FREE || s->state == SLOT_REMOVING) {
+            snapshot_slot_remove(s);
+        }
+    }
+}
+
+void snapshot_outgoing_destroy(struct snapshot_outgoing *o)
+{
+    for (size_t i = 0; i < RECEIVERS_MAX; i++) {
+        receiver_end(&o->receivers[i]);
+    }
+    for (size_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
+        snapshot_slot_close(&o->slots[i]);
+    }
+    mem_free(o);
+}

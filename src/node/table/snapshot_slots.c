@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* snapshot_slots.c: see snapshot_slots.h. */
+#include "snapshot_slots.h"
+
+#include "kv_check.h"
+#include "node/request/answers.h"
+
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define VERIFY_SLICES_MAX 32 /* in one round: twice what a receiver gets, so that the verification keeps up */
+#else                        /* the simulator: many rounds */
+#define VERIFY_SLICES_MAX 1
+#endif
+
+static void tell_flush(const struct snapshot_slot *s, enum flush_kind kind)
+{
+    struct snapshot_frozen *m = MSG_NEW(struct snapshot_frozen, kind, NULL);
+    m->frozen.slot = s->number;
+    ACTOR_SEND(s->links->flush, m);
+}
+
+void snapshot_slot_begin(struct snapshot_slot *s, uint64_t fill_id, uint64_t now_us)
+{
+    ASSERT(s->state == SLOT_FREE);
+    s->state = SLOT_FREEZING;
+    s->fill_id = fill_id;
+    s->begun_us = now_us;
+    tell_flush(s, FLUSH_FREEZE);
+}
+
+enum err snapshot_slot_frozen(struct snapshot_slot *s, const struct snapshot_frozen *m)
+{
+    ASSERT(s->state == SLOT_FREEZING);
+    s->state = s->fill_id != 0 ? SLOT_COPYING : SLOT_READY;
+    if (m->error != OK) {
+        return m->error;
+    }
+    if (m->frozen.generation == KV_GENERATION_EMPTY) { /* it stands in for a corrupt table */
+        return ERR_CORRUPT;
+    }
+    enum err error = kv_snapshot_open(s->data_dir, &m->frozen, &s->snapshot);
+    if (error != OK || s->fill_id == 0) {
+        return error;
+    }
+    return kv_merged_begin(s->data_dir, s->number, s->snapshot, &s->merged);
+}
+
+static enum err copy_slice(struct snapshot_slot *s)
+{
+    bool done = false;
+    enum err error = kv_merged_copy(s->merged, s->snapshot, &done);
+    if (error == OK && done) {
+        kv_snapshot_close(&s->snapshot);
+        tell_flush(s, FLUSH_THAW);
+        s->state = SLOT_FILLING;
+        answer_error(s->links, s->fill_id, OK);
+    }
+    return error;
+}
+
+static enum err verify_slices(struct snapshot_slot *s, bool hurry, uint64_t now_us, bool *worked)
+{
+    const struct kv_snapshot_facts *facts = snapshot_slot_facts(s);
+    for (int i = 0; i < VERIFY_SLICES_MAX && !facts->verified; i++) {
+        if (!hurry && !kv_snapshot_verify_is_due(s->snapshot)) {
+            break;
+        }
+        enum err error = kv_snapshot_verify(s->snapshot);
+        if (error != OK) {
+            return error;
+        }
+        *worked = true;
+    }
+    if (*worked && facts->verified) {
+        log_event(LOG_INFO, "snapshot made",
+                  "bytes=%" PRIu64 " revision=%" PRId64 " applied=%" PRIu64 " took_ms=%" PRIu64, facts->bytes,
+                  facts->revision, facts->applied_index, (now_us - s->begun_us) / 1000);
+    }
+    return OK;
+}
+
+enum err snapshot_slot_work(struct snapshot_slot *s, bool hurry, uint64_t now_us, bool *more)
+{
+    *more = s->state == SLOT_COPYING || s->state == SLOT_REMOVING;
+    switch (s->state) {
+    case SLOT_COPYING:
+        return copy_slice(s);
+    case SLOT_READY:
+        return verify_slices(s, hurry, now_us, more);
+    case SLOT_REMOVING:
+        if (!kv_snapshot_shrink(s->data_dir, s->links->group, s->number)) {
+            snapshot_slot_remove(s);
+        }
+        break;
+    case SLOT_FREE:
+    case SLOT_FREEZING:
+    case SLOT_FILLING:
+        break;
+    }
+    return OK;
+}
+
+enum err snapshot_slot_fill(struct snapshot_slot *s, const struct result *part)
+{
+    enum err error = s->state == SLOT_FILLING ? kv_merged_fill(s->merged, part) : ERR_STOPPED;
+    if (error == OK && !part->partial) {
+        s->state = SLOT_READY;
+    }
+    return error;
+}
+
+const struct kv_snapshot_facts *snapshot_slot_facts(const struct snapshot_slot *s)
+{
+    ASSERT(s->state == SLOT_READY);
+    return s->merged != NULL ? kv_merged_facts(s->merged) : kv_snapshot_facts(s->snapshot);
+}
+
+enum err snapshot_slot_read(struct snapshot_slot *s, uint64_t offset, struct bytes *out)
+{
+    ASSERT(s->state == SLOT_READY);
+    return s->merged != NULL ? kv_merged_read(s->merged, offset, out->data, out->size)
+                             : kv_snapshot_read(s->snapshot, offset, out->data, out->size);
+}
+
+void snapshot_slot_end(struct snapshot_slot *s)
+{
+    ASSERT(s->state != SLOT_FREEZING); /* otherwise the answer could be taken for that of the next freeze */
+    snapshot_slot_close(s);
+    tell_flush(s, FLUSH_THAW);
+    s->state = SLOT_REMOVING;
+}
+
+void snapshot_slot_remove(struct snapshot_slot *s)
+{
+    ASSERT(s->state == SLOT_FREE || s->state == SLOT_REMOVING);
+    s->state = SLOT_FREE;
+    enum err error = kv_snapshot_remove(s->data_dir, s->links->group, s->number);
+    if (error != OK) {
+        log_event(LOG_WARNING, "copy of kv.db not removed", "slot=%" PRIu32 " error=\"%s\"", s->number,
+                  err_text(error));
+    }
+}
+
+void snapshot_slot_close(struct snapshot_slot *s)
+{
+    kv_merged_close(&s->merged);
+    kv_snapshot_close(&s->snapshot);
+}
