@@ -89,7 +89,7 @@ ACTOR_ITEMS  = $(call unit_items,tsan,$(call tests_in,tests/stress) $(TSAN_ACTOR
 
 # The end-to-end tests that take the most processor time: long series of faults, large stores, browsers, and version 0.1.
 # `make test` leaves them out. The longest stand first, so that the halves of `make test-long` take a similar time.
-E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot groups_crash groups_limits \
+E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot catch_up groups_crash groups_limits \
     groups_long_reads large_delete tls_peers damage_random backup_faults fleet autoscaling_many) web/test_console_cluster examples/test_golinks_browser \
     upgrade/test_rolling upgrade/test_tls_fallback upgrade/test_export e2e/test_flood)
 E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(patsubst %,tests/e2e/test_%.py,doctor members groups lease repeats crash)

@@ -14,6 +14,7 @@ import cluster as e2e
 import rpc
 
 LOG_KEEP = 1 << 20
+SYNC_BYTES = 32 << 20  # KV_INCOMING_SYNC_BYTES: a receiver resumes from its last fsync
 VALUE = b"v" * 2000
 
 
@@ -96,7 +97,7 @@ class Snapshot(unittest.TestCase):
         away.wait_healthy()
         self.check_equal(revision)
         e2e.wait_until(lambda: not [n for n in os.listdir(leader.group_dir) if n.startswith("snapshot-")],
-                       "the leader to remove its copy")
+                       "the leader to remove its saved pages")
 
     def test_frozen_member_with_watchers(self):
         leader, (frozen, other) = self.leader_and_followers()
@@ -134,15 +135,16 @@ class Snapshot(unittest.TestCase):
         leader, (away, _other) = self.leader_and_followers()
         write(leader, 500)
         away.kill9()
-        write(leader, 12000, value=b"w" * 3000)
+        write(leader, 12000, value=b"w" * 8000)
         for begun in range(1, 5):
             away.start()
             e2e.wait_until(lambda count=begun: away.log_text().count("receiving a snapshot") >= count,
                            "the snapshot to begin", every_s=0.002)
             if begun < 4:
-                e2e.wait_until(lambda: incoming_bytes(away) > 0, "bytes to arrive", every_s=0.002)
+                least = SYNC_BYTES + (1 << 20) if begun == 2 else 0
+                e2e.wait_until(lambda: incoming_bytes(away) > least, "bytes to arrive", every_s=0.002)
                 away.kill9()
-        # of the same copy it has the beginning
+        # it has resumed the same snapshot
         begun_at = [(line.split("index=")[1].split()[0], int(line.split("from=")[1].split()[0]))
                     for line in away.log_text().splitlines() if "receiving a snapshot" in line]
         self.assertTrue(any(index == before and offset > 0 for (before, _), (index, offset)

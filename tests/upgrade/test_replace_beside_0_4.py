@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A node of this version replaces a lost one of 0.4.0, and the reverse. Each installs the other's snapshot while clients write."""
+from __future__ import annotations
+
+import pathlib
+import sys
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
+
+import released  # noqa: E402
+
+import cluster as e2e  # noqa: E402
+import replacing  # noqa: E402
+from puts import Puts  # noqa: E402
+
+
+class Replace(replacing.Replacing):
+    def setUp(self) -> None:
+        self.old = str(released.programs(released.V0_4) / "holdfastd")
+
+    def replace(self, sender: str, receiver: str, *load: object) -> None:
+        cluster = self.prepare(e2e.Cluster(raft=replacing.SMALL_LOG, election_timeout_ms=1000))
+        for node in cluster:
+            node.program = sender
+        self.fill(cluster.start(), 24 << 20)
+        lost, others = self.lose_follower(cluster)
+        lost.program = receiver
+        with Puts(others, *load):
+            lost.start()
+            self.wait_replaced(lost)
+        self.check_equal(cluster)
+
+    def test_0_4_sends(self) -> None:
+        """0.4.0 starts over if more than log_keep_bytes is written during the transfer, so the puts are small."""
+        self.replace(self.old, e2e.HOLDFASTD, "--rate", 100, "--value-size", 16)
+
+    def test_0_4_receives(self) -> None:
+        self.replace(e2e.HOLDFASTD, self.old, *replacing.LOAD)
+
+
+if __name__ == "__main__":
+    e2e.main()
