@@ -908,7 +908,7 @@ enum snapshot_kind {
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define PEER_SNAPSHOT_CHUNK_BYTES (UINT64_C(128) << 10)
 #else /* the simulator: small files have several chunks */
-#define PEER_SNAPSHOT_CHUNK_BYTES (UINT64_C(16) << 10)
+#define PEER_SNAPSHOT_CHUNK_BYTES (UINT64_C(4) << 10)
 #endif
 
 /* snapshot -> flush (FLUSH_FREEZE): keep kv.db readable as it is now, in frozen.slot. The message comes back as

@@ -464,6 +464,7 @@ static void on_durable(struct checks *c, size_t node, uint64_t sequence)
             n->handed_index = p->reset_index;
             n->lacks_table = false;
             c->snapshots_installed++;
+            c->installed_by[node]++;
         }
         for (size_t i = 0; i < p->count; i++) {
             check_log_matching(c, node, p->first_index + i, p->terms[i], p->contents[i]);

@@ -123,9 +123,10 @@ struct checks {
     struct map content; /* (index, term) -> checksum mixed with the term before */
     struct map hashes;  /* (applied_index, 0) -> kv_hash */
     uint64_t greatest_term;
-    uint64_t voter_changes;       /* committed and complete */
-    uint64_t silent_removals;     /* of members that may return */
-    uint64_t snapshots_installed; /* logs that a snapshot has replaced, durably */
+    uint64_t voter_changes;                  /* committed and complete */
+    uint64_t silent_removals;                /* of members that may return */
+    uint64_t snapshots_installed;            /* logs that a snapshot has replaced, durably */
+    uint64_t installed_by[CHECKS_NODES_MAX]; /* the same for each node */
     struct checks_grave graves[CHECKS_GRAVES_MAX];
     size_t grave_count;
     uint64_t commit_greatest;     /* of any leader */

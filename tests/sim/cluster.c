@@ -96,6 +96,7 @@ static void on_sent(void *context, struct actor *to, const struct msg *m)
     groups_sent(c, node, m);
     whole_sent(c, m);
     damage_sent(c, to, m);
+    liveness_sent(c, node, m);
     if (c->scenario_state.sent != NULL) {
         c->scenario_state.sent(c, to, m);
     }

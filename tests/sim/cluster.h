@@ -14,6 +14,7 @@
 #include "clones.h"
 #include "damage.h"
 #include "groups.h"
+#include "liveness.h"
 #include "losses.h"
 #include "members.h"
 #include "net.h"
@@ -89,6 +90,7 @@ struct cluster {
     struct machine machines[CLUSTER_NODES_MAX]; /* machine i is node i+1 in names and paths */
     struct cluster_figures figures;
     struct damage damage;
+    struct liveness liveness;
     struct clones clones;
     struct members_plan plan;
     struct members_figures members;

@@ -44,7 +44,7 @@ bool damage_is_over(const struct cluster *c, size_t unused)
 
 /* ---- damaging ---------------------------------------------------------------------------------------- */
 
-static void open_damage(struct cluster *c, size_t node, uint32_t group)
+void damage_open(struct cluster *c, size_t node, uint32_t group)
 {
     struct damage *d = &c->damage;
     const struct checks_node *n = &checks_of(c, group)->nodes[node];
@@ -72,7 +72,7 @@ bool damage_table(struct cluster *c, size_t node, uint32_t group, enum harm harm
     if (!disk_damage(c->disk, node + 1, path, &d->random, &damage)) {
         return false;
     }
-    open_damage(c, node, group);
+    damage_open(c, node, group);
     if (damage.in_wal) { /* at the next start the table may end before the log begins */
         d->figures.in_wal++;
         checks_excuse(checks_of(c, group), node);
@@ -84,7 +84,7 @@ bool damage_table(struct cluster *c, size_t node, uint32_t group, enum harm harm
 
 void damage_next_put(struct cluster *c, size_t node, uint32_t group)
 {
-    open_damage(c, node, group);
+    damage_open(c, node, group);
     c->damage.drifts = c->damage.drift_waits = c->damage.ever_drifted = true;
 }
 

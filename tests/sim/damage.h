@@ -49,6 +49,8 @@ void damage_begin(struct cluster *c);
 /* For scenarios. tree: as in struct disk_damage. False: nothing was damaged. */
 bool damage_table(struct cluster *c, size_t node, uint32_t group, enum harm harm, const char *tree);
 void damage_next_put(struct cluster *c, size_t node, uint32_t group);
+/* The scenario corrupts the table itself. */
+void damage_open(struct cluster *c, size_t node, uint32_t group);
 
 /* The replica has opened its table. */
 void damage_opened(struct cluster *c, size_t node, uint32_t group, const struct kv_meta *meta);

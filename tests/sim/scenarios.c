@@ -31,6 +31,7 @@ static const struct {
     {scenarios_costs, &scenarios_costs_count},
     {scenarios_limits, &scenarios_limits_count},
     {scenarios_clones, &scenarios_clones_count},
+    {scenarios_catch_up, &scenarios_catch_up_count},
 };
 
 static const struct scenario *scenario_of(size_t number)

@@ -23,6 +23,7 @@
  *     scenarios_damage.c   damaged tables, and entries that one member applies wrongly
  *     scenarios_losses.c   lost files and older copies, traps 1, 22, 42
  *     scenarios_clones.c   cloned and resumed machines, trap 42
+ *     scenarios_catch_up.c snapshots under continuous writes, traps 46, 48, 60
  */
 #ifndef HOLDFAST_SIM_SCENARIOS_H
 #define HOLDFAST_SIM_SCENARIOS_H
@@ -80,6 +81,8 @@ extern const struct scenario scenarios_losses[];
 extern const size_t scenarios_losses_count;
 extern const struct scenario scenarios_clones[];
 extern const size_t scenarios_clones_count;
+extern const struct scenario scenarios_catch_up[];
+extern const size_t scenarios_catch_up_count;
 extern const struct scenario scenarios_damage[];
 extern const size_t scenarios_damage_count;
 extern const struct scenario scenarios_groups[];

@@ -254,6 +254,7 @@ static void run_seed(uint64_t seed, struct outcome *out)
     if (opt.damage) {
         damage_begin(c);
     }
+    liveness_draw(c);
     versions_begin(c);
     members_begin(c);
     runner_run(c->runner, opt.length_s * 1000000);
@@ -262,6 +263,7 @@ static void run_seed(uint64_t seed, struct outcome *out)
         versions_heal(c);
         members_heal(c);
         runner_run(c->runner, opt.length_s * 1000000 + SETTLE_US);
+        liveness_finish(c);
     }
     ending_run(c);
     note_outcome(c, out);
