@@ -334,7 +334,7 @@ void duty_backups_service(const struct raft_actor *a, struct backup_service *out
 /* Handles RAFT_FORWARDED_CALL. The message moves. */
 void duty_calls_send(struct raft_actor *a, struct forwarded_call *m);
 /* Handles RAFT_RELAY. The message is borrowed. */
-void duty_calls_received(const struct raft_actor *a, const struct raft_message *message);
+void duty_calls_received(struct raft_actor *a, const struct raft_message *message);
 
 /* ---- duty_reports.c ------------------------------------------------------------------------------------ */
 

@@ -8,6 +8,8 @@
  */
 #include "duties_state.h"
 
+#include "net/grpc.h"
+
 /* Passes the message to a client actor of this node. An answer goes to the actor that has the client's call. Calls are
  * spread over the actors by their random tag. */
 static void deliver(const struct raft_actor *a, struct forwarded_call *m)
@@ -61,17 +63,34 @@ void duty_calls_send(struct raft_actor *a, struct forwarded_call *m)
     MSG_FREE(m);
 }
 
-void duty_calls_received(const struct raft_actor *a, const struct raft_message *message)
+/* Turns the call into an error response. The message moves. */
+static void reject(struct raft_actor *a, struct forwarded_call *m)
 {
-    /* Nodes that wait to be admitted are connected, too. Only a member may vouch for a user. */
-    if (message->to != a->duties->peers.own.member_id || message->chunk.size == 0 ||
-        configuration_find(raft_configuration(a->core), message->from) < 0) {
+    struct buffer answer = {0};
+    buffer_u8(&answer, GRPC_UNAVAILABLE);
+    buffer_printf(&answer, "holdfast: the member serves no clients now");
+    m->is_answer = true;
+    m->content = (struct bytes){.data = answer.data, .size = answer.size};
+    duty_calls_send(a, m);
+}
+
+void duty_calls_received(struct raft_actor *a, const struct raft_message *message)
+{
+    /* Nodes that wait to be admitted are connected, too. Only a member may vouch for a user. A node that joins knows no
+     * members until it has its snapshot. It rejects their calls, so that `status` need not wait for a timeout. */
+    bool from_member = configuration_find(raft_configuration(a->core), message->from) >= 0;
+    bool rejects = !from_member && a->duties->joins && !message->from_server;
+    if (message->to != a->duties->peers.own.member_id || message->chunk.size == 0 || (!from_member && !rejects)) {
         return;
     }
     struct forwarded_call *m = MSG_NEW(struct forwarded_call, CLIENT_FORWARDED_CALL, release_forwarded_call);
     m->member = message->from;
     m->number = message->session_id;
     m->tag = message->total_bytes;
+    if (rejects) {
+        reject(a, m);
+        return;
+    }
     m->is_answer = message->from_server;
     m->content = bytes_copy(bytes_view(&message->chunk));
     deliver(a, m);
