@@ -402,7 +402,8 @@ struct raft_checksums {
 /*
  * RAFT_HASHED carries struct client_snapshot, snapshot -> raft: the hash that raft has asked for.
  * RAFT_CONDITION carries struct group_told, raft of a data group -> raft of group 0, while the replica is not sound and
- * once after. RAFT_CHECK_STATE carries struct node_metrics, to each replica of the node: add struct replica_check.
+ * once after. RAFT_CHECK_STATE carries struct node_metrics, to each replica of the node: add struct replica_check,
+ * and each struct catch_up that the replica knows.
  */
 
 /*

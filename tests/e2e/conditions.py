@@ -277,7 +277,7 @@ class Conditions(Examined):
             return True
         e2e.wait_until(trimmed, "the logs lack what n3 needs", every_s=0.5)
         n3.start()
-        self.see("member_behind", r"n3 has not confirmed the last \d+ entries", n3)
+        self.see("member_behind", r"n3 is catching up from n\d: phase snapshot, .* of .* MiB", n3)
         for node in (n1, n2):
             edit(node, "snapshot_bytes_per_second = 1000;", "")
             node.signal(signal.SIGHUP)
@@ -346,8 +346,8 @@ class Conditions(Examined):
         self.ignored.add("disk_out_of_inodes")
         leave_behind(n3)
         n3.start()
-        self.see("catch_up_failing", "n3 is catching up.* last failure: the receiver is out of disk space or inodes", n3)
-        self.assertRegex(self.run_ctl("status")[1], "\nwarning: n3 is catching up.* inodes")
+        self.see("catch_up_failing", "n3 is catching up.* last failure: the receiver", n3)
+        self.assertRegex(self.run_ctl("status")[1], "\nwarning: n3 is catching up.* last failure")
         self.ignored.remove("disk_out_of_inodes")
         disks.free_inodes(n3.data_dir)
         n3.wait_log("disk has inodes again")

@@ -178,11 +178,14 @@ class Calls(conditions.Examined):
         n2["facts"]["cluster"]["catch_ups"] = [dict(report, group=group) for group in range(2000)]
         self.assertRegex(self.diagnose(n1, n2, n3)["member_behind"], r"lists \d+ more.$")
 
-    def test_a_member_that_knows_no_leader_is_named(self):
+    def test_a_member_that_knows_no_leader_or_lags_is_named(self):
         self.begin(election_timeout_ms=3000)
         leader, one, two = (self.examine(node) for node in (self.cluster.leader(), *self.cluster.followers()))
         del two["facts"]["cluster"]["leader_id"]
         self.assertIn("knows no leader", self.diagnose(leader, one, two)["member_not_serving"])
+        seen = next(m for m in leader["facts"]["cluster"]["members"] if m["id"] == two["member_id"])
+        seen.update(caught_up=False, lag_entries=1000)
+        self.assertIn("has not confirmed the last 1000 entries", self.diagnose(leader, one, two)["member_behind"])
 
     def test_plan_says_what_is_wrong_with_its_input(self):
         (node,) = self.prepare(e2e.Cluster(1)).start()

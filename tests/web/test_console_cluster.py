@@ -13,6 +13,7 @@ from browser import Browser
 from console import ConsoleTest
 
 import cluster as e2e
+import conditions
 import damage
 import secured
 import web
@@ -79,6 +80,20 @@ class Changes(ConsoleTest):
         e2e.wait_until(lambda: self.call("cluster"), "the node answers")
         self.load()
         self.wait_lines(STATES, ["disk full"])
+
+    def test_a_member_catches_up(self):
+        cluster = self.new_cluster(3, raft=conditions.SHORT_LOG + conditions.SLOW_SNAPSHOTS).start()
+        conditions.leave_behind(cluster["n3"])
+        cluster["n3"].start()
+        self.load()
+        self.wait_lines(STATES, ["up", "up", "catching up"])
+        self.browser.wait_text("snapshot", "#catch-up td[data-title=Phase]")
+        self.browser.wait_text("MiB", "#catch-up td[data-title=Bytes]")
+        self.browser.wait_text("n3 is catching up", "#findings")
+        self.check_looks("catch-up")
+        conditions.lift_snapshot_limit(cluster)
+        self.wait_lines(STATES, ["up"] * 3)
+        self.wait_lines("#catch-up", [])
 
     def test_round_trips_and_a_member_that_has_stepped_aside(self):
         cluster = self.new_cluster(5)

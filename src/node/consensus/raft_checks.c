@@ -277,6 +277,9 @@ void raft_checks_add_state(struct raft_actor *a, struct node_metrics *metrics)
     c->state.members = (uint32_t)raft_configuration(a->core)->count;
     c->state.hash_is_asked = round_waits(a) || c->judges;
     node_metrics_add_check(metrics, &c->state);
+    for (size_t i = 0; i < raft_catch_up_count(a); i++) {
+        node_metrics_add_catch_up(metrics, raft_catch_up_at(a, i));
+    }
     node_metrics_skip(&metrics);
 }
 

@@ -16,6 +16,9 @@ void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id)
 
 void raft_actor_status(struct raft_actor *a, struct node_status *status)
 {
+    for (size_t i = 0; i < raft_catch_up_count(a); i++) {
+        node_status_add_catch_up(status, raft_catch_up_at(a, i));
+    }
     if (status->all_groups && status->group != a->to.group) {
         return; /* group 0 has filled in the other fields */
     }
