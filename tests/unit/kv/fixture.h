@@ -8,6 +8,7 @@
 #define HOLDFAST_TEST_KV_FIXTURE_H
 
 #include "kv.h"
+#include "kv_snapshot.h"
 #include "suite.h"
 
 #include <ftw.h>
@@ -121,6 +122,29 @@ static inline void fixture_flush(struct fixture *f)
     fixture_write(f);
     fixture_tell(f);
     while (kv_tidy(f->kv)) {}
+}
+
+/* ---- snapshots ----------------------------------------------------------------------------------- */
+
+static inline struct kv_snapshot *fixture_freeze(struct fixture *f, uint32_t slot)
+{
+    struct kv_frozen frozen;
+    struct kv_snapshot *s = NULL;
+    CU_ASSERT_EQUAL_FATAL(kv_writer_freeze(f->writer, f->directory, slot, &frozen), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_snapshot_open(f->directory, &frozen, &s), OK);
+    return s;
+}
+
+/* The file that a receiver would get now. */
+static inline struct bytes fixture_snapshot(struct fixture *f)
+{
+    struct kv_snapshot *s = fixture_freeze(f, 0);
+    struct bytes out = {.size = kv_snapshot_facts(s)->bytes};
+    out.data = mem_alloc(out.size);
+    CU_ASSERT_EQUAL_FATAL(kv_snapshot_read(s, 0, out.data, out.size), OK);
+    kv_snapshot_close(&s);
+    kv_writer_thaw(f->writer, 0);
+    return out;
 }
 
 /* ---- entries ------------------------------------------------------------------------------------- */

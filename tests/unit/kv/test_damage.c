@@ -4,6 +4,8 @@
 #include "../store/store_test.h"
 #include "kv_check.h"
 #include "long_run.h"
+#include "store/kv/kv_scan.h"
+#include "store/kv/kv_schema.h"
 
 #define KEYS         200
 #define PAGE         4096
@@ -62,6 +64,24 @@ static enum err scan(const char *folder, bool *had_checksums)
     return scan_with(folder, 0, had_checksums);
 }
 
+/* As for a snapshot, whose scan uses sums instead of lookups. */
+static enum err scan_by_sums(const char *folder)
+{
+    struct db db = {0};
+    struct problem problem;
+    char path[2 * TEST_PATH_MAX];
+    uint64_t bytes = 0;
+    (void)snprintf(path, sizeof(path), "%s/" TABLE, folder);
+    enum err error = kv_connect(&db, path, "kv.db", 1024, &problem);
+    struct kv_scan *s = kv_scan_on(&db, 0);
+    for (bool done = false; error == OK && !done;) {
+        error = kv_scan_step(s, &bytes, &done);
+    }
+    kv_scan_close(&s);
+    db_close(&db);
+    return error;
+}
+
 /* ---- every bit ---------------------------------------------------------------------------------------- */
 
 static void add_row(struct buffer *out, const struct kv_history *row)
@@ -115,6 +135,9 @@ static void try_bit(struct fixture *f, struct bytes *file, size_t bit, struct ta
     enum err read = read_all(f->directory, &checksum, &hidden);
     enum err scanned = scan(f->directory, &had_checksums);
     bool harmless = read == OK && !hidden && checksum == t->whole;
+    if (!harmless && scanned == ERR_CORRUPT) {
+        scanned = scan_by_sums(f->directory);
+    }
     if (!harmless && (scanned != ERR_CORRUPT || (!hidden && read != ERR_CORRUPT))) {
         (void)fprintf(stderr, "page %zu, byte %zu, bit %zu: read %s, scan %s\n", bit / 8 / PAGE + 1, bit / 8 % PAGE,
                       bit % 8, err_text(read), err_text(scanned));

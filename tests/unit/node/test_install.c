@@ -115,14 +115,10 @@ static void hand_out(struct rig *r, uint64_t first, uint64_t last)
 static void receive_table(const struct rig *r, uint64_t last)
 {
     struct fixture other;
-    struct kv_snapshot *s = NULL;
-    struct kv_snapshot_facts facts;
     struct kv_incoming *in = NULL;
     struct kv_meta meta;
     struct sha256 sum;
     uint8_t digest[SHA256_BYTES];
-    struct problem problem = {""};
-    bool done = false;
     fixture_start(&other);
     for (uint64_t i = 1; i <= last; i++) {
         char key[16];
@@ -131,24 +127,17 @@ static void receive_table(const struct rig *r, uint64_t last)
         CU_ASSERT_EQUAL(fixture_error(&other, &c), OK);
     }
     fixture_flush(&other);
-    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(other.directory, 0, 0, 0, &s, &problem), OK);
-    while (!done) {
-        CU_ASSERT_EQUAL_FATAL(kv_snapshot_step(s, 1000, &done), OK);
-    }
-    kv_snapshot_facts(s, &facts);
-    uint8_t *content = mem_alloc(facts.bytes);
-    CU_ASSERT_EQUAL_FATAL(kv_snapshot_read(s, 0, content, facts.bytes), OK);
+    struct bytes content = fixture_snapshot(&other);
     sha256_start(&sum);
-    sha256_add(&sum, view_of(content, facts.bytes));
+    sha256_add(&sum, bytes_view(&content));
     sha256_finish(&sum, digest);
-    const struct kv_incoming_source source = {.member = 7, .index = 1, .term = 1, .bytes = facts.bytes};
+    const struct kv_incoming_source source = {.member = 7, .index = 1, .term = 1, .bytes = content.size};
     CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(r->folder, 0, 1, &source, &in), OK);
-    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(content, facts.bytes)), OK);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, bytes_view(&content)), OK);
     CU_ASSERT_EQUAL_FATAL(kv_incoming_complete(in, view_of(digest, sizeof(digest)), &meta), OK);
     CU_ASSERT_EQUAL(meta.applied_index, last);
     kv_incoming_close(&in);
-    kv_snapshot_close(&s);
-    mem_free(content);
+    bytes_free(&content);
     fixture_end(&other);
 }
 

@@ -137,7 +137,7 @@ static void ready_is_checked(void)
     cluster_destroy(&c);
 }
 
-/* Trap 48: entries after the snapshot stay in the log until it has arrived, up to a limit. */
+/* Trap 48: entries after the snapshot stay in the log for as long as the node holds them. */
 static void the_log_is_kept_from_the_snapshot_on(void)
 {
     struct cluster *c = cluster_create(3, 9);
@@ -157,6 +157,7 @@ static void the_log_is_kept_from_the_snapshot_on(void)
     CU_ASSERT_TRUE(progress_of(c, 3).needs_snapshot);
     CU_ASSERT_EQUAL(cluster_send_snapshot(c, 1, 3), OK);
     uint64_t index = progress_of(c, 3).snapshot_index;
+    cluster_step(c, 1, &(struct raft_event){.type = RAFT_EVENT_HOLD_LOG, .index = index});
     cluster_node(c, 1)->snapshot_sent_us[3] = 0; /* it takes long */
     cluster_lose_all(c);
     cluster_isolate(c, 3, true);
@@ -164,8 +165,12 @@ static void the_log_is_kept_from_the_snapshot_on(void)
     cluster_kv_flush(c, 1);
     CU_ASSERT_TRUE(cluster_node(c, 1)->raft->log.trimmed_index <= index);
     CU_ASSERT_TRUE(cluster_node(c, 1)->raft->log.trimmed_index + 40 >= index);
-    propose_many(c, 1, 60); /* and more than is kept at all */
+    propose_many(c, 1, 60);
     cluster_kv_flush(c, 1);
+    CU_ASSERT_EQUAL(cluster_node(c, 1)->raft->log.trimmed_index, index);
+    uint64_t held_bytes = raft_bytes_after(cluster_node(c, 1)->raft, index);
+    CU_ASSERT(held_bytes > 5 * c->log_keep_bytes && held_bytes < 7 * c->log_keep_bytes);
+    cluster_step(c, 1, &(struct raft_event){.type = RAFT_EVENT_HOLD_LOG, .index = UINT64_MAX});
     CU_ASSERT_TRUE(cluster_node(c, 1)->raft->log.trimmed_index > index);
     CU_ASSERT_TRUE(cluster_status(c, 1).last_log_index - cluster_node(c, 1)->raft->log.trimmed_index <= 70);
     cluster_destroy(&c);

@@ -41,6 +41,7 @@ static void set_up(struct copies *c, int keys)
     c->actors.client_count = 1;
     c->actors.clients[0] = harness_receiver();
     c->actors.raft = harness_receiver();
+    c->actors.flush = harness_receiver();
     c->snapshot = harness_snapshot_actor(c->kv.directory, &c->actors);
     harness_started(c->snapshot, 1);
 }
@@ -50,6 +51,7 @@ static void tear_down(struct copies *c)
     actor_destroy(c->snapshot);
     actor_destroy(c->actors.clients[0]);
     actor_destroy(c->actors.raft);
+    actor_destroy(c->actors.flush);
     fixture_end(&c->kv);
 }
 
@@ -71,11 +73,30 @@ static void tell(struct copies *c, uint64_t number, uint32_t kind, uint64_t byte
     ACTOR_SEND(c->snapshot, m);
 }
 
+/* Plays the flush actor with the fixture's writer. True: it has answered. */
+static bool play_flush(struct copies *c)
+{
+    bool answered = false;
+    struct snapshot_frozen *m = NULL;
+    while ((m = (struct snapshot_frozen *)harness_take(c->actors.flush)) != NULL) {
+        if (m->base.kind == FLUSH_THAW) {
+            kv_writer_thaw(c->kv.writer, m->frozen.slot);
+            MSG_FREE(m);
+            continue;
+        }
+        m->error = kv_writer_freeze(c->kv.writer, c->kv.directory, m->frozen.slot, &m->frozen);
+        m->base.kind = SNAPSHOT_FROZEN;
+        ACTOR_SEND(c->snapshot, m);
+        answered = true;
+    }
+    return answered;
+}
+
 /* Rounds until it has nothing to do but wait. */
 static void work(struct copies *c)
 {
     harness_round(c->snapshot, ++c->now_us);
-    while (c->snapshot->deadline_us <= c->now_us) {
+    while (play_flush(c) || c->snapshot->deadline_us <= c->now_us) {
         harness_round(c->snapshot, c->now_us);
     }
 }
@@ -154,7 +175,7 @@ static void check_file(struct received *r, const char *rows)
 static bool slot_exists(const struct copies *c, int slot)
 {
     char path[2 * TEST_PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/group-0/snapshot-%d.db", c->kv.directory, slot);
+    (void)snprintf(path, sizeof(path), "%s/group-0/snapshot-%d.pages", c->kv.directory, slot);
     return access(path, F_OK) == 0;
 }
 
@@ -198,6 +219,30 @@ static void who_does_not_read_costs_a_window(void)
     CU_ASSERT_FALSE(slot_exists(&c, 0));
     CU_ASSERT_FALSE(slot_exists(&c, 1));
     buffer_free(&all[1].content);
+    tear_down(&c);
+}
+
+/* A client may ignore the digest, so it must not get the whole file. */
+static void the_end_of_a_corrupt_table_is_not_sent(void)
+{
+    struct copies c;
+    struct received all[8] = {0};
+    char path[2 * TEST_PATH_MAX];
+    set_up(&c, 100);
+    struct bytes whole = fixture_snapshot(&c.kv);
+    (void)snprintf(path, sizeof(path), "%s/group-0/kv-0.db", c.kv.directory);
+    CU_ASSERT_TRUE(test_sqlite3("-bail", path, "DELETE FROM current WHERE change >> 20 = 50", NULL, 0));
+    /* The scan that follows would end the process. So another replica has its turn. */
+    c.actors.scan_turns[true] = credits_create(1);
+    CU_ASSERT_TRUE(credits_take(c.actors.scan_turns[true], 1));
+    ask(&c, 1, true, 0);
+    receive_all(&c, 1, all);
+    CU_ASSERT_EQUAL(all[1].error, ERR_CORRUPT);
+    CU_ASSERT(all[1].content.size > 0 && all[1].content.size < whole.size);
+    credits_give(c.actors.scan_turns[true], 1);
+    credits_destroy(c.actors.scan_turns[true]);
+    buffer_free(&all[1].content);
+    bytes_free(&whole);
     tear_down(&c);
 }
 
@@ -282,7 +327,7 @@ static void one_group_does_not_answer_for_the_store(void)
     CU_ASSERT_EQUAL(ready->error, OK);
     MSG_FREE(ready);
     ask(&c, 3, true, 0); /* without another receiver, no copy is made */
-    harness_round(c.snapshot, ++c.now_us);
+    work(&c);
     CU_ASSERT_EQUAL(c.actors.clients[0]->count, 1);
     CU_ASSERT_FALSE(slot_exists(&c, 1));
     tear_down(&c);
@@ -325,7 +370,7 @@ static void leftovers_are_removed(void)
 {
     struct copies c;
     set_up(&c, 10);
-    test_file_write(c.kv.directory, "group-0/snapshot-1.db", view_of_text("half a copy"));
+    test_file_write(c.kv.directory, "group-0/snapshot-1.pages", view_of_text("half a copy"));
     CU_ASSERT_TRUE(slot_exists(&c, 1));
     struct actor *again = harness_snapshot_actor(c.kv.directory, &c.actors);
     harness_started(again, 2);
@@ -334,7 +379,7 @@ static void leftovers_are_removed(void)
     tear_down(&c);
 }
 
-/* Two who do not read hold both slots; a third one would wait for ever. */
+/* Clients that do not read hold all slots; another one would wait for ever. */
 static void who_does_not_read_is_given_up(void)
 {
     struct copies c;
@@ -344,6 +389,10 @@ static void who_does_not_read_is_given_up(void)
     work(&c);
     ask(&c, 2, true, 0);
     work(&c);
+    for (uint64_t slot = 2; slot < KV_SNAPSHOT_SLOTS; slot++) {
+        ask(&c, slot + 2, true, 0);
+        work(&c);
+    }
     receive(&c, all);
     CU_ASSERT_TRUE(slot_exists(&c, 0));
     CU_ASSERT_TRUE(slot_exists(&c, 1));
@@ -361,8 +410,9 @@ static void who_does_not_read_is_given_up(void)
     CU_ASSERT_EQUAL(all[1].error, ERR_TIMEOUT);
     CU_ASSERT_FALSE(all[2].ended);
     check_file(&all[3], "3000");
-    buffer_free(&all[1].content);
-    buffer_free(&all[2].content);
+    for (size_t i = 0; i < ARRAY_COUNT(all); i++) {
+        buffer_free(&all[i].content);
+    }
     tear_down(&c);
 }
 
@@ -392,6 +442,7 @@ static void member_go(struct copies *c, uint64_t offset, bool again)
     m->member = MEMBER;
     m->offset = offset;
     m->again = again;
+    m->window_bytes = WINDOW_BYTES;
     ACTOR_SEND(c->snapshot, m);
     work(c);
 }
@@ -550,18 +601,19 @@ static void a_member_of_another_copy_is_refused(void)
 static uint64_t first_slot_bytes(const struct copies *c)
 {
     struct bytes whole = {0};
-    uint64_t size = test_file_read(c->kv.directory, "group-0/snapshot-0.db", &whole) ? whole.size : 0;
+    uint64_t size = test_file_read(c->kv.directory, "group-0/snapshot-0.pages", &whole) ? whole.size : 0;
     bytes_free(&whole);
     return size;
 }
 
-/* The client leaves after so many rounds. One round later, only a slice of its copy is gone. */
-static void abandon_copy(struct copies *c, int rounds)
+/* The client leaves when many pages are saved. One round later, only a slice of them is gone. */
+static void abandon_copy(struct copies *c)
 {
+    char path[2 * TEST_PATH_MAX];
     ask(c, 1, true, 0);
-    for (int i = 0; i < rounds; i++) {
-        harness_round(c->snapshot, ++c->now_us);
-    }
+    work(c);
+    (void)snprintf(path, sizeof(path), "%s/group-0/snapshot-0.pages", c->kv.directory);
+    CU_ASSERT_EQUAL(truncate(path, 3 * KV_SNAPSHOT_SHRINK_BYTES), 0);
     uint64_t before = first_slot_bytes(c);
     CU_ASSERT_FATAL(before > KV_SNAPSHOT_SHRINK_BYTES);
     tell(c, 1, SNAPSHOT_CANCEL, 0);
@@ -571,23 +623,22 @@ static void abandon_copy(struct copies *c, int rounds)
 
 static void a_copy_is_removed_in_slices_unless_something_waits(void)
 {
-    enum { UNFINISHED = 8, FINISHED = 30 };
     struct copies c;
     struct received all[8] = {0};
-    set_up(&c, 9000);
-    abandon_copy(&c, UNFINISHED);
+    set_up(&c, 3000);
+    abandon_copy(&c);
     work(&c);
     CU_ASSERT_FALSE(slot_exists(&c, 0));
 
-    abandon_copy(&c, FINISHED);
+    abandon_copy(&c);
     ask(&c, 2, true, 0);
-    harness_round(c.snapshot, ++c.now_us);
+    work(&c);
     CU_ASSERT_FALSE(slot_exists(&c, 1)); /* the new copy has the room of the old one */
     receive_all(&c, 2, all);
-    check_file(&all[2], "9000");
+    check_file(&all[2], "3000");
     buffer_free(&all[1].content);
 
-    abandon_copy(&c, FINISHED);
+    abandon_copy(&c);
     harness_running = c.snapshot;
     c.snapshot->ops->stop(c.snapshot->self, c.now_us);
     harness_running = NULL;
@@ -599,4 +650,5 @@ SUITE("node: copy actor", TEST(a_member_goes_on_where_it_is), TEST(a_member_of_a
       TEST(another_snapshot_does_not_replace_a_complete_one), TEST(a_copy_of_another_size_begins_anew),
       TEST(raft_hears_that_the_next_table_may_come), TEST(a_copy_in_chunks), TEST(who_does_not_read_costs_a_window),
       TEST(who_does_not_read_is_given_up), TEST(hashes_of_two_members), TEST(one_group_does_not_answer_for_the_store),
-      TEST(too_many_are_refused), TEST(leftovers_are_removed), TEST(a_copy_is_removed_in_slices_unless_something_waits))
+      TEST(the_end_of_a_corrupt_table_is_not_sent), TEST(too_many_are_refused), TEST(leftovers_are_removed),
+      TEST(a_copy_is_removed_in_slices_unless_something_waits))

@@ -7,17 +7,13 @@
 #include "../../kv/fixture.h"
 #include "base/sha256.h"
 #include "fault_vfs.h"
+#include "stream_digest.h"
 #include "../store_test.h"
 
 /* A copy of a table with `keys` keys, as bytes. */
 static struct bytes copy_of(int keys)
 {
     struct fixture f;
-    struct kv_snapshot *s = NULL;
-    struct kv_snapshot_facts facts;
-    struct problem problem = {""};
-    bool done = false;
-    struct bytes out = {0};
     fixture_start(&f);
     for (int i = 0; i < keys; i++) {
         char key[16];
@@ -25,15 +21,7 @@ static struct bytes copy_of(int keys)
         fixture_put(&f, key, "a value of some bytes, so that there are pages");
     }
     fixture_flush(&f);
-    CU_ASSERT_EQUAL_FATAL(kv_snapshot_begin(f.directory, 0, 0, 0, &s, &problem), OK);
-    while (!done) {
-        CU_ASSERT_EQUAL_FATAL(kv_snapshot_step(s, 1000, &done), OK);
-    }
-    kv_snapshot_facts(s, &facts);
-    out.size = facts.bytes;
-    out.data = mem_alloc(out.size);
-    CU_ASSERT_EQUAL_FATAL(kv_snapshot_read(s, 0, out.data, out.size), OK);
-    kv_snapshot_close(&s);
+    struct bytes out = fixture_snapshot(&f);
     fixture_end(&f);
     return out;
 }
@@ -230,4 +218,36 @@ static void resumed(void)
     fixture_end(&f);
 }
 
-SUITE("store: a table that comes in", TEST(whole), TEST(refused), TEST(resumed))
+/* What came after the last sync may be lost in a power cut, so it is received again. Nothing is read back. */
+static void a_page_sum_resumes_at_the_last_sync(void)
+{
+    enum { SYNCED = 32 << 20, PAGE = 4096 };
+    struct fixture f;
+    struct kv_incoming *in = NULL;
+    struct kv_meta facts;
+    struct stream_digest sum = {.is_page_sum = true};
+    uint8_t digest[STREAM_DIGEST_BYTES];
+    struct bytes table = copy_of(10), bytes = {.data = mem_zalloc(SYNCED + PAGE), .size = SYNCED + PAGE};
+    memcpy(bytes.data, table.data, table.size);
+    stream_digest_add(&sum, bytes_view(&bytes));
+    stream_digest_finish(&sum, digest);
+    fixture_start(&f);
+    struct kv_incoming_source source = source_of(bytes.size);
+    source.is_page_sum = true;
+    CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(f.directory, 0, 1, &source, &in), OK);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, PAGE - 1)), ERR_INVALID);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, 0, view_of(bytes.data, SYNCED)), OK);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, SYNCED, view_of(table.data, PAGE)), OK); /* as if it were torn */
+    kv_incoming_close(&in);
+    CU_ASSERT_EQUAL_FATAL(kv_incoming_begin(f.directory, 0, 1, &source, &in), OK);
+    CU_ASSERT_EQUAL_FATAL(kv_incoming_received(in), SYNCED);
+    CU_ASSERT_EQUAL(kv_incoming_write(in, SYNCED, view_of(bytes.data + SYNCED, PAGE)), OK);
+    CU_ASSERT_EQUAL(kv_incoming_complete(in, view_of(digest, sizeof(digest)), &facts), OK);
+    kv_incoming_close(&in);
+    bytes_free(&table);
+    bytes_free(&bytes);
+    fixture_end(&f);
+}
+
+SUITE("store: a table that comes in", TEST(whole), TEST(refused), TEST(resumed),
+      TEST(a_page_sum_resumes_at_the_last_sync))
