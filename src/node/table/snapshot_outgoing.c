@@ -11,8 +11,9 @@
 #define CLIENT_STALL_US     (60 * UINT64_C(1000000))
 #define CLIENT_CHUNK_BYTES  UINT64_C(32768) /* as etcd */
 #define CLIENT_WINDOW_BYTES (UINT64_C(512) << 10)
-#define BURST_US            UINT64_C(100000) /* the rate limit lets this much time's bytes go at once */
-#define VERIFYING_TELL_US   UINT64_C(50000)  /* between two empty chunks for a member that waits */
+#define BURST_US            UINT64_C(100000)                 /* the rate limit lets this much time's bytes go at once */
+#define RATE_MIN            (PEER_SNAPSHOT_CHUNK_BYTES / 32) /* raft gives a transfer up if chunks come much more rarely */
+#define VERIFYING_TELL_US   UINT64_C(50000)                  /* between two empty chunks for a member that waits */
 
 _Static_assert(CLIENT_CHUNK_BYTES <= CLIENT_WINDOW_BYTES, "a window holds a chunk");
 _Static_assert(PEER_SNAPSHOT_CHUNK_BYTES <= SNAPSHOT_CHUNK_BYTES_MAX, "other nodes reject larger chunks");
@@ -413,6 +414,7 @@ struct snapshot_outgoing *snapshot_outgoing_create(const struct node_actors *lin
     struct snapshot_outgoing *o = mem_zalloc(sizeof(*o));
     o->links = links;
     o->scan = scan;
+    o->allowed_bytes = PEER_SNAPSHOT_CHUNK_BYTES;
     for (uint32_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
         o->slots[i] = (struct snapshot_slot){.links = links, .data_dir = data_dir, .number = i};
     }
@@ -421,7 +423,7 @@ struct snapshot_outgoing *snapshot_outgoing_create(const struct node_actors *lin
 
 void snapshot_outgoing_set_rate(struct snapshot_outgoing *o, uint64_t bytes_per_second)
 {
-    o->bytes_per_second = bytes_per_second;
+    o->bytes_per_second = bytes_per_second != 0 ? MAX(bytes_per_second, RATE_MIN) : 0;
 }
 
 void snapshot_outgoing_remove_unused(struct snapshot_outgoing *o)
