@@ -70,4 +70,17 @@ MUST_USE enum err kv_damage_read(const char *data_dir, uint32_t group, uint64_t 
 /* The members that a table names, if that part of it is sound. Otherwise out->count is 0. It writes nothing. */
 void kv_damage_members(const char *data_dir, uint32_t group, uint64_t generation, struct configuration *out);
 
+/* ---- a table that is in the way of its replacement -------------------------------------------------- */
+
+/*
+ * Call it when a snapshot lacks disk space. If it would fit without the table, and a repair is allowed, this marks the
+ * table to be emptied at the next start, and returns true. needed_bytes: the free space that the snapshot needs.
+ */
+bool kv_damage_mark_for_space(const char *data_dir, uint32_t group, uint64_t generation, uint32_t repairs_per_day,
+                              uint64_t needed_bytes);
+/* Call it for a marked table before any table of the group is open. If the mark is that of kv_damage_mark_for_space,
+ * it replaces the table by one that has only the members. Errors are those of kv_writer_write_once. */
+MUST_USE enum err kv_damage_free_space(const char *data_dir, uint32_t group, uint64_t generation,
+                                       const struct kv_damage *damage, struct problem *problem);
+
 #endif

@@ -125,6 +125,8 @@ void kv_merged_close(struct kv_merged **s);
 
 /* ---- a snapshot that arrives ------------------------------------------------------------------------ */
 
+#define KV_INCOMING_ROOM_BYTES (UINT64_C(16) << 20) /* to stay free besides the table */
+
 /* A table that another node sends, in the file of the next generation. */
 struct kv_incoming;
 /* Identifies the copy. Bytes of another copy cannot continue it. */

@@ -197,7 +197,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} has only {{ $value | humanize1024 }}B free."
           description: >-
-            A snapshot or a repair needs room for a second copy of a replica, and could fill this disk. Free or add disk space.
+            While a member catches up, this disk has too little space for its log, so writes are throttled. Free or add disk space.
             `holdfastctl du` shows which keys and how much history take it.
 
       - alert: HoldfastDiskHangs

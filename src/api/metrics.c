@@ -468,7 +468,7 @@ uint64_t metrics_wanted_bytes(const struct node_metrics *metrics)
     for (size_t i = 0; i < metrics->group_count; i++) {
         largest_bytes = MAX(metrics->groups[i].used_bytes, largest_bytes);
     }
-    return largest_bytes + 4 * metrics->low_space_bytes;
+    return largest_bytes / 4 + 4 * metrics->low_space_bytes;
 }
 
 static void write_own(const struct node_metrics *f, struct buffer *out)

@@ -989,6 +989,8 @@ struct snapshot_chunk {
     /* On the receiving node: the transfer pauses unless this much disk space would remain after the whole snapshot. 0:
      * it never pauses. */
     uint64_t keep_free_bytes;
+    /* On the receiving node: store.repairs_per_day if the table in use may be emptied to make space, otherwise 0. */
+    uint32_t repairs_per_day;
     uint64_t verified_bytes; /* on the sending node: as in struct kv_snapshot_facts */
     /* If `done`: the digest of the whole file, and no part of it. Empty: the sender is still verifying the rows. */
     struct bytes content;

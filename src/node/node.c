@@ -113,6 +113,10 @@ enum err node_table_open(const struct config *config, uint32_t group, uint64_t n
     if (error != OK || !out->damage.marked) {
         return error;
     }
+    error = kv_damage_free_space(config->data_dir, group, generation, &out->damage, problem);
+    if (error != OK) {
+        return error;
+    }
     error = open_generation(config, group, KV_GENERATION_EMPTY, out, problem);
     out->meta.generation = generation;
     out->meta.damaged = true;

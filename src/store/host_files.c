@@ -157,7 +157,7 @@ bool host_maps_without_room(const char *folder)
     return vfs_is_host() && statfs(folder, &facts) == 0 && (uint32_t)facts.f_type == BTRFS_SUPER_MAGIC;
 }
 
-enum err host_reserve_size(const char *path, uint64_t *out)
+enum err host_file_size(const char *path, uint64_t *out)
 {
     struct stat there;
     *out = 0;

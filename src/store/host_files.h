@@ -36,8 +36,8 @@ bool host_free_inodes(const char *folder, uint64_t *out);
  */
 bool host_maps_without_room(const char *folder);
 
-/* Size of a file that only reserves room; 0 if there is none, and in the simulator. ERR_IO. */
-MUST_USE enum err host_reserve_size(const char *path, uint64_t *out);
+/* Size of a file; 0 if there is none, and in the simulator. ERR_IO. */
+MUST_USE enum err host_file_size(const char *path, uint64_t *out);
 /* Gives the file at `path` this length, with its blocks allocated; 0 removes it. After ERR_DISK_FULL it is unchanged.
  * ERR_IO. */
 MUST_USE enum err host_reserve_set(const char *path, uint64_t bytes);

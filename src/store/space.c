@@ -93,7 +93,7 @@ static uint64_t wanted_reserve(const struct space *s, bool starting, const struc
 static enum err measure(const struct space *s, struct disk_usage *out)
 {
     enum err error = host_free_bytes(s->data_dir, &out->free_bytes);
-    return error == OK ? host_reserve_size(s->reserve_path, &out->reserve_bytes) : error;
+    return error == OK ? host_file_size(s->reserve_path, &out->reserve_bytes) : error;
 }
 
 /* This is not left to the space actor, because a lack of inodes can also fail the start, before that actor runs. */

@@ -116,7 +116,7 @@ class Care(unittest.TestCase):
         one.client.put("a", "1")
         self.assertNotIn("disk is short of space", two.log_text())
         copies = f"{one.data_dir}/group-{groups.partitions(one)['y'].group}/snapshot-*"
-        self.assertTrue(glob.glob(copies))
+        one.wait_log("the receiver is out of disk space")
         groups.request(one, action="MOVE", name="y", nodes=["n1"])
         e2e.wait_until(lambda: not glob.glob(copies), "the leader has removed its copy")
         os.remove(filler)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * raft_catch_up.h: makes sure that one snapshot is enough for a member that is far behind, a *laggard*
- * (docs/decisions/0059-catching-up.md).
+ * (docs/decisions/0055-catching-up.md).
  *
  * One node is in charge of a laggard: the sender during a snapshot, and otherwise the leader. It measures the progress,
  * and tells all members with its report (raft_checks.h). So every replica keeps the log that the laggard needs, and a

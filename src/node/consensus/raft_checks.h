@@ -93,6 +93,8 @@ void raft_repair_start(struct raft_actor *a, const struct kv_damage *damage, uin
 void raft_repair_look(struct raft_actor *a, uint64_t now_us);
 /* Whether a chunk of this member's snapshot may be written now. */
 bool raft_repair_takes_from(const struct raft_actor *a, uint64_t member);
+/* Whether the table may be emptied, if the snapshot of this sender does not fit beside it. */
+bool raft_repair_may_empty(const struct raft_actor *a, uint64_t sender);
 /* All actors use a received snapshot now. */
 void raft_repair_installed(struct raft_actor *a);
 /* Begins or ends sending a copy of this table, as the member's report asks. `begun` is that member's entry in

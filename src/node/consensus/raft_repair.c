@@ -134,6 +134,20 @@ bool raft_repair_takes_from(const struct raft_actor *a, uint64_t member)
     return a->now_us >= c->repair.allowed_at_us && (c->repair.source == 0 || c->repair.source == member);
 }
 
+/* The sender's table is not verified yet. If it is corrupt, this one could be the best that is left for a salvage. So
+ * a second member must have a table, too. */
+bool raft_repair_may_empty(const struct raft_actor *a, uint64_t sender)
+{
+    struct raft_status status;
+    raft_status(a->core, &status);
+    for (size_t i = 0; i < a->checks.count; i++) {
+        if (a->checks.others[i].member != sender && can_supply(a, &a->checks.others[i], &status)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void raft_repair_installed(struct raft_actor *a)
 {
     struct raft_checks *c = &a->checks;

@@ -401,6 +401,7 @@ void raft_snapshots_take_chunk(struct raft_snapshots *s, const struct raft_messa
     /* A new replica of a partition must not make its node short of space, because then the cluster refuses writes. */
     m->keep_free_bytes = status.commit_index == 0 && !status.lacks_table ? s->low_space_bytes : 0;
     m->is_page_sum = message->is_page_sum;
+    m->repairs_per_day = raft_repair_may_empty(s->actor, message->from) ? s->actor->config.store.repairs_per_day : 0;
     m->done = message->done;
     m->content = *chunk;
     *chunk = (struct bytes){0};

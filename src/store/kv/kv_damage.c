@@ -21,6 +21,7 @@
 #define MEMBERS_CACHE_KIB 64
 #define KEPT_NAME         "damaged.db"
 #define REPAIRS_NAME      "repairs"
+#define EMPTIED_REASON    "it was emptied to make space for a snapshot: "
 
 struct repairs {
     uint64_t count, day_began_s, day_count;
@@ -183,6 +184,57 @@ enum err kv_damage_check_wal(struct db *db, uint64_t applied_index)
     db->failed = true; /* so that no checkpoint removes the proof */
     return db_damaged(db, "its write-ahead log has lost entries %" PRIu64 " to %" PRIu64, applied_index + 1,
                       state.applied_index);
+}
+
+/* ---- making space ---------------------------------------------------------------------------------- */
+
+static bool is_emptied(const struct kv_damage *damage)
+{
+    return damage->marked && strncmp(damage->reason, EMPTIED_REASON, strlen(EMPTIED_REASON)) == 0;
+}
+
+bool kv_damage_mark_for_space(const char *data_dir, uint32_t group, uint64_t generation, uint32_t repairs_per_day,
+                              uint64_t needed_bytes)
+{
+    struct paths paths;
+    struct kv_damage damage;
+    uint64_t free_bytes = 0, table_bytes = 0;
+    char reason[LINE_BYTES];
+    if (paths_of(data_dir, group, generation, &paths) != OK || host_free_bytes(data_dir, &free_bytes) != OK ||
+        host_file_size(paths.table, &table_bytes) != OK ||
+        kv_damage_read(data_dir, group, generation, repairs_per_day, &damage) != OK) {
+        return false;
+    }
+    bool helps = free_bytes < needed_bytes && table_bytes >= needed_bytes - free_bytes;
+    if (!helps || is_emptied(&damage) || damage.wait_s > 0) {
+        return false;
+    }
+    (void)snprintf(reason, sizeof(reason), EMPTIED_REASON "%s", damage.marked ? damage.reason : "it was out of date");
+    return line_write(paths.mark, reason) == OK;
+}
+
+enum err kv_damage_free_space(const char *data_dir, uint32_t group, uint64_t generation, const struct kv_damage *damage,
+                              struct problem *problem)
+{
+    struct paths paths;
+    if (!is_emptied(damage)) {
+        return OK;
+    }
+    struct kv_batch *batch = mem_zalloc(sizeof(*batch));
+    batch->revision = 1;
+    batch->members = mem_alloc(sizeof(*batch->members));
+    kv_damage_members(data_dir, group, generation, batch->members);
+    enum err error = paths_of(data_dir, group, generation, &paths);
+    if (error == OK) {
+        error = db_files_remove(paths.table);
+    }
+    if (error == OK) {
+        error = kv_writer_write_once(data_dir, group, generation, batch, problem);
+    } else {
+        problem_set(problem, "%s/group-%" PRIu32 "/kv.db cannot be removed: %s", data_dir, group, err_text(error));
+    }
+    kv_batch_free(&batch);
+    return error;
 }
 
 /* ---- after the repair ------------------------------------------------------------------------------ */

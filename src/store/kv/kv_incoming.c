@@ -22,7 +22,6 @@
 
 #include <string.h>
 
-#define KV_INCOMING_ROOM_BYTES (UINT64_C(16) << 20) /* to stay free besides the table */
 #define KV_INCOMING_CACHE_KIB  256
 #define KV_INCOMING_READ_BYTES ((size_t)65536)
 #ifndef HOLDFAST_SMALL_BOUNDS
