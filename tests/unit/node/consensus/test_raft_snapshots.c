@@ -261,7 +261,7 @@ static void chunks_of_the_leader_are_taken(void)
     taken(&h, INDEX, 6, false, OK);
     answered(&h, 1, 6, true, false);
     taken(&h, INDEX, 0, false, ERR_DISK_FULL);
-    answered(&h, 2, 0, false, false);
+    answered(&h, 2, CATCH_UP_RECEIVER_FULL, false, false);
     /* the sender repeats a chunk that was damaged on the way */
     chunk_comes(&h, 2, 3, INDEX, 6, true);
     CU_ASSERT_PTR_NULL(harness_find(h.actors.snapshot, SNAPSHOT_CHUNK));
