@@ -45,11 +45,14 @@ class Replacing(unittest.TestCase):
                 path.unlink()
         cluster.check_logs()
         os.remove(lost.log_path)
+        self.wait_trimmed(cluster, 6 * LOG_KEEP)
+        return lost, cluster.running()
+
+    def wait_trimmed(self, cluster: e2e.Cluster, size: int) -> None:
         for node in cluster.running():
             with contextlib.closing(sqlite3.connect(f"file:{node.data_dir}/raft.db?mode=ro", uri=True)) as db:
-                e2e.wait_until(lambda: db.execute("SELECT total(length(data)) FROM log").fetchall()[0][0] < 6 * LOG_KEEP,
+                e2e.wait_until(lambda: db.execute("SELECT total(length(data)) FROM log").fetchall()[0][0] < size,
                                f"{node.name} has trimmed its log", every_s=0.2)
-        return lost, cluster.running()
 
     def snapshots(self, node: e2e.Node) -> collections.Counter[str]:
         """How many the node has installed, by the suffix of the group's actors: "" for group 0, "-1" for group 1."""

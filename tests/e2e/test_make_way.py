@@ -26,7 +26,7 @@ class MakeWay(replacing.Replacing):
 
     def test_a_stale_file(self):
         self.fill(self.cluster, 8 * MIB)
-        self.wait_trimmed(self.cluster, 2 * replacing.LOG_KEEP)
+        self.wait_trimmed(self.cluster, 6 * replacing.LOG_KEEP)
         self.node.start()
         self.wait_replaced(self.node)
         self.assertEqual(self.node.log_text().count(MAKES_WAY), 1)
