@@ -420,6 +420,7 @@ groups:
           * on (job, instance) group_left (cluster_name, member) holdfast_member_info
           and on (job, cluster_name) cluster:holdfast_has_leader:max == 1
           unless on (job, cluster_name) member:holdfast_silent_seconds:max > 0
+          unless on (job, instance) holdfast_catch_up_info
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -285,7 +285,7 @@ class Conditions(Examined):
     def test_a_member_does_not_serve_for_an_unknown_cause(self) -> None:
         """It lacks only a few entries, and a sender of 0.4 reports no progress."""
         n1, n2, n3 = self.prepare(e2e.Cluster(3, raft=SHORT_LOG + SLOW_SNAPSHOTS))
-        self.ignored.add("upgrade_unfinished")
+        self.ignored |= {"upgrade_unfinished", "damage_not_checked"}  # no metric says why n3 cannot be compared
         n1.program = n2.program = str(released.programs(released.V0_4) / "holdfastd")
         self.cluster.start()
         leave_behind(n3)
