@@ -199,6 +199,12 @@ static inline uint64_t db_column_u64(sqlite3_stmt *statement, int at)
 {
     return (uint64_t)sqlite3_column_int64(statement, at);
 }
+/* Orders row ids and other uint64_t for qsort and bsearch. */
+static inline int db_compare_u64(const void *a, const void *b)
+{
+    uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
+    return (first > second) - (first < second);
+}
 /* Borrowed until the statement is stepped or reset. */
 struct view db_column_view(sqlite3_stmt *statement, int at);
 

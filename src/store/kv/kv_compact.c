@@ -52,13 +52,6 @@ static void list_add(struct change_list *l, uint64_t change)
     l->items[l->count++] = change;
 }
 
-static int change_order(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a;
-    uint64_t y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static bool run_before(const struct change_list *l, size_t a, size_t b)
 {
     return l->items[l->runs[a].at] < l->items[l->runs[b].at];
@@ -92,7 +85,7 @@ static void list_sort_new(struct change_list *l)
     if (l->sorted == l->count) {
         return;
     }
-    qsort(l->items + l->sorted, l->count - l->sorted, sizeof(l->items[0]), change_order);
+    qsort(l->items + l->sorted, l->count - l->sorted, sizeof(l->items[0]), db_compare_u64);
     ARRAY_RESERVE(l->runs, l->run_capacity, l->run_count + 1);
     l->runs[l->run_count] = (struct change_run){.at = l->sorted, .end = l->count};
     l->sorted = l->count;

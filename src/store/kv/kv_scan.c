@@ -3,8 +3,9 @@
  * kv_scan.c: see kv_check.h. A scan has these phases:
  *
  *   1. The file is read from the disk. Afterwards the kernel's cache has what the disk has.
- *   2. SQLite checks the structure. The members and the numbers of leases and system rows are compared with `meta`.
+ *   2. SQLite checks the small tables. The members and the numbers of leases and system rows are compared with `meta`.
  *   3. Each row of each table is read with its checksum.
+ *   4. SQLite checks the structure of the whole file, unless it is large.
  *
  * A damaged page can hide a row that is sound itself. So phase 3 checks that the rows exist to which each visible row
  * refers:
@@ -17,7 +18,8 @@
  * This holds only for the keys that the table serves. A split or merge adds or removes the rows of other keys in steps.
  *
  * These lookups are random reads. A table that does not change needs none, because sums show the same
- * (kv_references.h). Only if the sums differ does phase 3 run again with lookups, to name what is missing.
+ * (kv_references.h). Its `history` is then read in the order of the file. If anything does not add up, phase 3 runs
+ * again with lookups, which name what is wrong.
  */
 #include "kv_scan.h"
 
@@ -25,6 +27,7 @@
 #include "kv_meta.h"
 #include "kv_references.h"
 #include "kv_schema.h"
+#include "store/table_leaves.h"
 
 #include <fcntl.h>
 #include <string.h>
@@ -42,7 +45,7 @@
 #define SCAN_CACHE_KIB    1024
 #define SCAN_ROWS_WEIGHT  4 /* for the progress: phase 3 takes so many times as long as phase 1 */
 
-enum phase { DISK, STRUCTURE, SYSTEM, LEASES, HISTORY, CURRENT, LEASE_INDEX, DONE };
+enum phase { DISK, STRUCTURE, SYSTEM, LEASES, HISTORY, CURRENT, LEASE_INDEX, WHOLE_FILE, DONE };
 
 struct kv_scan {
     struct db *db, own; /* db is &own, unless the caller has the connection */
@@ -58,6 +61,7 @@ struct kv_scan {
     bool had_checksums;
     bool by_sums; /* `references` replaces the lookups */
     struct kv_references references;
+    struct table_leaves *leaves; /* of `history` */
 
     struct kv_state state; /* read again for each slice, as are the bounds */
     struct kv_bounds bounds;
@@ -146,10 +150,11 @@ static enum err check_small_tables(struct kv_scan *s)
     return error == OK && has_system ? db_check_structure(s->db, "partitions") : error;
 }
 
-static enum err check_structure(struct kv_scan *s, uint64_t *bytes)
+static enum err check_structure(struct kv_scan *s)
 {
     int64_t format = 0, pages = 0;
     s->had_checksums = s->state.has_checksums && !s->state.lacks_checksums;
+    s->by_sums = s->db != &s->own && s->had_checksums; /* without checksums, only lookups find a wrong key */
     s->last_change = change_id(s->state.revision, CHANGE_SUB_MAX);
     enum err error = db_number(s->db, "PRAGMA user_version", &format);
     if (error != OK) {
@@ -181,13 +186,6 @@ static enum err check_structure(struct kv_scan *s, uint64_t *bytes)
         return error;
     }
     s->file_bytes = (uint64_t)pages * DB_PAGE_BYTES;
-    if (s->file_bytes <= s->structure_bytes_max) {
-        *bytes = s->file_bytes;
-        error = db_check_structure(s->db, NULL);
-        if (error != OK) {
-            return error;
-        }
-    }
     error = check_small_tables(s);
     if (error != OK) {
         return error;
@@ -219,20 +217,10 @@ static enum err has_history(struct kv_scan *s, struct view key, uint64_t change)
                   "a revision of a key is missing in history");
 }
 
-static void sum_current(struct kv_scan *s, const struct kv_current *row)
-{
-    if (kv_bounds_have(&s->bounds, row->key)) {
-        kv_references_add_source(&s->references, row->key, row->change);
-    }
-    if (row->lease != 0) {
-        kv_references_add_source(&s->references, row->key, (uint64_t)row->lease);
-    }
-}
-
 static enum err check_current(struct kv_scan *s, const struct kv_current *row)
 {
     if (s->by_sums) {
-        sum_current(s, row);
+        kv_references_add_current(&s->references, row, kv_bounds_have(&s->bounds, row->key));
         return OK;
     }
     enum err error = kv_bounds_have(&s->bounds, row->key) ? has_history(s, row->key, row->change) : OK;
@@ -249,10 +237,6 @@ static enum err check_history(struct kv_scan *s, const struct kv_history *row)
     if (!kv_bounds_have(&s->bounds, row->key)) {
         return OK;
     }
-    if (s->by_sums) {
-        kv_references_add_history(&s->references, row, s->state.compact_revision);
-        return OK;
-    }
     enum err error = exists(s, &s->current_of, "SELECT 1 FROM current WHERE key = ?1 AND change >= ?2", row->key,
                             row->change, "the newest state of a key is missing in current");
     if (error != OK || !kv_references_need_previous(row, s->state.compact_revision)) {
@@ -264,7 +248,7 @@ static enum err check_history(struct kv_scan *s, const struct kv_history *row)
 static enum err check_indexed(struct kv_scan *s, struct view key, int64_t lease)
 {
     if (s->by_sums) {
-        kv_references_add_target(&s->references, key, (uint64_t)lease);
+        kv_references_add_indexed(&s->references, key, lease);
         return OK;
     }
     return kv_rows_check_indexed(&s->rows[TABLE_CURRENT], key, lease);
@@ -315,6 +299,55 @@ static enum err check_rows(struct kv_scan *s, enum kv_table table, uint64_t *byt
     return error;
 }
 
+static void restart_with_lookups(struct kv_scan *s)
+{
+    log_event(LOG_DEBUG, "sums of rows differ", "file=\"%s\"", s->db->settings.name);
+    s->by_sums = false;
+    s->phase = HISTORY;
+}
+
+/* A corrupt key in an inner page hides rows only from a search. So the first and the last row are searched, which
+ * reads no other pages. ERR_MALFORMED: SQLite does not see the leaf's rows. */
+static enum err check_leaf(struct kv_scan *s, const struct table_leaf *leaf, uint64_t *bytes)
+{
+    struct kv_cursor *c = &s->rows[TABLE_HISTORY];
+    enum err error = kv_cursor_seek(c, (union kv_cell){leaf->first_row_id});
+    for (uint32_t i = 0; error == OK && i < leaf->row_count && (error = kv_cursor_next(c)) == OK; i++) {
+        const struct kv_history row = kv_cursor_history(c);
+        if (i == 0 && row.change != leaf->first_row_id) {
+            error = ERR_MALFORMED;
+        } else if (i == 0 || i == leaf->row_count - 1) {
+            error = has_history(s, row.key, row.change);
+        }
+        if (kv_bounds_have(&s->bounds, row.key)) {
+            kv_references_add_history(&s->references, &row, &s->state);
+        }
+        count_row(s, row.key.size + row.value.size, bytes);
+    }
+    kv_cursor_end(c);
+    return error == ERR_NOT_FOUND ? ERR_MALFORMED : error;
+}
+
+/* ERR_NOT_FOUND: `history` is done. */
+static enum err check_next_leaf(struct kv_scan *s, uint64_t *bytes)
+{
+    struct table_leaf leaf = {0};
+    enum err error = s->leaves == NULL ? table_leaves_open(s->db, kv_history_table(true), &s->leaves) : OK;
+    if (error == OK) {
+        error = table_leaves_next(s->leaves, &leaf);
+    }
+    if (error == OK && leaf.row_count > 0) {
+        error = check_leaf(s, &leaf, bytes);
+    } else {
+        *bytes += DB_PAGE_BYTES;
+    }
+    if (error == ERR_MALFORMED) {
+        restart_with_lookups(s);
+        return OK;
+    }
+    return error;
+}
+
 /* Checks the index of leases; errors are those of check_rows. The two searches do not filter what they find, so they
  * return damaged entries, too. */
 static enum err check_index(struct kv_scan *s, uint64_t *bytes)
@@ -348,6 +381,17 @@ static enum err check_index(struct kv_scan *s, uint64_t *bytes)
 
 /* ---- the whole ------------------------------------------------------------------------------------- */
 
+/* This comes last, because it reads in no useful order, and the kernel has cached the file by now. */
+static enum err check_whole_file(struct kv_scan *s, uint64_t *bytes)
+{
+    if (s->file_bytes > s->structure_bytes_max) {
+        return ERR_NOT_FOUND;
+    }
+    *bytes += s->file_bytes;
+    enum err error = db_check_structure(s->db, NULL);
+    return error == OK ? ERR_NOT_FOUND : error;
+}
+
 /* ERR_NOT_FOUND: the phase is done. */
 static enum err work(struct kv_scan *s, uint64_t *bytes)
 {
@@ -355,7 +399,7 @@ static enum err work(struct kv_scan *s, uint64_t *bytes)
     enum err error = OK;
     switch (s->phase) {
     case STRUCTURE:
-        return check_structure(s, bytes);
+        return check_structure(s);
     case SYSTEM:
         error = kv_has_system(s->db, &s->state, &has_system);
         if (error != OK) {
@@ -367,9 +411,11 @@ static enum err work(struct kv_scan *s, uint64_t *bytes)
     case CURRENT:
         return check_rows(s, TABLE_CURRENT, bytes);
     case HISTORY:
-        return check_rows(s, TABLE_HISTORY, bytes);
+        return s->by_sums ? check_next_leaf(s, bytes) : check_rows(s, TABLE_HISTORY, bytes);
     case LEASE_INDEX:
         return check_index(s, bytes);
+    case WHOLE_FILE:
+        return check_whole_file(s, bytes);
     case DISK:
     case DONE:
         break;
@@ -382,11 +428,8 @@ static void next_phase(struct kv_scan *s)
     s->phase++;
     s->from_number = (uint64_t)INT64_MIN;
     s->from_key.size = 0;
-    if (s->phase == DONE && s->references.balance != 0) {
-        log_event(LOG_DEBUG, "sums of rows differ", "file=\"%s\"", s->db->settings.name);
-        kv_references_free(&s->references);
-        s->by_sums = false;
-        s->phase = HISTORY;
+    if (s->phase == WHOLE_FILE && s->by_sums && !kv_references_balance(&s->references)) {
+        restart_with_lookups(s);
     }
 }
 
@@ -439,7 +482,6 @@ struct kv_scan *kv_scan_on(struct db *db, uint64_t structure_bytes_max)
     struct kv_scan *s = mem_zalloc(sizeof(*s));
     s->db = db != NULL ? db : &s->own;
     s->phase = db != NULL ? STRUCTURE : DISK;
-    s->by_sums = db != NULL;
     s->structure_bytes_max = structure_bytes_max;
     s->meta = (struct kv_cursor){.db = s->db, .table = TABLE_META};
     s->system = (struct kv_cursor){.db = s->db, .table = TABLE_SYSTEM};
@@ -456,6 +498,17 @@ struct kv_scan *kv_scan_create(const char *data_dir, uint32_t group, uint64_t ge
     s->group = group;
     s->generation = generation;
     return s;
+}
+
+uint64_t kv_scan_offset(const struct kv_scan *s)
+{
+    if (s->phase < HISTORY) {
+        return 0;
+    }
+    if (s->phase > HISTORY || !s->by_sums) {
+        return s->file_bytes;
+    }
+    return s->leaves != NULL ? table_leaves_offset(s->leaves) : 0;
 }
 
 uint32_t kv_scan_permille(const struct kv_scan *s)
@@ -487,6 +540,7 @@ void kv_scan_close(struct kv_scan **s)
     }
     kv_cursor_free(&freed->system);
     kv_bounds_free(&freed->bounds);
+    table_leaves_close(&freed->leaves);
     kv_references_free(&freed->references);
     buffer_free(&freed->from_key);
     mem_free(freed->data_dir);

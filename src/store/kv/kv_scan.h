@@ -9,5 +9,7 @@
 /* A scan of a table that does not change, on a connection that the caller keeps open until kv_scan_close. It does not
  * bypass the kernel's cache. */
 struct kv_scan *kv_scan_on(struct db *db, uint64_t structure_bytes_max);
+/* How far such a scan has come in the file. The size of the file: the remaining slices read in no order. */
+uint64_t kv_scan_offset(const struct kv_scan *s);
 
 #endif

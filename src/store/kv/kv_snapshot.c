@@ -3,8 +3,8 @@
  * kv_snapshot.c: reads a frozen KV table (store/saved_pages.h) as the bytes of a file, and verifies its rows.
  *
  * The verification is a scan on a connection whose reads this module serves from the frozen image. The scan follows
- * the stream at a short distance, and takes its pages from the blocks that the stream has just read. So the file is
- * read once, as far as `history` lies in the order of its rows. Other pages are read singly.
+ * the stream at a short distance, and takes its pages from the blocks that the stream has just read. So `history`, the
+ * bulk of the file, is read once. The pages of the other tables are read again, one by one.
  *
  * Invariants
  *  1. Every read of a page gives the same bytes, or fails. So what is sent is what the scan has verified, even if the
@@ -57,7 +57,6 @@ struct kv_snapshot {
     uint64_t stream_offset; /* the furthest that kv_snapshot_read has come */
 
     struct kv_scan *scan; /* NULL: it has passed */
-    uint64_t scan_offset; /* the lowest that its last slice has read */
 };
 
 /* ---- the files of a slot --------------------------------------------------------------------------- */
@@ -202,7 +201,6 @@ static int image_read(sqlite3_file *file, void *out, int size, sqlite3_int64 off
     if (at >= s->facts.bytes || within + (uint64_t)size > DB_PAGE_BYTES) {
         return SQLITE_CORRUPT; /* the header has a wrong page size or page count */
     }
-    s->scan_offset = MIN(s->scan_offset, at);
     const struct block *b = block_for(s, at);
     if (block_has(b, at)) {
         memcpy(out, b->data + (at - b->offset), (size_t)size);
@@ -309,7 +307,7 @@ const struct kv_snapshot_facts *kv_snapshot_facts(const struct kv_snapshot *s)
 
 bool kv_snapshot_verify_is_due(const struct kv_snapshot *s)
 {
-    return s->scan != NULL && s->scan_offset + SCAN_DISTANCE_BYTES < s->stream_offset;
+    return s->scan != NULL && kv_scan_offset(s->scan) + SCAN_DISTANCE_BYTES < s->stream_offset;
 }
 
 enum err kv_snapshot_verify(struct kv_snapshot *s)
@@ -317,11 +315,7 @@ enum err kv_snapshot_verify(struct kv_snapshot *s)
     ASSERT(!s->facts.verified && s->read_error == OK);
     uint64_t bytes = 0;
     bool done = false;
-    s->scan_offset = UINT64_MAX;
     enum err error = kv_scan_step(s->scan, &bytes, &done);
-    if (s->scan_offset == UINT64_MAX) { /* SQLite had all pages in its cache */
-        s->scan_offset = 0;
-    }
     if (s->read_error != OK) {
         return s->read_error;
     }

@@ -46,12 +46,6 @@ static void close_tail(struct log_blocks *b)
 
 /* ---- invariants ------------------------------------------------------------------------------------ */
 
-static int compare_slots(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static bool slots_are_distinct(const struct log_blocks *b)
 {
     size_t count = b->slot_count + b->free_count;
@@ -61,7 +55,7 @@ static bool slots_are_distinct(const struct log_blocks *b)
         ASSERT(all[i] <= b->greatest_slot);
         ASSERT(all[i] != 0 || i < b->slot_count);
     }
-    qsort(all, count, sizeof(*all), compare_slots);
+    qsort(all, count, sizeof(*all), db_compare_u64);
     bool distinct = true;
     for (size_t i = 1; i < count; i++) {
         distinct = distinct && (all[i] == 0 || all[i] != all[i - 1]);

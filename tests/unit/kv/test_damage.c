@@ -165,7 +165,8 @@ static void each_flip_is_harmless_or_found(void)
     CU_ASSERT_EQUAL_FATAL(read_all(f.directory, &t.whole, &hidden), OK);
     size_t pages = file.size / PAGE;
     for (size_t page = 1; page < pages; page++) {
-        try_bit(&f, &file, (page * PAGE + 4) * 8, &t); /* the number of rows */
+        try_bit(&f, &file, (page * PAGE + 4) * 8, &t);           /* the number of rows */
+        try_bit(&f, &file, ((page + 1) * PAGE - 4) * 8 + 3, &t); /* in an inner page of history: a key */
     }
     for (uint64_t i = 0; i < short_or_long(300, 6000); i++) {
         size_t page = 1 + (size_t)random_below(&random, pages - 1);

@@ -153,28 +153,42 @@ static void count_read(void *context, uint64_t bytes)
     *(uint64_t *)context += bytes;
 }
 
-/* Also in the middle of a compaction, when the targets of some references are gone. SQLite's own check, which only a
- * small file gets, is the first slice and is not counted. */
+/* Also when compactions have scattered the rows, and one is in progress. SQLite's own check, which only a small file
+ * gets, is in the last slice and is not counted. */
 static void the_file_is_read_once(void)
 {
     struct fixture f;
-    uint64_t read_bytes = 0;
+    uint64_t read_bytes = 0, before_last_slice = 0;
     start(&f);
-    fill(&f, 0, 4000);
+    fill(&f, 0, 5000);
+    for (int round = 0; round < 2; round++) {
+        for (int from = 50 * round; from < 5000; from += 100) {
+            fill(&f, from, from + 50);
+        }
+        compact(&f, INT32_MAX);
+    }
     CU_ASSERT(fixture_delete(&f, "key-01", "key-02") > 0);
     fill(&f, 1000, 3000);
     kv_writer_set_compact_bounds(f.writer,
                                  &(struct kv_compact_bounds){.window_max = 500, .look_rows = 500, .rows_max = 100});
-    compact(&f, 14);
+    compact(&f, 3);
     CU_ASSERT_TRUE(kv_writer_compacting(f.writer));
     kv_release(f.kv);
     struct kv_snapshot *s = fixture_freeze(&f, 1);
-    CU_ASSERT_EQUAL(kv_snapshot_verify(s), OK);
+    const struct kv_snapshot_facts *facts = kv_snapshot_facts(s);
+    uint8_t page[PAGE];
     read_hook_set(count_read, &read_bytes);
-    CU_ASSERT_EQUAL(stream(&f, s), OK);
+    for (uint64_t offset = 0; !facts->verified;) {
+        before_last_slice = read_bytes;
+        if (offset == facts->bytes || kv_snapshot_verify_is_due(s)) {
+            CU_ASSERT_EQUAL_FATAL(kv_snapshot_verify(s), OK);
+        } else {
+            CU_ASSERT_EQUAL_FATAL(kv_snapshot_read(s, offset, page, PAGE), OK);
+            offset += PAGE;
+        }
+    }
     read_hook_set(NULL, NULL);
-    uint64_t bytes = kv_snapshot_facts(s)->bytes;
-    CU_ASSERT(read_bytes >= bytes && read_bytes < bytes + bytes / 10);
+    CU_ASSERT(before_last_slice >= facts->bytes && before_last_slice < facts->bytes + facts->bytes / 10);
     kv_snapshot_close(&s);
     fixture_end(&f);
 }

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * table_leaves.h: lists the leaf pages of a table with row ids in the order of the file.
+ *
+ * Once free pages have been reused, the rows of a table are scattered, and a scan by row id makes a random read for each
+ * page. With this list a caller can select the rows of one leaf after the other instead. SQLite has no interface for
+ * that, so this module reads the inner pages of the tree itself (sqlite.org/fileformat2.html, section 1.6).
+ *
+ * It reads the database file and ignores the WAL. The caller must have its own proof that it has seen all rows.
+ */
+#ifndef HOLDFAST_STORE_TABLE_LEAVES_H
+#define HOLDFAST_STORE_TABLE_LEAVES_H
+
+#include "db.h"
+
+struct table_leaves;
+
+struct table_leaf {
+    uint64_t first_row_id;
+    uint32_t row_count;
+};
+
+/* db is borrowed until table_leaves_close. Errors are those of db_number. */
+MUST_USE enum err table_leaves_open(struct db *db, const char *table, struct table_leaves **out);
+/* Reads one page. An inner page gives a row_count of 0. ERR_NOT_FOUND at the end; ERR_MALFORMED: the page does not
+ * fit into the tree; ERR_IO. */
+MUST_USE enum err table_leaves_next(struct table_leaves *t, struct table_leaf *out);
+/* The offset in the file up to which the leaves are done. */
+uint64_t table_leaves_offset(const struct table_leaves *t);
+/* NULL is fine. */
+void table_leaves_close(struct table_leaves **t);
+
+#endif
