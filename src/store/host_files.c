@@ -151,6 +151,15 @@ bool host_free_inodes(const char *folder, uint64_t *out)
     return true;
 }
 
+bool host_lacks_inode_for(const char *path)
+{
+    uint64_t free_inodes = 0;
+    char *folder = folder_of(path);
+    bool lacks = host_free_inodes(folder, &free_inodes) && free_inodes == 0;
+    mem_free(folder);
+    return lacks;
+}
+
 bool host_maps_without_room(const char *folder)
 {
     struct statfs facts;

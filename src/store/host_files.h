@@ -29,6 +29,8 @@ MUST_USE enum err host_inode(const char *path, uint64_t *inode);
 MUST_USE enum err host_free_bytes(const char *folder, uint64_t *out);
 /* The same for inodes. False: the file system has no limit or does not report it, as in the simulator. */
 bool host_free_inodes(const char *folder, uint64_t *out);
+/* Whether no inode is left for a new file at this path. */
+bool host_lacks_inode_for(const char *path);
 
 /*
  * Whether the folder is on a file system (btrfs) that needs new room to overwrite a page of a mapped file. On a full

@@ -5,6 +5,8 @@
  */
 #include "vfs_file.h"
 
+#include "host_files.h"
+
 #include <errno.h>
 #include <sqlite3.h>
 #include <stdio.h>
@@ -73,6 +75,10 @@ static enum err file_open(const char *path, int flags, struct vfs_file **out)
     errno = 0;
     int rc = vfs->xOpen(vfs, file->path, file->methods, flags, &flags_out);
     enum err error = vfs_error(rc);
+    /* SQLite retries a failed open read-only, which replaces ENOSPC with ENOENT. */
+    if (error != OK && (flags & SQLITE_OPEN_CREATE) != 0 && host_lacks_inode_for(path)) {
+        error = ERR_DISK_FULL;
+    }
     if (error != OK) {
         if (file->methods->pMethods != NULL) {
             (void)file->methods->pMethods->xClose(file->methods);

@@ -346,7 +346,7 @@ class Conditions(Examined):
         self.ignored.add("disk_out_of_inodes")
         leave_behind(n3)
         n3.start()
-        self.see("catch_up_failing", "n3 is catching up.* last failure: the receiver", n3)
+        self.see("catch_up_failing", "n3 is catching up.* last failure: the receiver is out of disk space or inodes", n3)
         self.assertRegex(self.run_ctl("status")[1], "\nwarning: n3 is catching up.* last failure")
         self.ignored.remove("disk_out_of_inodes")
         disks.free_inodes(n3.data_dir)
