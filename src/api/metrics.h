@@ -25,7 +25,8 @@ struct metrics_keys {
     uint64_t partitions_without_leader, partitions_held;
 };
 
-/* The disk space that should be free: a quarter of the largest replica for the log and the saved pages of a snapshot, and four times store.low_space_bytes. */
+/* The disk space that should be free: a quarter of the largest replica for the log and the saved pages of a snapshot,
+ * and four times store.low_space_bytes. */
 uint64_t metrics_wanted_bytes(const struct node_metrics *metrics);
 
 /* Append all metrics. member_id: of this node. */

@@ -991,8 +991,8 @@ struct snapshot_chunk {
     uint64_t keep_free_bytes;
     /* On the receiving node: store.repairs_per_day if the table in use may be emptied to make space, otherwise 0. */
     uint32_t repairs_per_day;
-    uint64_t verified_bytes; /* on the sending node: as in struct kv_snapshot_facts */
-    /* If `done`: the digest of the whole file, and no part of it. Empty: the sender is still verifying the rows. */
+    uint64_t verified_bytes; /* on the sending node, while it waits for the verification; otherwise 0 */
+    /* If `done`: the digest of the whole file, and no part of it. Empty: the sender waits, but is alive. */
     struct bytes content;
     bool is_page_sum;
     bool done;

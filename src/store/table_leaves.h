@@ -2,9 +2,9 @@
 /*
  * table_leaves.h: lists the leaf pages of a table with row ids in the order of the file.
  *
- * Once free pages have been reused, the rows of a table are scattered, and a scan by row id makes a random read for each
- * page. With this list a caller can select the rows of one leaf after the other instead. SQLite has no interface for
- * that, so this module reads the inner pages of the tree itself (sqlite.org/fileformat2.html, section 1.6).
+ * Once free pages have been reused, the rows of a table are scattered, and a scan by row id makes a random read for
+ * each page. With this list a caller can select the rows of one leaf after the other instead. SQLite has no interface
+ * for that, so this module reads the inner pages of the tree itself (sqlite.org/fileformat2.html, section 1.6).
  *
  * It reads the database file and ignores the WAL. The caller must have its own proof that it has seen all rows.
  */

@@ -120,9 +120,9 @@ static bool loses_next_voter(const struct raft_actor *a, const struct group_repo
     return false;
 }
 
-/* Whether the change removes a live, drained member that may still have relayed writes in flight. The removal closes its
- * connections, so those writes would fail. Relay clients leave after the drain, or when the member loses its vote if it
- * was their only server. In that case the group is about to drop the replica, and the removal waits for that. */
+/* Whether the change removes a live, drained member that may still have relayed writes in flight. The removal closes
+ * its connections, so those writes would fail. Relay clients leave after the drain, or when the member loses its vote
+ * if it was their only server. In that case the group is about to drop the replica, and the removal waits for that. */
 static bool interrupts_relay(const struct raft_actor *a, const struct group_report *report,
                              const struct pilot_view *view, const struct configuration *after)
 {

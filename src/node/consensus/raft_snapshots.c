@@ -250,8 +250,8 @@ void raft_snapshots_send_chunk(struct raft_snapshots *s, struct snapshot_chunk *
         (status.role != RAFT_LEADER && needs_leadership(send))) {
         return;
     }
-    send->verifies = m->content.size == 0;
-    if (send->verifies) {
+    send->is_idle = m->content.size == 0;
+    if (send->is_idle) {
         send->verified_bytes = m->verified_bytes;
     }
     struct raft_message message = {.type = RAFT_INSTALL_SNAPSHOT,
@@ -281,7 +281,7 @@ static void on_acknowledged(struct raft_snapshots *s, struct snapshot_send *send
         }
         adapt_window(send, offset - send->acknowledged, now_us);
     }
-    if (offset > send->acknowledged || send->verifies) {
+    if (offset > send->acknowledged || send->is_idle) {
         send->moved_us = now_us;
     }
     send->acknowledged = offset;

@@ -41,8 +41,8 @@ struct snapshot_send {
     bool is_modern;  /* the member has version 0.5 or later: it takes a page sum, and chunks of a former leader */
     uint64_t index, term, total_bytes;
     uint64_t acknowledged;   /* bytes that the member has written */
-    uint64_t verified_bytes; /* as of the last empty chunk; 0: none was sent */
-    bool verifies;           /* the last chunk was empty */
+    uint64_t verified_bytes; /* as of the last empty chunk; 0: the verification delays nothing */
+    bool is_idle;            /* the last chunk was empty */
     uint64_t moved_us;       /* when the transfer last made progress */
     uint64_t repeated_us;    /* when the window was last sent again */
 
@@ -97,7 +97,8 @@ void raft_snapshots_durable(struct raft_snapshots *s, uint64_t sequence, const u
 void raft_snapshots_installed(struct raft_snapshots *s, uint64_t generation);
 /* There is a new connection to a member, and what was on its way is lost. */
 void raft_snapshots_peer_up(struct raft_snapshots *s, uint64_t member);
-/* On every tick: start the snapshots that wait, send again what was lost, and end transfers that have become useless. */
+/* On every tick: start the snapshots that wait, send again what was lost, and end transfers that have become
+ * useless. */
 void raft_snapshots_tick(struct raft_snapshots *s, uint64_t now_us);
 
 #endif

@@ -11,9 +11,8 @@
 #define CLIENT_STALL_US     (60 * UINT64_C(1000000))
 #define CLIENT_CHUNK_BYTES  UINT64_C(32768) /* as etcd */
 #define CLIENT_WINDOW_BYTES (UINT64_C(512) << 10)
-#define BURST_US            UINT64_C(100000)                 /* the rate limit lets this much time's bytes go at once */
-#define RATE_MIN            (PEER_SNAPSHOT_CHUNK_BYTES / 32) /* raft gives a transfer up if chunks come much more rarely */
-#define VERIFYING_TELL_US   UINT64_C(50000)                  /* between two empty chunks for a member that waits */
+#define BURST_US            UINT64_C(100000) /* the rate limit lets this much time's bytes go at once */
+#define KEEP_ALIVE_US       UINT64_C(50000)  /* between two empty chunks for a member that waits */
 
 _Static_assert(CLIENT_CHUNK_BYTES <= CLIENT_WINDOW_BYTES, "a window holds a chunk");
 _Static_assert(PEER_SNAPSHOT_CHUNK_BYTES <= SNAPSHOT_CHUNK_BYTES_MAX, "other nodes reject larger chunks");
@@ -216,7 +215,7 @@ static void send_chunk(struct snapshot_outgoing *o, const struct receiver *r, st
     m->term = facts->applied_term;
     m->offset = r->offset;
     m->total_bytes = facts->bytes;
-    m->verified_bytes = facts->verified_bytes;
+    m->verified_bytes = waits_for_verification(r) ? facts->verified_bytes : 0;
     m->is_page_sum = r->digest.is_page_sum;
     m->content = content;
     m->done = last;
@@ -270,6 +269,20 @@ static uint64_t allowed_at_us(struct snapshot_outgoing *o, uint64_t now_us)
     return now_us + (PEER_SNAPSHOT_CHUNK_BYTES - o->allowed_bytes) * 1000000 / o->bytes_per_second + 1;
 }
 
+/* A member that waits for this node gets empty chunks, so that the transfer does not count as stalled. Returns when the
+ * next one is due. */
+static uint64_t keep_alive(struct snapshot_outgoing *o, struct receiver *r, uint64_t now_us)
+{
+    if (r->member == 0 || r->outstanding > 0) {
+        return UINT64_MAX;
+    }
+    if (now_us >= r->told_us + KEEP_ALIVE_US) {
+        send_chunk(o, r, (struct bytes){0}, false);
+        r->told_us = now_us;
+    }
+    return r->told_us + KEEP_ALIVE_US;
+}
+
 /* Sends what the window and the rate limit allow. Returns as snapshot_outgoing_work. */
 static uint64_t receiver_work(struct snapshot_outgoing *o, struct receiver *r, uint64_t now_us)
 {
@@ -286,17 +299,15 @@ static uint64_t receiver_work(struct snapshot_outgoing *o, struct receiver *r, u
             return stalled_at_us;
         }
         if (waits_for_verification(r)) {
-            if (r->member != 0 && now_us >= r->told_us + VERIFYING_TELL_US) {
-                send_chunk(o, r, (struct bytes){0}, false);
-                r->told_us = now_us;
-            }
+            (void)keep_alive(o, r, now_us);
             break;
         }
-        r->told_us = now_us;
         uint64_t at_us = r->member != 0 ? allowed_at_us(o, now_us) : now_us;
         if (at_us > now_us) {
-            return at_us;
+            uint64_t alive_at_us = keep_alive(o, r, now_us);
+            return MIN(at_us, alive_at_us);
         }
+        r->told_us = now_us;
         send_next(o, r);
         o->turn = (size_t)(r - o->receivers) + 1;
     }
@@ -423,7 +434,7 @@ struct snapshot_outgoing *snapshot_outgoing_create(const struct node_actors *lin
 
 void snapshot_outgoing_set_rate(struct snapshot_outgoing *o, uint64_t bytes_per_second)
 {
-    o->bytes_per_second = bytes_per_second != 0 ? MAX(bytes_per_second, RATE_MIN) : 0;
+    o->bytes_per_second = bytes_per_second;
 }
 
 void snapshot_outgoing_remove_unused(struct snapshot_outgoing *o)

@@ -27,7 +27,8 @@ struct kv_references {
 
 /* Whether the row that row->previous_change names must exist. */
 bool kv_references_need_previous(const struct kv_history *row, int64_t compact_revision);
-/* Call these for all rows, in any order. is_served: the table serves the row's key; of `history`, add only such rows. */
+/* Call these for all rows, in any order. is_served: the table serves the row's key; of `history`, add only such
+ * rows. */
 void kv_references_add_history(struct kv_references *r, const struct kv_history *row, const struct kv_state *state);
 void kv_references_add_current(struct kv_references *r, const struct kv_current *row, bool is_served);
 void kv_references_add_indexed(struct kv_references *r, struct view key, int64_t lease);
