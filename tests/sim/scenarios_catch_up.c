@@ -330,7 +330,7 @@ static void writers_outrun_log(struct cluster *c)
 static void lose_receiver(struct cluster *c, bool stuck)
 {
     begin(c);
-    struct roles r = transfer_until(c, 10);
+    struct roles r = transfer_until(c, 25);
     uint64_t index = c->liveness.receivers[r.receiver].index;
     c->load.resting = 1U << r.receiver;
     c->load.think_us_max = FAST_THINK_US;
@@ -342,9 +342,9 @@ static void lose_receiver(struct cluster *c, bool stuck)
     }
     stage_pass(c, 6 * ELECTION_MS);
     uint64_t stalled = commits_in(c, 500);
-    c->load.think_us_max = 5 * THINK_US;
+    c->load.think_us_max = 10 * THINK_US; /* so that the hold expires before its budget is exhausted */
     stage_wait(c, has_no_side_file, r.sender, HOLD_MS, "the side file is removed");
-    stage_pass(c, 1000);
+    stage_pass(c, 15 * ELECTION_MS); /* followers wait ten election timeouts for another report */
     stage_expect(c, c->checks.nodes[r.sender].seen.first_log_index > index + 1, "the leader releases the log");
     stage_expect(c, c->checks.nodes[r.third].seen.first_log_index > index + 1, "the follower releases the log");
     c->load.think_us_max = FAST_THINK_US;
