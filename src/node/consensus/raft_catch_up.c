@@ -252,6 +252,9 @@ static uint64_t budget_bytes(const struct raft_actor *a, const struct laggard *l
 {
     uint64_t keep_bytes = a->config.raft.log_keep_bytes;
     uint64_t bytes = MAX(l->store_bytes, BUDGET_KEEP_TIMES * keep_bytes);
+    if (l->shown.phase == CATCH_UP_WAITING && l->shown.attempt > 0 && l->store_bytes == 0) {
+        bytes = UINT64_MAX; /* the size is unknown until the snapshot is ready; rule 1 limits that time */
+    }
     if (a->catch_up.knows_room) {
         bytes = MIN(bytes, lag_bytes / 2 + a->catch_up.room_bytes / 2);
     }
