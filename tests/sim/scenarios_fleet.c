@@ -439,7 +439,7 @@ static void a_slow_copy_keeps_its_leader(struct cluster *c)
     stage_wait(c, is_even, 0x07, WAIT_MS, "three machines have all replicas");
     stage_start(c, 3, 1);
     stage_wait(c, has_moved, map_version(c), WAIT_MS, "a move to n4 begins");
-    stage_hold_up(c, SNAPSHOT_BEGIN, 1, 15000);
+    stage_hold_up(c, SNAPSHOT_FROZEN, 1, 15000);
     stage_wait(c, has_four_replicas, 1, WAIT_MS, "n4 has a replica");
     stage_pass(c, 2000);
     size_t leader = stage_leader_of(c, 1);
