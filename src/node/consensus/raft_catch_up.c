@@ -194,9 +194,6 @@ static bool follow_as_leader(struct raft_actor *a, struct laggard *l)
     if (!raft_progress_of(a->core, member, &p)) {
         return false;
     }
-    if (!is_own(a, l)) {
-        begin_phase(a, l, CATCH_UP_WAITING, 0, 0);
-    }
     if (is_close(a, &p) && !(p.lacks_table && l->shown.attempt > 0)) {
         if (is_visible(l)) {
             log_event(LOG_NOTICE, "member caught up",
@@ -204,6 +201,9 @@ static bool follow_as_leader(struct raft_actor *a, struct laggard *l)
                       raft_actor_member_name(a, member), l->shown.attempt, (a->now_us - l->began_us) / 1000);
         }
         return false;
+    }
+    if (!is_own(a, l)) {
+        begin_phase(a, l, CATCH_UP_WAITING, 0, 0);
     }
     if (!p.needs_snapshot && !p.probing && !p.lacks_table) {
         follow_log(a, l, &p);
