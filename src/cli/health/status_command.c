@@ -209,12 +209,15 @@ static void look_at_partitions(const struct status *s, const struct member_statu
 static void print_margin(const struct status *s, const struct member_status *informed, bool json)
 {
     struct weakest w = {0};
+    size_t spare_count = 0; /* a learner that does not respond may be catching up, and cannot vote yet */
     for (size_t i = 0; i < s->members->n_members; i++) {
         if (!s->all[i].member->islearner) {
             margin_add_voter(&w.margin, s->all[i].status != NULL);
+        } else if (s->all[i].status != NULL) {
+            spare_count++;
         }
     }
-    bool could_vote = w.margin.voters < 3 && s->members->n_members >= 3;
+    bool could_vote = w.margin.voters < 3 && w.margin.voters + spare_count >= 3;
     if (informed->may_have_partitions) {
         look_at_partitions(s, informed, &w);
     }
