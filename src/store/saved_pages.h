@@ -4,7 +4,8 @@
  *
  * The writer *freezes* the database. From then on it appends the old version of a page to a side file before it first
  * commits a change to that page. Checkpoints go on as usual, so the WAL stays short. The frozen image is the database
- * file with the saved pages laid over it. Pages that were free at the freeze read as zeros, and are never saved.
+ * file with the saved pages laid over it. Pages that were free at the freeze read as zeros, and are never saved, unless
+ * a reader pinned the WAL then.
  *
  * The reader runs in another thread, and shares only the two files with the writer. It needs no lock:
  *

@@ -49,6 +49,19 @@ void snapshot_incoming_installed(struct snapshot_incoming *in)
     *in = (struct snapshot_incoming){.group = in->group};
 }
 
+/* If the disk holds only one of the two tables, the replica restarts without the old one, and is repaired. */
+static void make_space(const struct snapshot_incoming *in, const char *data_dir, uint64_t generation,
+                       const struct snapshot_chunk *c)
+{
+    char detail[96];
+    if (kv_generation_remove(data_dir, in->group, generation + 1) == OK &&
+        kv_damage_mark_for_space(data_dir, in->group, generation, c->repairs_per_day,
+                                 c->total_bytes + KV_INCOMING_ROOM_BYTES)) {
+        (void)snprintf(detail, sizeof(detail), "group %" PRIu32 ": the disk has no space for both", in->group);
+        actor_start_again(LOG_WARNING, "kv.db makes way for a snapshot", detail);
+    }
+}
+
 /* Begin a transfer with its first chunk. */
 static enum err begin(struct snapshot_incoming *in, const char *data_dir, uint64_t generation,
                       const struct snapshot_chunk *c)
@@ -60,6 +73,9 @@ static enum err begin(struct snapshot_incoming *in, const char *data_dir, uint64
                                               .bytes = c->total_bytes,
                                               .is_page_sum = c->is_page_sum};
     enum err error = kv_incoming_begin(data_dir, in->group, generation + 1, &source, &in->file);
+    if (error == ERR_DISK_FULL && c->keep_free_bytes == 0) {
+        make_space(in, data_dir, generation, c);
+    }
     if (error != OK) {
         return error;
     }
@@ -152,18 +168,6 @@ static enum err receive(struct snapshot_incoming *in, const char *data_dir, uint
     return take(in, raft, c);
 }
 
-/* If the disk holds only one of the two tables, the replica restarts without the old one, and is repaired. */
-static void make_space(const struct snapshot_incoming *in, const char *data_dir, uint64_t generation,
-                       const struct snapshot_chunk *c)
-{
-    char detail[96];
-    if (kv_damage_mark_for_space(data_dir, in->group, generation, c->repairs_per_day,
-                                 c->total_bytes + KV_INCOMING_ROOM_BYTES)) {
-        (void)snprintf(detail, sizeof(detail), "group %" PRIu32 ": the disk has no space for both", in->group);
-        actor_start_again(LOG_WARNING, "kv.db makes way for a snapshot", detail);
-    }
-}
-
 void snapshot_incoming_chunk(struct snapshot_incoming *in, const char *data_dir, uint64_t generation,
                              struct actor *raft, struct snapshot_chunk **chunk)
 {
@@ -174,9 +178,6 @@ void snapshot_incoming_chunk(struct snapshot_incoming *in, const char *data_dir,
                   err_text(error));
         in->complete = in->complete || in->file != NULL; /* so that its file is removed */
         snapshot_incoming_discard(in, data_dir);
-        if (error == ERR_DISK_FULL && c->keep_free_bytes == 0) {
-            make_space(in, data_dir, generation, c);
-        }
         answer(raft, c, 0, error, NULL);
     } else if (in->waits && c->is_page_sum) {
         answer(raft, c, 0, ERR_DISK_FULL, NULL);

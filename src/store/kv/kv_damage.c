@@ -21,7 +21,9 @@
 #define MEMBERS_CACHE_KIB 64
 #define KEPT_NAME         "damaged.db"
 #define REPAIRS_NAME      "repairs"
-#define EMPTIED_REASON    "it was emptied to make space for a snapshot: "
+/* The first words of a mark. They are part of the file's format. */
+#define TO_EMPTY "it is to be emptied to make space for a snapshot: "
+#define EMPTIED  "it was emptied to make space for a snapshot: "
 
 struct repairs {
     uint64_t count, day_began_s, day_count;
@@ -188,9 +190,9 @@ enum err kv_damage_check_wal(struct db *db, uint64_t applied_index)
 
 /* ---- making space ---------------------------------------------------------------------------------- */
 
-static bool is_emptied(const struct kv_damage *damage)
+static bool is_marked(const struct kv_damage *damage, const char *words)
 {
-    return damage->marked && strncmp(damage->reason, EMPTIED_REASON, strlen(EMPTIED_REASON)) == 0;
+    return damage->marked && strncmp(damage->reason, words, strlen(words)) == 0;
 }
 
 bool kv_damage_mark_for_space(const char *data_dir, uint32_t group, uint64_t generation, uint32_t repairs_per_day,
@@ -206,10 +208,10 @@ bool kv_damage_mark_for_space(const char *data_dir, uint32_t group, uint64_t gen
         return false;
     }
     bool helps = free_bytes < needed_bytes && table_bytes >= needed_bytes - free_bytes;
-    if (!helps || is_emptied(&damage) || damage.wait_s > 0) {
+    if (!helps || is_marked(&damage, EMPTIED) || damage.wait_s > 0) {
         return false;
     }
-    (void)snprintf(reason, sizeof(reason), EMPTIED_REASON "%s", damage.marked ? damage.reason : "it was out of date");
+    (void)snprintf(reason, sizeof(reason), TO_EMPTY "%s", damage.marked ? damage.reason : "it was out of date");
     return line_write(paths.mark, reason) == OK;
 }
 
@@ -217,7 +219,7 @@ enum err kv_damage_free_space(const char *data_dir, uint32_t group, uint64_t gen
                               struct problem *problem)
 {
     struct paths paths;
-    if (!is_emptied(damage)) {
+    if (!is_marked(damage, TO_EMPTY)) {
         return OK;
     }
     struct kv_batch *batch = mem_zalloc(sizeof(*batch));
@@ -234,6 +236,16 @@ enum err kv_damage_free_space(const char *data_dir, uint32_t group, uint64_t gen
         problem_set(problem, "%s/group-%" PRIu32 "/kv.db cannot be removed: %s", data_dir, group, err_text(error));
     }
     kv_batch_free(&batch);
+    if (error != OK) {
+        return error;
+    }
+    /* Only once, because an operator may put another file in its place. */
+    char reason[LINE_BYTES];
+    (void)snprintf(reason, sizeof(reason), EMPTIED "%s", damage->reason + strlen(TO_EMPTY));
+    error = line_write(paths.mark, reason);
+    if (error != OK) {
+        problem_set(problem, "%s cannot be written: %s", paths.mark, err_text(error));
+    }
     return error;
 }
 

@@ -98,7 +98,7 @@ static enum err resume(struct kv_incoming *in, const struct part *part)
     if (in->source.is_page_sum) {
         in->received = in->synced = part->synced;
         in->digest.page_sum = part->page_sum;
-        return OK;
+        return vfs_file_truncate(in->file, part->synced); /* so that check_room does not count the rest twice */
     }
     uint8_t *block = mem_alloc(KV_INCOMING_READ_BYTES);
     while (error == OK && in->received < size) {
