@@ -56,18 +56,18 @@ static inline const char *catch_up_phase_text(enum catch_up_phase phase)
 
 static inline const char *catch_up_cause_text(enum catch_up_cause cause)
 {
-    static const char *const texts[] = {
-        [CATCH_UP_NO_CAUSE] = "",
-        [CATCH_UP_REJECTED] = "the receiver rejected the snapshot; see its log",
-        [CATCH_UP_RECEIVER_FULL] = "the receiver is out of disk space or inodes",
-        [CATCH_UP_RECEIVER_IO] = "the receiver cannot write the file; see its log",
-        [CATCH_UP_CHECKSUM] = "the received file failed its checksum",
-        [CATCH_UP_STALLED] = "the receiver stopped responding",
-        [CATCH_UP_SENDER_FULL] = "the sender is out of disk space or inodes",
-        [CATCH_UP_SENDER_IO] = "the sender cannot read its kv.db; see its log",
-        [CATCH_UP_SENDER_CORRUPT] = "the sender's kv.db is corrupt",
-        [CATCH_UP_SENDER_LOST] = "the sender stopped or became unreachable",
-        [CATCH_UP_LOG_TRIMMED] = "the log was trimmed before the receiver had caught up"};
+    static const char *const texts[] = {[CATCH_UP_NO_CAUSE] = "",
+                                        [CATCH_UP_REJECTED] = "the receiver rejected the snapshot; see its log",
+                                        [CATCH_UP_RECEIVER_FULL] = "the receiver is out of disk space or inodes",
+                                        [CATCH_UP_RECEIVER_IO] = "the receiver cannot write the file; see its log",
+                                        [CATCH_UP_CHECKSUM] = "the received file failed its checksum",
+                                        [CATCH_UP_STALLED] = "the receiver stopped responding",
+                                        [CATCH_UP_SENDER_FULL] = "the sender is out of disk space or inodes",
+                                        [CATCH_UP_SENDER_IO] = "the sender cannot read its kv.db; see its log",
+                                        [CATCH_UP_SENDER_CORRUPT] = "the sender's kv.db is corrupt",
+                                        [CATCH_UP_SENDER_LOST] = "the sender stopped or became unreachable",
+                                        [CATCH_UP_LOG_TRIMMED] =
+                                            "the log was trimmed before the receiver had caught up"};
     return (size_t)cause < ARRAY_COUNT(texts) ? texts[cause] : "see the sender's log";
 }
 

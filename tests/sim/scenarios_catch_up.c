@@ -177,6 +177,16 @@ static void snapshot_outlives_leadership(struct cluster *c)
     expect_resumed(c, r.receiver);
 }
 
+static void receiver_pauses_after_leader_change(struct cluster *c)
+{
+    begin(c);
+    struct roles r = transfer_until(c, 40);
+    cluster_move_leader(c, r.sender, r.third);
+    stage_wait(c, stage_leads, r.third, WAIT_MS, "the third node leads");
+    c->liveness.receivers[r.receiver].hang_us = 8 * ELECTION_MS * UINT64_C(1000);
+    expect_resumed(c, r.receiver);
+}
+
 static void receiver_resumes(struct cluster *c)
 {
     begin(c);
@@ -376,6 +386,7 @@ const struct scenario scenarios_catch_up[] = {
     SCENARIO(rebooted_under_load, prepare),
     SCENARIO(snapshot_with_pinned_wal, prepare),
     SCENARIO(snapshot_outlives_leadership, prepare),
+    SCENARIO(receiver_pauses_after_leader_change, prepare),
     SCENARIO(receiver_resumes, prepare),
     SCENARIO(sender_crashes, prepare),
     SCENARIO(receiver_crashes, prepare),

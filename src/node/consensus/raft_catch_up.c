@@ -10,6 +10,7 @@
 #define PAUSE_DOUBLINGS_MAX 3 /* of the pause after a failed snapshot */
 
 #define RATE_SAMPLES      4 /* about so many count for the smoothed rates */
+#define ASSUMED_LEFT_S    5 /* of a transfer whose rate is not known yet */
 #define BUDGET_KEEP_TIMES 4 /* the budget of a small store, in raft.log_keep_bytes */
 
 /* Invariant: `shown.sender` is the node in charge, or 0 if there is none. */
@@ -132,11 +133,12 @@ static void log_progress(const struct raft_actor *a, struct laggard *l)
         return;
     }
     l->logged_us = a->now_us;
+    const char *name = s->member == a->own.member_id ? a->own.name : raft_actor_member_name(a, s->member);
     log_event(LOG_INFO, "member catching up",
               "%smember=%016" PRIx64 " name=%s phase=%s done_bytes=%" PRIu64 " total_bytes=%" PRIu64
               " bytes_per_second=%" PRIu64 " left_s=%" PRId64 " stalled=%s",
-              a->label, s->member, raft_actor_member_name(a, s->member), catch_up_phase_text(s->phase), s->done_bytes,
-              s->total_bytes, s->bytes_per_second, s->left_s == CATCH_UP_UNKNOWN_S ? -1 : (int64_t)s->left_s,
+              a->label, s->member, name, catch_up_phase_text(s->phase), s->done_bytes, s->total_bytes,
+              s->bytes_per_second, s->left_s == CATCH_UP_UNKNOWN_S ? -1 : (int64_t)s->left_s,
               s->stalled ? "true" : "false");
 }
 
@@ -269,15 +271,15 @@ static uint64_t limit_for(const struct raft_actor *a, const struct laggard *l, u
     if (s->stalled || raft_actor_hello(a, s->member) == NULL || (is_degraded && s->attempt == 0)) {
         return 0;
     }
-    if (s->bytes_per_second == 0) { /* a phase has just begun */
-        return l->limit;
+    bool has_rate = s->bytes_per_second != 0; /* otherwise the phase has just begun */
+    if (!is_transfer(s->phase)) {
+        return has_rate ? s->bytes_per_second * 3 / 4 + 1 : l->limit;
     }
-    if (s->phase == CATCH_UP_LOG) {
-        return s->bytes_per_second * 3 / 4 + 1;
-    }
+    uint64_t left_bytes = s->total_bytes - MIN(s->done_bytes, s->total_bytes);
+    uint64_t left_s = has_rate ? left_bytes / s->bytes_per_second : ASSUMED_LEFT_S;
     /* The first quarter of the budget is free, because early estimates are rough. The last one is a reserve. */
     uint64_t aim_bytes = budget - budget / 4;
-    return lag_bytes < budget / 4 ? 0 : (aim_bytes - MIN(lag_bytes, aim_bytes)) / MAX(s->left_s, 1U) + 1;
+    return lag_bytes < budget / 4 ? 0 : (aim_bytes - MIN(lag_bytes, aim_bytes)) / MAX(left_s, UINT64_C(1)) + 1;
 }
 
 /* Sets the laggard's limit. Returns the index after which the log must stay; UINT64_MAX: none. */
@@ -328,8 +330,10 @@ void raft_catch_up_flush(struct raft_actor *a, uint64_t now_us)
             l->index = is_silent_for(a, l, PATIENCE_TIMEOUTS) ? 0 : l->index; /* rule 1 */
             l->shown.stalled = l->shown.phase != CATCH_UP_WAITING && is_silent_for(a, l, STALLED_TIMEOUTS);
             sample_rates(a, l);
-            log_progress(a, l);
             a->checks.changed = true;
+        }
+        if (is_own(a, l) || l->shown.member == a->own.member_id) {
+            log_progress(a, l);
         }
         uint64_t index = protect(a, l, &status);
         hold.index = MIN(hold.index, index);
@@ -349,8 +353,8 @@ bool raft_catch_up_may_send(const struct raft_actor *a, uint64_t member)
     }
     struct raft_status status;
     raft_status(a->core, &status);
-    bool is_served = l->shown.sender != 0 && !is_own(a, l) && is_transfer(l->shown.phase) && !l->shown.stalled &&
-                     l->index + 1 >= status.first_log_index;
+    bool is_served =
+        l->shown.sender != 0 && !is_own(a, l) && is_transfer(l->shown.phase) && l->index + 1 >= status.first_log_index;
     return !is_served && a->now_us >= l->send_at_us;
 }
 

@@ -51,8 +51,8 @@ static uint64_t current_term(const struct raft_snapshots *s)
 
 /* ---- sending ---------------------------------------------------------------------------------------- */
 
-/* Version 0.5 added both this and the VOUCH frames. */
-static bool is_modern(const struct raft_snapshots *s, uint64_t member)
+/* Version 0.5 has no feature level of its own, but it is the first whose handshake has `vouches`. */
+static bool is_since_0_5(const struct raft_snapshots *s, uint64_t member)
 {
     const struct peer_hello *hello = raft_peers_hello(s->peers, member);
     return hello != NULL && hello->vouches && s->actor->own.vouches;
@@ -60,19 +60,19 @@ static bool is_modern(const struct raft_snapshots *s, uint64_t member)
 
 static bool needs_leadership(const struct snapshot_send *send)
 {
-    return !send->repairs && !(send->ready && send->is_modern);
+    return !send->repairs && !(send->ready && send->is_since_0_5);
 }
 
 static void request_snapshot(struct raft_snapshots *s, struct snapshot_send *send)
 {
     send->requested = true;
-    send->is_modern = is_modern(s, send->member);
+    send->is_since_0_5 = is_since_0_5(s, send->member);
     raft_catch_up_on_request(s->actor, send->member);
     struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
     m->group = s->to->group;
     m->snapshot = true;
     m->member = send->member;
-    m->is_page_sum = send->is_modern;
+    m->is_page_sum = send->is_since_0_5;
     ACTOR_SEND(s->to->apply, m);
 }
 
@@ -316,7 +316,7 @@ void raft_snapshots_take_reply(struct raft_snapshots *s, const struct raft_messa
 void raft_snapshots_peer_up(struct raft_snapshots *s, uint64_t member)
 {
     struct snapshot_send *send = member != 0 ? send_find(s, member) : NULL;
-    if (send != NULL && send->is_modern && !is_modern(s, member)) { /* it was downgraded */
+    if (send != NULL && send->is_since_0_5 && !is_since_0_5(s, member)) { /* it was downgraded */
         raft_snapshots_give_up(s, member, CATCH_UP_REJECTED);
     } else if (send != NULL && send->ready) {
         send_on(s, send, true);

@@ -218,7 +218,7 @@ static void resumed(void)
     fixture_end(&f);
 }
 
-/* What came after the last sync may be lost in a power cut, so it is received again. Nothing is read back. */
+/* A power cut may lose the bytes after the last sync, so they are received again. */
 static void a_page_sum_resumes_at_the_last_sync(void)
 {
     enum { SYNCED = 32 << 20, PAGE = 4096 };
