@@ -5,6 +5,7 @@
 # The simulator, built from that copy, must fail within the given number of seeds. A line "Try: ..." in the patch gives
 # other arguments for the simulator: the scenario that shows the fault fastest. The patch's first line names the fault.
 # A scenario gets several seeds, too. With a line "In: archive" the simulation of the archive must fail instead.
+# With "In: tests/unit/.../test_NAME" that unit test must fail, and "Try:" names its case.
 #
 # A line "Caught by: ..." names the check that must fail, by a part of its text or of an assertion's condition. After any other
 # failure the next seed is tried. A failure counts only if the unchanged sources pass the same run.
@@ -31,7 +32,7 @@ scenario_seeds=$((seeds < 40 ? seeds : 40))
 workers=${JOBS:-$(nproc)}
 [ "$workers" -le 8 ] || workers=8
 linker=$(if command -v ld.gold >/dev/null; then echo -fuse-ld=gold; fi) # it is faster than ld
-parts="Makefile VERSION src include tests/tests.mk tests/sim tests/lib"
+parts="Makefile VERSION src include tests/tests.mk tests/sim tests/lib tests/unit"
 sources=$root
 if [ -n "${MUTANTS_OF:-}" ]; then
     sources=$folder/sources
@@ -54,7 +55,12 @@ refresh() { # tree
 }
 
 program_for() { # patch
-    if grep -qx 'In: archive' "$1"; then echo build/release/tests/sim/archive/sim; else echo build/release/tests/sim/sim; fi
+    program=$(sed -n 's/^In: //p' "$1")
+    case $program in
+    '') echo build/release/tests/sim/sim ;;
+    archive) echo build/release/tests/sim/archive/sim ;;
+    *) echo "build/release/$program" ;;
+    esac
 }
 
 # Builds $sim. A mutant may leave a variable unused, so warnings are no errors here.
@@ -68,12 +74,19 @@ report() { # name, result, remark
 
 # The last failure in a log, with the condition of its assertion.
 failure() { # log
-    grep -oE '(^FAILED|condition=).*' "$1" | sort | tr '\n' ' ' | sed 's/^FAILED //; s/commit=[^ ]* //; s/scenario=//'
+    grep -oE '(^FAILED|condition=|test_\w+\.c:[0-9]+ +- ).*' "$1" | sort | tr '\n' ' ' | sed 's/^FAILED //; s/commit=[^ ]* //; s/scenario=//'
 }
 
 # Sets $seed to the first one that fails by the check, or to nothing. $other is the first failure by another check.
 search() { # tree, log, check, last seed, arguments
     first=1 other=''
+    if [ "${sim##*/}" != sim ]; then # a unit test, which ignores the seed
+        seed=1
+        if "$1/$sim" "$5" >"$2" 2>&1 || ! failure "$2" | grep -qF -- "$3"; then
+            seed='' other=$(failure "$2")
+        fi
+        return
+    fi
     # shellcheck disable=SC2086  # $5 has several arguments
     while seed='' && [ "$first" -le "$4" ] && ! "$1/$sim" $5 --seeds "$first-$4" >"$2" 2>&1; do
         seed=$(sed -n 's/^FAILED seed=\([0-9]*\).*/\1/p' "$2")
@@ -154,7 +167,7 @@ done
 
 rm -rf "$folder/taken" "$folder/results" "$folder"/worker-*
 mkdir "$folder/taken"
-report mutant result "what the simulator said"
+report mutant result "the failure"
 for patch in "$here"/mutants/*.patch; do
     fits "$patch" ||
         report "$(basename "$patch" .patch)" "NO FIT" "the code around the guard has changed; tests/sim/refit.py writes the patch again"

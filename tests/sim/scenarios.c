@@ -2,6 +2,7 @@
 /* scenarios.c: see scenarios.h. Functions that all scenarios use. */
 #include "scenarios.h"
 
+#include "node/cluster/duties_state.h"
 #include "whole.h"
 
 #include <string.h>
@@ -178,6 +179,21 @@ void stage_isolate(struct cluster *c, size_t node)
     for (size_t i = 0; i < c->node_count; i++) {
         if (i != node) {
             stage_cut(c, i, node);
+        }
+    }
+}
+
+void stage_set_room(struct cluster *c, size_t node, uint64_t room_bytes)
+{
+    const struct raft_actor *raft = runner_private_of(c->machines[node].actors->raft);
+    const struct group_links *groups = &raft->duties->groups;
+    for (const struct group_actors *g = groups->items; g < groups->items + groups->count; g++) {
+        if (g->group != GROUP_BATCHER) {
+            struct raft_space *m = MSG_NEW(struct raft_space, RAFT_SPACE, NULL);
+            m->group = g->group;
+            m->usage = (struct disk_usage){
+                .free_bytes = MAX(room_bytes, UINT64_C(1)), .room_bytes = room_bytes, .low = room_bytes == 0};
+            ACTOR_SEND(g->raft, m);
         }
     }
 }

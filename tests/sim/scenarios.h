@@ -109,6 +109,9 @@ void stage_ask(struct cluster *c, size_t node, enum member_action action, uint64
 void stage_policy(struct cluster *c, size_t node, uint32_t voters);
 /* The process ends, and starts again only when the scenario starts it. */
 void stage_crash(struct cluster *c, size_t node);
+/* Tells a running node how much it may write to its disk, as the space actor would. 0: the disk is nearly full. */
+#define STAGE_ROOM_BYTES (UINT64_C(1) << 40) /* plenty */
+void stage_set_room(struct cluster *c, size_t node, uint64_t room_bytes);
 uint64_t stage_id(const struct cluster *c, size_t node);
 /* The node that has committed an entry in the group's newest term; SIZE_MAX: none. */
 size_t stage_leader_of(const struct cluster *c, size_t group);

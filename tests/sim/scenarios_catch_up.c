@@ -158,6 +158,24 @@ static void snapshot_with_pinned_wal(struct cluster *c)
     liveness_check(c, 1);
 }
 
+/* With the initial window, each round trip would carry four chunks. */
+static void distant_receiver(struct cluster *c)
+{
+    const uint64_t round_trip_ms = 30;
+    c->load.think_us_max = FAST_THINK_US; /* for a store that takes many round trips */
+    begin(c);
+    c->load.think_us_max = THINK_US;
+    c->liveness.transfer_us = 0;
+    struct roles r = fall_behind(c);
+    net_set_link_delay(c->net, r.sender, r.receiver, round_trip_ms * 1000);
+    cluster_start_node(c, r.receiver);
+    stage_wait(c, has_received, 40, WAIT_MS, "the transfer advances");
+    const struct liveness_receiver *receiver = &c->liveness.receivers[r.receiver];
+    uint64_t half_chunks = c->failed ? 0 : receiver->total_bytes / 2 / receiver->chunk_bytes;
+    stage_wait(c, has_received, 90, half_chunks * round_trip_ms / 8, "the window has grown");
+    liveness_check(c, 1);
+}
+
 /* ---- interruptions ----------------------------------------------------------------------------------- */
 
 static void expect_resumed(struct cluster *c, size_t receiver)
@@ -376,6 +394,48 @@ static void stuck_receiver(struct cluster *c)
     lose_receiver(c, true);
 }
 
+/* ---- the budget of the log ------------------------------------------------------------------------------ */
+
+static bool has_released_log(const struct cluster *c, size_t receiver)
+{
+    const struct checks_node *nodes = c->checks.nodes;
+    uint64_t first =
+        MIN(nodes[(receiver + 1) % 3].seen.first_log_index, nodes[(receiver + 2) % 3].seen.first_log_index);
+    return first > c->liveness.receivers[receiver].index + 1;
+}
+
+/* The receiver is down, so nothing throttles the clients. The log must be released long before the hold expires. */
+static void exhaust_budget(struct cluster *c, bool of_disk)
+{
+    begin(c);
+    struct roles r = transfer_until(c, 25);
+    stage_crash(c, r.receiver);
+    stage_pass(c, 1000);
+    stage_expect(c, !has_released_log(c, r.receiver), "the log is kept at first");
+    if (of_disk) {
+        stage_set_room(c, r.sender, LOG_KEEP_BYTES);
+        stage_set_room(c, r.third, LOG_KEEP_BYTES);
+    } else {
+        c->load.think_us_max = FAST_THINK_US / 2;
+    }
+    stage_wait(c, has_released_log, r.receiver, of_disk ? 1000 : HOLD_MS * 2 / 3, "the log is released");
+    c->load.think_us_max = THINK_US;
+    stage_set_room(c, r.sender, STAGE_ROOM_BYTES);
+    stage_set_room(c, r.third, STAGE_ROOM_BYTES);
+    cluster_start_node(c, r.receiver);
+    liveness_check(c, 1);
+}
+
+static void log_outgrows_store(struct cluster *c)
+{
+    exhaust_budget(c, false);
+}
+
+static void log_outgrows_disk(struct cluster *c)
+{
+    exhaust_budget(c, true);
+}
+
 #define SCENARIO(play, prepare)                                                \
     {                                                                          \
 #play, 3, 3, 3, 600, ELECTION_MS, LOG_KEEP_BYTES, false, prepare, play \
@@ -385,6 +445,7 @@ const struct scenario scenarios_catch_up[] = {
     SCENARIO(replaced_under_load, prepare),
     SCENARIO(rebooted_under_load, prepare),
     SCENARIO(snapshot_with_pinned_wal, prepare),
+    SCENARIO(distant_receiver, prepare),
     SCENARIO(snapshot_outlives_leadership, prepare),
     SCENARIO(receiver_pauses_after_leader_change, prepare),
     SCENARIO(receiver_resumes, prepare),
@@ -397,5 +458,7 @@ const struct scenario scenarios_catch_up[] = {
     SCENARIO(writers_outrun_log, prepare_small_window),
     SCENARIO(dead_receiver, prepare),
     SCENARIO(stuck_receiver, prepare),
+    SCENARIO(log_outgrows_store, prepare),
+    SCENARIO(log_outgrows_disk, prepare),
 };
 const size_t scenarios_catch_up_count = ARRAY_COUNT(scenarios_catch_up);

@@ -21,7 +21,6 @@
 #define SLOW_LINK_US  100000 /* each way */
 #define LOSS_PARTS    100000
 #define PARTITIONS    3
-#define ROOM_BYTES    (UINT64_C(1) << 40)
 #define IDLE_THINK_US 2000000
 
 /* ---- looking ------------------------------------------------------------------------------------------- */
@@ -107,27 +106,12 @@ static void bad_links(struct cluster *c, size_t node, uint64_t delay_us, uint32_
     }
 }
 
-/* The simulator has no space actor, so this sends its messages. */
-static void set_full(struct cluster *c, size_t node, bool full)
-{
-    const struct group_links *groups = &duties_of(c, node)->groups;
-    for (const struct group_actors *g = groups->items; g < groups->items + groups->count; g++) {
-        if (g->group != GROUP_BATCHER) {
-            struct raft_space *m = MSG_NEW(struct raft_space, RAFT_SPACE, NULL);
-            m->group = g->group;
-            m->usage = (struct disk_usage){
-                .free_bytes = full ? 1 : ROOM_BYTES, .room_bytes = full ? 0 : ROOM_BYTES, .low = full};
-            ACTOR_SEND(g->raft, m);
-        }
-    }
-}
-
 static void heal(struct cluster *c)
 {
     stage_calm(c);
     for (size_t i = 0; i < c->node_count && !c->failed; i++) {
         if (c->machines[i].state == MACHINE_RUNNING) {
-            set_full(c, i, false);
+            stage_set_room(c, i, STAGE_ROOM_BYTES);
         }
     }
 }
@@ -165,7 +149,7 @@ static size_t begin_fault(struct cluster *c, enum fault fault, size_t leader, si
         break;
     case FULL_LEADER:
     case FULL_FOLLOWER:
-        set_full(c, sick, true);
+        stage_set_room(c, sick, 0);
         disk_set_faults(c->disk, sick + 1, &(struct disk_faults){.sync_us_min = 50, .sync_us_max = 500, .full = true});
         break;
     case LINK_LEADER:
@@ -413,7 +397,7 @@ static void full_leader_beside_0_3(struct cluster *c)
     cluster_move_leader(c, first, leader);
     stage_wait(c, stage_leads, leader, 5000, "a node of the new version leads");
     stage_pass(c, 3000);
-    set_full(c, leader, true);
+    stage_set_room(c, leader, 0);
     (void)whole_steady_measure(c, NOTICE_MS);
     stage_expect(c, stage_leads(c, 3 - leader), "the other node of the new version leads");
     end(c);
@@ -423,7 +407,7 @@ static void full_leader_refuses_nothing(struct cluster *c)
 {
     size_t leader = begin(c);
     c->scenario_state.forbidden = "writes that need space are refused";
-    set_full(c, leader, true);
+    stage_set_room(c, leader, 0);
     stage_wait(c, stage_leads_another, leader, NOTICE_MS, "the full node hands over");
     stage_pass(c, 1000);
     end(c);
@@ -546,7 +530,7 @@ static void only_a_minority_steps_aside(struct cluster *c)
     size_t leader = begin(c);
     size_t far = follower_of(c, leader);
     bad_links(c, far, SLOW_LINK_US, 0);
-    set_full(c, leader, true);
+    stage_set_room(c, leader, 0);
     pass_with_few_aside(c, 15000, 1, "only a minority steps aside");
     stage_expect(c, aside_count(c) == 1, "one of the two has stepped aside");
     end(c);
@@ -618,8 +602,8 @@ static void majority_cannot_write(struct cluster *c)
 {
     size_t leader = begin(c);
     size_t others[] = {(leader + 1) % 3, (leader + 2) % 3};
-    set_full(c, others[0], true);
-    set_full(c, others[1], true);
+    stage_set_room(c, others[0], 0);
+    stage_set_room(c, others[1], 0);
     stage_wait(c, refuses_puts, 0, 5000, "puts are refused");
     stage_wait(c, is_unhealthy, leader, 10000, "/health fails while a majority is full");
     stage_expect(c, aside_count(c) == 0, "no node steps aside");
@@ -653,6 +637,28 @@ static void election_with_syncs_of_5_s(struct cluster *c)
 static void election_with_one_slow_voter(struct cluster *c)
 {
     election_with_slow_disks(c, 500);
+}
+
+static void small_log_and_window(struct cluster *c)
+{
+    one_group(c);
+    for (size_t i = 0; i < c->node_count; i++) {
+        c->machines[i].config.raft.log_keep_bytes = 100000;
+        c->machines[i].config.raft.window_bytes = c->machines[i].config.raft.append_bytes_max = 1000;
+    }
+}
+
+/* It falls behind, but has not needed a snapshot yet. */
+static void degraded_follower_throttles_nothing(struct cluster *c)
+{
+    size_t leader = begin(c), follower = follower_of(c, leader);
+    bad_links(c, follower, SLOW_LINK_US, 0);
+    stage_wait(c, is_aside, follower, NOTICE_MS, "the follower is degraded");
+    c->scenario_state.forbidden = "writes throttled";
+    c->whole->think_us_max = 10000;
+    stage_pass(c, 6000);
+    c->scenario_state.forbidden = NULL;
+    end(c);
 }
 
 #define SCENARIO(name, nodes, voters, prepare, play)                        \
@@ -696,6 +702,7 @@ const struct scenario scenarios_sick[] = {
     NAMED(standby_gets_the_vote, 4, 3, replicas),
     NAMED(a_long_cut_is_no_loss_of_files, 3, 3, one_group),
     NAMED(full_leader_beside_0_3, 3, 3, beside_0_3),
+    NAMED(degraded_follower_throttles_nothing, 3, 3, small_log_and_window),
     NAMED(full_leader_refuses_nothing, 3, 3, one_group),
     NAMED(idle_node_returns, 3, 3, one_group),
     NAMED(disk_does_not_keep_up, 3, 3, small_window),

@@ -61,6 +61,22 @@ static void a_replica_that_ends_answers_all_writes(void)
     raft_harness_destroy(&h);
 }
 
+/* At one byte a second, the first write would delay the second for many seconds. */
+static void the_throttle_delays_a_write_for_at_most_a_second(void)
+{
+    struct raft_harness h;
+    raft_harness_lead(&h, 3, 3);
+    h.raft->throttle.bytes_per_second = 1;
+    for (uint64_t i = 1; i <= 2; i++) {
+        propose(&h, i, 60 * HARNESS_SECOND);
+        raft_harness_run(&h, 5 * HARNESS_STEP);
+    }
+    CU_ASSERT_EQUAL(h.command_count, 1);
+    raft_harness_run(&h, HARNESS_SECOND);
+    CU_ASSERT_EQUAL(h.command_count, 2);
+    raft_harness_destroy(&h);
+}
+
 static void a_leader_appends_in_order(void)
 {
     struct raft_harness h;
@@ -268,7 +284,7 @@ static void what_is_given_back_is_told_to_whom_it_belongs(void)
 }
 
 SUITE("node: proposals", TEST(a_replica_that_ends_answers_all_writes), TEST(a_leader_appends_in_order),
-      TEST(a_follower_hands_on_once_and_in_order), TEST(what_is_due_is_not_begun), TEST(during_a_transfer_all_is_held),
-      TEST(what_is_too_much_is_refused), TEST(a_forward_of_another_term_is_given_back),
-      TEST(a_forward_is_appended_once), TEST(what_cannot_be_read_is_dropped),
-      TEST(what_is_given_back_is_told_to_whom_it_belongs))
+      TEST(the_throttle_delays_a_write_for_at_most_a_second), TEST(a_follower_hands_on_once_and_in_order),
+      TEST(what_is_due_is_not_begun), TEST(during_a_transfer_all_is_held), TEST(what_is_too_much_is_refused),
+      TEST(a_forward_of_another_term_is_given_back), TEST(a_forward_is_appended_once),
+      TEST(what_cannot_be_read_is_dropped), TEST(what_is_given_back_is_told_to_whom_it_belongs))

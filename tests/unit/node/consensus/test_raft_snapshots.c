@@ -66,14 +66,16 @@ static void member_says(struct raft_harness *h, uint64_t node, uint64_t index, u
 /* ---- sending --------------------------------------------------------------------------------------------------- */
 
 /* n1 leads n2, and the disk of n3 is empty. A snapshot is made for n3, up to the returned entry. */
-static uint64_t sending(struct raft_harness *h)
+static uint64_t sending_to(struct raft_harness *h, bool is_since_0_5)
 {
     struct snapshot_go go;
+    struct peer_hello hello = raft_harness_hello(3);
     raft_harness_create_log(h, 3, 3, true);
+    h->raft->own.vouches = hello.vouches = is_since_0_5;
     harness_other(h, 3)->last_index = 0;
     harness_started(h->actor, h->now_us);
     raft_harness_up(h, 2);
-    raft_harness_up(h, 3);
+    raft_harness_up_as(h, 3, &hello);
     for (size_t i = 0; i < 500 && h->snapshots_asked == 0; i++) {
         raft_harness_run(h, HARNESS_STEP);
     }
@@ -87,6 +89,11 @@ static uint64_t sending(struct raft_harness *h)
     CU_ASSERT_EQUAL(go.offset, 0);
     CU_ASSERT_FALSE(go.again);
     return status.commit_index;
+}
+
+static uint64_t sending(struct raft_harness *h)
+{
+    return sending_to(h, false);
 }
 
 static void who_lacks_the_start_is_sent_all(void)
@@ -201,6 +208,19 @@ static void who_leads_no_more_sends_no_more(void)
     raft_harness_destroy(&h);
 }
 
+/* Version 0.4 cannot verify the digest of a transfer that was started for 0.5. */
+static void a_downgrade_of_the_receiver_ends_the_transfer(void)
+{
+    struct raft_harness h;
+    struct snapshot_go go;
+    (void)sending_to(&h, true);
+    raft_harness_down(&h, 3);
+    raft_harness_up(&h, 3);
+    raft_harness_round(&h);
+    CU_ASSERT_TRUE(snapshot_actor_told(&h, SNAPSHOT_STOP, &go));
+    raft_harness_destroy(&h);
+}
+
 /* ---- receiving --------------------------------------------------------------------------------------------------- */
 
 static void chunk_comes(struct raft_harness *h, uint64_t from, uint64_t term, uint64_t index, uint64_t offset,
@@ -275,6 +295,66 @@ static void chunks_of_the_leader_are_taken(void)
     raft_harness_destroy(&h);
 }
 
+/* A node of version 0.5 sends a chunk in term 3. False: the snapshot actor does not get it. */
+static bool accepts_chunk_of(struct raft_harness *h, uint64_t node, bool *may_empty_table)
+{
+    struct bytes content = bytes_copy(view_of_text("content"));
+    raft_harness_receive(h, (struct raft_message){.type = RAFT_INSTALL_SNAPSHOT,
+                                                  .from = HARNESS_ID(node),
+                                                  .term = 3,
+                                                  .last_included_index = INDEX,
+                                                  .last_included_term = 3,
+                                                  .total_bytes = 100,
+                                                  .any_sender = true,
+                                                  .is_page_sum = true,
+                                                  .chunk_checksum = checksum64(bytes_view(&content)),
+                                                  .chunk = content});
+    raft_harness_round(h);
+    struct msg *m = harness_find(h->actors.snapshot, SNAPSHOT_CHUNK);
+    if (m == NULL) {
+        return false;
+    }
+    *may_empty_table = ((const struct snapshot_chunk *)m)->repairs_per_day != 0;
+    msg_free_base(&m);
+    return true;
+}
+
+/* Otherwise two senders would discard each other's file forever. n2 leads. */
+static void only_the_leader_displaces_another_sender(void)
+{
+    struct raft_harness h;
+    bool may_empty_table = false;
+    raft_harness_follow(&h, 3, 3);
+    CU_ASSERT_TRUE(accepts_chunk_of(&h, 3, &may_empty_table));
+    CU_ASSERT_TRUE(accepts_chunk_of(&h, 2, &may_empty_table));
+    CU_ASSERT_FALSE(accepts_chunk_of(&h, 3, &may_empty_table));
+    raft_harness_destroy(&h);
+}
+
+static void reports_intact_table(struct raft_harness *h, uint64_t node)
+{
+    struct buffer data = {0};
+    check_report_encode(&(struct check_report){.condition = CONDITION_SOUND, .digests = {.index = INDEX}}, &data);
+    raft_harness_receive(
+        h, (struct raft_message){.type = RAFT_CHECK, .from = HARNESS_ID(node), .chunk = {data.data, data.size}});
+}
+
+/* The sender's table may turn out to be corrupt. */
+static void a_table_is_emptied_only_if_two_others_are_intact(void)
+{
+    struct raft_harness h;
+    bool may_empty_table = false;
+    raft_harness_follow(&h, 3, 3);
+    h.raft->config.store.repairs_per_day = 1;
+    reports_intact_table(&h, 2);
+    CU_ASSERT_TRUE(accepts_chunk_of(&h, 2, &may_empty_table));
+    CU_ASSERT_FALSE(may_empty_table);
+    reports_intact_table(&h, 3);
+    CU_ASSERT_TRUE(accepts_chunk_of(&h, 2, &may_empty_table));
+    CU_ASSERT_TRUE(may_empty_table);
+    raft_harness_destroy(&h);
+}
+
 /* Trap 47: a snapshot of what this node has committed already is answered as done, and changes nothing. */
 static void what_is_not_newer_is_not_needed(void)
 {
@@ -333,5 +413,6 @@ static void done_is_said_when_raft_db_stands_for_it(void)
 
 SUITE("node: snapshots", TEST(who_lacks_the_start_is_sent_all), TEST(what_belongs_to_another_is_dropped),
       TEST(a_cut_transfer_goes_on), TEST(a_failed_one_is_made_again_later), TEST(who_leads_no_more_sends_no_more),
-      TEST(chunks_of_the_leader_are_taken), TEST(what_is_not_newer_is_not_needed),
-      TEST(done_is_said_when_raft_db_stands_for_it))
+      TEST(a_downgrade_of_the_receiver_ends_the_transfer), TEST(chunks_of_the_leader_are_taken),
+      TEST(only_the_leader_displaces_another_sender), TEST(a_table_is_emptied_only_if_two_others_are_intact),
+      TEST(what_is_not_newer_is_not_needed), TEST(done_is_said_when_raft_db_stands_for_it))

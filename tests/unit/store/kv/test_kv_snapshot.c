@@ -148,6 +148,32 @@ static void free_pages_are_not_saved(void)
     fixture_end(&f);
 }
 
+static void checkpoint_before_block(void *context, uint64_t bytes)
+{
+    struct fixture *f = context;
+    if (bytes > PAGE) {
+        read_hook_set(NULL, NULL);
+        fill(f, 0, 20);
+        kv_release(f->kv);
+        CU_ASSERT_EQUAL(kv_writer_maintain(f->writer, true), OK);
+    }
+}
+
+/* The flush actor is another thread. It may overwrite a page just before the snapshot reads it. */
+static void a_checkpoint_races_with_a_read(void)
+{
+    struct fixture f;
+    start(&f);
+    fill(&f, 0, 200);
+    kv_release(f.kv);
+    struct kv_snapshot *s = fixture_freeze(&f, 1);
+    int64_t revision = kv_revision(f.kv);
+    read_hook_set(checkpoint_before_block, &f);
+    expect_rows(&f, &s, "200");
+    CU_ASSERT_EQUAL_FATAL(kv_revision(f.kv), revision + 20);
+    fixture_end(&f);
+}
+
 static void count_read(void *context, uint64_t bytes)
 {
     *(uint64_t *)context += bytes;
@@ -308,6 +334,7 @@ static void a_file_that_cannot_shrink_is_removed_at_once(void)
 }
 
 SUITE("store: snapshots of kv.db", TEST(as_of_its_freeze), TEST(beside_an_operator), TEST(free_pages_are_not_saved),
-      TEST(the_file_is_read_once), TEST(corruption_after_the_verification_is_not_sent),
-      TEST(a_page_that_cannot_be_saved_fails_only_the_snapshot), TEST(saved_pages_do_not_fill_a_scarce_disk),
-      TEST(errors_of_a_merged_file_are_reported), TEST(a_file_that_cannot_shrink_is_removed_at_once))
+      TEST(a_checkpoint_races_with_a_read), TEST(the_file_is_read_once),
+      TEST(corruption_after_the_verification_is_not_sent), TEST(a_page_that_cannot_be_saved_fails_only_the_snapshot),
+      TEST(saved_pages_do_not_fill_a_scarce_disk), TEST(errors_of_a_merged_file_are_reported),
+      TEST(a_file_that_cannot_shrink_is_removed_at_once))
