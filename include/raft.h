@@ -144,6 +144,7 @@ struct raft_message {
         bool flag_transfer;
         bool server_leaves; /* relay: the server is about to stop */
         bool any_sender;    /* install_snapshot */
+        bool is_retry;      /* install_snapshot_reply: it displaced an unfinished snapshot. Ignored before 0.5 */
     };
     /* forward_refused: ERR_NOT_LEADER, ERR_OVERLOAD, ERR_NOT_AGREED, or ERR_LEADER_CHANGED while the leader hands
      * over */

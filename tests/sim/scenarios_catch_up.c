@@ -5,6 +5,8 @@
  */
 #include "scenarios.h"
 
+#include "node/consensus/raft_state.h"
+
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
@@ -161,7 +163,7 @@ static void snapshot_with_pinned_wal(struct cluster *c)
 /* With the initial window, each round trip would carry four chunks. */
 static void distant_receiver(struct cluster *c)
 {
-    const uint64_t round_trip_ms = 30;
+    const uint64_t round_trip_ms = 30, chunks_per_trip_min = 8;
     c->load.think_us_max = FAST_THINK_US; /* for a store that takes many round trips */
     begin(c);
     c->load.think_us_max = THINK_US;
@@ -172,7 +174,7 @@ static void distant_receiver(struct cluster *c)
     stage_wait(c, has_received, 40, WAIT_MS, "the transfer advances");
     const struct liveness_receiver *receiver = &c->liveness.receivers[r.receiver];
     uint64_t half_chunks = c->failed ? 0 : receiver->total_bytes / 2 / receiver->chunk_bytes;
-    stage_wait(c, has_received, 90, half_chunks * round_trip_ms / 8, "the window has grown");
+    stage_wait(c, has_received, 90, half_chunks * round_trip_ms / chunks_per_trip_min, "the window has grown");
     liveness_check(c, 1);
 }
 
@@ -215,6 +217,27 @@ static void receiver_resumes(struct cluster *c)
         cluster_start_node(c, r.receiver);
         expect_resumed(c, r.receiver);
     }
+}
+
+static bool leader_shows_retry(const struct cluster *c, size_t unused)
+{
+    UNUSED(unused);
+    size_t leader = cluster_leader(c);
+    const struct raft_actor *a = leader != SIZE_MAX ? runner_private_of(c->machines[leader].actors->raft) : NULL;
+    const struct catch_up *shown = a != NULL && raft_catch_up_count(a) > 0 ? raft_catch_up_at(a, 0) : NULL;
+    return shown != NULL && shown->attempt == 2 && shown->cause == CATCH_UP_SENDER_LOST;
+}
+
+static void only_receiver_remembers_attempt(struct cluster *c)
+{
+    begin(c);
+    struct roles r = transfer_until(c, 40);
+    stage_crash(c, r.sender);
+    stage_crash(c, r.third);
+    cluster_start_node(c, r.sender);
+    cluster_start_node(c, r.third);
+    stage_wait(c, leader_shows_retry, 0, WAIT_MS, "the leader shows a second attempt");
+    liveness_check(c, 1);
 }
 
 /* The node crashes or loses power at a random write or fsync. The rounds move that from the start of the transfer to
@@ -335,6 +358,28 @@ static void writers_outrun_snapshot(struct cluster *c)
     c->load.think_us_max = THINK_US;
 }
 
+/* With so many requests in flight, the longest delay hardly lowers their rate. The short history keeps the store, and so
+ * the budget, small. */
+static void prepare_open_loop(struct cluster *c)
+{
+    prepare(c);
+    c->load.slots = CLIENT_SLOTS_MAX - 1;
+    c->load.think_us_max = 3 * THINK_US;
+    c->load.compact_of_100 = 2;
+    for (size_t i = 0; i < c->node_count; i++) {
+        c->machines[i].config.compaction.keep_s = 1;
+    }
+}
+
+static void writers_outrun_throttle(struct cluster *c)
+{
+    begin(c);
+    c->liveness.transfer_us *= 2;
+    c->load.value_bytes_max = 1000;
+    (void)transfer_until(c, 0);
+    liveness_check(c, 2);
+}
+
 static void prepare_small_window(struct cluster *c)
 {
     prepare(c);
@@ -449,12 +494,14 @@ const struct scenario scenarios_catch_up[] = {
     SCENARIO(snapshot_outlives_leadership, prepare),
     SCENARIO(receiver_pauses_after_leader_change, prepare),
     SCENARIO(receiver_resumes, prepare),
+    SCENARIO(only_receiver_remembers_attempt, prepare),
     SCENARIO(sender_crashes, prepare),
     SCENARIO(receiver_crashes, prepare),
     SCENARIO(corrupt_before_transfer, prepare_corruption),
     SCENARIO(corrupt_during_transfer, prepare_corruption),
     SCENARIO(sender_lacks_a_row, prepare_corruption),
     SCENARIO(writers_outrun_snapshot, prepare),
+    SCENARIO(writers_outrun_throttle, prepare_open_loop),
     SCENARIO(writers_outrun_log, prepare_small_window),
     SCENARIO(dead_receiver, prepare),
     SCENARIO(stuck_receiver, prepare),

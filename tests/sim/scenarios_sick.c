@@ -657,6 +657,8 @@ static void degraded_follower_throttles_nothing(struct cluster *c)
     c->scenario_state.forbidden = "writes throttled";
     c->whole->think_us_max = 10000;
     stage_pass(c, 6000);
+    const struct raft_actor *raft = runner_private_of(c->machines[leader].actors->raft);
+    stage_expect(c, raft_catch_up_is_laggard(raft, stage_id(c, follower)), "the follower is far behind");
     c->scenario_state.forbidden = NULL;
     end(c);
 }

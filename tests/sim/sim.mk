@@ -94,7 +94,7 @@ SIM_SHORT_ITEMS = $(call sim_item,--scenario 1/9) $(call sim_item,--seeds 1-2 --
     $(call sim_item,--seeds 1-3 --users) $(call sim_item,--seed 1 --whole) $(call sim_item,--seeds 1-2 --groups) \
     $(call sim_item,--seed 8 --whole --groups) $(call sim_item,--seeds 1-2 --damage) \
     $(call sim_item,--seed 9 --whole) $(call sim_item,--seed 18 --whole --groups) $(call sim_item,--seed 700157) \
-    $(call sim_item,--seed 48 --whole --groups) \
+    $(call sim_item,--seed 48 --whole --groups) $(call sim_item,--seed 910092 --damage) \
     $(call sim_item,--scenario leader_removes_itself_of_two --seed 52617657) \
     $(call sim_item,--scenario sick_users_leader_link --seed 7001) $(call sim_item,--seed 578926505 --users)
 # The seeds of part $(1), if each part has $(2)

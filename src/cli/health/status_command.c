@@ -217,7 +217,7 @@ static void print_margin(const struct status *s, const struct member_status *inf
             spare_count++;
         }
     }
-    bool could_vote = w.margin.voters < 3 && w.margin.voters + spare_count >= 3;
+    bool could_vote = w.margin.voters < 3 && w.margin.voters + spare_count >= 3 && s->catch_ups.count == 0;
     if (informed->may_have_partitions) {
         look_at_partitions(s, informed, &w);
     }

@@ -9,9 +9,10 @@
 #define LOG_LINE_TIMEOUTS   10
 #define PAUSE_DOUBLINGS_MAX 3 /* of the pause after a failed snapshot */
 
-#define RATE_SAMPLES      4 /* about so many count for the smoothed rates */
-#define ASSUMED_LEFT_S    5 /* of a transfer whose rate is not known yet */
-#define BUDGET_KEEP_TIMES 4 /* the budget of a small store, in raft.log_keep_bytes */
+#define RATE_SAMPLES         4 /* about so many count for the smoothed rates */
+#define ASSUMED_LEFT_S       5 /* of a transfer whose rate is not known yet */
+#define BUDGET_KEEP_TIMES    4 /* the budget of a small store, in raft.log_keep_bytes */
+#define BUDGET_DOUBLINGS_MAX 3 /* after attempts that exhausted it */
 
 /* Invariant: `shown.sender` is the node in charge, or 0 if there is none. */
 struct laggard {
@@ -249,11 +250,19 @@ static void find_slow_members(struct raft_actor *a)
 
 /* ---- the log and the throttle ------------------------------------------------------------------------- */
 
+/* The throttle cannot slow down clients that do not wait for their responses. With the same budget, every further
+ * attempt would fail like the first. */
+static uint32_t budget_doublings(const struct catch_up *s)
+{
+    return s->cause == CATCH_UP_LOG_TRIMMED ? MIN(s->attempt - 1, (uint32_t)BUDGET_DOUBLINGS_MAX) : 0;
+}
+
 /* Rule 2. The other half of the space is for the saved pages of the snapshot, and for the growth of kv.db. */
-static uint64_t budget_bytes(const struct raft_actor *a, const struct laggard *l, uint64_t lag_bytes)
+static uint64_t budget_bytes(const struct raft_actor *a, const struct laggard *l, uint64_t lag_bytes,
+                             uint32_t doublings)
 {
     uint64_t keep_bytes = a->config.raft.log_keep_bytes;
-    uint64_t bytes = MAX(l->store_bytes, BUDGET_KEEP_TIMES * keep_bytes);
+    uint64_t bytes = MAX(l->store_bytes, BUDGET_KEEP_TIMES * keep_bytes) << doublings;
     if (l->shown.phase == CATCH_UP_WAITING && l->shown.attempt > 0 && l->store_bytes == 0) {
         bytes = UINT64_MAX; /* the size is unknown until the snapshot is ready; rule 1 limits that time */
     }
@@ -264,7 +273,7 @@ static uint64_t budget_bytes(const struct raft_actor *a, const struct laggard *l
 }
 
 /* Rules 3 and 4. Returns the bytes a second that clients may write; 0: no limit. */
-static uint64_t limit_for(const struct raft_actor *a, const struct laggard *l, uint64_t lag_bytes, uint64_t budget)
+static uint64_t limit_for(const struct raft_actor *a, const struct laggard *l, uint64_t lag_bytes)
 {
     const struct catch_up *s = &l->shown;
     bool is_degraded = standing_is_aside((enum standing)standings_find(&a->peers.standings, s->member).standing);
@@ -277,6 +286,7 @@ static uint64_t limit_for(const struct raft_actor *a, const struct laggard *l, u
     }
     uint64_t left_bytes = s->total_bytes - MIN(s->done_bytes, s->total_bytes);
     uint64_t left_s = has_rate ? left_bytes / s->bytes_per_second : ASSUMED_LEFT_S;
+    uint64_t budget = budget_bytes(a, l, lag_bytes, 0);
     /* The first quarter of the budget is free, because early estimates are rough. The last one is a reserve. */
     uint64_t aim_bytes = budget - budget / 4;
     return lag_bytes < budget / 4 ? 0 : (aim_bytes - MIN(lag_bytes, aim_bytes)) / MAX(left_s, UINT64_C(1)) + 1;
@@ -286,9 +296,9 @@ static uint64_t limit_for(const struct raft_actor *a, const struct laggard *l, u
 static uint64_t protect(struct raft_actor *a, struct laggard *l, const struct raft_status *status)
 {
     uint64_t lag_bytes = raft_bytes_after(a->core, l->index);
-    uint64_t budget = budget_bytes(a, l, lag_bytes);
+    uint64_t budget = budget_bytes(a, l, lag_bytes, budget_doublings(&l->shown));
     bool holds = l->index != 0 && l->index + 1 >= status->first_log_index && lag_bytes <= budget;
-    l->limit = holds && status->role == RAFT_LEADER ? limit_for(a, l, lag_bytes, budget) : 0;
+    l->limit = holds && status->role == RAFT_LEADER ? limit_for(a, l, lag_bytes) : 0;
     if (status->role == RAFT_LEADER) {
         bool throttles = l->limit != 0 && a->throttle.delayed_us != 0 &&
                          a->now_us - a->throttle.delayed_us < timeouts_us(a, STALLED_TIMEOUTS);
@@ -358,6 +368,12 @@ bool raft_catch_up_may_send(const struct raft_actor *a, uint64_t member)
     return !is_served && a->now_us >= l->send_at_us;
 }
 
+static void log_retry(const struct raft_actor *a, const struct catch_up *s)
+{
+    log_event(LOG_WARNING, "snapshot retried", "%smember=%016" PRIx64 " name=%s attempt=%" PRIu32 " reason=\"%s\"",
+              a->label, s->member, raft_actor_member_name(a, s->member), s->attempt, catch_up_cause_text(s->cause));
+}
+
 void raft_catch_up_on_request(struct raft_actor *a, uint64_t member)
 {
     struct laggard *l = find_or_add(a, member);
@@ -369,15 +385,25 @@ void raft_catch_up_on_request(struct raft_actor *a, uint64_t member)
         } else if (l->index != 0 || l->shown.cause == CATCH_UP_NO_CAUSE) { /* no failure was reported */
             l->shown.cause = CATCH_UP_SENDER_LOST;
         }
-        log_event(LOG_WARNING, "snapshot retried", "%smember=%016" PRIx64 " name=%s attempt=%" PRIu32 " reason=\"%s\"",
-                  a->label, member, raft_actor_member_name(a, member), l->shown.attempt,
-                  catch_up_cause_text(l->shown.cause));
+        log_retry(a, &l->shown);
     }
     begin_phase(a, l, CATCH_UP_WAITING, 0, 0);
     l->index = status.last_applied; /* the snapshot will have at least that */
     l->moved_us = a->now_us;
     l->limit = 0;
     a->catch_up.look_at_us = 0;
+}
+
+/* After a restart, or a long time without a leader, only the receiver knows of the earlier attempt. */
+void raft_catch_up_on_retry(struct raft_actor *a, uint64_t member)
+{
+    struct laggard *l = find(a, member);
+    ASSERT(l != NULL && is_own(a, l));
+    if (l->shown.attempt == 1) {
+        l->shown.attempt++;
+        l->shown.cause = CATCH_UP_SENDER_LOST;
+        log_retry(a, &l->shown);
+    }
 }
 
 void raft_catch_up_on_end(struct raft_actor *a, const struct snapshot_send *send, enum catch_up_cause cause)

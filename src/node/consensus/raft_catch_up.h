@@ -9,7 +9,8 @@
  *
  * Rules
  *  1. The log stays for a laggard until it has made no progress for PATIENCE_TIMEOUTS.
- *  2. That log has a budget: the size of the store, and half of the disk space that is available for it.
+ *  2. That log has a budget: the size of the store, and half of the disk space that is available for it. If the log
+ *     outgrew the store in spite of rule 3, the next attempt may keep more.
  *  3. The leader throttles writes (raft_throttle.h) if the log would outgrow the budget before the snapshot ends, or
  *     if the laggard gets the log barely faster than it grows.
  *  4. A laggard that is stalled throttles nothing. Nor does a degraded node, unless it has needed a snapshot.
@@ -47,6 +48,8 @@ bool raft_catch_up_is_laggard(const struct raft_actor *a, uint64_t member);
 bool raft_catch_up_may_send(const struct raft_actor *a, uint64_t member);
 /* This node has requested a snapshot of its table for the member. */
 void raft_catch_up_on_request(struct raft_actor *a, uint64_t member);
+/* The member says that the transfer in flight is not its first. */
+void raft_catch_up_on_retry(struct raft_actor *a, uint64_t member);
 /* The transfer is over. CATCH_UP_NO_CAUSE: the member has the snapshot, or no longer wants it. */
 void raft_catch_up_on_end(struct raft_actor *a, const struct snapshot_send *send, enum catch_up_cause cause);
 

@@ -296,6 +296,9 @@ void raft_snapshots_take_reply(struct raft_snapshots *s, const struct raft_messa
         return;
     }
     if (message->granted && !message->done) {
+        if (message->is_retry) {
+            raft_catch_up_on_retry(s->actor, send->member);
+        }
         on_acknowledged(s, send, message->offset, now_us);
         return;
     }
@@ -368,6 +371,7 @@ static void reply(struct raft_snapshots *s, uint64_t to, uint64_t index, uint64_
                                    .last_included_term = term,
                                    .offset = offset,
                                    .granted = granted,
+                                   .is_retry = s->is_retry,
                                    .done = done};
     raft_peers_send(s->peers, &message);
 }
@@ -391,6 +395,9 @@ void raft_snapshots_take_chunk(struct raft_snapshots *s, const struct raft_messa
     }
     if (s->whole.member != 0 || s->installing != 0 || checksum64(bytes_view(chunk)) != message->chunk_checksum) {
         return; /* the leader will send it again */
+    }
+    if (s->source != message->from || s->source_index != message->last_included_index) {
+        s->is_retry = s->source != 0;
     }
     struct snapshot_chunk *m = MSG_NEW(struct snapshot_chunk, SNAPSHOT_CHUNK, release_snapshot_chunk);
     m->member = s->source = message->from;

@@ -64,6 +64,7 @@ struct raft_snapshots {
     bool withholds; /* no chunk is sent, because this table may be wrong (raft_checks.c) */
 
     uint64_t source, source_index; /* the sender and the index of the snapshot that is being received; 0: none */
+    bool is_retry;                 /* that snapshot has displaced an unfinished one */
     struct snapshot_taken whole;   /* a complete snapshot that the core has accepted; member 0: none */
     uint64_t whole_sequence;       /* of the persist that makes the log start again; 0: not handed out yet */
     uint64_t installing;           /* generation that raft.db names and that not all actors use yet; 0: none */

@@ -214,10 +214,15 @@ static void a_downgrade_of_the_receiver_ends_the_transfer(void)
     struct raft_harness h;
     struct snapshot_go go;
     (void)sending_to(&h, true);
-    raft_harness_down(&h, 3);
-    raft_harness_up(&h, 3);
-    raft_harness_round(&h);
-    CU_ASSERT_TRUE(snapshot_actor_told(&h, SNAPSHOT_STOP, &go));
+    const bool is_downgraded[] = {false, true};
+    for (size_t i = 0; i < ARRAY_COUNT(is_downgraded); i++) {
+        struct peer_hello hello = raft_harness_hello(3);
+        hello.vouches = !is_downgraded[i];
+        raft_harness_down(&h, 3);
+        raft_harness_up_as(&h, 3, &hello);
+        raft_harness_round(&h);
+        CU_ASSERT_EQUAL(snapshot_actor_told(&h, SNAPSHOT_STOP, &go), is_downgraded[i]);
+    }
     raft_harness_destroy(&h);
 }
 

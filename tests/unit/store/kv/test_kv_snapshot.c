@@ -159,7 +159,9 @@ static void checkpoint_before_block(void *context, uint64_t bytes)
     }
 }
 
-/* The flush actor is another thread. It may overwrite a page just before the snapshot reads it. */
+/* 1. The snapshot actor is about to read a page that is not saved yet.
+ * 2. The flush actor saves that page, and a checkpoint overwrites it.
+ * 3. The read returns the new page. So the side file must be consulted after the read. */
 static void a_checkpoint_races_with_a_read(void)
 {
     struct fixture f;
