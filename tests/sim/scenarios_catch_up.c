@@ -347,6 +347,7 @@ static void sender_lacks_a_row(struct cluster *c)
 static void writers_outrun_snapshot(struct cluster *c)
 {
     begin(c);
+    c->scenario_state.forbidden = "snapshot retried";
     c->liveness.transfer_us *= 2;
     struct roles r = transfer_until(c, 0);
     c->load.resting = 1U << r.receiver;

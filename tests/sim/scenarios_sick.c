@@ -586,6 +586,12 @@ static bool is_unhealthy(const struct cluster *c, size_t node)
     return !c->whole->health[node].healthy;
 }
 
+/* The node knows the cause, so it does not wait for a read to time out. */
+static bool is_unhealthy_at_once(const struct cluster *c, size_t node)
+{
+    return is_unhealthy(c, node) && c->whole->health[node].latency_us < 100000;
+}
+
 static bool is_healthy(const struct cluster *c, size_t node)
 {
     return c->whole->health[node].healthy;
@@ -611,7 +617,7 @@ static void majority_cannot_write(struct cluster *c)
     stage_wait(c, is_healthy, leader, 10000, "/health passes again");
     slow_disk(c, others[0], 15000000);
     slow_disk(c, others[1], 15000000);
-    stage_wait(c, is_unhealthy, leader, 12000, "/health fails while the disks of a majority hang");
+    stage_wait(c, is_unhealthy_at_once, leader, 12000, "/health fails while the disks of a majority hang");
     end(c);
 }
 

@@ -197,7 +197,8 @@ struct whole {
     uint64_t led_us[WHOLE_GROUPS + 1]; /* when the group last had a leader; 0: it has not been in the map */
     struct {
         uint64_t asked_us;
-        bool healthy; /* the last answer */
+        bool healthy;        /* the last answer */
+        uint64_t latency_us; /* of that answer */
     } health[CLUSTER_NODES_MAX];
 };
 

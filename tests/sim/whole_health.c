@@ -41,6 +41,7 @@ static void answered(struct port *port, bool healthy)
     const struct port_facts at = port_facts(port);
     struct whole *w = at.cluster->whole;
     w->health[at.node].healthy = healthy;
+    w->health[at.node].latency_us = runner_exact_us(at.cluster->runner) - w->health[at.node].asked_us;
     w->figures.unhealthy += !healthy;
     look(at.cluster);
     for (size_t i = 0; healthy && i < w->map.count; i++) {
