@@ -130,6 +130,24 @@ static void replaced_under_load(struct cluster *c)
     stage_expect(c, c->checks.snapshots_installed == 1, "exactly one snapshot is installed");
 }
 
+/* The transfer takes less than an election timeout, and the log after it many round trips. */
+static void prepare_short_snapshot(struct cluster *c)
+{
+    prepare(c);
+    c->liveness.transfer_us = 700000;
+    c->load.think_us_max = THINK_US / 2;
+    for (size_t i = 0; i < c->node_count; i++) {
+        c->machines[i].config.raft.election_timeout_ms = 1500;
+        c->machines[i].config.raft.heartbeat_ms = 10;
+        c->machines[i].config.raft.window_bytes = c->machines[i].config.raft.append_bytes_max = 500;
+    }
+}
+
+static void replaced_by_short_snapshot(struct cluster *c)
+{
+    replaced_under_load(c);
+}
+
 /* Compactions free pages that the sender has yet to send, and writes reuse them. */
 static void rebooted_under_load(struct cluster *c)
 {
@@ -489,6 +507,7 @@ static void log_outgrows_disk(struct cluster *c)
 
 const struct scenario scenarios_catch_up[] = {
     SCENARIO(replaced_under_load, prepare),
+    SCENARIO(replaced_by_short_snapshot, prepare_short_snapshot),
     SCENARIO(rebooted_under_load, prepare),
     SCENARIO(snapshot_with_pinned_wal, prepare),
     SCENARIO(distant_receiver, prepare),

@@ -189,6 +189,13 @@ static bool is_close(const struct raft_actor *a, const struct raft_progress *p)
                             raft_bytes_after(a->core, p->match_index) <= a->config.raft.window_bytes);
 }
 
+/* Without a hold, the entries that the member lacks may soon be trimmed. */
+static bool needs_hold(const struct raft_actor *a, const struct raft_progress *p)
+{
+    uint64_t keep_bytes = a->config.raft.log_keep_bytes;
+    return keep_bytes != 0 && raft_bytes_after(a->core, p->match_index) > keep_bytes / 2;
+}
+
 /* For the leader, while no snapshot is in flight. False: the member is no laggard any more. */
 static bool follow_as_leader(struct raft_actor *a, struct laggard *l)
 {
@@ -197,7 +204,9 @@ static bool follow_as_leader(struct raft_actor *a, struct laggard *l)
     if (!raft_progress_of(a->core, member, &p)) {
         return false;
     }
-    if (is_close(a, &p) && !(p.lacks_table && l->shown.attempt > 0)) {
+    /* A short snapshot counts as a fast round, so the member may seem close before it has received any entry. */
+    bool is_unfinished = l->shown.attempt > 0 && (p.lacks_table || needs_hold(a, &p));
+    if (is_close(a, &p) && !is_unfinished) {
         if (is_visible(l)) {
             log_event(LOG_NOTICE, "member caught up",
                       "%smember=%016" PRIx64 " name=%s snapshots=%" PRIu32 " took_ms=%" PRIu64, a->label, member,
@@ -241,8 +250,7 @@ static void find_slow_members(struct raft_actor *a)
     for (const struct member *m = c->members; m < c->members + c->count; m++) {
         struct raft_progress p;
         if (raft_progress_of(a->core, m->id, &p) && !p.probing && !p.needs_snapshot && !is_close(a, &p) &&
-            a->now_us - p.last_heard_us < timeouts_us(a, 1) &&
-            raft_bytes_after(a->core, p.match_index) > a->config.raft.log_keep_bytes / 2) {
+            a->now_us - p.last_heard_us < timeouts_us(a, 1) && needs_hold(a, &p)) {
             (void)find_or_add(a, m->id);
         }
     }
@@ -321,7 +329,7 @@ void raft_catch_up_flush(struct raft_actor *a, uint64_t now_us)
     c->look_at_us = now_us + UINT64_C(1000) * a->config.raft.heartbeat_ms;
     struct raft_status status;
     raft_status(a->core, &status);
-    if (status.role == RAFT_LEADER && a->config.raft.log_keep_bytes != 0) {
+    if (status.role == RAFT_LEADER) {
         find_slow_members(a);
     }
     if (c->count == 0) {
