@@ -16,6 +16,7 @@
 #define RENEW_EVERY_MS 300
 #define FLOOD_LISTS    20000
 #define REPLY_US       500 /* CPU time of a reply during the flood. Without fair queuing, clients would wait for 10 s */
+#define SLOW_REPLY_US  4000000 /* more than half of the request timeout */
 
 _Static_assert(WHOLE_TTL_S <= 3, "the lease is no longer than those of test_lease.py and test_flood.py");
 
@@ -211,6 +212,38 @@ static void lease_outlives_a_flood(struct cluster *c)
     c->whole->insists = false;
 }
 
+static void prepare_default_timeout(struct cluster *c)
+{
+    prepare(c);
+    for (size_t i = 0; i < c->node_count; i++) {
+        c->machines[i].config.request_timeout_ms = 0;
+    }
+}
+
+/* After each reply about a lease, its sender is busy for SLOW_REPLY_US. */
+static void delay_lease_reply(struct cluster *c, struct actor *to, const struct msg *m)
+{
+    UNUSED(to);
+    const struct result *result = m->kind == CLIENT_REPLY ? ((const struct client_reply *)m)->result : NULL;
+    if (result != NULL && result->lease_count > 0) {
+        runner_spend_us(c->runner, SLOW_REPLY_US);
+    }
+}
+
+/* Every attempt of a keepalive takes longer than the interval between retries, but less than the request timeout. */
+static void slow_keepalive_succeeds(struct cluster *c)
+{
+    size_t node = other_voter(c, begin(c));
+    int64_t lease = grant(c, node);
+    c->whole->timeout_us = WAIT_MS * 1000;
+    c->scenario_state.sent = delay_lease_reply;
+    (void)request(c, node, WHOLE_RENEW, lease);
+    const struct whole_op renewal = request(c, node, WHOLE_RENEW, lease);
+    c->scenario_state.sent = NULL;
+    stage_expect(c, renewal.ended_us - renewal.asked_us >= SLOW_REPLY_US / 2, "the reply was delayed");
+    stage_expect(c, renewal.error == OK && renewal.succeeded, "the slow keepalive succeeds");
+}
+
 const struct scenario scenarios_limits[] = {
     {"pauses_in_planned_changes", 5, 3, 3, POLICY_HEAL_NEVER, 1000, 1 << 20, false, prepare, pauses_in_planned_changes},
     {"pauses_while_a_voter_is_replaced", 4, 3, 3, 2, 1000, 1 << 20, false, prepare, pauses_while_a_voter_is_replaced},
@@ -219,5 +252,7 @@ const struct scenario scenarios_limits[] = {
     {"lease_outlives_a_frozen_leader", 3, 3, 3, POLICY_HEAL_NEVER, 500, 1 << 20, false, prepare,
      lease_outlives_a_frozen_leader},
     {"lease_outlives_a_flood", 3, 3, 3, POLICY_HEAL_NEVER, 1000, 1 << 20, false, prepare, lease_outlives_a_flood},
+    {"slow_keepalive_succeeds", 3, 3, 3, POLICY_HEAL_NEVER, 1000, 1 << 20, false, prepare_default_timeout,
+     slow_keepalive_succeeds},
 };
 const size_t scenarios_limits_count = ARRAY_COUNT(scenarios_limits);

@@ -16,8 +16,9 @@
  *
  * A batch that was certainly lost is proposed again, like every write. A batch that gets no reply, for example because
  * the connection to the leader broke, is proposed again after a while too: all other keepalives wait for it, and
- * renewing a lease twice does no harm. If there is no reply within the request timeout, the streams of the batch end,
- * and their clients open new ones.
+ * renewing a lease twice does no harm. The overdue attempt stays open, and the first attempt that succeeds completes
+ * the batch, because on an overloaded node a retry is no faster than the original. If there is no reply within the
+ * request timeout, the streams of the batch end, and their clients open new ones.
  *
  * Invariants
  *  1. Requests wait in the order of their arrival, and the first `sent` of them are the current batch. So the answers
@@ -25,6 +26,7 @@
  *  2. A stream's state exists as long as its call or a waiting request refers to it.
  *  3. The queue is limited: the number of requests by KEEPALIVES_WAITING_MAX, and each request, with its answer until
  *     the socket has taken that, by the clients' credits for bytes.
+ *  4. All open attempts belong to the current batch. A reply to an earlier batch says nothing about later requests.
  */
 #include "client_lease.h"
 
@@ -37,10 +39,10 @@
 
 #define KEEPALIVE_BATCH_MAX ((size_t)8192) /* ids in one entry: 64 KiB */
 #define KEEPALIVE_PACE_US   UINT64_C(2000)
-/* A batch without a reply is first proposed again after this fraction of the request timeout. Each further wait is
- * twice as long. */
-#define KEEPALIVE_PATIENCES 8
-#define KEEPALIVE_BYTES     64 /* charged for a request and its answer */
+/* Each wait for a reply is twice as long as the one before, so a batch is retried after 1/8, 3/8 and 7/8 of the request
+ * timeout. */
+#define KEEPALIVE_RETRIES_MAX 3
+#define KEEPALIVE_BYTES       64 /* charged for a request and its answer */
 
 /* The state of a LeaseKeepAlive call. */
 struct keepalive_stream {
@@ -62,10 +64,13 @@ struct keepalives {
     struct keepalive *items;  /* a queue: items[first .. first + count - 1] */
     size_t first, count, capacity;
     size_t sent;
-    bool proposed;        /* the current batch goes through the log */
-    uint64_t next_at_us;  /* no batch starts before this time */
-    uint64_t until_us;    /* the current batch fails at this time */
-    uint64_t patience_us; /* time without a reply after which the batch is proposed again */
+    struct client_call
+        *overdue[KEEPALIVE_RETRIES_MAX]; /* earlier attempts of the current batch; `call` has the newest */
+    size_t overdue_count;
+    const struct client_call *reader; /* the attempt that is a read; NULL: all go through the log */
+    uint64_t next_at_us;              /* no batch starts before this time */
+    uint64_t until_us;                /* the current batch fails at this time */
+    uint64_t patience_us;             /* time without a reply after which the batch is proposed again */
 };
 
 int64_t client_lease_id(struct client_actor *a)
@@ -231,11 +236,11 @@ static void send_batch(struct client_actor *a, struct keepalives *k, bool propos
     for (size_t i = 0; i < k->sent; i++) {
         buffer_u64(&ids, (uint64_t)k->items[k->first + i].id);
     }
-    k->proposed = propose;
     if (propose) {
         k->next_at_us = a->now_us + KEEPALIVE_PACE_US;
         call_propose(a, k->call, &(struct command){.op = COMMAND_LEASE_KEEPALIVE, .ids = view_of(ids.data, ids.size)});
     } else {
+        k->reader = k->call;
         call_query(a, k->call, &(struct query){.kind = QUERY_LEASE_RENEW, .body = view_of(ids.data, ids.size)});
     }
     buffer_free(&ids);
@@ -256,9 +261,11 @@ void keepalives_flush(struct client_actor *a)
         call_set_timer(a, k->call, k->next_at_us);
         return;
     }
+    ASSERT(k->overdue_count == 0);
+    ASSERT(k->reader == NULL);
     k->sent = MIN(k->count, KEEPALIVE_BATCH_MAX);
     k->until_us = a->now_us + a->request_timeout_us;
-    k->patience_us = a->request_timeout_us / KEEPALIVE_PATIENCES;
+    k->patience_us = a->request_timeout_us >> KEEPALIVE_RETRIES_MAX;
     send_batch(a, k, a->state.feature_level < FEATURE_LEVEL_0_3);
 }
 
@@ -283,12 +290,34 @@ static void answer(struct client_actor *a, struct keepalive_stream *stream, cons
     }
 }
 
+/* Cancels the attempts that are still open (invariant 4). */
+static void end_batch(struct client_actor *a, struct keepalives *k)
+{
+    while (k->overdue_count > 0) {
+        call_finish(a, k->overdue[0]); /* batch_closed removes it */
+    }
+    call_forget_step(a, k->call);
+    call_set_timer(a, k->call, UINT64_MAX);
+    k->reader = NULL;
+    k->sent = 0;
+}
+
+/* The read could not renew the leases, so the batch needs the log. If the read is overdue, its retry is a proposal
+ * already. */
+static void propose_instead(struct client_actor *a, struct keepalives *k)
+{
+    if (k->reader == k->call) {
+        k->reader = NULL;
+        send_batch(a, k, true);
+    }
+}
+
 static void batch_reply(struct client_actor *a, struct client_call *call, const struct result *result)
 {
     struct keepalives *k = call->state;
     struct response_header header = call_header(a, result->revision);
-    if (!k->proposed && !result->succeeded) {
-        send_batch(a, k, true);
+    if (call == k->reader && !result->succeeded) {
+        propose_instead(a, k);
         return;
     }
     ASSERT(result->lease_count == k->sent);
@@ -300,16 +329,19 @@ static void batch_reply(struct client_actor *a, struct client_call *call, const 
         }
         request_done(asked.stream);
     }
-    k->sent = 0;
-    call_set_timer(a, call, UINT64_MAX);
+    end_batch(a, k);
 }
 
-/* The batch failed, or its outcome is unknown: end its streams, so that their clients start again. */
+/* An attempt failed, or its outcome is unknown. If it is the newest, end the streams of the batch, so that their clients
+ * start again. */
 static void batch_refused(struct client_actor *a, struct client_call *call, enum err error)
 {
     struct keepalives *k = call->state;
-    if (!k->proposed && error != ERR_TIMEOUT) { /* for example, this node lags too far for reads */
-        send_batch(a, k, true);
+    if (call != k->call) {
+        return;
+    }
+    if (call == k->reader && error != ERR_TIMEOUT) { /* for example, this node lags too far for reads */
+        propose_instead(a, k);
         return;
     }
     if (error == ERR_TIMEOUT && a->state.leader_id == 0) {
@@ -322,18 +354,24 @@ static void batch_refused(struct client_actor *a, struct client_call *call, enum
         }
         request_done(asked.stream);
     }
-    k->sent = 0;
-    call_set_timer(a, call, UINT64_MAX);
+    end_batch(a, k);
+}
+
+static void open_call(struct client_actor *a, struct keepalives *k, const struct call_ops *ops)
+{
+    k->call = call_create_internal(a, ops);
+    k->call->state = k;
+    k->call->uncounted = true;
 }
 
 /* The current batch got no reply in time, or the pace allows the next one. */
 static void batch_timer(struct client_actor *a, struct client_call *call)
 {
     struct keepalives *k = call->state;
+    ASSERT(call == k->call);
     if (k->sent == 0) {
         return; /* the flush that follows starts the next batch */
     }
-    call_forget_step(a, call);
     if (a->now_us >= k->until_us) {
         batch_refused(a, call, ERR_TIMEOUT);
         return;
@@ -342,16 +380,27 @@ static void batch_timer(struct client_actor *a, struct client_call *call)
     if (k->patience_us > k->until_us - a->now_us) {
         k->patience_us = k->until_us - a->now_us;
     }
+    ASSERT(k->overdue_count < KEEPALIVE_RETRIES_MAX);
+    k->overdue[k->overdue_count++] = call;
+    open_call(a, k, call->ops);
     send_batch(a, k, true);
 }
 
-/* Only a stop of the node ends the internal call. The stop ends the clients' streams too, so they need no answer
- * here. */
+/* Only a stop of the node ends the newest call. The stop also ends the overdue calls and the clients' streams, so those
+ * need no response here. */
 static void batch_closed(struct client_actor *a, struct client_call *call)
 {
     struct keepalives *k = call->state;
     UNUSED(a);
+    for (size_t i = 0; i < k->overdue_count; i++) {
+        if (k->overdue[i] == call) {
+            k->overdue[i] = k->overdue[--k->overdue_count];
+            return;
+        }
+    }
+    ASSERT(call == k->call);
     k->call = NULL;
+    k->reader = NULL;
     k->sent = 0;
 }
 
@@ -364,9 +413,7 @@ static struct keepalives *keepalives_of(struct client_actor *a)
         a->keepalives = mem_zalloc(sizeof(struct keepalives));
     }
     if (a->keepalives->call == NULL && !a->stopping) {
-        a->keepalives->call = call_create_internal(a, &batch_ops);
-        a->keepalives->call->state = a->keepalives;
-        a->keepalives->call->uncounted = true;
+        open_call(a, a->keepalives, &batch_ops);
     }
     return a->keepalives;
 }

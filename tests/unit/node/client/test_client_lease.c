@@ -336,32 +336,44 @@ static void drop_repeats(struct fixture *f)
     }
 }
 
-/* The outcome of a batch is unknown, and all others wait for it: after a while it is proposed again. A late reply to
- * the first proposal is ignored. */
+/* Skips retries of earlier batches, whose number depends on the machine. */
+static struct batch take_batch_of(struct fixture *f, int64_t lease)
+{
+    struct batch b = take_batch(f);
+    while (b.ids[0] != lease) {
+        b = take_batch(f);
+    }
+    CU_ASSERT_EQUAL(b.count, 1);
+    return b;
+}
+
+/* A batch without a reply is proposed again, because all others wait for it. Either attempt completes the batch, and
+ * the other one's late reply is not taken for that of the next batch. */
 static void an_overdue_batch_is_proposed_again(void)
 {
-    struct fixture f;
-    fixture_start(&f, (struct fixture_options){.request_timeout_ms = 8000});
-    struct link l = link_open(&f);
-    int32_t stream = stream_open(&l);
-    ask(&l, stream, 1);
-    struct batch first = take_batch(&f);
-    ask(&l, stream, 3);
-    struct batch again = take_batch(&f);
-    CU_ASSERT_TRUE(again.request > first.request);
-    CU_ASSERT_EQUAL(again.count, 1);
-    CU_ASSERT_EQUAL(again.ids[0], 1);
-    answer_batch(&f, &first);
-    answer_batch(&f, &again);
-    expect_answers(&l, stream, (const int64_t[]){1}, 1);
-    struct batch next = take_batch(&f);
-    CU_ASSERT_EQUAL(next.count, 1);
-    CU_ASSERT_EQUAL(next.ids[0], 3);
-    answer_batch(&f, &next);
-    expect_answers(&l, stream, (const int64_t[]){1, 3}, 2);
-    drop_repeats(&f);
-    link_close(&l);
-    fixture_end(&f);
+    for (size_t winner = 0; winner < 2; winner++) {
+        struct fixture f;
+        fixture_start(&f, (struct fixture_options){.request_timeout_ms = 8000});
+        struct link l = link_open(&f);
+        int32_t stream = stream_open(&l);
+        struct batch attempts[2];
+        ask(&l, stream, 1);
+        attempts[0] = take_batch_of(&f, 1);
+        ask(&l, stream, 3);
+        attempts[1] = take_batch(&f);
+        CU_ASSERT_TRUE(attempts[1].request > attempts[0].request);
+        CU_ASSERT_EQUAL(attempts[1].count, 1);
+        CU_ASSERT_EQUAL(attempts[1].ids[0], 1);
+        answer_batch(&f, &attempts[winner]);
+        expect_answers(&l, stream, (const int64_t[]){1}, 1);
+        struct batch next = take_batch_of(&f, 3);
+        answer_batch(&f, &attempts[1 - winner]);
+        answer_batch(&f, &next);
+        expect_answers(&l, stream, (const int64_t[]){1, 3}, 2);
+        drop_repeats(&f);
+        link_close(&l);
+        fixture_end(&f);
+    }
 }
 
 /* No reply within the request timeout, and no leader: the client gets etcd's error for that. */
@@ -426,17 +438,22 @@ static void malformed_questions_end_the_stream(void)
     fixture_end(&f);
 }
 
+static void enable_renewal_by_read(struct fixture *f)
+{
+    struct client_state *state = MSG_NEW(struct client_state, CLIENT_STATE, NULL);
+    state->leader_id = 20;
+    state->feature_level = FEATURE_LEVEL_0_3;
+    state->member_id = 20;
+    ACTOR_SEND(f->client, state);
+}
+
 /* Trap 53. The read succeeds, does not succeed, and is refused. */
 static void only_a_read_that_succeeds_spares_the_log(void)
 {
     static const int64_t ids[] = {3, 5, 7};
     struct fixture f;
     fixture_start(&f, (struct fixture_options){0});
-    struct client_state *state = MSG_NEW(struct client_state, CLIENT_STATE, NULL);
-    state->leader_id = 20;
-    state->feature_level = FEATURE_LEVEL_0_3;
-    state->member_id = 20;
-    ACTOR_SEND(f.client, state);
+    enable_renewal_by_read(&f);
     struct link l = link_open(&f);
     int32_t stream = stream_open(&l);
     for (size_t i = 0; i < ARRAY_COUNT(ids); i++) {
@@ -457,9 +474,34 @@ static void only_a_read_that_succeeds_spares_the_log(void)
     fixture_end(&f);
 }
 
+/* Trap 53. An overdue read does not succeed, or is rejected. The client gets the result of the retry. */
+static void a_failed_overdue_read_waits_for_its_retry(void)
+{
+    static const enum err errors[] = {OK, ERR_TIMEOUT};
+    for (size_t i = 0; i < ARRAY_COUNT(errors); i++) {
+        struct fixture f;
+        fixture_start(&f, (struct fixture_options){.request_timeout_ms = 8000});
+        enable_renewal_by_read(&f);
+        struct link l = link_open(&f);
+        int32_t stream = stream_open(&l);
+        ask(&l, stream, 1);
+        uint64_t read_id = take_read_id(&f.raft, RAFT_READ);
+        const struct batch retry = take_batch_of(&f, 1);
+        struct result *r = result_create();
+        r->error = errors[i];
+        result_add_lease(r, &(struct lease_info){.id = 1, .ttl_s = 99});
+        reply_result(&f, read_id, r);
+        answer_batch(&f, &retry);
+        expect_answers(&l, stream, (const int64_t[]){1}, 1);
+        drop_repeats(&f);
+        link_close(&l);
+        fixture_end(&f);
+    }
+}
+
 SUITE("node: Lease at the client port", TEST(ids_are_drawn), TEST(revokes_and_look_ups),
       TEST(only_a_read_that_succeeds_spares_the_log), TEST(keepalives_are_gathered_over_streams),
       TEST(a_half_closed_stream_ends_after_its_answers), TEST(a_closed_stream_leaves_the_others_alone),
       TEST(a_lost_batch_is_proposed_again_and_a_refused_one_ends_its_streams), TEST(an_overdue_batch_is_proposed_again),
       TEST(without_a_leader_a_keepalive_ends), TEST(questions_are_charged_until_their_answers_are_taken),
-      TEST(malformed_questions_end_the_stream))
+      TEST(malformed_questions_end_the_stream), TEST(a_failed_overdue_read_waits_for_its_retry))
