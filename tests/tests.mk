@@ -96,6 +96,11 @@ E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(p
 E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade soak e2e)))
 # These need more than `all`: the released versions, or the programs with AddressSanitizer.
 E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -lE '^import (partitioned|conditions)' $(E2E_SCRIPTS) /dev/null)
+# These saturate the CPUs and check a time limit. Beside other tests they would measure their share of the CPU, which pace.py cannot see.
+E2E_ALONE   := tests/e2e/test_flood.py
+shared_items = $(call script_items,$(filter-out $(E2E_ALONE),$(1)))
+alone_items  = --alone $(call script_items,$(filter $(E2E_ALONE),$(1)))
+E2E_ITEMS    = $(call shared_items,$(E2E_SCRIPTS)) $(call alone_items,$(E2E_SCRIPTS))
 # End-to-end tests mostly wait for elections, so more of them run at a time than there are cores.
 TEST_JOBS    = $$(($(CORES) * 2 + 1))
 
@@ -137,7 +142,7 @@ tsan:
 
 e2e: all
 	@$(MAKE) -j$(CORES) MODE=asan both-programs
-	@tests/run --jobs $(TEST_JOBS) $(call script_items,$(E2E_SCRIPTS))
+	@tests/run --jobs $(TEST_JOBS) $(E2E_ITEMS)
 
 # ---- make test-long ----
 # The long searches have 16 parts, and PART=3 runs one of them. Each part also runs TSAN_NODE, and one half of what `make test`
@@ -158,11 +163,12 @@ test-long:
 	@.ci/deps build test lint
 	@$(MAKE) -j$(CORES) all asan-programs $(SIM) $(ARCHIVE_SIM)
 	@tests/run --jobs $$(($(CORES) * 2)) --build "$(MAKE_COMMAND) -j$(CORES) MODE=tsan thread-programs" \
-	    $(call script_items,$(call in_half,$(E2E_LONG))) \
+	    $(call shared_items,$(call in_half,$(E2E_LONG))) \
 	    $(call script_items,$(call in_half,tests/e2e/test_log_flips.py tests/e2e/test_crash.py),HOLDFAST_LONG=1) \
 	    $(if $(filter 16,$(PART)),$(call script_items,tests/diff/test_diff.py,HOLDFAST_LONG=1)) \
 	    --built $(SIM_LONG_ITEMS) $(call unit_items,tsan,$(TSAN_NODE)) \
-	    $(call unit_items,asan,$(call in_part,$(LONG_UNITS)) $(call in_half,$(MILLION_KEYS)),HOLDFAST_LONG=1)
+	    $(call unit_items,asan,$(call in_part,$(LONG_UNITS)) $(call in_half,$(MILLION_KEYS)),HOLDFAST_LONG=1) \
+	    $(call alone_items,$(call in_half,$(E2E_LONG)))
 	@$(MAKE) sim-mutants MUTANTS="$(basename $(notdir $(LONG_MUTANTS)))"
 	@$(LINT) --deep $(call part_and_changed,$(SOURCES),$(CHANGED))
 

@@ -37,4 +37,4 @@ test-dist-e2e: unpack-dist
 	@.ci/deps build test
 	@$(MAKE) -j$(CORES) all released-programs
 	@HOLDFAST_BIN=$(UNPACKED)/amd64/bin HOLDFAST_PARTITIONS_BIN=$(UNPACKED)/amd64/bin \
-	    tests/run --jobs $(TEST_JOBS) $(call script_items,$(E2E_SCRIPTS))
+	    tests/run --jobs $(TEST_JOBS) $(E2E_ITEMS)
