@@ -96,7 +96,7 @@ E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(p
 E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade soak e2e)))
 # These need more than `all`: the released versions, or the programs with AddressSanitizer.
 E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -lE '^import (partitioned|conditions)' $(E2E_SCRIPTS) /dev/null)
-# These saturate the CPUs and check a time limit. Beside other tests they would measure their share of the CPU, which pace.py cannot see.
+# The flood saturates the CPUs, so its latency would depend on the CPU time that other tests leave. pace.py does not measure that.
 E2E_ALONE   := tests/e2e/test_flood.py
 shared_items = $(call script_items,$(filter-out $(E2E_ALONE),$(1)))
 alone_items  = --alone $(call script_items,$(filter $(E2E_ALONE),$(1)))

@@ -237,7 +237,7 @@ static void slow_keepalive_succeeds(struct cluster *c)
     int64_t lease = grant(c, node);
     c->whole->timeout_us = WAIT_MS * 1000;
     c->scenario_state.sent = delay_lease_reply;
-    (void)request(c, node, WHOLE_RENEW, lease);
+    (void)request(c, node, WHOLE_RENEW, lease); /* makes the sender busy */
     const struct whole_op renewal = request(c, node, WHOLE_RENEW, lease);
     c->scenario_state.sent = NULL;
     stage_expect(c, renewal.ended_us - renewal.asked_us >= SLOW_REPLY_US / 2, "the reply was delayed");

@@ -44,6 +44,8 @@
 #define KEEPALIVE_RETRIES_MAX 3
 #define KEEPALIVE_BYTES       64 /* charged for a request and its answer */
 
+_Static_assert(1000 % (1 << KEEPALIVE_RETRIES_MAX) == 0, "the waits divide a timeout in milliseconds without rounding");
+
 /* The state of a LeaseKeepAlive call. */
 struct keepalive_stream {
     struct client_call *call; /* NULL: the call has ended */
@@ -64,8 +66,8 @@ struct keepalives {
     struct keepalive *items;  /* a queue: items[first .. first + count - 1] */
     size_t first, count, capacity;
     size_t sent;
-    struct client_call
-        *overdue[KEEPALIVE_RETRIES_MAX]; /* earlier attempts of the current batch; `call` has the newest */
+    /* The earlier attempts of the current batch. `call` has the newest. */
+    struct client_call *overdue[KEEPALIVE_RETRIES_MAX];
     size_t overdue_count;
     const struct client_call *reader; /* the attempt that is a read; NULL: all go through the log */
     uint64_t next_at_us;              /* no batch starts before this time */
@@ -332,13 +334,16 @@ static void batch_reply(struct client_actor *a, struct client_call *call, const 
     end_batch(a, k);
 }
 
-/* An attempt failed, or its outcome is unknown. If it is the newest, end the streams of the batch, so that their clients
+/* An attempt failed, or its outcome is unknown. If the batch fails with it, end its streams, so that their clients
  * start again. */
 static void batch_refused(struct client_actor *a, struct client_call *call, enum err error)
 {
     struct keepalives *k = call->state;
-    if (call != k->call) {
-        return;
+    if (k->sent == 0) {
+        return; /* the deadline of an attempt that end_batch has canceled */
+    }
+    if (call != k->call || (error == ERR_OVERLOAD && k->overdue_count > 0)) {
+        return; /* another attempt may still succeed, and the timer is running */
     }
     if (call == k->reader && error != ERR_TIMEOUT) { /* for example, this node lags too far for reads */
         propose_instead(a, k);
@@ -386,8 +391,8 @@ static void batch_timer(struct client_actor *a, struct client_call *call)
     send_batch(a, k, true);
 }
 
-/* Only a stop of the node ends the newest call. The stop also ends the overdue calls and the clients' streams, so those
- * need no response here. */
+/* The newest call ends only when the node stops serving. That also ends the overdue calls and the clients' streams, so
+ * those need no response here. */
 static void batch_closed(struct client_actor *a, struct client_call *call)
 {
     struct keepalives *k = call->state;

@@ -376,6 +376,27 @@ static void an_overdue_batch_is_proposed_again(void)
     }
 }
 
+/* An overloaded leader rejects the retry, and the first attempt succeeds. Then the node stops with two attempts of the
+ * next batch open. */
+static void a_rejected_retry_waits_for_the_overdue_attempt(void)
+{
+    struct fixture f;
+    fixture_start(&f, (struct fixture_options){.request_timeout_ms = 8000});
+    struct link l = link_open(&f);
+    int32_t stream = stream_open(&l);
+    ask(&l, stream, 1);
+    const struct batch first = take_batch_of(&f, 1);
+    reply_error(&f, take_batch_of(&f, 1).request, ERR_OVERLOAD);
+    answer_batch(&f, &first);
+    expect_answers(&l, stream, (const int64_t[]){1}, 1);
+    ask(&l, stream, 3);
+    (void)take_batch_of(&f, 3);
+    (void)take_batch_of(&f, 3);
+    drop_repeats(&f);
+    link_close(&l);
+    fixture_end(&f);
+}
+
 /* No reply within the request timeout, and no leader: the client gets etcd's error for that. */
 static void without_a_leader_a_keepalive_ends(void)
 {
@@ -477,7 +498,7 @@ static void only_a_read_that_succeeds_spares_the_log(void)
 /* Trap 53. An overdue read does not succeed, or is rejected. The client gets the result of the retry. */
 static void a_failed_overdue_read_waits_for_its_retry(void)
 {
-    static const enum err errors[] = {OK, ERR_TIMEOUT};
+    static const enum err errors[] = {OK, ERR_TIMEOUT, ERR_OVERLOAD};
     for (size_t i = 0; i < ARRAY_COUNT(errors); i++) {
         struct fixture f;
         fixture_start(&f, (struct fixture_options){.request_timeout_ms = 8000});
@@ -504,4 +525,5 @@ SUITE("node: Lease at the client port", TEST(ids_are_drawn), TEST(revokes_and_lo
       TEST(a_half_closed_stream_ends_after_its_answers), TEST(a_closed_stream_leaves_the_others_alone),
       TEST(a_lost_batch_is_proposed_again_and_a_refused_one_ends_its_streams), TEST(an_overdue_batch_is_proposed_again),
       TEST(without_a_leader_a_keepalive_ends), TEST(questions_are_charged_until_their_answers_are_taken),
-      TEST(malformed_questions_end_the_stream), TEST(a_failed_overdue_read_waits_for_its_retry))
+      TEST(malformed_questions_end_the_stream), TEST(a_failed_overdue_read_waits_for_its_retry),
+      TEST(a_rejected_retry_waits_for_the_overdue_attempt))
