@@ -2,7 +2,6 @@
 """Prometheus scrapes the cluster of the eight commands, with the certificate and the configuration of docs/security.md."""
 import json
 import pathlib
-import re
 import shutil
 import sys
 import unittest
@@ -10,6 +9,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
 import cluster as e2e  # noqa: E402
+import document  # noqa: E402
 import isolation  # noqa: E402
 import netns  # noqa: E402
 import test_security_document  # noqa: E402
@@ -21,7 +21,7 @@ class Scrape(test_security_document.Page):
     def test_all_three_targets_are_up(self):
         self.follow("Prometheus")
         folder = self.monitor.root / "etc/prometheus"
-        scrape = re.search(r"^```yaml\n(.*?)^```$", pathlib.Path(test_security_document.PAGE).read_text(), re.S | re.M)[1]
+        scrape, = document.listings(test_security_document.PAGE, "yaml")
         (folder / "prometheus.yml").write_text("global: {scrape_interval: 2s}\n" + scrape)
         shutil.copy(pathlib.Path(e2e.ROOT, "etc/monitoring/alerts.yml"), folder)
         process = e2e.start_process(self.monitor.inside("prometheus", "--config.file=/etc/prometheus/prometheus.yml", "--log.level=warn",

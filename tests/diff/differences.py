@@ -209,7 +209,7 @@ TABLE = [
             "Accepts the transaction, and then fails with an internal error. Not tested."),
     Allowed("busy", "`etcdserver: too many requests` has the code RESOURCE_EXHAUSTED (8), as etcd defines it.",
             "Sends UNKNOWN (2). Not tested."),
-    Allowed("partition-header", "With [partitions](../../docs/partitions.md#what-clients-notice), revisions have gaps. "
+    Allowed("partition-header", "With [partitions](../../docs/partitions.md#client-visible-differences), revisions have gaps. "
             "The header may have an "
             "older revision for serializable reads, `LeaseKeepAlive` and `Alarm`, and when a watcher is cancelled or created "
             "with a `start_revision`.", "The newest revision of the node."),

@@ -28,10 +28,11 @@ ARCHIVE = ("-f", "prod/holdfast.conf", "--s3-credentials-file", "prod/s3", "--id
 @unittest.skipIf(netns.why_not(), netns.why_not())
 class Document(unittest.TestCase):
     def section(self, heading, page=PAGE, restore="backup restore"):
+        """Runs the section's blocks, and returns the output of each."""
         blocks = document.shell_blocks(page, heading)
         self.done += blocks
-        return self.site.run_at_desk(line.replace("14:05", self.good_time).replace("backup restore", restore)
-                                     for _, lines in blocks for line in lines)
+        return [self.site.run_at_desk(line.replace("14:05", self.good_time).replace("backup restore", restore) for line in lines)
+                for _, lines in blocks]
 
     def on_host(self, host, heading):
         (_, lines), = document.shell_blocks(RECOVERY, heading)
@@ -68,7 +69,7 @@ class Document(unittest.TestCase):
         crontab = self.site.desk.root / "bin/crontab"
         crontab.write_text('#!/bin/sh\n[ "$1" = - ] && cat >"$0.table"\n')
         crontab.chmod(0o755)
-        self.section("Verify every day")
+        self.section("Daily verification")
         when, command = crontab.with_suffix(".table").read_text().split(" ", 1)
         self.assertEqual(when, "@daily")
         self.site.desk.must("env", "-C", "/", "sh", "-c", command.replace("/usr/local/bin", e2e.BIN))
@@ -94,12 +95,13 @@ class Document(unittest.TestCase):
         self.ctl("put", "shop/a", "apple")
         self.ctl("partition", "split", "shop/m")
         server = self.start_s3()
-        self.section("Turn it on")
+        self.section("Enabling continuous backup")
         self.put_and_archive("shop/z", "zinc")
-        out = self.section("See that it works")
-        self.assertRegex(out, "(?s)full copies 1.*it has the cluster's hash.*backups: active on host")
+        listed, verified = self.section("Listing and verifying backups")
+        document.check_output(PAGE, "backup list", listed)
+        self.assertRegex(verified, "(?s)it has the cluster's hash.*backups: active on host")
         self.verify_as_cron_does()
-        self.assertRegex(self.section("A drill"), "shop/a\napple\nshop/z\nzinc")
+        self.assertRegex(self.section("Restore drill")[0], "shop/a\napple\nshop/z\nzinc")
         self.assertEqual(len(list((server.directory / "backups/prod").iterdir())), 1)
 
         def has_a_time():
@@ -108,24 +110,25 @@ class Document(unittest.TestCase):
 
         e2e.wait_until(has_a_time, "the last put has its time", every_s=0.2)
         self.ctl("del", "shop/", "--prefix")
-        self.assertIn("2 keys to create", self.section("A wrong delete", RECOVERY))
+        document.check_output(RECOVERY, "undo --plan", self.section("Undoing an accidental delete", RECOVERY)[1])
         self.assert_whole("apple", "zinc")
 
-        self.on_host("host2", "Emptying a node")
-        self.on_host("host2", "One node")
+        self.on_host("host2", "Wiping a node")
+        self.on_host("host2", "Replacing a failed node")
         self.assert_whole("apple", "zinc")
 
         self.put_and_archive("shop/b", "bread")
         self.lose("host2", "host3")
-        self.on_host("host1", "Emptying a node")
-        self.section("Everything, from the archive", RECOVERY)
+        self.on_host("host1", "Wiping a node")
+        _, plan, _ = self.section("Point-in-time recovery from the archive", RECOVERY)
+        document.check_output(RECOVERY, "backup restore --plan", plan.removesuffix("\nAFTER host1\n"))
         self.assert_whole("apple", "bread", "zinc")
         self.assertIn("from the archive", self.ctl("undo", "shop/", "--at", self.good_time, *ARCHIVE))
         self.assert_whole("apple", "zinc")
 
         self.put_and_archive("shop/c", "cheese")
         self.lose("host1", "host2", "host3")
-        self.section("Everything, from the archive", RECOVERY, f"backup restore --at {self.good_time}")
+        self.section("Point-in-time recovery from the archive", RECOVERY, f"backup restore --at {self.good_time}")
         self.assert_whole("apple", "zinc")
         self.put_and_archive("shop/d", "dates")
         for page in (PAGE, RECOVERY):

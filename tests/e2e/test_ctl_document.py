@@ -12,17 +12,20 @@ import unittest
 
 import cluster as e2e
 import ctl
+import document
 import isolation
 
+PAGE = os.path.join(e2e.ROOT, "docs", "holdfastctl.md")
+OPERATIONS = os.path.join(e2e.ROOT, "docs", "operations.md")
 LEASE = "694d7b0a"
 # A line, with its here-document if it has one.
 EXAMPLE = re.compile(r"^holdfastctl (?:[^\n]*<<.*?^END'?$|[^\n]*)", re.S | re.M)
 
 
 def examples(heading):
-    text = pathlib.Path(e2e.ROOT, "docs", "holdfastctl.md").read_text(encoding="utf-8")
+    text = pathlib.Path(PAGE).read_text(encoding="utf-8")
     section = text.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
-    found = EXAMPLE.findall("".join(re.findall(r"^```\w*\n(.*?)^```$", section, re.S | re.M)))
+    found = EXAMPLE.findall("".join(block for _, block in document.fenced(section)))
     assert found, f"no examples in {heading!r}"
     return [example.partition("  #")[0].strip() for example in found]
 
@@ -74,6 +77,16 @@ class Examples(unittest.TestCase):
         self.assertEqual((self.folder / "config" / "a").read_bytes(), b"first")
         self.assertIn('{"key":"config/a","value":"first" \t }\n', (self.folder / "config.jsonl").read_text(encoding="utf-8"))
 
+    def test_a_prefix_in_git(self):
+        export, plan, apply = (line for _, (line,) in document.shell_blocks(OPERATIONS, "Keeping a prefix in git"))
+        self.finish(export)
+        file = self.folder / "config.jsonl"
+        file.write_text(file.read_text().replace("first", "edited", 1).replace("config/b", "config/c"))
+        document.check_output(OPERATIONS, "import --plan", self.finish(plan))
+        self.finish(apply)
+        self.assertEqual({kv.key: kv.value for kv in self.node.client.prefix("config/").kvs},
+                         {b"config/a": b"edited", b"config/c": b"first"})
+
     def test_txn(self):
         for example in examples("txn"):
             self.finish(example)
@@ -103,9 +116,8 @@ class Examples(unittest.TestCase):
             self.finish(example)
         self.node.client.put("config/a", "after the backup")
         restores = examples("snapshot restore")
-        for example in restores:
-            if "--prefix" in example:
-                self.finish(example)
+        plan, _ = [self.finish(example) for example in restores if "--prefix" in example]
+        document.check_output(PAGE, "snapshot restore --prefix --plan", plan)
         self.assertEqual(self.value("config/a"), b"first")
         self.assertEqual(self.node.terminate(), 0)
         self.node.wipe()

@@ -196,8 +196,8 @@ class FullDisk(unittest.TestCase):
     def commands_of_the_manual(self):
         """What docs/operations.md tells to do on a full disk."""
         with open(os.path.join(e2e.ROOT, "docs", "operations.md"), encoding="utf-8") as file:
-            section = file.read().partition("**A disk that fills up.**")[2]
-        return re.search(r"^```\n(.*?)^```$", section, re.DOTALL | re.MULTILINE).group(1)
+            section = file.read().partition("### Low disk space")[2]
+        return re.search(r"^```sh\n(.*?)^```$", section, re.DOTALL | re.MULTILINE).group(1)
 
     @isolation.required
     def test_the_manual_makes_room(self):

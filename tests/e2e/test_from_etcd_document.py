@@ -44,11 +44,11 @@ class Page(unittest.TestCase):
         with User(old.address) as client:
             client.put("before", "v", lease=client.ask("Lease", "LeaseGrant", TTL=3600).ID)
             client.add("app")
-        self.assertIn("B: revision 2, 1 key, 1 lease, 1 user, 1 role", self.follow(document.shell_blocks(PAGE, "The move")))
+        self.assertIn("B: revision 2, 1 key, 1 lease, 1 user, 1 role", self.follow(document.shell_blocks(PAGE, "Migration steps")))
         old.close()
         self.cluster["n3"].client.put("after", "v")
 
-        *restore, compare = document.shell_blocks(PAGE, "The way back")
+        *restore, compare = document.shell_blocks(PAGE, "Rollback to etcd")
         self.follow(restore)
         back = ctl.Running([etcd.ETCD, "--name=etcd1", f"--data-dir={self.cluster.directory}/back", f"--listen-peer-urls=http://{peer}",
                             f"--listen-client-urls=http://{old.address}", f"--advertise-client-urls=http://{old.address}"])

@@ -17,8 +17,13 @@ import secured
 @isolation.required
 @unittest.skipIf(netns.why_not(), netns.why_not())
 class Recommended(unittest.TestCase):
-    def follow(self, page, heading):
-        self.site.run_at_desk(document.shell_blocks(os.path.join(e2e.ROOT, "docs", page), heading)[0][1])
+    def follow(self, page, heading, block=0):
+        self.site.run_at_desk(document.shell_blocks(os.path.join(e2e.ROOT, "docs", page), heading)[block][1])
+
+    def check_output(self, page, command):
+        """The pages show a settled cluster, so this waits for one."""
+        path = os.path.join(e2e.ROOT, "docs", page)
+        e2e.wait_until(lambda: document.check_output(path, command, self.ctl(*command.split())), f"{page} shows {command}", every_s=0.2)
 
     def ctl(self, *words):
         return e2e.wait_until(lambda: self.site.desk.must("holdfastctl", *words), " ".join(words), every_s=0.2)
@@ -53,16 +58,18 @@ class Recommended(unittest.TestCase):
     def test_from_eight_commands_to_sqlite3_and_on_to_partitions(self):
         self.site = machines.Site(["host1", "host2", "host3"])
         self.addCleanup(self.site.close)
-        self.follow("security.md", "Three new machines")
+        self.follow("security.md", "Creating a secure cluster")
         first = json.loads(self.ctl("put", "colour", "red", "-o", "json"))["revision"]
         self.ctl("put", "colour", "blue")
         self.read_with_sqlite3()
+        self.check_output("operations.md", "status")
+        self.check_output("members.md", "cluster status")
 
         writer = groups.Writer(list(self.site), 0, ["a/"], connect=self.connect)
         writer.start()
         self.addCleanup(writer.end)
         writer.wait_for_more()
-        self.follow("partitions.md", "When to use them")
+        self.follow("partitions.md", "When to partition")
         writer.wait_for_more()
         writer.end()
         client = self.connect(self.site["host2"].client_address)
@@ -70,6 +77,8 @@ class Recommended(unittest.TestCase):
         for machine in self.site:
             e2e.wait_until(lambda: "colour" in self.query(machine, "group-1/kv.db", "SELECT key FROM kv_readable"), "group 1 has the keys")
         self.assertEqual(self.ctl("get", "colour", "--rev", str(first), "--value-only"), "red\n")
+        self.follow("partitions.md", "When to partition", block=1)
+        self.check_output("partitions.md", "partition list")
         self.site.check_logs()
 
 

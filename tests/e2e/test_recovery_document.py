@@ -52,6 +52,11 @@ class LostDisks(unittest.TestCase):
         env = dict(os.environ, PATH=f"{e2e.BIN}:{os.environ['PATH']}", HOLDFASTCTL_ENDPOINTS=node.client_address)
         code, out, err = e2e.run(["bash", "-c", line], env=env)
         self.assertEqual(code, 0, f"on {node.name}: {line}\n{out}{err}")
+        if "--plan" in line:
+            peers = {f"host{i}:2380": member.peer_address for i, member in enumerate(self.cluster, 1)}
+            for theirs, ours in (paths | peers).items():
+                out = out.replace(ours, theirs)
+            self.plan = out
 
     def follow(self, heading, page=RECOVERY, on=None):
         """on: these hosts in place of those that the page names."""
@@ -90,29 +95,31 @@ class LostDisks(unittest.TestCase):
 
     def test_one_disk(self):
         self.lose(self.two)
-        self.follow("One node")
+        self.follow("Replacing a failed node")
         self.check()
 
     def test_an_emptied_node_keeps_its_old_files_and_those_of_other_nodes(self):
         neighbour = pathlib.Path(self.two.data_dir, "n1", "raft.db")
         neighbour.parent.mkdir()
         neighbour.write_text("of another node")
-        self.follow("Emptying a node")
+        self.follow("Wiping a node")
         self.assertEqual(len(glob.glob(f"{self.two.data_dir}.old-*/group-0/kv.db")), 1)
-        self.follow("One node")
+        self.follow("Replacing a failed node")
         self.assertEqual(neighbour.read_text(), "of another node")
         self.check()
 
     def test_a_majority(self):
         self.lose(self.two, self.three)
-        self.follow("A majority")
+        self.follow("Recovering from quorum loss")
+        document.check_output(RECOVERY, "recover --plan", self.plan)
         self.check()
 
     def test_everything(self):
-        self.follow("A single file", BACKUPS)
+        self.follow("Saving a snapshot", BACKUPS)
         self.lose(self.two)
-        self.follow("Emptying a node", on=["host1", "host3"])
-        self.follow("Everything, from a file")
+        self.follow("Wiping a node", on=["host1", "host3"])
+        self.follow("Restoring from a snapshot")
+        document.check_output(RECOVERY, "snapshot restore --plan", self.plan)
         self.check()
 
 

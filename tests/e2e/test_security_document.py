@@ -28,7 +28,7 @@ class Page(unittest.TestCase):
         self.addCleanup(self.site.close)
         self.prod = pathlib.Path(self.site.directory, "prod")
         self.app, self.monitor = self.add_client_machine("app1", "shop"), self.add_client_machine("monitor", "prometheus")
-        self.done = document.shell_blocks(PAGE, "Three new machines")
+        self.done = document.shell_blocks(PAGE, "Creating a secure cluster")
         out = self.site.run_at_desk(line for _, lines in self.done for line in lines)
         self.assertEqual((out.count("hello"), out.count("permission denied")), (2, 1), out)
         self.functions = ["cd prod"]
@@ -89,16 +89,16 @@ class Document(Page):
         self.assertIn("etcd_server_has_leader 1", self.monitor.must(
             "curl", "-fsS", *(word.replace("shop/tls", "prometheus/holdfast") for word in SHOP), "https://host2:2379/metrics"))
 
-        self.follow("A browser")
+        self.follow("Browser access")
         self.assertRegex(self.in_browser("/ui"), "<title>.*holdfast")
 
         self.site.add("host4")
         self.site.network.names_follow()
-        self.follow("One more machine")
+        self.follow("Adding a node with TLS")
         e2e.wait_until(lambda: "host4" in self.site.desk.must("holdfastctl", "member", "list"), "host4 is a member", every_s=0.2)
 
         first = self.keep("web")
-        self.follow("Renewing certificates")
+        self.follow("Certificate rotation")
         given = (self.app.root / "etc/shop/tls/client.crt").read_text()
         self.assertNotEqual(given, pathlib.Path(first.cert).read_text())
         self.all_may_read()
@@ -106,7 +106,7 @@ class Document(Page):
         for node in self.site:
             node.wait_log("new certificate files are in use port=peer")
 
-        self.follow("A stolen key")
+        self.follow("Revoking a certificate")
         self.is_refused(first, "revoked")
         self.assert_bundles_are_current()
         # A node that takes a new list of revoked certificates ends the handshakes under way, also those of other clients.
@@ -115,7 +115,7 @@ class Document(Page):
         self.site.run_at_desk([*self.functions, "holdfastctl certs renew web", "copy_certificates"])
 
         old_root = self.keep("root")
-        self.follow("Changing the CA", self.all_may_read)
+        self.follow("CA rotation", self.all_may_read)
         shutil.copy(self.prod / "certs/ca.crt", old_root.ca)
         self.is_refused(old_root, "CA")
         self.assert_bundles_are_current()

@@ -65,7 +65,7 @@ class Strangers(unittest.TestCase):
 
 class LostPassword(unittest.TestCase):
     def test_the_steps_of_the_manual(self):
-        """docs/users.md, "A lost password of root"."""
+        """docs/users.md, "Resetting a lost root password"."""
         cluster = e2e.Cluster(3, extra="auth = { bcrypt_cost = 4; };")
         self.addCleanup(cluster.close)
         node, folder = cluster.start()["n1"], os.path.join(cluster.directory, "rescue")

@@ -31,7 +31,7 @@ class Move(unittest.TestCase):
         self.first = self.plane.hosts[0]
 
     def shell(self, host, lines):
-        (_, preamble), = document.shell_blocks(PAGE, "Before the commands")
+        (_, preamble), = document.shell_blocks(PAGE, "Prerequisites")
         return must("bash", "-ec", host.local("\n".join(["trap 'jobs -p | xargs -r kill' EXIT", *preamble, *lines])))
 
     def follow(self, blocks):
@@ -63,12 +63,12 @@ class Move(unittest.TestCase):
         before = self.scale(2, "etcd")
         controllers = {pod: self.first.pods[pod] for pod in ("kube-controller-manager", "kube-scheduler")}
 
-        self.assertIn("\nno differences\n", self.follow(document.shell_blocks(PAGE, "Moving a running cluster")))
+        self.assertIn("\nno differences\n", self.follow(document.shell_blocks(PAGE, "Migrating a running cluster")))
         moved = self.scale(5, "holdfastd")
         self.assertLess(before, moved)
         self.follow(document.shell_blocks(PAGE, "Backups"))
 
-        stop, export, *rest = document.shell_blocks(PAGE, "The way back")
+        stop, export, *rest = document.shell_blocks(PAGE, "Rollback to etcd")
         self.assertIn("\nno differences\n", self.follow([stop, export]))
         for host in self.plane.hosts[1:]:
             shutil.copy(self.first.root / "var/lib/etcd-back.db", host.root / "var/lib")

@@ -102,9 +102,10 @@ apt_in() {
         >"$WORK/apt.log" 2>&1 || { tail -n 20 "$WORK/apt.log" >&2; fail "apt-get in the root"; }
 }
 
-# listing FILE HEADING OPENING: the blocks of that section of a document which begin with ```OPENING.
+# listing FILE HEADING OPENING: the blocks of that section of a document which begin with ```OPENING. A block in a numbered
+# step loses the step's indentation.
 listing() {
-    sed -n "/^## $2\$/,/^## /p" "$1" | sed -n "/^\`\`\`$3\$/,/^\`\`\`\$/{/^\`\`\`/d;p}"
+    sed -n "/^## $2\$/,/^## /p" "$1" | sed "/^   \`\`\`/,/^   \`\`\`\$/s/^   //" | sed -n "/^\`\`\`$3\$/,/^\`\`\`\$/{/^\`\`\`/d;p}"
 }
 
 # boot_and_check DIRECTORY SCRIPT: boot the root with systemd-nspawn and run the script inside as a unit. It prints a line

@@ -246,7 +246,7 @@ make_bucket() {
     cat "$WORK/s3-certs/public.crt" >>"$template/etc/ssl/certs/ca-certificates.crt"
     add_name "$name_server" s3.example.org
     start_s3
-    listing "$page" "The bucket" json | sed '/"Rules"/,$d' >"$WORK/policy"
+    listing "$page" "S3 bucket setup" json | sed '/"Rules"/,$d' >"$WORK/policy"
     check "a bucket" mc mb --with-lock s3/backups
     check "with a lock" mc retention set --default compliance 1d s3/backups
     check "a user" mc admin user add s3 KEY long-secret
@@ -302,7 +302,7 @@ has_a_time() {
 use_credential_process() {
     local root=$WORK/$1
     mv "$root/etc/holdfast/s3" "$root/etc/holdfast/aws"
-    listing "$page" "The bucket" ini >"$root/etc/holdfast/s3"
+    listing "$page" "S3 bucket setup" ini >"$root/etc/holdfast/s3"
     printf 'AWS_EC2_METADATA_DISABLED=true\nAWS_SHARED_CREDENTIALS_FILE=/etc/holdfast/aws\n' >"$root/etc/holdfast/environment"
 }
 
@@ -328,25 +328,25 @@ mode_backup() {
     make_bucket
     boot_with_ssh
     run_first_commands
-    listing "$page" "Turn it on" ini | sed s/SECRET/long-secret/ >"$WORK/desk/root/prod/s3"
-    section "Turn it on"
+    listing "$page" "Enabling continuous backup" ini | sed s/SECRET/long-secret/ >"$WORK/desk/root/prod/s3"
+    section "Enabling continuous backup"
     put_and_archive shop/a apple
-    section "See that it works"
-    section "Verify every day"
+    section "Listing and verifying backups"
+    section "Daily verification"
     check "the job runs as under cron" inside desk env -i -C / HOME=/root PATH=/usr/bin:/bin sh -c "$(inside desk crontab -l | sed -n 's/^@daily //p')"
     check "the cluster knows it" prints 'a restore was verified' desk status
 
-    section "A drill"
+    section "Restore drill"
     check "it has the key" prints '^apple$' echo "$(<"$WORK/output")"
 
     eventually "the put has its time" has_a_time
     check "a wrong delete" desk del shop/ --prefix
-    section "A wrong delete" "$recovery"
+    section "Undoing an accidental delete" "$recovery"
     is_whole apple
 
     stop_s3
-    on_host host2 "Emptying a node"
-    on_host host2 "One node"
+    on_host host2 "Wiping a node"
+    on_host host2 "Replacing a failed node"
     is_whole apple
     check "host2 has joined without S3" not prints 'will not create' inside host2 journalctl -u holdfastd
     start_s3
@@ -362,18 +362,18 @@ mode_backup() {
     check "the service of host1 starts" inside host1 systemctl start holdfast-backup
 
     replace host2 host3
-    on_host host1 "Emptying a node"
-    section "Everything, from the archive" "$recovery"
+    on_host host1 "Wiping a node"
+    section "Point-in-time recovery from the archive" "$recovery"
     is_whole "apple bread"
     put_and_archive shop/c cheese
 
     replace "${hosts[@]}"
-    section "Everything, from the archive" "$recovery" "s/backup restore/& --at $good_time/"
+    section "Point-in-time recovery from the archive" "$recovery" "s/backup restore/& --at $good_time/"
     is_whole apple
     check "the package's node still has its data" prints host1 inside host1 holdfastctl sql -f /var/lib/holdfast/n1 'SELECT value FROM keys'
     put_and_archive shop/d dates
     check "no section with commands was left out" test "$(printf '%s\n' "${sections[@]}" | sort -u | wc -l)" = \
-        "$(grep -hE '^(## |```sh$)' "$page" "$recovery" | grep -A1 '^## ' | grep -c '^```')"
+        "$(grep -hE '^(## | *```sh$)' "$page" "$recovery" | grep -A1 '^## ' | grep -c '^ *```')"
 
     has_no_key host2
     has_no_key host3
@@ -398,7 +398,7 @@ mode_cloud_init() {
     add_machine desk
     touch "$WORK/desk/etc/cloud/cloud-init.disabled"
     boot desk
-    check "config new" inside desk sh -c "$(grep -m1 '^holdfastctl config new' "$source_tree/docs/autoscaling.md" | sed s/example.org/hf.test/)"
+    check "config new" inside desk sh -c "$(grep -m1 '^ *holdfastctl config new' "$source_tree/docs/autoscaling.md" | sed s/example.org/hf.test/)"
     launch vm1 east
     launch vm2 west
     launch vm3 north

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-# nfs.sh: "A shared directory" of docs/backups.md, with the NFS server and client of Debian's kernel. A container cannot serve NFS, so
+# nfs.sh: "Backing up to NFS" of docs/backups.md, with the NFS server and client of Debian's kernel. A container cannot serve NFS, so
 # qemu boots one machine without a network, which mounts its own export. nfs-check.sh runs inside. Needs root, debootstrap, qemu and
 # Debian's packages.
 set -euo pipefail
@@ -17,8 +17,8 @@ trap 'rm -rf --one-file-system "$WORK"' EXIT
 make_base "$root"
 install_packages "$root" linux-image-cloud-amd64 initramfs-tools nfs-kernel-server iproute2 kmod
 install "$here/nfs-check.sh" "$root/check"
-listing "$page" "A shared directory" "sh server" >"$root/server.sh"
-listing "$page" "A shared directory" "sh node" >"$root/node.sh"
+listing "$page" "Backing up to NFS" "sh server" >"$root/server.sh"
+listing "$page" "Backing up to NFS" "sh node" >"$root/node.sh"
 mkfs.ext4 -q -d "$root" "$WORK/disk" 2G >/dev/null
 
 say "booting it"

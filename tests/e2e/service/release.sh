@@ -68,8 +68,8 @@ can_be_restored() {
 # start_cluster [OPTION...]: by docs/security.md, with these options for `config new`; then backups by docs/backups.md.
 start_cluster() {
     run_first_commands "$@"
-    listing "$page" "Turn it on" ini | sed s/SECRET/long-secret/ >"$WORK/desk/root/prod/s3"
-    section "Turn it on" "$page" "s|backups/prod|&/$((++clusters))|"
+    listing "$page" "Enabling continuous backup" ini | sed s/SECRET/long-secret/ >"$WORK/desk/root/prod/s3"
+    section "Enabling continuous backup" "$page" "s|backups/prod|&/$((++clusters))|"
     put_and_archive shop/a apple
 }
 

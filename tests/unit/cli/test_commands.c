@@ -149,9 +149,17 @@ static void command_lines_of_all_documents_are_right(void)
     CU_ASSERT_EQUAL_FATAL(glob("docs/*.md", 0, NULL, &pages), 0);
     for (size_t i = 0; i < pages.gl_pathc; i++) {
         read_file(pages.gl_pathv[i]);
+        bool in_block = false;
         for (const char *line = document; line != NULL; line = strchr(line, '\n')) {
             const struct usage_command *command = NULL;
             line += *line == '\n';
+            const char *unindented = line + strspn(line, " ");
+            if (strncmp(unindented, "```", 3) == 0) {
+                in_block = !in_block;
+            }
+            if (in_block) { /* code blocks in numbered steps are indented */
+                line = unindented;
+            }
             size_t size = strcspn(line, "\n");
             if (strncmp(line, "holdfastctl ", 12) == 0 && memchr(line, '$', size) == NULL) {
                 lines++;
