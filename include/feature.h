@@ -16,7 +16,7 @@
  *   3. The level never falls. Once the entry is in a node's log, that node refuses connections to nodes that understand
  *      less, and older versions refuse its files. Until then every node can go back to the older version.
  *
- * How to add an operation, a message or a table: docs/changing.md, "What the released version cannot read".
+ * How to add an operation, a message or a table: docs/changing.md, "Backward compatibility and feature levels".
  */
 #ifndef HOLDFAST_FEATURE_H
 #define HOLDFAST_FEATURE_H
