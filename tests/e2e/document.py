@@ -18,6 +18,7 @@ VARYING_TEXT = {
     r"(revision +|--rev |--seen-rev |raised by |entry |term |files )\d+": r"\1N",
     r"entries \d+ to \d+": "entries N to N",
     r"[\d.]+ (KiB|MiB|days)\b": r"N \1",
+    r"(?m)^holdfastctl: .* (so far|N MiB).*\n": "",  # progress reports on a slow machine
     # `recover --plan`: a leader may append an entry just after it has lost its followers.
     r"\d+ entries behind that, which are not known to be committed: .*": "all of it",
 }
