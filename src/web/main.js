@@ -39,7 +39,7 @@ const DRAW_MS = 50; // the least time between two drawings
 const notFound = () => () => [heading("No such view"), empty(h("a", {href: "#/overview"}, "Go to the overview"))];
 
 /** @type {View} */
-const notLoaded = () => () => [heading("This view did not load"), empty("Load the page again.", linksToMembers())];
+const notLoaded = () => () => [heading("This view did not load"), empty("Reload the page.", linksToMembers())];
 
 let view = new AbortController();
 
@@ -90,19 +90,19 @@ function linksToMembers() {
 
 function outageNote() {
     if (isHomeRemoved()) {
-        return h("p.problem", {}, "The node that served this page is no longer a member, so the others refuse the page.", linksToMembers());
+        return h("p.problem", {}, "The node that served this page is no longer a member, so the others reject the page.", linksToMembers());
     }
     if (outage()) {
-        return h("p.problem", {}, `No connection: ${outage()}. This view may be out of date. The page keeps trying.`,
-            members().length > 1 && " If its node is no longer a member, the others refuse it.", linksToMembers());
+        return h("p.problem", {}, `No connection: ${outage()}. This view may be out of date. Reconnecting.`,
+            members().length > 1 && " If its node is no longer a member, the others reject it.", linksToMembers());
     }
     if (cluster?.leader_id && cluster.outage) {
         return h("p.problem.finding", {}, `Some keys cannot be read or written: ${cluster.outage}.`);
     }
     if (cluster?.damage) {
-        return h("p.problem.finding", {}, `Damage was found: ${cluster.damage}.`);
+        return h("p.problem.finding", {}, `Corruption detected: ${cluster.damage}.`);
     }
-    return cluster && !cluster.leader_id && h("p.note.finding", {}, "The cluster has no leader. Reads and changes of keys wait for one.");
+    return cluster && !cluster.leader_id && h("p.note.finding", {}, "The cluster has no leader. Requests wait until one is elected.");
 }
 
 function showStatus() {

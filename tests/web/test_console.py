@@ -89,7 +89,7 @@ class Console(ConsoleTest, e2e.ClusterTest):
         value = '["' + "\\n" * 300_000 + '"]'
         self.put("large", value)
         self.go("key", key="large")
-        b.wait_text("This is only the beginning", "#value p")
+        b.wait_text("This preview is truncated", "#value p")
         b.devtools("Page.setDownloadBehavior", behavior="allow", downloadPath=b.directory)
         b.press("Download")
         e2e.wait_until(lambda: pathlib.Path(b.directory, "large").read_text("ascii") == value, "the file has the value")
@@ -178,8 +178,8 @@ class Console(ConsoleTest, e2e.ClusterTest):
         self.addCleanup(self.browser.devtools, "Emulation.setTimezoneOverride", timezoneId="")
         cases = {"14:05": "2026-12-27 14:05:00 -03:30", "23:00": "2026-12-26 23:00:00 -03:30", "0:30 UTC": "2026-12-27 21:00:00 -03:30",
                  "yesterday 9:05:30": "2026-12-26 09:05:30 -03:30", "10 minutes ago": "2026-12-27 21:20:00 -03:30",
-                 "2026-07-01 14:05:30 -02:30": "2026-07-01 14:05:30 -02:30", "2026-02-30 14:05": "no time", "25:00": "no time",
-                 "2026-13-01 14:05": "no time", "": "no time", "2027-01-01 00:00": "in the future"}
+                 "2026-07-01 14:05:30 -02:30": "2026-07-01 14:05:30 -02:30", "2026-02-30 14:05": "not a time", "25:00": "not a time",
+                 "2026-13-01 14:05": "not a time", "": "not a time", "2027-01-01 00:00": "in the future"}
         for text, wanted in cases.items():
             self.assertIn(wanted, self.browser.execute_script("""
                 const [{parseTime}, {moment}] = [await import("/ui/lib/time.js"), await import("/ui/lib/format.js")];
@@ -298,7 +298,7 @@ class Console(ConsoleTest, e2e.ClusterTest):
             for tool in "curl", "etcdctl", "holdfastctl":
                 b.execute_script("arguments[0].click()", b.named(tool))
                 lines = [line for line in b.texts("dialog pre") if "watch" not in line]
-                self.assertTrue(lines or (tool != "curl" and f"{tool} cannot ask" in b.texts("dialog")[0]))
+                self.assertTrue(lines or (tool != "curl" and f"{tool} has no equivalent" in b.texts("dialog")[0]))
                 for line in lines:
                     self.assertTrue(line.startswith(tool), line)
                     code, out, err = e2e.run(["bash", "-c", line + (" --fail" if tool == "curl" else "")], env=environment)
@@ -344,16 +344,16 @@ class Console(ConsoleTest, e2e.ClusterTest):
         b.wait_text("Authentication is off")
         b.press("Add user")
         self.type(name, Keys.TAB * 2, "secret", Keys.TAB, "secre", Keys.ENTER)
-        b.wait_text("The two passwords differ.", "dialog")
+        b.wait_text("The passwords do not match.", "dialog")
         self.check_looks("add-user")
-        b.fill("Password again", "secret\n")
+        b.fill("Confirm password", "secret\n")
         self.wait_lines("dialog, #users tbody th", [shown])
         b.press("Add role")
         self.type("app", Keys.ENTER)
         for right, extent, keys in [("read", "all keys", []), ("read and write", "keys with a prefix", ["a/"]),
                                     ("write", "one key", [r"b\xff"]), ("read", "a range of keys", ["c", "e"])]:
             b.press("Grant permission: app")
-            self.choose("Right", right)
+            self.choose("Permission", right)
             self.choose("For", extent)
             b.named("For").send_keys("".join(Keys.TAB + key for key in keys))
             self.submit("Grant")

@@ -53,7 +53,7 @@ class Changes(ConsoleTest):
         self.submit("Save")
         self.assertEqual(self.stored("after"), b"edited")
         self.go("overview")
-        b.wait_text("silent for", STATES)
+        b.wait_text("unreachable for", STATES)
         b.wait_text(f"{home.name} is down", "#findings")
         self.wait_lines(".verdict", ["Warning"])
         self.assertIn("–", self.lines("td[data-title=Lag]"))  # the new leader has never heard that node
@@ -67,7 +67,7 @@ class Changes(ConsoleTest):
         self.go("key", key="after")
         b.wait_text("edited", "pre.value")
         self.go("top")
-        b.wait_text(f"Nothing from {hanging.name}")
+        b.wait_text(f"No data from {hanging.name}")
 
         cluster.running()[0].kill9()
         b.wait_text("The cluster has no leader")
@@ -101,10 +101,10 @@ class Changes(ConsoleTest):
         cluster["n5"].program = str(released.programs(released.V0_3) / "holdfastd")
         cluster.start()
         self.load()
-        self.browser.wait_text("n2 has stepped aside, because its disk is full", "#findings")
+        self.browser.wait_text("n2 is degraded (aside) because its disk is full", "#findings")
         self.wait_lines(".verdict", ["Warning"])
         self.browser.press("Members")
-        self.browser.wait_text("n2 has stepped aside and sends clients away, because its disk is full", "#members")
+        self.browser.wait_text("n2 is degraded (aside) and shedding clients because its disk is full", "#members")
 
         def first_row():
             return [re.sub(r"^\d.*", "figure", text, flags=re.S) for text in self.browser.texts("#round-trips tbody tr:first-child td")]
@@ -123,7 +123,7 @@ class Changes(ConsoleTest):
         self.wait_lines("#outage p, .verdict", ["Critical"])
         self.browser.press("Members")
         self.browser.wait_text("the replica of group 0 at n2 is damaged, and cannot be repaired", "#outage .problem")
-        self.wait_lines(STATES, ["up", "damaged", "up"])
+        self.wait_lines(STATES, ["up", "corrupt", "up"])
 
     def test_from_three_voters_to_five(self):
         b = self.browser
@@ -164,7 +164,7 @@ class Changes(ConsoleTest):
         plan_like_holdfastctl(["n1", "n4"], 1)
         plan_like_holdfastctl(cluster.nodes, 5)
         self.confirm("Apply", "Apply")
-        self.wait_lines("#plan .badge", ["done", "done", "under way"])
+        self.wait_lines("#plan .badge", ["done", "done", "in progress"])
         self.check_looks("members")
         for name in "n4", "n5":
             cluster[name].write_config([cluster[name]], join=[self.node])
@@ -236,7 +236,7 @@ class Changes(ConsoleTest):
 
         e2e.wait_until(shows_load, "graphs and partitions show the load", every_s=0.2)
         self.wait_equal(lambda: len(re.findall(r"n\d \w+ up \d+ [\d,]+ 0 [\d.,]+ .?s [\d.,]+ .iB \d\.\d", self.lines("#nodes")[0])), 3)
-        b.wait_text("at rest", "#autopilot")
+        b.wait_text("idle", "#autopilot")
         b.wait_text("no backup service", "#findings")
         self.assertEqual(b.texts("#findings [data-key=not_checked]"), [])
         self.check_looks("overview")
@@ -308,7 +308,7 @@ class Changes(ConsoleTest):
         self.call("cluster/partitions/change", action="SPLIT", at=b64("t"), name="late", nodes=["n2"])
         b.wait_text("go to late: copying", "#progress")
         self.check_looks("partitions")
-        self.confirm("Cancel split or merge", "Give up")
+        self.confirm("Cancel split or merge", "Abort")
         self.wait_lines("#progress, #partitions tbody th", ["main", "rest"])
         self.confirm("Merge: rest", "Merge")
         self.wait_lines("#partitions th a", ["main"])
@@ -365,7 +365,7 @@ class Insight(ConsoleTest):
         self.confirm(f"Close: {address}", "Disconnect")
         with contextlib.suppress(ConnectionResetError):
             e2e.wait_until(lambda: not watcher.recv(4096), "the node has closed the connection")
-        b.wait_text("No such connections.")
+        b.wait_text("No matching connections.")
 
     def test_events_and_the_page_of_a_node(self):
         b = self.browser
@@ -374,14 +374,14 @@ class Insight(ConsoleTest):
         b.press("n2")
         b.wait_text('node = "n2"', "#settings")
         self.confirm("Check now", "Check")
-        e2e.wait_until(lambda: re.search(r"group 0 \w+ sound \d+ s ago [23] of 3 0", self.lines("#replicas")[0]), "the check is over")
+        e2e.wait_until(lambda: re.search(r"group 0 \w+ intact \d+ s ago [23] of 3 0", self.lines("#replicas")[0]), "the check is over")
         self.assertEqual(set(self.lines("td[data-title='Reported by']")), {"n2"})
         self.check_looks("node")
 
         old = cluster.leader()
         old.terminate()
         b.press("Events")
-        b.wait_text(f"Nothing from {old.name}", "main .note")
+        b.wait_text(f"No data from {old.name}", "main .note")
         self.check_looks("events")
         self.assertNotRegex("".join(self.lines("#events tbody tr")), "sum of all limits|connected to peer")
         b.wait_text("starting", "#events")
@@ -393,9 +393,9 @@ class Insight(ConsoleTest):
                                          "".join(self.lines("#events tbody tr"))), "the election is one event", every_s=0.2)
         self.assertEqual(set(self.lines("td[data-title=Kind]")), {"elections"})
         self.go("node", name=old.name)
-        b.wait_text("silent for", "#member")
+        b.wait_text("unreachable for", "#member")
         self.go("node", name="<n9>")
-        b.wait_text("no member of this name")
+        b.wait_text("no member with this name")
 
     def test_the_browser_reaches_only_one_node(self):
         b = self.browser
@@ -414,7 +414,7 @@ class Insight(ConsoleTest):
         self.assertIs(cluster.leader(), self.node)
         silent.pause()
         self.go("clients")
-        b.wait_text(f"Nothing from {silent.name}")
+        b.wait_text(f"No data from {silent.name}")
         b.wait_text(f"{self.node.name}/", "#clients")
 
     def test_beside_a_node_of_0_3(self):
@@ -438,7 +438,7 @@ class Insight(ConsoleTest):
         for view, text in ("top", "127.0.0.1"), ("clients", "n1/"), ("events", "is the leader"), ("node", "1 replica"):
             self.go(view, name="n3")
             self.browser.wait_text(text, ".card")
-            self.wait_lines("main :is(.note, .problem)", ["Nothing from n3: it runs holdfast 0.2.0, and this needs 0.3."])
+            self.wait_lines("main :is(.note, .problem)", ["No data from n3: it runs holdfast 0.2.0, but this requires 0.3."])
 
 
 class Access(ConsoleTest):
@@ -472,16 +472,16 @@ class Access(ConsoleTest):
         self.assertIn(b'{"error":', with_status.answer.read().splitlines()[-1])
         self.assertEqual(self.ask("GET", "/ui/main.js").status, 200)
         self.log_in("ann", "wrong")
-        b.wait_text("The user name or the password is wrong.", "dialog")
+        b.wait_text("Incorrect user name or password.", "dialog")
         self.check_looks("login")
         self.log_in("ann", "ann-pw")
         b.wait_text("root", "#findings [data-key=not_checked]")
         b.press("Members")
-        b.wait_text("Changes of members need the role root.")
+        b.wait_text("Membership changes require the root role.")
         self.assertEqual(b.texts("main button"), ["Copy as command", "Plan"])
         for view in "top", "clients", "events", "node", "partitions", "users":
             self.go(view, name="n1")
-            b.wait_text("the role root.", "main")
+            b.wait_text("the root role.", "main")
             self.assertLessEqual(set(b.texts("main :is(button, .problem)")), {"Copy as command", "Find"})
         self.wait_lines(".chips li", ["app", "read and write: the prefix app/", "read: the key docs/one"])
         b.press("Sizes")
@@ -503,7 +503,7 @@ class Access(ConsoleTest):
         b.press("Edit")
         b.fill("Value", "draft")
         self.call("auth/user/changepw", name="ann", password="new-pw")  # ends the token
-        b.wait_text("Your log-in has ended.", "dialog")
+        b.wait_text("Your session has expired.", "dialog")
         self.log_in("ann", "new-pw")
         b.press("Save")
         self.wait_lines("dialog, pre.value", ["draft"])
@@ -516,7 +516,7 @@ class Access(ConsoleTest):
         b.press("Users")
         b.press("Password: root")
         b.fill("Password", "other-pw\tother-pw\n")
-        b.wait_text("Your log-in has ended.", "dialog")
+        b.wait_text("Your session has expired.", "dialog")
         self.log_in("root", "other-pw")
         self.wait_lines("dialog, #users tbody th", ["ann", "root"])
 
@@ -550,7 +550,7 @@ class Access(ConsoleTest):
         self.load()
         self.call("auth/role/add", name="app")
         for view, text in {"overview": "no backup service", "keys": "1 key", "key": "kept", "leases": "1 of 1", "members": "1 member",
-                           "sizes": "100 %", "top": "127.0.0.1", "clients": "127.0.0.1", "events": "is the leader", "node": "sound",
+                           "sizes": "100 %", "top": "127.0.0.1", "clients": "127.0.0.1", "events": "is the leader", "node": "intact",
                            "partitions": "the end", "users": "1 role"}.items():
             self.go(view, key="a", name="n1")
             b.wait_text(text)

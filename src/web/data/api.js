@@ -81,7 +81,7 @@ function refusal(text, current) {
  */
 export async function* stream(origin, path, requests, signal, credentials = "include") {
     if (connection.awaitsLogin && path !== "auth/authenticate") {
-        throw new ApiError(Code.UNAUTHENTICATED, "Waiting for the log-in.");
+        throw new ApiError(Code.UNAUTHENTICATED, "Waiting for login.");
     }
     const request = within(signal);
     const token = path === "auth/authenticate" ? "" : connection.token;
@@ -115,7 +115,7 @@ export async function* stream(origin, path, requests, signal, credentials = "inc
             }
         }
     } catch (error) {
-        throw error instanceof ApiError ? error : new ApiError(Code.NO_ANSWER, `${new URL(origin).host} does not answer`);
+        throw error instanceof ApiError ? error : new ApiError(Code.NO_ANSWER, `${new URL(origin).host} is not responding`);
     } finally {
         request.abort();
     }

@@ -105,7 +105,7 @@ export function failureOf(member) {
     if (direct) { // it has not answered yet
         return /^0\.[123]\./.test(member.version ?? "") ? undefined : forwarded;
     }
-    return current.problem ? current : forwarded ?? (current.forwards === false ? {problem: "load the page again to reach it"} : undefined);
+    return current.problem ? current : forwarded ?? (current.forwards === false ? {problem: "reload the page to reach it"} : undefined);
 }
 /**
  * The greatest value that a node reports.

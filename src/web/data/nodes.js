@@ -94,7 +94,7 @@ export async function ask(member, method, request, signal) {
     await untilStatus(() => isOld(member.version) || feedOf(member.id) || failureOf(member) || isGone(), signal);
     const feed = feedOf(member.id), version = feed?.recent[0].cluster.version ?? member.version;
     if (isOld(version) || !feed) {
-        const problem = isOld(version) ? `it runs holdfast ${version}, and this needs 0.3` : failureOf(member)?.problem;
+        const problem = isOld(version) ? `it runs holdfast ${version}, but this requires 0.3` : failureOf(member)?.problem;
         return {member, problem: problem ?? "it is no longer a member"};
     }
     const waiting = within(signal);

@@ -70,7 +70,7 @@ export async function takeStep(step, signal) {
     }
     const [action, request] = Object.entries(step).find(([name]) => name in PATHS) ?? [];
     if (!action) {
-        throw new Error("This page does not know that kind of step. Load it again");
+        throw new Error("This page does not support that kind of step. Reload it");
     }
     const answer = await write(PATHS[/** @type {keyof PATHS} */ (action)], request);
     if (step.partitions) {

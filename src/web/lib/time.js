@@ -68,7 +68,7 @@ function readTime(text, nowMs) {
 export function parseTime(text, nowMs) {
     const ms = readTime(text, nowMs);
     if (!(ms > 0)) {
-        throw new Error(`"${text}" is no time. Expected a revision, or one like 14:05, 2026-12-28 14:05:30 or 10 minutes ago.`);
+        throw new Error(`"${text}" is not a time. Expected a revision, or a time like 14:05, 2026-12-28 14:05:30 or 10 minutes ago.`);
     }
     if (ms > nowMs) {
         throw new Error(`"${text}" is in the future.`);

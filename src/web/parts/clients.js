@@ -30,7 +30,7 @@ export function clientsOf(replies) {
 
 /** @param {Client} client */
 function close({id, member, name, address, user}) {
-    const text = "Its calls and watchers end, and its leases stay. Most clients connect again at once.";
+    const text = "This cancels its requests and watches, but not its leases. Most clients reconnect immediately.";
     const fields = () => h("pre", {}, controlLine(["clients", "close", name]));
     confirmAction({title: `Close the connection ${user && `of ${user} `}from ${address}?`, text, verb: "Disconnect", danger: true, fields},
         () => tell(member, "close_client", {id}).then(() => `Closed the connection from ${address}.`));
@@ -38,7 +38,7 @@ function close({id, member, name, address, user}) {
 
 /** @param {Client[]} clients */
 export function clientsTable(clients) {
-    const columns = ["Address", "User", ">Age", ">Idle", ">Calls", ">Watchers", ">In", ">Out", ">Unsent"];
+    const columns = ["Address", "User", ">Age", ">Idle", ">Requests", ">Watchers", ">In", ">Out", ">Unsent"];
     return table("Clients", mayManage() ? [...columns, ">Actions"] : columns, clients.map(client => ({
         key: client.name,
         cells: [

@@ -96,7 +96,7 @@ function show(commands) {
                 result = await copy(byId(`command-${i}`)) ? `Copied: ${command.title}` : "The command is selected. Press Ctrl+C.";
                 draw();
             }, {label: `Copy: ${command.title}`}),
-        ] : h("p.quiet", {}, `${chosenTool} cannot ask for this. Use ${command.path ? "curl" : "holdfastctl"}.`))),
+        ] : h("p.quiet", {}, `${chosenTool} has no equivalent command. Use ${command.path ? "curl" : "holdfastctl"}.`))),
         h("div.row.end", {}, h("span.quiet", {role: "status"}, result), button("Close", close)),
     ]);
 }

@@ -27,7 +27,7 @@ const editableText = value => value.includes("\r") ? null : toText(value);
 function conflictNote(seen, found) {
     const hadTtl = isShared(seen?.lease);
     const what = !found ? hadTtl ? "This key has expired or was deleted." : "Another client has deleted this key." :
-        seen ? `Another client has changed this key at revision ${found.revision}:` : "This key exists already:";
+        seen ? `Another client has changed this key at revision ${found.revision}:` : "This key already exists:";
     return h("div.note", {role: "alert"}, h("p", {}, h("strong", {}, "Not saved. "), what),
         found && showDifference(seen?.value ?? "", found.value),
         hadTtl && !found?.lease && h("p", {}, "If you overwrite that change, the key does not expire."));
@@ -92,7 +92,7 @@ export function openEditor(name, seen, saved) {
     async function loadFile() {
         const file = input("edit-file").files?.[0];
         if (file && file.size > FILE_BYTES_MAX) {
-            throw new Error(`${file.name} has ${size(file.size)}. No node takes more than ${size(FILE_BYTES_MAX)}.`);
+            throw new Error(`${file.name} is ${size(file.size)}. No node accepts more than ${size(FILE_BYTES_MAX)}.`);
         }
         if (file) {
             fill(fromArray(new Uint8Array(await file.arrayBuffer())), "Text");

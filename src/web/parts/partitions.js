@@ -20,7 +20,7 @@ export function partitionsBar(parts) {
     const total = sum(parts.map(part => part.bytes || 1));
     const widths = parts.map(part => 100 * (EQUAL_SHARE / parts.length + (1 - EQUAL_SHARE) * (part.bytes || 1) / total));
     return parts.length > 1 &&
-        h("svg.bar", {role: "img", "aria-label": "The key space. A wider partition has more data. The table has the figures."},
+        h("svg.bar", {role: "img", "aria-label": "The keyspace. Wider partitions hold more data; see the table for sizes."},
             parts.map((part, i) => h("rect", {x: `${sum(widths.slice(0, i))}%`, width: `${widths[i]}%`, height: 24, fill: colourOf(part)},
                 h("title", {}, `${part.title}: ${size(part.bytes)}`))));
 }

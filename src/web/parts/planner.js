@@ -53,7 +53,7 @@ async function apply(chosen, draw) {
         }
         notify("The plan is applied. The autopilot chooses the voters.");
     } catch (error) {
-        failure = `Step ${chosen.done + 1}: ${run.signal.aborted ? "stopped" : message(error)}. Plan again to go on.`;
+        failure = `Step ${chosen.done + 1}: ${run.signal.aborted ? "stopped" : message(error)}. Plan again to continue.`;
         notify(failure);
     }
     run.abort();
@@ -84,14 +84,14 @@ export function plannerCard(draw) {
         draw();
     };
     return card("plan", "Plan and apply", null,
-        h("p.quiet", {}, "Change the members below, or paste a configuration, also with partitions. ",
-            "The plan shows the steps before anything happens."),
+        h("p.quiet", {}, "Edit the members below, or paste a configuration file, which may include partitions. ",
+            "You can review the plan before applying it."),
         field("Declared cluster", "textarea.mono", {id: "declaration", rows: 9, wrap: "off", readonly: isApplying(), oninput: edited},
             text ?? (cluster && declaration(cluster))),
         problem(failure),
         h("div", {role: "status"}, shown && (shown.steps.length === 0 ? "Nothing to do: the cluster is as declared." :
             h("ol.steps", {}, shown.steps.map((step, i) => h("li", {}, step.text, " ",
-                i < shown.done ? badge("done", "good") : i === shown.done && isApplying() && badge("under way", "accent")))))),
+                i < shown.done ? badge("done", "good") : i === shown.done && isApplying() && badge("in progress", "accent")))))),
         row(isApplying() ? button("Stop", stopApplying) : button("Plan", () => planAgain(draw)),
             shown && !shown.run && shown.steps.length > 0 && mayManage() &&
                 button("Apply", () => askToApply(shown, draw), {kind: "primary"})));

@@ -46,7 +46,7 @@ function cell(from, to) {
 export function roundTripsCard() {
     const all = members().filter(member => member.role !== "ROLE_DECLARED");
     const rows = all.map(from => ({key: from.id, cells: [nameOf(from), ...all.map(to => cell(from, to))]}));
-    return all.length > 1 && card("round-trips", "Round trips", quiet("the shortest of the last seconds, in ms"),
+    return all.length > 1 && card("round-trips", "Round trips", quiet("recent minimum, in ms"),
         h("div.scrolls", {tabindex: 0, role: "group", "aria-label": "Table of round trips"},
             table("Round trips", ["From", ...all.map(to => `>${nameOf(to)}`)], rows)));
 }

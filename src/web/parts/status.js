@@ -10,10 +10,11 @@ import {badge, card, facts, nodeLink, row, share, table} from "./widgets.js";
 
 /** @type {Record<string, string>} */
 const ROLES = {
-    ROLE_VOTER: "voter", ROLE_STANDBY: "standby", ROLE_JOINING: "becoming a voter", ROLE_LEAVING: "giving up its vote",
+    ROLE_VOTER: "voter", ROLE_STANDBY: "standby", ROLE_JOINING: "becoming a voter", ROLE_LEAVING: "becoming a standby",
     ROLE_DECLARED: "declared",
 };
-export const CONDITIONS = {CONDITION_REPAIRING: "repairs damage", CONDITION_DISPUTED: "differs from others", CONDITION_STUCK: "damaged"};
+export const CONDITIONS = {CONDITION_REPAIRING: "repairing corruption", CONDITION_DISPUTED: "differs from others",
+    CONDITION_STUCK: "corrupt"};
 
 /** @param {Member} member */
 export function roleBadges(member) {
@@ -38,8 +39,8 @@ export function asideOf(member) {
 export function asideNote(list) {
     const lines = list.flatMap(member => {
         const aside = asideOf(member);
-        const away = aside?.sends_away ? " and sends clients away" : "";
-        return aside ? [`${nameOf(member)} has stepped aside${away}, because ${aside.text}.`] : [];
+        const away = aside?.sends_away ? " and shedding clients" : "";
+        return aside ? [`${nameOf(member)} is degraded (aside)${away} because ${aside.text}.`] : [];
     });
     return lines.length > 0 && h("ul.note", {}, lines.map(line => h("li", {}, line)));
 }
@@ -54,14 +55,14 @@ export function healthOf(member) {
         return ["not started", "warn"];
     }
     if (cluster?.from_leader && !member.alive && !outage() && !asideOf(member)) {
-        return [`silent for ${age(member.silent_ms)}`, "bad"];
+        return [`unreachable for ${age(member.silent_ms)}`, "bad"];
     }
     const alarm = cluster?.alarms?.find(one => one.member_id === member.id);
     if (alarm) {
         return [CONDITIONS[alarm.condition], "bad"];
     }
     if (status?.disk_hangs) {
-        return ["disk hangs", "bad"];
+        return ["disk stalled", "bad"];
     }
     if (status?.low_space) {
         return ["disk full", status.writes_refused ? "bad" : "warn"];
@@ -70,11 +71,11 @@ export function healthOf(member) {
         return ["catching up", "warn"];
     }
     if (asideOf(member) && cluster?.leader_id) {
-        return ["stepped aside", "warn"];
+        return ["degraded", "warn"];
     }
     if (!status) {
         const failed = failureOf(member);
-        return failed ? [failed.refusesToken ? "log in again to see it" : "no answer to this page", "warn"] : ["connecting", ""];
+        return failed ? [failed.refusesToken ? "log in again to see it" : "unreachable from this page", "warn"] : ["connecting", ""];
     }
     return status.cluster.leader_id ? ["up", "good"] : ["has no leader", "warn"];
 }
@@ -105,7 +106,7 @@ export function catchUpCard() {
     const all = catchUps();
     const failures = new Set(all.filter(one => one.cause).map(one => `A transfer to ${one.member} failed: ${one.cause}.`));
     return all.length > 0 && card("catch-up", "Catching up", null,
-        table("Replicas that catch up", ["Node", "Group", "From", "Phase", ">Progress", ">Bytes", ">Rate", ">Time left"],
+        table("Replicas catching up", ["Node", "Group", "From", "Phase", ">Progress", ">Bytes", ">Throughput", ">Time left"],
             all.map(catchUpRow)),
         failures.size > 0 && h("ul.note", {}, [...failures].map(line => h("li", {}, line))));
 }
@@ -115,7 +116,7 @@ export function catchUpCard() {
  * @param {import("../data/nodes.js").Reply[]} replies
  */
 export function missingNote(replies) {
-    const lines = replies.filter(reply => reply.problem).map(({member, problem}) => `Nothing from ${nameOf(member)}: ${problem}.`);
+    const lines = replies.filter(reply => reply.problem).map(({member, problem}) => `No data from ${nameOf(member)}: ${problem}.`);
     return lines.length > 0 && h("ul.note", {}, lines.map(line => h("li", {}, line)));
 }
 
@@ -125,14 +126,14 @@ export function autopilotCard(...controls) {
     const state = policy.paused ? badge("paused", "warn") :
         !known ? badge("unknown") :
             cluster?.change_pending || autopilot.action === "CHANGE" ? badge("changing the voters", "accent") :
-                autopilot.action === "WAIT" ? badge("waiting", "warn") : badge("at rest", "good");
+                autopilot.action === "WAIT" ? badge("waiting", "warn") : badge("idle", "good");
     const ago = age(autopilot.last_change_ago_ms);
     return card("autopilot", "Autopilot", state, facts("facts", {
         "Voters": `${members().filter(votes).length} now, target ${policy.voters ?? `auto (${cluster?.voters_wanted})`}`,
-        "Replaces a silent voter": policy.heal_after_s ? `after ${duration(policy.heal_after_s)}` : "never",
-        "Removes a silent standby": policy.remove_after_s ? `after ${duration(policy.remove_after_s)}` : "only to free a place",
+        "Replaces a failed voter": policy.heal_after_s ? `after ${duration(policy.heal_after_s)}` : "never",
+        "Removes a failed standby": policy.remove_after_s ? `after ${duration(policy.remove_after_s)}` : "only to free a slot",
         ...cluster?.zones && {"Survives the loss of": cluster.zones.map(z => `${z.name}: ${z.needed_by ? "no" : "yes"}`).join(", ")},
-        "Last decision": known ? autopilot.reason || "nothing to change" : "only the leader knows it",
+        "Last decision": known ? autopilot.reason || "nothing to change" : "known only to the leader",
         "Last change": autopilot.last_change ? `${autopilot.last_change}, ${ago} ago` : known ? "none by this leader" : "–",
     }), ...controls);
 }

@@ -33,7 +33,7 @@ function showPlan({steps}, target) {
     return [
         h("p", {role: "status"}, `${count(steps.length, "key")} to write for ${target}.`),
         steps.some(step => step.wanted?.lease) &&
-            h("p.note", {}, `A lease that has ended returns for ${LEASE_TTL_S} s. Its keys go with it unless a client renews it.`),
+            h("p.note", {}, `Expired or revoked leases are recreated for ${LEASE_TTL_S} s. Their keys expire unless a client renews them.`),
         ...keyTable("Plan", steps.map(({key, wanted, seen}) => ({key, action: !seen ? "create" : wanted ? "change" : "delete"}))) || [],
     ];
 }
@@ -50,7 +50,7 @@ export function openUndo({prefix, revisionText}) {
         const revision = ms ? await revisionAt(ms) : Number(text);
         try {
             if (!revision) {
-                throw new NeedsCommand(`${moment(ms)} is before the kept history.`);
+                throw new NeedsCommand(`${moment(ms)} is before the retained history.`);
             }
             state = {plan: await planUndo(prefix, revision), target: `revision ${revision}${ms ? `, as of ${moment(ms)}` : ""}`};
         } catch (error) {
@@ -103,12 +103,12 @@ export function openUndo({prefix, revisionText}) {
                     {id: "undo-to", value: revisionText, placeholder: "14:05", readonly: Boolean(busy), oninput: forget}),
                 h("button.button", {type: "submit"}, "Plan")),
             problem(failure),
-            command && [h("p", {}, "On the machine of a node, this command also takes keys from the archive:"), h("pre", {}, command)],
+            command && [h("p", {}, "On a node, this command can also restore keys from the backup archive:"), h("pre", {}, command)],
             ...plan && !kept ? showPlan(plan, target) : [],
-            plan && plan.steps.length > 0 && h("p", {}, `A second undo to revision ${plan.seenRevision} is the way back.`),
-            kept && (kept.length ? problem(`Other clients have changed ${count(kept.length, "key")} since the plan. Their changes stay.`) :
-                h("p", {role: "status"}, `The keys are as at ${target}.`)),
-            kept && keyTable("Kept keys", kept.map(key => ({key, action: "kept"}))),
+            plan && plan.steps.length > 0 && h("p", {}, `To revert this, undo to revision ${plan.seenRevision}.`),
+            kept && (kept.length ? problem(`Other clients changed ${count(kept.length, "key")} since the plan. Their changes were kept.`) :
+                h("p", {role: "status"}, `The keys match ${target}.`)),
+            kept && keyTable("Skipped keys", kept.map(key => ({key, action: "kept"}))),
             h("div.row.end", {}, h("span.quiet", {role: "status"}, busy), button("Close", close),
                 plan && !kept && plan.steps.length > 0 &&
                     button(`Undo ${count(plan.steps.length, "key")}`, () => busy || run(() => apply(plan, draw)), {kind: "danger"})),

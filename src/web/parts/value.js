@@ -73,7 +73,7 @@ export function showValue(value, form) {
     return [
         h(`pre.value.${form.toLowerCase()}`, {tabindex: 0, role: "group", "aria-label": `Value as ${form}`},
             text.slice(0, SHOWN_CHARACTERS_MAX)),
-        text.length > SHOWN_CHARACTERS_MAX && h("p.quiet", {}, "This is only the beginning. Download the value to see all of it."),
+        text.length > SHOWN_CHARACTERS_MAX && h("p.quiet", {}, "This preview is truncated. Download the value to see all of it."),
     ];
 }
 
@@ -102,5 +102,5 @@ export function showDifference(before, after) {
             h(tags[kind], {}, text.slice(0, LINE_CHARACTERS_MAX), text.length > LINE_CHARACTERS_MAX && "…")),
         lines.length > DIFFERENCE_LINES_MAX && h("span.quiet", {}, `… and ${number(lines.length - DIFFERENCE_LINES_MAX)} more lines`));
     }
-    return h("p.quiet", {}, after ? "The value is the same." : "The value is empty.");
+    return h("p.quiet", {}, after ? "The value is unchanged." : "The value is empty.");
 }

@@ -78,7 +78,7 @@ export const row = (...children) => h("div.row", {}, ...children);
  * @param {(value: T) => Children[]} render
  */
 export function whenLoaded({value, problem: failure}, render) {
-    const content = value ? render(value) : [value === null ? empty("This view needs the role root.") : !failure && empty("Loading…")];
+    const content = value ? render(value) : [value === null ? empty("This view requires the root role.") : !failure && empty("Loading…")];
     return [problem(failure), ...content.flat()];
 }
 

@@ -7,7 +7,7 @@ import {age, moment} from "../lib/format.js";
 import {commandButton, controlLine} from "../parts/commands.js";
 import {address, badge, card, empty, facts, heading} from "../parts/widgets.js";
 
-const COMMANDS = [{title: "State of the backups", path: "/v3/cluster", body: {}, words: ["status"], etcdctl: null}];
+const COMMANDS = [{title: "Backup status", path: "/v3/cluster", body: {}, words: ["status"], etcdctl: null}];
 
 /**
  * @param {string} text
@@ -23,28 +23,28 @@ function serviceCard() {
         "Not archived": !report.archived_ms ? "everything" : unarchivedMs ? `changes up to ${age(unarchivedMs)} old` : "nothing",
         "Archived up to": !report.archived_ms ? "–" :
             [moment(Number(report.archived_ms)), h("small.quiet", {}, `revision ${report.archived_revision ?? 0}`)],
-        "Last full copy": report.full_copy_ms ? moment(Number(report.full_copy_ms)) : "none",
+        "Last full backup": report.full_copy_ms ? moment(Number(report.full_copy_ms)) : "none",
         "Last verified restore": report.verified_ms ? `${age(verifiedAgoMs)} ago` : "none",
     }), report.problem && h("p.note", {}, report.problem));
 }
 
 const setupCard = () => card("backups", "Backup service", badge("off", "warn"),
-    step("No backup service has run in this cluster. Name a shared directory or an S3 bucket in the configuration of each node:",
+    step("No backup service has run in this cluster. Configure a shared directory or an S3 bucket on each node:",
         'backup = { to = "/srv/backup/holdfast"; };'),
-    step("Then start the service on each node. With authentication, its user needs the role holdfast-backup.",
+    step("Then start the service on each node. With authentication, its user needs the holdfast-backup role.",
         "systemctl enable --now holdfast-backup"));
 
-const archiveCard = () => card("archive", "The archive", null,
-    step("On a node, list the times that can be restored:", "holdfastctl backup list"),
-    step("Try a restore into a temporary file:", "holdfastctl backup verify"),
-    h("p", {}, "After a wrong change, open its folder in ", h("a", {href: address("keys")}, "Keys"), " and choose Undo folder."));
+const archiveCard = () => card("archive", "Point-in-time recovery", null,
+    step("On a node, list the restorable time ranges:", "holdfastctl backup list"),
+    step("Run a test restore into a temporary file:", "holdfastctl backup verify"),
+    h("p", {}, "To roll back a bad change, open its folder in ", h("a", {href: address("keys")}, "Keys"), " and choose Undo folder."));
 
 /** @type {import("../main.js").View} */
 export function backups({signal, draw}) {
     onStatus(draw, signal);
     return () => [heading("Backups", commandButton(() => COMMANDS)), !cluster ? empty("Connecting…") : [
         ...cluster.backup?.report ? [serviceCard(), archiveCard()] : [setupCard()],
-        card("snapshot", "A single file", null,
-            step("Save all keys, leases and users as they are now:", controlLine(["snapshot", "save", "backup.db"]))),
+        card("snapshot", "Snapshot", null,
+            step("Save the current keys, leases and users to a single file:", controlLine(["snapshot", "save", "backup.db"]))),
     ]];
 }

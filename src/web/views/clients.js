@@ -14,7 +14,7 @@ import {card, empty, heading, quiet, whenLoaded} from "../parts/widgets.js";
 const RELOAD_MS = 2000;
 const LISTED_MAX = 500; // of each node; a search takes as many as a node gives
 
-const commands = () => [{title: "Connections (curl: of one node)", path: "/v3/cluster/clients", body: {}, words: ["clients"],
+const commands = () => [{title: "Connections (curl: one node only)", path: "/v3/cluster/clients", body: {}, words: ["clients"],
     etcdctl: null, origin: newOrigin()}];
 
 /** @type {import("../main.js").View} */
@@ -27,7 +27,7 @@ export function clients({parameters, signal, draw}) {
         const found = clientsOf(replies).filter(client => isFound(parameters, client.address, client.user));
         const total = sum(replies.map(reply => Number(reply.answer?.count ?? 0)));
         const title = `${found.length < total ? `${number(found.length)} of ` : ""}${count(total, "connection")}`;
-        return [finder("Address or user", parameters), missingNote(replies), found.length === 0 ? empty("No such connections.") :
-            card("clients", title, quiet("the most bytes first"), clientsTable(pages.cut(found)), pages.links(found.length))];
+        return [finder("Address or user", parameters), missingNote(replies), found.length === 0 ? empty("No matching connections.") :
+            card("clients", title, quiet("sorted by traffic"), clientsTable(pages.cut(found)), pages.links(found.length))];
     })];
 }

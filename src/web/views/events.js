@@ -28,8 +28,8 @@ export function events({parameters, signal, draw}) {
     return () => [heading(node ? `Events of ${node}` : "Events", loaded.value && commandButton(commands)), whenLoaded(loaded, replies => {
         const found = mergeEvents(replies, map.value).filter(event => isFound(parameters, event.text, event.details) &&
             ["all", event.kind, isImportant(event) && "important", event.level !== "notice" && "warnings"].includes(kinds.chosen));
-        return [finder("Text", parameters), kinds.render(), missingNote(replies), found.length === 0 ? empty("No such events.") :
-            card("events", count(found.length, "event"), quiet("A node keeps its newest events until it stops."),
+        return [finder("Text", parameters), kinds.render(), missingNote(replies), found.length === 0 ? empty("No matching events.") :
+            card("events", count(found.length, "event"), quiet("Nodes keep recent events in memory until they restart."),
                 eventsTable(pages.cut(found)), pages.links(found.length))];
     })];
 }

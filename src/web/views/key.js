@@ -190,7 +190,7 @@ export function key({parameters, signal, draw}) {
                 one.version > 0 && difference(one, changes[i + 1])))),
             row(end === "limit" ? button("Show older changes", more, {kind: "small"}) :
                 end === "compacted" ? h("p.quiet", {}, "Older changes are compacted.") :
-                    searching ? h("p.quiet", {}, "No earlier deletion has been found.") :
+                    searching ? h("p.quiet", {}, "No earlier deletion was found.") :
                         button("Look for earlier deletions", searchDeletions, {kind: "small"})));
     }
 

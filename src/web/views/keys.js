@@ -67,7 +67,7 @@ function listing(place, {entries, next}) {
             empty(from ? "There are no more keys." : prefix ? `No key begins with ${showKey(prefix)}` : "There are no keys."),
         (from || next) && row(from && h("a.button", {href: addressFrom(place, {prefix})}, "First page"),
             next && h("a.button.last", {href: addressFrom(place, {prefix, from: next})}, "Next page")),
-        !isRoot() && h("p.quiet", {}, "You see only the keys that your roles may read."),
+        !isRoot() && h("p.quiet", {}, "Only keys that you have permission to read are shown."),
     ];
 }
 

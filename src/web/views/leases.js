@@ -62,7 +62,7 @@ function contestRow({name, queue, length, lease}) {
  */
 function revokeButton({id, keys}, done) {
     const label = `Revoke lease ${hexId(id)}`;
-    const text = `This deletes its ${count(keys.length, "key")}. Its client loses its locks and elections, and may not notice at once.`;
+    const text = `This deletes its ${count(keys.length, "key")}. Its client loses its locks and elections, and may not notice immediately.`;
     const ask = () => confirmAction({title: `${label}?`, text, verb: "Revoke", danger: true}, async () => {
         await write("lease/revoke", {ID: id});
         done();
@@ -106,11 +106,11 @@ export function leases({parameters, signal, draw}) {
         const elections = contests.filter(contest => contest.queue[0].value);
         const keysMax = shown.length === 1 ? KEYS_SHOWN_ALONE : KEYS_SHOWN;
         const rows = shown.map(lease => ({key: lease.id, cells: [leaseLink(lease.id),
-            isShared(lease.id) ? h("span.quiet", {}, "shared by keys with a TTL; ends only by itself") :
+            isShared(lease.id) ? h("span.quiet", {}, "shared by keys with a TTL; cannot be revoked") :
                 some(lease.keys.slice(0, keysMax).map(keyLink), lease.keys.length),
             remaining(lease), revokeButton(lease, loaded.reload)]}));
         return [
-            !complete && h("p.note", {}, "These are only locks and elections of the leases on this page. Find others by their name."),
+            !complete && h("p.note", {}, "Only locks and elections for the leases on this page are shown. Search by name to find others."),
             locks.length > 0 &&
                 card("locks", "Locks", null, table("Locks", ["Lock", "Holder", "Remaining", "Waiting"], locks.map(contestRow))),
             elections.length > 0 && card("elections", "Elections", null,

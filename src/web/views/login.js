@@ -21,7 +21,7 @@ export function askForLogin() {
             await logIn(input("user").value, input("password").value);
             failure = "";
         } catch (error) {
-            failure = message(error).includes("authentication failed") ? "The user name or the password is wrong." : message(error);
+            failure = message(error).includes("authentication failed") ? "Incorrect user name or password." : message(error);
         }
         if (failure.includes("authentication is not enabled")) {
             logOut();
@@ -34,7 +34,7 @@ export function askForLogin() {
     }
 
     const element = openDialog("Log in to holdfast", dialog => [form("form.stack", () => submit(dialog),
-        user() && h("p.quiet", {}, "Your log-in has ended."),
+        user() && h("p.quiet", {}, "Your session has expired."),
         field("User", "input", {id: "user", value: user(), autocomplete: "username", required: true}),
         field("Password", "input", {id: "password", type: "password", autocomplete: "current-password"}),
         problem(failure),

@@ -24,11 +24,11 @@ const COMMANDS = [
 
 /** @param {Member} member */
 function moveLeader({id, name}) {
-    const text = "Writes wait for a moment while the leader hands over.";
+    const text = "Writes pause briefly during the leadership transfer.";
     confirmAction({title: `Make ${name} the leader?`, text, verb: "Move leader"}, async () => {
         const leader = allMembers().find(member => member.id === cluster?.leader_id);
         if (!leader) {
-            throw new Error("Only the leader can hand over, and the cluster has none.");
+            throw new Error("Leadership cannot be transferred because the cluster has no leader.");
         }
         await tell(leader, "move_leader", {targetID: id});
         return `${name} is the leader.`;
@@ -39,15 +39,15 @@ function moveLeader({id, name}) {
 function drain({id, name, draining}) {
     const verb = draining ? "Undrain" : "Drain";
     const text = draining ? `${name} may vote and lead again.` :
-        `${name} stops leading, and a standby gets its vote if there is one. It still serves clients.`;
-    const warning = cluster?.upgrade?.release === "0.1" ? " Afterwards no member can go back to holdfast 0.1." : "";
+        `${name} gives up leadership, and any available standby takes over its vote. It still serves clients.`;
+    const warning = cluster?.upgrade?.release === "0.1" ? " Afterwards no member can be downgraded to holdfast 0.1." : "";
     confirmAction({title: `${verb} ${name}?`, text: text + warning, verb},
         () => write("cluster/drain", {id, undo: draining}).then(() => `${name} is ${draining ? "no longer" : "being"} drained.`));
 }
 
 /** @param {Member} member */
 function remove(member) {
-    const text = `${votes(member) ? "A standby gets its vote if there is one. " : ""}The node returns only with an empty data directory.`;
+    const text = `${votes(member) ? "Any available standby takes over its vote. " : ""}Rejoining requires an empty data directory.`;
     const send = () => member.role === "ROLE_STANDBY" || member.role === "ROLE_DECLARED" ?
         write("cluster/member/remove", {ID: member.id}) : write("cluster/replace", {id: member.id});
     confirmAction({title: `Remove ${nameOf(member)}?`, text, verb: "Remove", danger: true},
@@ -58,8 +58,9 @@ function scale() {
     const voters = Number(input("voters").value);
     const target = voters ? count(voters, "voter") : "an automatic number of voters";
     const text = [
-        voters === 0 ? "Five members vote if there are five, else three, else one." :
-            voters === 1 ? "The cluster stops if this one voter fails." : `${count((voters - 1) / 2, "voter")} of ${voters} may fail.`,
+        voters === 0 ? "The cluster uses five voters if it has enough members, otherwise three or one." :
+            voters === 1 ? "The cluster becomes unavailable if its only voter fails." :
+                `${count((voters - 1) / 2, "voter")} of ${voters} may fail.`,
         voters > allMembers().length && ` The cluster has only ${count(allMembers().length, "member")}, so fewer vote until more join.`,
         cluster?.wish?.paused && " Nothing changes while the autopilot is paused.",
     ];
@@ -70,9 +71,9 @@ function scale() {
 /** @param {boolean} paused */
 function setPaused(paused) {
     const verb = paused ? "Pause" : "Resume";
-    const text = paused ? "A voter that fails is not replaced until you resume." : "The autopilot may change the voters at once.";
+    const text = paused ? "Failed voters are not replaced until you resume." : "The autopilot may change the voters immediately.";
     confirmAction({title: `${verb} the autopilot?`, text, verb},
-        () => write("cluster/wish", {set_paused: true, paused}).then(() => `The autopilot ${paused ? "is paused" : "runs"}.`));
+        () => write("cluster/wish", {set_paused: true, paused}).then(() => `The autopilot ${paused ? "is paused" : "is running"}.`));
 }
 
 /** @param {Member} member */
@@ -103,7 +104,7 @@ export function members({signal, draw}) {
     const root = loader(signal, draw, async () => isRoot());
     onStatus(draw, signal);
     return () => [heading("Members", commandButton(() => COMMANDS)), problem(root.problem), !cluster ? empty("Connecting…") : [
-        root.value === false && h("p.quiet", {}, "Changes of members need the role root."),
+        root.value === false && h("p.quiet", {}, "Membership changes require the root role."),
         card("members", count(allMembers().length, "member"), null, table("Members",
             ["Member", "Role", "State", "Client address", "Peer address", ...mayManage() ? [">Actions"] : []],
                 allMembers().map(memberRow)), asideNote(allMembers())),

@@ -35,7 +35,7 @@ function commandsOf(member) {
     const common = {origin: originOf(member.client ?? ""), body: {}, etcdctl: null};
     return [
         {...common, title: "State", path: "/v3/maintenance/status", words: ["status"], etcdctl: ["endpoint", "status", "-w", "table"]},
-        {title: "Results of the checks", ...curlTo(member, "check")},
+        {title: "Check results", ...curlTo(member, "check")},
         {...common, title: "Settings", path: "/v3/cluster/config", words: ["config", "show"]},
     ];
 }
@@ -44,7 +44,7 @@ function commandsOf(member) {
 function memberCard(member) {
     const status = feedOf(member.id)?.recent[0];
     return card("member", "Member", [roleBadges(member), badge(...healthOf(member))], asideNote([member]), facts("facts.broad", {
-        "Id": h("code", {}, hexId(member.id)),
+        "ID": h("code", {}, hexId(member.id)),
         "Client address": h("code", {}, member.client ?? "–"),
         "Peer address": h("code", {}, member.peer),
         "Zone": member.zone ?? "none",
@@ -66,7 +66,7 @@ function tiles(feed) {
         "Writes": rate(perSecond(feed, status => status.writes?.count)),
         "Reads": rate(perSecond(feed, status => status.reads)),
         "Client connections": number(connections),
-        "Disk delay": delay(diskDelay(feed)),
+        "Disk latency": delay(diskDelay(feed)),
         "Data": size(sum(groups.map(group => Number(group.used_bytes ?? 0)))),
         "Free space": size(Number(free)),
     });
@@ -75,9 +75,9 @@ function tiles(feed) {
 /** @param {Check} check */
 function checkCells({condition, reason, busy, scan_permille: permille = 0, scanned_ago_ms: agoMs, ...check}) {
     const state = condition ? badge(CONDITIONS[condition], "bad") : check.scan_failed ? badge("cannot be read", "bad") :
-        busy ? badge("being checked", "accent") : badge("sound", "good");
+        busy ? badge("being checked", "accent") : badge("intact", "good");
     return [
-        [state, reason && h("small.quiet", {}, condition ? reason : `last damage: ${reason}`)],
+        [state, reason && h("small.quiet", {}, condition ? reason : `last corruption: ${reason}`)],
         [agoMs ? `${age(agoMs)} ago` : "not yet", permille < 1000 && h("small.quiet", {}, `now at ${Math.floor(permille / 10)} %`)],
         check.members_equal ? `${check.members_equal} of ${check.members}` : "–",
         number(check.repairs ?? 0),
@@ -86,9 +86,9 @@ function checkCells({condition, reason, busy, scan_permille: permille = 0, scann
 
 /** @param {Member} member */
 function startCheck(member) {
-    const text = "The node reads all its data, and compares it with that of the others. It repairs damage that it finds.";
+    const text = "The node scrubs all its data, compares it with the other replicas, and repairs any corruption.";
     confirmAction({title: `Check the replicas of ${nameOf(member)}?`, text, verb: "Check"},
-        () => tell(member, "check", {start: true}).then(() => "The check has begun."));
+        () => tell(member, "check", {start: true}).then(() => "The check has started."));
 }
 
 /**
@@ -113,7 +113,8 @@ function replicasCard(member, partitions, checks, pages) {
     });
     return rows.length > 0 && card("replicas", count(all.length, "replica"),
         checks && mayManage() && button("Check now", () => startCheck(member), {kind: "small"}),
-        table("Replicas", ["Replica", "Role", ...checks ? ["Condition", "Last scan", ">Equal replicas", ">Repairs"] : [], ">Size"], rows),
+        table("Replicas", ["Replica", "Role",
+            ...checks ? ["Condition", "Last scrub", ">Matching replicas", ">Repairs"] : [], ">Size"], rows),
         pages.links(all.length));
 }
 
@@ -127,8 +128,8 @@ function certificatesCard({certificates, certificate_files_invalid: invalid}) {
 
 /** @param {{text?: string, restart_keys?: string, apply_keys?: string}} config */
 function settingsCard({text = "", restart_keys: waiting, apply_keys: stored}) {
-    return card("settings", "Settings", null, waiting && h("p.note", {}, `These keys have new values that need a restart: ${waiting}`),
-        stored && h("p.note", {}, `The cluster has other values than the file. Plan and apply it to change them: ${stored}`),
+    return card("settings", "Settings", null, waiting && h("p.note", {}, `These changed settings require a restart: ${waiting}`),
+        stored && h("p.note", {}, `The file differs from the cluster's stored settings. Plan and apply it to update them: ${stored}`),
         h("pre.value", {tabindex: 0}, toText(atob(text)) ?? atob(text).split("\n").map(showKey).join("\n")));
 }
 
@@ -145,7 +146,7 @@ export function node({parameters, signal, draw}) {
     return () => {
         const member = members().find(one => nameOf(one) === name);
         if (!member) {
-            return [heading(`Node ${name}`), empty(cluster ? "The cluster has no member of this name." : "Connecting…")];
+            return [heading(`Node ${name}`), empty(cluster ? "The cluster has no member with this name." : "Connecting…")];
         }
         const feed = feedOf(member.id);
         const replies = details.value ?? [];
@@ -156,9 +157,9 @@ export function node({parameters, signal, draw}) {
             feed && tiles(feed), memberCard(member),
             replicasCard(member, map.value ?? [], check?.answer?.replicas, paging(parameters)),
             feed && certificatesCard(feed.recent[0].cluster),
-            details.value === null && h("p.quiet", {}, "Checks, events, clients and settings need the role root."),
+            details.value === null && h("p.quiet", {}, "Checks, events, clients and settings require the root role."),
             events?.answer?.events &&
-                card("events", "Newest events", linkToAll("events"),
+                card("events", "Recent events", linkToAll("events"),
                     eventsTable(mergeEvents([events], map.value).filter(isImportant).slice(0, ROWS_SHOWN))),
             clients?.answer?.clients && card("clients", "Busiest clients", linkToAll("clients"), clientsTable(clientsOf([clients]))),
             config?.answer && settingsCard(config.answer),

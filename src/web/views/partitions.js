@@ -29,11 +29,11 @@ const CHANGES_SHOWN = 10;
 const change = (request, notice) => write("cluster/partitions/change", request, newOrigin()).then(() => notice);
 
 /** @param {Partition} part */
-const firstChangeWarning = part => part.name ? "" : " From then on the cluster has partitions, and gaps between its revisions.";
+const firstChangeWarning = part => part.name ? "" : " The cluster becomes partitioned, so its revisions will have gaps.";
 
 /** @param {Partition} part */
 function split(part) {
-    const text = `A new partition gets the keys from this one on. They are served while they are copied.${firstChangeWarning(part)}`;
+    const text = `Keys from this one onward move to a new partition, and stay available while being copied.${firstChangeWarning(part)}`;
     const fields = () => [field("First key of the new partition", "input.mono", {id: "at", required: true}),
         field("Name of the new partition", "input", {id: "name", placeholder: "automatic"})];
     confirmAction({title: `Split ${part.title}?`, text, verb: "Split", fields}, () => {
@@ -42,7 +42,7 @@ function split(part) {
             const bounds = [part.from && `after ${showKey(part.from)}`, part.to !== END && `before ${showKey(part.to)}`];
             throw new Error(`${showKey(at)} is not inside ${part.title}; expected a key ${bounds.filter(Boolean).join(" and ")}`);
         }
-        return change({action: "SPLIT", at: btoa(at), name: input("name").value}, "The split has begun.");
+        return change({action: "SPLIT", at: btoa(at), name: input("name").value}, "The split has started.");
     });
 }
 
@@ -52,14 +52,14 @@ function split(part) {
  */
 function merge({name, index}, all) {
     const fields = () => select("Into", {id: "other"}, [all[index - 1], all[index + 1]].filter(Boolean).map(other => [other.title]));
-    confirmAction({title: `Merge ${name}?`, text: `A neighbour gets its keys, and ${name} ends.`, verb: "Merge", fields},
-        () => change({action: "MERGE", name, other: input("other").value}, "The merge has begun."));
+    confirmAction({title: `Merge ${name}?`, text: `Its keys move to an adjacent partition, and ${name} is removed.`, verb: "Merge", fields},
+        () => change({action: "MERGE", name, other: input("other").value}, "The merge has started."));
 }
 
 /** @param {Partition} part */
 function move(part) {
     const names = members().flatMap(member => member.name ?? []);
-    const text = `A member keeps its vote until a new one has the data.${firstChangeWarning(part)}`;
+    const text = `A member keeps its vote until its replacement has caught up.${firstChangeWarning(part)}`;
     let place = part.automatic ? "automatic" : part.nodes ? "named" : "all";
     const fields = (/** @type {() => void} */ draw) => [
         select("Replicas on", {id: "place", onchange() {
@@ -68,7 +68,7 @@ function move(part) {
         }}, [["automatic", "members that the cluster chooses"], ["named", "these members"], ["all", "all members"]], place),
         place === "named" && row(names.map((name, i) => checkbox(name, {id: `node-${i}`, checked: part.nodes?.includes(name)}))),
         place === "automatic" ? select("Replicas", {id: "replicas"}, COUNTS, String(part.voters ?? 3)) :
-            select("Voters", {id: "voters"}, [["0", "as many as the cluster has"], ...COUNTS], String(part.voters)),
+            select("Voters", {id: "voters"}, [["0", "same as the cluster"], ...COUNTS], String(part.voters)),
     ];
     confirmAction({title: `Move ${part.title}?`, text, verb: "Move", fields}, () => {
         const nodes = names.filter((_, i) => place === "named" && input(`node-${i}`).checked);
@@ -76,7 +76,7 @@ function move(part) {
             throw new Error("Choose at least one member.");
         }
         const target = place === "automatic" ? {replicas: Number(input("replicas").value)} : {nodes, voters: Number(input("voters").value)};
-        return change({action: "MOVE", name: part.name ?? "main", ...target}, "The move has begun.");
+        return change({action: "MOVE", name: part.name ?? "main", ...target}, "The move has started.");
     });
 }
 
@@ -88,15 +88,15 @@ function rename({name}) {
 }
 
 function cancel() {
-    const text = "The keys stay in their partition, and their copies are removed. This is possible until the copying ends.";
-    confirmAction({title: "Give up the split or merge?", text, verb: "Give up", danger: true},
-        () => change({action: "CANCEL"}, "The change is cancelled."));
+    const text = "The keys stay in their partition and the copies are discarded. You can abort until copying finishes.";
+    confirmAction({title: "Abort the split or merge?", text, verb: "Abort", danger: true},
+        () => change({action: "CANCEL"}, "The change was canceled."));
 }
 
 /** @param {Partition[]} all */
 function progressCard(all) {
     const changing = all.filter(part => part.progress);
-    return changing.length > 0 && card("progress", "Under way",
+    return changing.length > 0 && card("progress", "In progress",
         mayManage() && all.some(part => part.transferring) && button("Cancel split or merge", cancel, {kind: "small"}),
         h("ul", {}, changing.slice(0, CHANGES_SHOWN).map(part => h("li", {}, h("strong", {}, part.title), `: ${part.progress}`)),
             changing.length > CHANGES_SHOWN && h("li.quiet", {}, `and ${changing.length - CHANGES_SHOWN} more`)));
@@ -130,7 +130,7 @@ export function partitions({parameters, signal, draw}) {
         const all = listed.map(describe);
         const found = all.filter(part => isFound(parameters, part.title) || (part.from <= key && key < part.to));
         return [
-            !isRoot() && h("p.quiet", {}, "Changes of partitions need the role root."),
+            !isRoot() && h("p.quiet", {}, "Partition changes require the root role."),
             progressCard(all),
             card("partitions", count(all.length, "partition"), null, partitionsBar(all),
                 partitionsTable(pages.cut(found), {"Voters": voters, ...mayManage() && {">Actions": part => actions(part, all)}}),

@@ -17,7 +17,7 @@ import {card, empty, facts, field, form, heading, quiet, row, share, table, when
 
 /** @param {Sum} sum */
 const figuresOf = sum => ({"Keys": number(sum.keys), "Live": size(sum.live_bytes),
-    "Rows of history": number(sum.history_rows), "History": size(sum.history_bytes)});
+    "History rows": number(sum.history_rows), "History": size(sum.history_bytes)});
 
 /** @param {Place} place */
 function commandsOf({prefix, separator}) {
@@ -42,7 +42,7 @@ function listing(place, {largest, others, otherCount, total}) {
     return rows.length === 0 ? [empty("No keys and no history.")] : [
         facts("tiles", figuresOf(total)),
         card("sizes", "The largest folders and keys", h("a", {href: addressFrom(place, {prefix: place.prefix})}, "Browse these keys"),
-            table("Sizes", ["Name", ...Object.keys(figuresOf(total)).map(title => `>${title}`), ">Share of the bytes"],
+            table("Sizes", ["Name", ...Object.keys(figuresOf(total)).map(title => `>${title}`), ">Share of bytes"],
                 otherCount ? [...rows, {key: "", cells: [quiet(`${number(otherCount)} more`), ...cells(others)]}] : rows)),
     ];
 }
@@ -50,7 +50,7 @@ function listing(place, {largest, others, otherCount, total}) {
 /** @param {Place} place */
 function deniedNote(place) {
     const allowed = readable(place.prefix, prefixEnd(place.prefix)).filter(({from, to}) => to === prefixEnd(from));
-    return [h("p.quiet", {}, "A count needs the right to read all keys with its prefix.", allowed.length > 0 && " You may count these:"),
+    return [h("p.quiet", {}, "Counting requires read permission on the entire prefix.", allowed.length > 0 && " You may count these:"),
         row(allowed.map(({from}) => h("a.button.mono", {href: addressFrom(place, {prefix: from}, "sizes")}, showKey(from))))];
 }
 

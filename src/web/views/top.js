@@ -17,7 +17,7 @@ import {address, card, facts, heading, quiet, share, table, whenLoaded} from "..
 const RELOAD_MS = 1900;
 const ROWS_SHOWN = 10;
 const SPANS = [["10", "10 seconds"], ["60", "1 minute"], ["300", "5 minutes"]];
-const FIGURES = {calls: "Calls", bytes_in: "In", bytes_out: "Out", rows: "Rows", events: "Events", refused: "Refused"};
+const FIGURES = {calls: "Requests", bytes_in: "In", bytes_out: "Out", rows: "Rows", events: "Events", refused: "Rejected"};
 const LISTS = [
     {id: "users", title: "Users", column: "User", view: "clients", parameter: "find", figures: FIGURES},
     {id: "addresses", title: "Addresses", column: "Address", view: "clients", parameter: "find", figures: FIGURES},
@@ -68,7 +68,7 @@ function cards(replies) {
         facts("tiles", Object.fromEntries(Object.entries(FIGURES).map(([figure, title]) => [title, rateOf(total, figure)]))),
         ...LISTS.map(list => {
             const loads = addUp(replies, list.id).slice(0, ROWS_SHOWN);
-            const columns = [list.column, ...Object.values(list.figures).map(title => `>${title}`), ">Share of the work"];
+            const columns = [list.column, ...Object.values(list.figures).map(title => `>${title}`), ">Share of load"];
             return loads.length > 0 && card(`top-${list.id}`, list.title, null, table(list.title, columns, loads.map(load => ({
                 key: load.name + load.cut,
                 cells: [nameLink(list, load), ...Object.keys(list.figures).map(figure => rateOf(load, figure)),
@@ -83,7 +83,7 @@ export function top({parameters, signal, draw}) {
     const span = filter("Time", parameters, "seconds", SPANS);
     const body = {seconds: Number(span.chosen)};
     const loaded = rootLoader(signal, draw, () => askAll("load", body, signal), RELOAD_MS);
-    const commands = () => [{title: "Load (curl: of one node)", path: "/v3/cluster/load", body,
+    const commands = () => [{title: "Load (curl: one node only)", path: "/v3/cluster/load", body,
         words: ["top", `--last=${span.chosen}s`], etcdctl: null, origin: newOrigin()}];
     return () => [heading("Top", span.render(), commandButton(commands)), whenLoaded(loaded, cards)];
 }

@@ -19,14 +19,14 @@ import {action, button, card, checkbox, empty, field, heading, quiet, select, ta
 
 const RELOAD_MS = 10000;
 const RIGHTS = {READ: "read", WRITE: "write", READWRITE: "read and write"};
-const BUILT_IN = new Map([["root", "may do everything"], ["holdfast-backup", "may read all keys and make backups"]]);
+const BUILT_IN = new Map([["root", "has all permissions"], ["holdfast-backup", "may read all keys and make backups"]]);
 
-const passwordFields = () => [["Password", "new-password"], ["Password again", "repeated"]].map(([label, id]) =>
+const passwordFields = () => [["Password", "new-password"], ["Confirm password", "repeated"]].map(([label, id]) =>
     field(label, "input", {id, type: "password", autocomplete: "new-password", required: true}));
 
 function typedPassword() {
     if (input("new-password").value !== input("repeated").value) {
-        throw new Error("The two passwords differ.");
+        throw new Error("The passwords do not match.");
     }
     return input("new-password").value;
 }
@@ -60,7 +60,7 @@ function addRole(change) {
 function grantPermission(name, change) {
     let extent = "Prefix";
     const fields = (/** @type {() => void} */ draw) => [
-        select("Right", {id: "right"}, Object.entries(RIGHTS)),
+        select("Permission", {id: "right"}, Object.entries(RIGHTS)),
         select("For", {id: "extent", onchange() {
             extent = input("extent").value;
             draw();
@@ -68,7 +68,7 @@ function grantPermission(name, change) {
         extent && field(extent, "input.mono", {id: "from", required: true}),
         extent === "First key" && field("First key after the range", "input.mono", {id: "to", placeholder: "no end"}),
     ];
-    const text = "It counts at once for all users with this role.";
+    const text = "This takes effect immediately for all users with this role.";
     confirmAction({title: `Grant a permission to ${showName(name)}?`, text, verb: "Grant", fields}, () => {
         const from = extent && parseKey(input("from").value);
         const to = extent === "Key" ? "" : extent === "First key" ? parseKey(input("to").value) || END : prefixEnd(from);
@@ -94,7 +94,7 @@ function permissionText(permission) {
  */
 function granted(text, owner, revoke) {
     const label = `Revoke "${text}" from ${owner}`;
-    const question = {title: `${label}?`, text: "Calls and watchers that need it fail at once.", verb: "Revoke", danger: true};
+    const question = {title: `${label}?`, text: "Requests and watches that depend on it fail immediately.", verb: "Revoke", danger: true};
     return h("li", {"data-key": text}, h("span", {}, text), mayManage() && button("×", () => confirmAction(question, revoke), {label}));
 }
 
@@ -109,8 +109,8 @@ const chips = items => items.length ? h("ul.chips", {}, items) : quiet("none");
 function userRow({name, roles = []}, allRoles, change) {
     const shown = showName(name);
     const others = [...allRoles.filter(role => role !== "root"), "root"].filter(role => !roles.includes(role));
-    const text = name === user() ? "This is your own user. Your log-in ends." : "All log-ins of this user end.";
-    const grant = () => confirmAction({title: `Grant a role to ${shown}?`, text: "It counts at once.", verb: "Grant",
+    const text = name === user() ? "This is your own user. You will be logged out." : "This user is logged out everywhere.";
+    const grant = () => confirmAction({title: `Grant a role to ${shown}?`, text: "This takes effect immediately.", verb: "Grant",
         fields: () => select("Role", {id: "role"}, others.map(role => [role, showName(role)]))},
     () => change("user/grant", {user: name, role: input("role").value}, "Granted the role."));
     const password = () => confirmAction({title: `Change the password of ${shown}?`, text, verb: "Change", fields: passwordFields},
@@ -129,7 +129,8 @@ function userRow({name, roles = []}, allRoles, change) {
  */
 function roleRow({name, perm = []}, change) {
     const shown = showName(name);
-    const remove = () => confirmAction({title: `Delete the role ${shown}?`, text: "All its users lose it.", verb: "Delete", danger: true},
+    const remove = () => confirmAction({title: `Delete the role ${shown}?`, text: "It is revoked from all users.", verb: "Delete",
+        danger: true},
         () => change("role/delete", {role: name}, `Deleted ${shown}.`));
     const actions = h("div.actions", {}, name !== "root" && action("Grant permission", shown, () => grantPermission(name, change)),
         action("Delete", `role ${shown}`, remove));
@@ -176,9 +177,9 @@ export function users({parameters, signal, draw}) {
             mayManage() && [button("Add role", () => addRole(change)), button("Add user", () => addUser(change), {kind: "primary"})]),
         finder("User or role", parameters),
         whenLoaded(loaded, ({enabled, allRoles, userCount, roleCount, shownUsers, shownRoles}) => [
-            !enabled && h("p.note", {}, "Authentication is off, so every client may do everything. ",
-                "To turn it on, grant the role root to a user named root, and run ", h("code", {}, "holdfastctl auth enable"), "."),
-            !isRoot() && h("p.quiet", {}, "Other users, and all changes, need the role root."),
+            !enabled && h("p.note", {}, "Authentication is off, so every client has full access. ",
+                "To enable it, grant the root role to a user named root, and run ", h("code", {}, "holdfastctl auth enable"), "."),
+            !isRoot() && h("p.quiet", {}, "Other users, and all changes, require the root role."),
             userCount + roleCount === 0 && empty("No users or roles."),
             userCount > 0 && card("users", count(userCount, "user"), null,
                 table("Users", columns(["User", "Roles"]), shownUsers.map(one => userRow(one, allRoles, change))),
