@@ -1,24 +1,24 @@
--- The tables and views of raft.db and kv.db, in the newest format. A backup is a file like kv.db.
--- docs/inspect.md says how to read these files. Times with _us are microseconds of cluster time. A flag is 0 or 1.
+-- The tables and views of raft.db and kv.db, in the newest format. Backups use the kv.db schema.
+-- docs/inspect.md explains how to query them. Columns ending in _us are microseconds of cluster time. Flags are 0 or 1.
 -- This file is generated from src/store/schema_comments.txt and the files that holdfast creates. Do not edit it.
 
 
 -- ==== raft.db, format 6 (PRAGMA user_version) ====
 -- The Raft log of all groups of a node, their terms and votes, and the identity of the node.
 
--- A row for each Raft group of which this node has a replica.
+-- One row per Raft group with a replica on this node.
 CREATE TABLE groups(
-    group_id INTEGER PRIMARY KEY,                    -- the number of the group
+    group_id INTEGER PRIMARY KEY,                    -- the group number
     kv_generation INTEGER NOT NULL                   -- N of the file kv-N.db that belongs to this log
 );
 
--- The Raft state of each group. A group keeps its row when the node gives up its replica.
+-- The Raft state of each group. The row remains after the replica is removed.
 CREATE TABLE hard_state(
-    group_id INTEGER PRIMARY KEY,                    -- the number of the group
+    group_id INTEGER PRIMARY KEY,                    -- the group number
     current_term INTEGER NOT NULL,                   -- the newest term that the node has seen
-    voted_for INTEGER NOT NULL,                      -- the member that got its vote in that term; 0: none
-    persist_seq INTEGER NOT NULL,                    -- counts the writes of this state; raft.mark has it, too
-    may_not_vote INTEGER NOT NULL,                   -- 0: it may vote; 1: it has lost entries; 2: it had other damage
+    voted_for INTEGER NOT NULL,                      -- the member it voted for in that term; 0: none
+    persist_seq INTEGER NOT NULL,                    -- write sequence number, also stored in raft.mark
+    may_not_vote INTEGER NOT NULL,                   -- 0: it may vote; 1: it has lost entries; 2: it had other corruption
     trimmed_index INTEGER NOT NULL,                  -- the log starts after this entry
     trimmed_term INTEGER NOT NULL,                   -- the term of that entry
     last_log_index INTEGER NOT NULL,                 -- the log ends with this entry
@@ -28,18 +28,18 @@ CREATE TABLE hard_state(
 );
 
 -- The newer entries of all groups, as one queue of bytes (docs/decisions/0015-log-in-blocks.md).
--- An entry is a header of text and then its data, and may go on in the next block.
+-- An entry is a text header followed by its data, and may continue in the next block.
 CREATE TABLE log_blocks(
-    slot INTEGER PRIMARY KEY,                        -- the row; it gets a new block when its old one is trimmed
-    number INTEGER NOT NULL,                         -- the place of the block in the queue
-    next_slot INTEGER NOT NULL,                      -- the slot of the next block, if an entry goes on there
+    slot INTEGER PRIMARY KEY,                        -- the row, reused once its block is trimmed
+    number INTEGER NOT NULL,                         -- the position of the block in the queue
+    next_slot INTEGER NOT NULL,                      -- the slot of the next block, if an entry continues there
     first_at INTEGER NOT NULL,                       -- the offset of the first header; 4032: there is none
     checksum INTEGER NOT NULL,                       -- covers the other columns except slot
     data BLOB NOT NULL                               -- 4032 bytes of the queue
 );
 
 -- The older entries of the log. The view `log` has all entries.
--- The data of a command has these bytes, with all numbers little-endian:
+-- Byte layout of a command's data (little-endian):
 --   0      format
 --   1      operation: enum command_op in include/command.h. 10 and 41 contain another command
 --   2-3    flags
@@ -50,7 +50,7 @@ CREATE TABLE log_blocks(
 --          it is the cluster time, and then the time to live, the deadline, or the ids that are kept alive
 CREATE TABLE log_rows(
     id INTEGER PRIMARY KEY,                          -- group_id << 48 | idx
-    group_id INTEGER AS (id >> 48) VIRTUAL,          -- the number of the group
+    group_id INTEGER AS (id >> 48) VIRTUAL,          -- the group number
     idx INTEGER AS (id & 281474976710655) VIRTUAL,   -- the index of the entry in the log of its group
     term INTEGER NOT NULL,                           -- the term in which a leader created it
     type INTEGER NOT NULL,                           -- 0: noop; 1: command; 2: configuration
@@ -65,23 +65,23 @@ CREATE TABLE log_rows(
 -- Where the queue in log_blocks begins, in one row.
 CREATE TABLE log_start(
     position INTEGER NOT NULL,                       -- the number of a block * 4032 + an offset in it
-    inverted INTEGER NOT NULL                        -- ~position, so that damage shows
+    inverted INTEGER NOT NULL                        -- ~position, to detect corruption
 );
 
 -- The identity of this node, in one row.
 CREATE TABLE node(
     one INTEGER PRIMARY KEY CHECK(one = 1),          -- always 1
-    cluster TEXT NOT NULL,                           -- the name of the cluster
-    name TEXT NOT NULL,                              -- the name of the node
-    member_id INTEGER NOT NULL,                      -- its id as a member
-    cluster_id INTEGER NOT NULL,                     -- 0: it belongs to no cluster yet
-    boot_number INTEGER NOT NULL                     -- how often it has started
+    cluster TEXT NOT NULL,                           -- the cluster name
+    name TEXT NOT NULL,                              -- the node name
+    member_id INTEGER NOT NULL,                      -- its member ID
+    cluster_id INTEGER NOT NULL,                     -- 0 until the node joins a cluster
+    boot_number INTEGER NOT NULL                     -- number of times the node has started
 );
 
--- All entries, from log_rows and log_blocks. Each search reads all of them.
+-- All entries, from log_rows and log_blocks. Every query is a full scan.
 -- VIEW log: id, group_id, idx, term, type, origin, request_id, op, key_size, crc, data
 
--- The entries with names for their types and operations. The newest ones are found quickly.
+-- The entries with names for their types and operations. Queries for recent entries are fast.
 -- VIEW log_readable: group_id, idx, term, type, op, key, size, origin_hex, request_hex
 
 -- The identity of the node and the Raft state of each group.
@@ -93,7 +93,7 @@ CREATE TABLE node(
 -- ==== kv.db, format 6 (PRAGMA user_version) ====
 -- The keys of one Raft group with their history, and its leases, members and system rows.
 -- A change is one integer: the revision is change >> 20, and the order within it change & 1048575.
--- A column `checksum` covers the columns before it, so a row that is changed by hand counts as damage.
+-- A `checksum` column covers the preceding columns, so a row edited by hand is treated as corrupt.
 
 -- The newest state of each key. A deleted key stays until a compaction removes it.
 CREATE TABLE current(
@@ -107,14 +107,14 @@ CREATE TABLE current(
     checksum INTEGER                                 -- of this row
 ) WITHOUT ROWID;
 
--- Finds the keys of a lease.
+-- Index of keys by lease.
 CREATE INDEX current_lease ON current(lease) WHERE lease <> 0;
 
 -- Future members, which are known only by their peer address (`member add`).
 CREATE TABLE declared_members(
-    position INTEGER PRIMARY KEY,                    -- the place in the list, from 1
+    position INTEGER PRIMARY KEY,                    -- the position in the list, from 1
     member_id INTEGER NOT NULL UNIQUE,               -- the id that `member add` has returned
-    peer TEXT NOT NULL,                              -- its address for other members
+    peer TEXT NOT NULL,                              -- its peer address
     learner INTEGER NOT NULL                         -- it was added as a learner
 );
 
@@ -127,34 +127,34 @@ CREATE TABLE history_rows(
     lease INTEGER NOT NULL,                          -- the id of its lease; 0: none
     deleted INTEGER NOT NULL,                        -- this change is a deletion
     previous_change INTEGER NOT NULL,                -- the key's change before this one; 0: none
-    jump_change INTEGER NOT NULL,                    -- an older change of the key, for quick reads of the past; 0: none
-    value BLOB NOT NULL,                             -- the value, perhaps without its tail
+    jump_change INTEGER NOT NULL,                    -- an older change of the key, to speed up historical reads; 0: none
+    value BLOB NOT NULL,                             -- the value, possibly without its tail
     checksum INTEGER,                                -- of this row, with the whole value
     has_tail INTEGER DEFAULT 0                       -- history_tails has the end of the value
 );
 
--- The ends of values that were cut to fill the pages (docs/decisions/0016-tails-of-values.md).
+-- The tails of values that were split to fill pages (docs/decisions/0016-tails-of-values.md).
 CREATE TABLE history_tails(
     change INTEGER PRIMARY KEY,                      -- the row in history_rows
     tail BLOB NOT NULL                               -- the last bytes of its value
 );
 
--- The leases. The keys of a lease have its id in current.lease. Only group 0 has the true times.
+-- The leases. The keys of a lease have its id in current.lease. Only group 0 has authoritative times.
 CREATE TABLE leases(
     lease_id INTEGER PRIMARY KEY,                    -- the id of the lease
     ttl_s INTEGER NOT NULL,                          -- how long it lasts without a keepalive
-    deadline_us INTEGER NOT NULL,                    -- when it ends
+    deadline_us INTEGER NOT NULL,                    -- when it expires
     granted_us INTEGER NOT NULL,                     -- when it was granted
     checksum INTEGER                                 -- of this row
 );
 
 -- The members of the group, as of meta.applied_index.
 CREATE TABLE members(
-    position INTEGER PRIMARY KEY,                    -- the place in the list, from 1
+    position INTEGER PRIMARY KEY,                    -- the position in the list, from 1
     member_id INTEGER NOT NULL UNIQUE,               -- the id of the member
     name TEXT NOT NULL,                              -- the name of its node
-    peer TEXT NOT NULL,                              -- its address for other members
-    client TEXT NOT NULL,                            -- its address for clients
+    peer TEXT NOT NULL,                              -- its peer address
+    client TEXT NOT NULL,                            -- its client address
     voter_incoming INTEGER NOT NULL,                 -- it votes in the new configuration
     voter_outgoing INTEGER NOT NULL,                 -- it votes in the old one; differs only during a change
     leaving INTEGER NOT NULL DEFAULT 0,              -- it is being removed
@@ -165,56 +165,56 @@ CREATE TABLE members(
     joined_as INTEGER NOT NULL DEFAULT 0             -- its node's id before it took the declared one; 0: none
 );
 
--- What the file says about itself, in one row. It is written in the same transaction as the data.
+-- File metadata, in one row. It is written in the same transaction as the data.
 CREATE TABLE meta(
     one INTEGER PRIMARY KEY CHECK(one = 1),          -- always 1
-    applied_index INTEGER NOT NULL,                  -- the file has the log up to this entry
+    applied_index INTEGER NOT NULL,                  -- the last log entry applied to this file
     applied_term INTEGER NOT NULL,                   -- the term of that entry
     revision INTEGER NOT NULL,                       -- the newest revision; 1 in an empty store
     compact_revision INTEGER NOT NULL,               -- older revisions cannot be read; 0: never compacted
     cluster_id INTEGER NOT NULL,                     -- 0: the file belongs to no cluster yet
-    cluster_time_us INTEGER NOT NULL DEFAULT 0,      -- the greatest time of an applied entry
-    compact_progress INTEGER NOT NULL DEFAULT 0,     -- up to this change, compaction has removed its rows
+    cluster_time_us INTEGER NOT NULL DEFAULT 0,      -- the latest timestamp of an applied entry
+    compact_progress INTEGER NOT NULL DEFAULT 0,     -- compaction has removed rows up to this change
     digest INTEGER NOT NULL DEFAULT 0,               -- a digest of all changes, which members compare
     lease_count INTEGER NOT NULL DEFAULT 0,          -- the number of rows in `leases`
     system_count INTEGER NOT NULL DEFAULT 0,         -- the number of rows in `system`
     lacks_checksums INTEGER NOT NULL DEFAULT 0,      -- rows from before format 5 may have no checksum yet
-    members_checksum INTEGER NOT NULL DEFAULT 0,     -- covers the three tables of members, and `wish`
+    members_checksum INTEGER NOT NULL DEFAULT 0,     -- covers the three membership tables, and `wish`
     checksum INTEGER                                 -- of this row
 );
 
--- The map of partitions, for operators. Only group 0 has rows. holdfast reads the system row `map`.
+-- The partition map, for operators. Only group 0 has rows. holdfast reads the system row `map`.
 CREATE TABLE partitions(
-    position INTEGER PRIMARY KEY,                    -- the place in the order of the keys, from 0
+    position INTEGER PRIMARY KEY,                    -- the position in key order, from 0
     name TEXT NOT NULL,                              -- the name of the partition
     group_id INTEGER NOT NULL,                       -- the Raft group that has its keys
-    first_key BLOB NOT NULL,                         -- its keys begin with this one
-    end_key BLOB NOT NULL,                           -- they end before this one; empty: all keys that follow
+    first_key BLOB NOT NULL,                         -- start of the range (inclusive)
+    end_key BLOB NOT NULL,                           -- end of the range (exclusive); empty: unbounded
     voters INTEGER NOT NULL,                         -- how many of its replicas vote; 0: as in the cluster
     nodes TEXT NOT NULL,                             -- the nodes that may have its replicas; empty: any
-    replicas INTEGER NOT NULL DEFAULT 0              -- how many nodes the cluster chooses; 0: it does not choose
+    replicas INTEGER NOT NULL DEFAULT 0              -- replica count for automatic placement; 0: not automatic
 );
 
--- The former members, which cannot return.
+-- Removed members, which cannot rejoin.
 CREATE TABLE removed_members(
-    position INTEGER PRIMARY KEY,                    -- the place in the list, from 1
+    position INTEGER PRIMARY KEY,                    -- the position in the list, from 1
     member_id INTEGER NOT NULL UNIQUE                -- the id of the former member
 );
 
--- What the group remembers beside its keys: users and roles, partitions, times of revisions, and receipts of writes.
+-- Group state other than keys: users and roles, partitions, revision timestamps, and idempotency receipts.
 CREATE TABLE system(
     name BLOB PRIMARY KEY,                           -- one of the names in include/system_rows.h
     value BLOB NOT NULL,                             -- depends on the name
     checksum INTEGER                                 -- of this row
 ) WITHOUT ROWID;
 
--- The policy for members, in one row.
+-- The membership policy, in one row.
 CREATE TABLE wish(
     one INTEGER PRIMARY KEY CHECK(one = 1),          -- always 1
-    voters INTEGER NOT NULL,                         -- how many members should vote; 0: automatic
-    heal_after_s INTEGER NOT NULL,                   -- a voter that is silent for so long is replaced; 0: never
+    voters INTEGER NOT NULL,                         -- target voter count; 0: automatic
+    heal_after_s INTEGER NOT NULL,                   -- downtime before a voter is replaced; 0: never
     paused INTEGER NOT NULL,                         -- the autopilot is paused
-    remove_after_s INTEGER NOT NULL DEFAULT 0        -- silence until a learner is removed; 0: only in a full list
+    remove_after_s INTEGER NOT NULL DEFAULT 0        -- downtime before a learner is removed; 0: only to free a slot
 );
 
 -- The rows of history_rows with their whole values.
@@ -228,10 +228,10 @@ CREATE TABLE wish(
 -- VIEW history_times: time_utc, revision, sub, key, event, value, create_revision, version, lease_hex, change,
 --     previous_change, note
 
--- The present keys that the group serves, with their values.
+-- The current keys that the group serves, with their values.
 -- VIEW kv_readable: key, value, create_revision, mod_revision, version, lease_hex, note
 
--- The leases, with the time that they have left.
+-- The leases, with their remaining TTL.
 -- VIEW leases_readable: lease_hex, ttl_s, left_s, key_count, note
 
 -- The members with their roles.
@@ -252,8 +252,8 @@ CREATE TABLE wish(
 -- The system rows, without users, times and receipts.
 -- VIEW system_readable: name, value
 
--- When the cluster had which revision (docs/decisions/0160-times-of-revisions.md).
+-- Revision timestamps (docs/decisions/0160-times-of-revisions.md).
 -- VIEW times_readable: revision, time_utc, time_ms
 
--- The users with their roles, without the hashes of their passwords.
+-- The users with their roles, without password hashes.
 -- VIEW users_readable: name, roles, has_password

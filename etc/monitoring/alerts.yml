@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-# Prometheus rules for holdfast 0.3 and later. Name this file in `rule_files`, and scrape /metrics of every node.
+# Prometheus rules for holdfast 0.3 and later. Add this file to `rule_files`, and scrape /metrics on every node.
 #
-# Each rule joins with holdfast_member_info. That adds the labels cluster_name and member, and leaves out etcd and other programs
+# Each rule joins with holdfast_member_info, which adds the cluster_name and member labels and excludes etcd and other programs
 # that export the same names. Two clusters need different names, or different jobs.
 groups:
   - name: holdfast
     rules:
-      # A member without a vote remembers the last leader while there is none.
+      # Learners are excluded because they keep reporting the last leader when there is none.
       - record: cluster:holdfast_has_leader:max
         expr: |
           max by (job, cluster_name) (
@@ -14,19 +14,19 @@ groups:
             * on (job, instance) group_left (cluster_name, member) holdfast_member_info
           )
 
-      # How long the leader has not heard each member.
+      # Time since the leader last heard from each member.
       - record: member:holdfast_silent_seconds:max
         expr: |
           max by (job, cluster_name, member) (
             holdfast_member_silent_seconds * on (job, instance) group_left (cluster_name) holdfast_member_info
           )
 
-      # Targets that were members within the last week, and fail now.
+      # Targets that were members within the last week and cannot be scraped now.
       - record: instance:holdfast_not_scraped:info
         expr: |
           last_over_time(holdfast_member_info[1w]) and on (job, instance) up == 0
 
-      # Only for the targets at which most syncs are slow.
+      # Only for targets where most fsyncs are slow.
       - record: instance:holdfast_slow_sync_seconds:median
         expr: |
           histogram_quantile(0.5, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.131072
@@ -40,9 +40,9 @@ groups:
         annotations:
           summary: "Cluster {{ $labels.cluster_name }} has no leader."
           description: >-
-            No voter that Prometheus reaches knows a leader, or Prometheus reaches none. Without a leader all writes and
-            linearizable reads fail. Start a majority of the voters, and let them reach each other. If they run, their logs name
-            the next step.
+            No voter reports a leader, or Prometheus cannot reach any voter. Without a leader, all writes and
+            linearizable reads fail. Restore quorum: start a majority of the voters and check connectivity between them.
+            If they are running, their logs give the next step.
 
       - alert: HoldfastPartitionDown
         expr: |
@@ -55,8 +55,8 @@ groups:
         annotations:
           summary: "Partitions of {{ $labels.cluster_name }} have no leader."
           description: >-
-            The keys of these partitions can be neither read nor written. The other keys work. `holdfastctl partition list` names
-            the partitions and their voters. Start a majority of those.
+            Keys in these partitions cannot be read or written; other keys are unaffected. Find the partitions and their
+            voters with `holdfastctl partition list`, and start a majority of the voters to restore quorum.
 
       - alert: HoldfastMemberDown
         expr: |
@@ -66,8 +66,8 @@ groups:
         annotations:
           summary: "{{ $labels.member }} of {{ $labels.cluster_name }} is down."
           description: >-
-            The leader does not hear this member, so the cluster survives fewer further failures. Start the node, or repair the
-            network between the peer addresses. If the machine is gone for good, use `holdfastctl cluster replace`.
+            The leader cannot reach this member, which reduces fault tolerance. Start the node or fix connectivity
+            between the peer addresses. If the machine is permanently lost, run `holdfastctl cluster replace`.
 
       - alert: HoldfastCatchUpFailing
         expr: |
@@ -81,9 +81,10 @@ groups:
         annotations:
           summary: "{{ $labels.member }} of {{ $labels.cluster_name }} has trouble catching up."
           description: >-
-            Its transfer has stalled or was retried, so the cluster has less redundancy. `holdfastctl doctor` names the cause.
+            Its transfer has stalled or was retried, so the cluster has less redundancy. `holdfastctl doctor` shows the
+            cause.
 
-      # The alerts about a silent member and about a full, hanging or slow disk take precedence.
+      # Alerts for an unreachable member or a full, stalled or slow disk take precedence.
       - alert: HoldfastMemberAside
         expr: |
           (holdfast_member_aside == 1
@@ -96,12 +97,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.member }} of {{ $labels.cluster_name }} has stepped aside:
+            {{ $labels.member }} of {{ $labels.cluster_name }} is degraded (aside):
             {{ $labels.reason }}{{ with $labels.peer }}, on its link to {{ . }}{{ end }}.
           description: >-
-            Its disk or its link is much worse than those of the other members, which do its work. `holdfastctl doctor`
-            shows its figure beside theirs, and so do holdfast_disk_write_seconds and holdfast_link_round_trip_seconds.
-            Repair the disk or the network. The member returns by itself.
+            Its disk or network link performs much worse than those of the other members, which have taken over its
+            work. Compare them with `holdfastctl doctor`, holdfast_disk_write_seconds or
+            holdfast_link_round_trip_seconds. Once the disk or network is fixed, the member returns to service
+            automatically.
 
       - alert: HoldfastMemberUnreachable
         expr: |
@@ -113,9 +115,9 @@ groups:
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.member }} of {{ $labels.cluster_name }}."
           description: >-
-            The leader does not report this member as down, but its own alerts cannot fire. Prometheus shows the error on its page
-            of targets. Check the address, the firewall, the certificate and the user. If the member was removed, remove its
-            target.
+            The leader does not report this member as down, but its own alerts cannot fire. Prometheus shows the error
+            on its Targets page. Check the address, firewall, certificate and credentials. If the member was removed,
+            remove its target.
 
       - alert: HoldfastNodeLossNotSurvived
         expr: |
@@ -127,10 +129,11 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The loss of one node can stop {{ $labels.cluster_name }}, or a partition of it."
+          summary: "The loss of one node can stop {{ $labels.cluster_name }} or one of its partitions."
           description: >-
-            A Raft group has fewer than three voters, or some of its voters have not caught up. `holdfastctl doctor` names the
-            group. Run at least three nodes, and set the voters with `holdfastctl cluster scale` or `holdfastctl partition move`.
+            A Raft group has fewer than three voters, or some of its voters have not caught up. `holdfastctl doctor`
+            shows the group. Run at least three nodes, and set the voters with `holdfastctl cluster scale` or
+            `holdfastctl partition move`.
 
       - alert: HoldfastZoneLossNotSurvived
         expr: |
@@ -143,10 +146,10 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The loss of zone {{ $labels.zone }} would stop {{ $labels.cluster_name }}, or a partition of it."
+          summary: "The loss of zone {{ $labels.zone }} would stop {{ $labels.cluster_name }} or one of its partitions."
           description: >-
-            A Raft group has no majority of working voters outside this zone. `holdfastctl doctor` names the group. Spread the
-            members, and the nodes of each partition, over at least three zones.
+            A Raft group would lose quorum without this zone. `holdfastctl doctor` shows the group. Spread the members,
+            and each partition's replicas, across at least three zones.
 
       - alert: HoldfastLeaderChangesOften
         expr: |
@@ -159,8 +162,9 @@ groups:
         annotations:
           summary: "The leader of {{ $labels.cluster_name }} changes often."
           description: >-
-            There were at least eight changes within 15 minutes. Each election delays requests. Look for slow disks, busy
-            processors and lost packets. If the network is slow by nature, raise raft.election_timeout_ms on all nodes.
+            The leader changed at least eight times in 15 minutes, and each election delays requests. Check for slow
+            disks, CPU saturation and packet loss. On a high-latency network, raise raft.election_timeout_ms on all
+            nodes.
 
       - alert: HoldfastDiskFull
         expr: |
@@ -169,11 +173,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is full, and writes are refused."
+          summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is full, and writes are rejected."
           description: >-
-            Less than store.low_space_bytes is free, and too few voters have room. The cluster refuses writes that need
-            space. Free or add disk space, or delete keys and run `holdfastctl compact`. Writes are then accepted again
-            without a further step.
+            Free space is below store.low_space_bytes, and too few voters have enough, so the cluster rejects writes
+            that need space. Free or add disk space, or delete keys and run `holdfastctl compact`. Writes then resume
+            automatically.
 
       - alert: HoldfastDiskFull
         expr: |
@@ -184,9 +188,9 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is full."
           description: >-
-            Less than store.low_space_bytes is free. The member steps aside, and writes go on while a majority of the
-            voters has room. Free or add disk space, or delete keys and run `holdfastctl compact`. The member returns by
-            itself.
+            Free space is below store.low_space_bytes. The member is degraded (aside), and writes continue as long as a
+            quorum has free space. Free or add disk space, or delete keys and run `holdfastctl compact`. The member
+            returns to service automatically.
 
       - alert: HoldfastDiskNearlyFull
         expr: |
@@ -197,8 +201,8 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} has only {{ $value | humanize1024 }}B free."
           description: >-
-            While a member catches up, this disk has too little space for its log, so writes are throttled. Free or add disk space.
-            `holdfastctl du` shows which keys and how much history take it.
+            This disk has too little space to retain the log while a member catches up, so writes would be throttled.
+            Free or add disk space. `holdfastctl du` shows the size of keys and history by prefix.
 
       - alert: HoldfastDiskHangs
         expr: |
@@ -207,10 +211,10 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} hangs."
+          summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is stalled."
           description: >-
-            A write has waited for longer than raft.disk_stall_ms. The member acknowledges nothing. Look at the disk, its
-            controller and the hypervisor. Stop the node if its clients wait and do not move to other members.
+            A write has been pending for longer than raft.disk_stall_ms, so the member cannot acknowledge entries. Check
+            the disk, its controller and the hypervisor. Stop the node if its clients hang instead of failing over.
 
       - alert: HoldfastDiskSlow
         expr: |
@@ -221,8 +225,8 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is slow."
           description: >-
-            Most syncs of the log take over 131 ms. Each write waits for the syncs of a majority. Give the node a faster disk, or
-            one that other programs do not load.
+            Median log fsync latency is above 131 ms, and every write waits for an fsync on a quorum. Move the node to a
+            faster or dedicated disk.
 
       - alert: HoldfastWalPinned
         expr: |
@@ -233,9 +237,9 @@ groups:
         annotations:
           summary: "A reader pins {{ $labels.file }} at {{ $labels.member }} of {{ $labels.cluster_name }}."
           description: >-
-            A program keeps a read transaction open, so the write-ahead log of this file grows until the disk is full. End that
-            program. Often it is a session of sqlite3. Once the file is large, the node logs the process id. The alert ends with
-            the writes that follow.
+            A process, often an sqlite3 session, is holding a read transaction open, so this file's WAL will grow until
+            the disk is full. Stop that process; the node logs its PID once the WAL is large. The alert resolves after
+            subsequent writes.
 
       - alert: HoldfastDiskOutOfInodes
         expr: |
@@ -246,7 +250,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.member }} of {{ $labels.cluster_name }} is out of inodes."
           description: >-
-            Snapshots, repairs and restarts can fail. Delete unrelated files on the file system of the data directory.
+            Snapshots, repairs and restarts can fail. Delete unrelated files from the data directory's file system.
 
       - alert: HoldfastManyOpenFiles
         expr: |
@@ -257,8 +261,8 @@ groups:
         annotations:
           summary: "{{ $labels.member }} of {{ $labels.cluster_name }} uses {{ $value | humanizePercentage }} of its file descriptors."
           description: >-
-            At the limit the node refuses new connections. Raise LimitNOFILE= of the unit, or find the client that opens too many
-            connections with `holdfastctl clients`.
+            At the limit, the node rejects new connections. Raise LimitNOFILE= in the systemd unit, or look for a
+            connection leak with `holdfastctl clients`.
 
       - alert: HoldfastClockDiffers
         expr: |
@@ -269,8 +273,9 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.member }} of {{ $labels.cluster_name }} is off by {{ $value | humanizeDuration }}."
           description: >-
-            The clock differs from that of Prometheus. Tokens, certificates and restores to a time depend on it; Raft and leases
-            do not. Synchronize it with NTP. If this fires for all members, check the machine of Prometheus first.
+            The clock differs from the Prometheus server's. Tokens, certificates and point-in-time recovery depend on
+            it; Raft and leases do not. Synchronize it with NTP. If this fires for all members, check the Prometheus
+            server first.
 
       - alert: HoldfastCertificateExpires
         expr: |
@@ -279,10 +284,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A certificate of {{ $labels.member }} of {{ $labels.cluster_name }} has less than 14 days left."
+          summary: "A certificate of {{ $labels.member }} of {{ $labels.cluster_name }} expires in less than 14 days."
           description: >-
-            When a certificate or its CA expires, new connections of clients or members fail. `holdfastctl doctor` says which one
-            it is. Renew it, for example with `holdfastctl certs renew`, and copy the files. No restart is needed.
+            When a certificate or its CA expires, new client or peer connections fail. `holdfastctl doctor` shows which
+            one is expiring. Rotate it, for example with `holdfastctl certs renew`, and copy the files. No restart is
+            needed.
 
       - alert: HoldfastClientCertificateExpires
         expr: |
@@ -293,10 +299,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of the client {{ $labels.client }} of {{ $labels.cluster_name }} has less than 14 days left."
+          summary: "The certificate of the client {{ $labels.client }} of {{ $labels.cluster_name }} expires in less than 14 days."
           description: >-
-            The client is connected now, but cannot connect again once its certificate has expired. Give it a new one, for example
-            from `holdfastctl certs client`, and let it connect again. If your clients get short-lived certificates, lower the limit.
+            The client will be unable to reconnect once its certificate expires. Issue a new one, for example with
+            `holdfastctl certs client`, and reconnect the client. If you use short-lived certificates, lower this
+            threshold.
 
       - alert: HoldfastCertificateFilesInvalid
         expr: |
@@ -307,8 +314,8 @@ groups:
         annotations:
           summary: "{{ $labels.member }} of {{ $labels.cluster_name }} cannot use its changed TLS files."
           description: >-
-            The node goes on with the certificates that it had loaded before, but its next start may fail. Its log says what is
-            wrong. Correct the files.
+            The node is still using the certificates it loaded earlier, but may fail to restart. Check its log for the
+            error and fix the files.
 
       - alert: HoldfastBackupStopped
         expr: |
@@ -324,10 +331,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "No backup service runs for {{ $labels.cluster_name }}."
+          summary: "No backup service is running for {{ $labels.cluster_name }}."
           description: >-
-            No service has reported for five minutes, or backup.to is set and none ever has. New changes are in no backup. Run
-            `systemctl enable --now holdfast-backup` on the nodes, and read its log. If no node has backup.to, the alert ends after two days.
+            No service has reported for five minutes, or backup.to is set and none ever has. New changes are not being
+            backed up. Run `systemctl enable --now holdfast-backup` on the nodes and check its log. If no node has
+            backup.to, the alert resolves after two days.
 
       - alert: HoldfastBackupFailing
         expr: |
@@ -339,10 +347,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Backups of {{ $labels.cluster_name }} fail."
+          summary: "Backups of {{ $labels.cluster_name }} are failing."
           description: >-
-            The backup service reports a problem, or a change has waited for the archive for five minutes. `holdfastctl doctor`
-            names the active service and its problem. Check the space and the credentials of the archive.
+            The backup service reports a problem, or a change has remained unarchived for five minutes.
+            `holdfastctl doctor` shows the active service and its problem. Check the archive's free space and
+            credentials.
 
       - alert: HoldfastBackupUnverified
         expr: |
@@ -358,8 +367,8 @@ groups:
         annotations:
           summary: "Backups of {{ $labels.cluster_name }} are not known to work."
           description: >-
-            A trial restore is long overdue, or the last one has failed. Run `holdfastctl backup verify`. If the nodes lack the
-            private key of an encrypted archive, run it daily with --identity-file on a machine that has the key.
+            A test restore is long overdue, or the last one failed. Run `holdfastctl backup verify`. If the nodes lack
+            the private key of an encrypted archive, run it daily with --identity-file on a machine that has the key.
 
       - alert: HoldfastBackupOverdue
         expr: |
@@ -371,10 +380,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A full copy of {{ $labels.cluster_name }} is long overdue."
+          summary: "A full backup of {{ $labels.cluster_name }} is long overdue."
           description: >-
-            Changes have been in no full copy for over twice backup.full_every_s. Restores take longer and longer, and old files
-            are not removed. Read the log of the active service.
+            Changes older than twice backup.full_every_s are not in any full backup, so restore time keeps growing and
+            old files are not pruned. Check the active service's log.
 
       - alert: HoldfastBackupIdleFailing
         expr: |
@@ -385,8 +394,8 @@ groups:
         annotations:
           summary: "The backup service on {{ $labels.member }} of {{ $labels.cluster_name }} could not take over."
           description: >-
-            It cannot use the archive, or its node refuses its user. Backups would stop if the active service failed and no other
-            one could follow. `holdfastctl doctor` names the problem.
+            It cannot use the archive, or its node rejects its credentials. Backups would stop if the active service
+            failed and no other could take over. `holdfastctl doctor` shows the problem.
 
       - alert: HoldfastReplicaDamaged
         expr: |
@@ -395,10 +404,10 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "A replica at {{ $labels.member }} of {{ $labels.cluster_name }} is damaged, or differs from another one."
+          summary: "A replica at {{ $labels.member }} of {{ $labels.cluster_name }} is corrupt, or differs from another one."
           description: >-
-            The node has not repaired the replica within ten minutes. A large copy may still be under way, which `holdfastctl
-            doctor` tells. Otherwise follow the step that the node's log names after next=.
+            The replica has not been repaired within ten minutes. Run `holdfastctl doctor` to see whether a large
+            transfer is still in progress. If not, follow the instructions in the next= field of the node's log.
 
       - alert: HoldfastReplicaRepaired
         expr: |
@@ -407,10 +416,10 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} of {{ $labels.cluster_name }} has replaced a damaged replica."
+          summary: "{{ $labels.member }} of {{ $labels.cluster_name }} has replaced a corrupt replica."
           description: >-
-            The data is sound again, but the cause may still be there. Check the disk and the memory of the machine. The node's
-            log names the damage. This alert ends after a day, or with a restart of the node.
+            The data has been repaired, but the cause may persist. Check the machine's disk and memory; the node's log
+            describes the corruption. This alert resolves after a day or when the node restarts.
 
       - alert: HoldfastDamageNotChecked
         expr: |
@@ -424,10 +433,10 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} of {{ $labels.cluster_name }} does not look for damage."
+          summary: "{{ $labels.member }} of {{ $labels.cluster_name }} is not checking for corruption."
           description: >-
-            A replica has not been scanned for a week, or not compared with the others for 20 minutes. Damage could stay
-            unnoticed. Run `holdfastctl check`. If scans take too long, raise store.scan_bytes_per_second.
+            A replica has not been scrubbed for a week, or not compared with the others for 20 minutes, so corruption
+            could go undetected. Run `holdfastctl check`. If scrubs take too long, raise store.scan_bytes_per_second.
 
       - alert: HoldfastUpgradeUnfinished
         expr: |
@@ -440,5 +449,6 @@ groups:
         annotations:
           summary: "The upgrade of {{ $labels.cluster_name }} is not finished."
           description: >-
-            Some members have run a newer version for a day, but the cluster cannot use its features. `holdfastctl cluster status`
-            says what it waits for. Upgrade or remove the remaining members, or resume the autopilot.
+            Some members have run a newer version for a day, but the cluster cannot use its features.
+            `holdfastctl cluster status` shows what is blocking the upgrade. Upgrade or remove the remaining members, or
+            resume the autopilot.

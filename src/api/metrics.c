@@ -121,31 +121,32 @@ static void write_server(const struct node_metrics *f, uint64_t member_id, struc
     const struct raft_status *raft = &f->raft;
     bool leads = raft->leader != 0 && raft->leader == raft->id;
     bool learner = f->configuration.count > 0 && !configuration_is_voter(&f->configuration, member_id);
-    gauge(out, "etcd_server_has_leader", "Whether a leader is known.", raft->leader != 0);
-    gauge(out, "etcd_server_is_leader", "Whether this member leads.", leads);
-    gauge(out, "etcd_server_is_learner", "Whether this member has no vote.", learner);
-    counter(out, "etcd_server_leader_changes_seen_total", "Changes of the leader that this member has seen.",
-            f->leader_changes);
-    gauge(out, "etcd_server_proposals_committed_total", "Highest committed index of the log.", raft->commit_index);
-    gauge(out, "etcd_server_proposals_applied_total", "Highest applied index of the log.", f->applied_index);
-    gauge(out, "etcd_server_proposals_pending", "Entries of the log not committed yet.",
+    gauge(out, "etcd_server_has_leader", "Whether this member knows of a leader.", raft->leader != 0);
+    gauge(out, "etcd_server_is_leader", "Whether this member is the leader.", leads);
+    gauge(out, "etcd_server_is_learner", "Whether this member is a learner (non-voting).", learner);
+    counter(out, "etcd_server_leader_changes_seen_total", "Leader changes seen by this member.", f->leader_changes);
+    gauge(out, "etcd_server_proposals_committed_total", "Highest committed log index.", raft->commit_index);
+    gauge(out, "etcd_server_proposals_applied_total", "Highest applied log index.", f->applied_index);
+    gauge(out, "etcd_server_proposals_pending", "Log entries not yet committed.",
           raft->last_log_index - raft->commit_index);
-    counter(out, "etcd_server_proposals_failed_total", "Proposals of this member refused.", f->proposals_failed);
+    counter(out, "etcd_server_proposals_failed_total", "Proposals from this member that were rejected.",
+            f->proposals_failed);
     counter(out, "etcd_server_heartbeat_send_failures_total",
-            "Rounds of heartbeats that this leader sent later than the next one was due.", f->late_heartbeats);
-    counter(out, "etcd_server_slow_read_indexes_total",
-            "Linearizable reads that timed out before the leader confirmed an index.", f->reads_slow);
-    counter(out, "etcd_server_read_indexes_failed_total", "Linearizable reads that got no index.", f->reads_failed);
-    counter(out, "etcd_server_slow_apply_total", "Entries whose application took over 100 ms.", f->slow_applies);
+            "Heartbeat rounds that this leader sent more than one interval late.", f->late_heartbeats);
+    counter(out, "etcd_server_slow_read_indexes_total", "Linearizable reads that timed out waiting for a read index.",
+            f->reads_slow);
+    counter(out, "etcd_server_read_indexes_failed_total", "Linearizable reads that failed to get a read index.",
+            f->reads_failed);
+    counter(out, "etcd_server_slow_apply_total", "Log entries that took over 100 ms to apply.", f->slow_applies);
     gauge(out, "etcd_server_snapshot_apply_in_progress_total", "Whether this member is installing a received snapshot.",
           f->installing);
-    counter(out, "etcd_server_health_success", "Answers of /health that said healthy.", f->clients.healthy);
-    counter(out, "etcd_server_health_failures", "Answers of /health that did not.", f->clients.unhealthy);
-    head(out, "etcd_server_id", "gauge", "This member's id.");
+    counter(out, "etcd_server_health_success", "Successful /health checks.", f->clients.healthy);
+    counter(out, "etcd_server_health_failures", "Failed /health checks.", f->clients.unhealthy);
+    head(out, "etcd_server_id", "gauge", "This member's ID, as a label.");
     buffer_printf(out, "etcd_server_id{server_id=\"%" PRIx64 "\"} 1\n", member_id);
-    head(out, "etcd_server_version", "gauge", "The version of etcd whose interface this member serves.");
+    head(out, "etcd_server_version", "gauge", "The etcd API version that this member serves.");
     buffer_printf(out, "etcd_server_version{server_version=\"" API_VERSION_SERVER "\"} 1\n");
-    head(out, "etcd_cluster_version", "gauge", "The version of etcd whose interface the cluster serves.");
+    head(out, "etcd_cluster_version", "gauge", "The etcd API version that the cluster serves.");
     buffer_printf(out, "etcd_cluster_version{cluster_version=\"%s\"} 1\n", API_VERSION_CLUSTER_SHORT);
 }
 
@@ -154,25 +155,26 @@ static void write_store(const struct node_metrics *f, const struct metrics_keys 
     if (keys->known) {
         gauge(out, "etcd_debugging_mvcc_keys_total", "Keys.", keys->count);
     }
-    gauge(out, "etcd_mvcc_db_open_read_transactions", "Read transactions of kv.db.", f->open_reads);
-    gauge(out, "etcd_debugging_mvcc_pending_events_total", "Events that watching clients have not received yet.",
+    gauge(out, "etcd_mvcc_db_open_read_transactions", "Open read transactions on kv.db.", f->open_reads);
+    gauge(out, "etcd_debugging_mvcc_pending_events_total", "Watch events not yet delivered to clients.",
           f->clients.pending_events);
-    counter(out, "etcd_mvcc_put_total", "Puts applied here outside of transactions.", f->puts);
-    counter(out, "etcd_mvcc_delete_total", "Deletes applied here outside of transactions.", f->delete_ranges);
-    counter(out, "etcd_mvcc_txn_total", "Transactions with a write applied here.", f->txns);
-    counter(out, "etcd_mvcc_range_total", "Reads answered here.", f->ranges);
+    counter(out, "etcd_mvcc_put_total", "Puts applied on this member, excluding transactions.", f->puts);
+    counter(out, "etcd_mvcc_delete_total", "Deletes applied on this member, excluding transactions.", f->delete_ranges);
+    counter(out, "etcd_mvcc_txn_total", "Write transactions applied on this member.", f->txns);
+    counter(out, "etcd_mvcc_range_total", "Range requests served by this member.", f->ranges);
     counter(out, "etcd_debugging_lease_granted_total", "Leases granted.", f->leases_granted);
     counter(out, "etcd_debugging_lease_revoked_total", "Leases revoked, by clients or because they expired.",
             f->leases_revoked + f->leases_expired);
     counter(out, "etcd_debugging_server_lease_expired_total", "Leases expired.", f->leases_expired);
-    counter(out, "etcd_debugging_lease_renewed_total", "Renewals of leases, applied.", f->leases_renewed);
-    gauge(out, "etcd_debugging_mvcc_current_revision", "The store's revision.", (uint64_t)f->revision);
-    gauge(out, "etcd_debugging_mvcc_compact_revision", "The revision compacted last.",
+    counter(out, "etcd_debugging_lease_renewed_total", "Lease renewals applied.", f->leases_renewed);
+    gauge(out, "etcd_debugging_mvcc_current_revision", "Current revision of the store.", (uint64_t)f->revision);
+    gauge(out, "etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.",
           f->compact_revision > 0 ? (uint64_t)f->compact_revision : 0);
     if (f->has_watch) {
-        gauge(out, "etcd_debugging_mvcc_watch_stream_total", "Streams of watches.", f->watch_streams);
+        gauge(out, "etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", f->watch_streams);
         gauge(out, "etcd_debugging_mvcc_watcher_total", "Watchers.", f->watchers);
-        gauge(out, "etcd_debugging_mvcc_slow_watcher_total", "Watchers served from history.", f->watchers_behind);
+        gauge(out, "etcd_debugging_mvcc_slow_watcher_total", "Slow watchers, which are catching up from history.",
+              f->watchers_behind);
         counter(out, "etcd_debugging_mvcc_events_total", "Events sent to watchers.", f->watch_events);
     }
 }
@@ -220,7 +222,7 @@ static void write_peers(const struct node_metrics *f, uint64_t member_id, struct
     per_peer(f, out, "etcd_network_disconnected_peers_total", "counter",
              "Established connections to the peer that were lost.", "Remote", PEER_NUMBER(lost_connections));
     head(out, "etcd_network_peer_round_trip_time_seconds", "histogram",
-         "Round trips to the peer as the kernel measures them on the connection, every 5 s.");
+         "TCP round-trip time to the peer, sampled from the kernel every 5 s.");
     for (size_t i = 0; i < f->peer_count; i++) {
         char id[17];
         (void)snprintf(id, sizeof id, "%" PRIx64, f->peers[i].member_id);
@@ -277,7 +279,7 @@ static void write_handling(const struct metrics_clients *c, struct buffer *out)
         if (c->handling_us[i].count > 0) {
             if (!any) {
                 head(out, "grpc_server_handling_seconds", "histogram",
-                     "From a call's header to the end of its answer.");
+                     "RPC latency, from the request headers to the end of the response.");
             }
             any = true;
             method_labels(m, labels);
@@ -291,7 +293,7 @@ static void write_versions(const struct metrics_clients *c, struct buffer *out)
 {
     static const char name[] = "etcd_server_client_requests_total";
     if (c->versions[0].name[0] != 0) { /* a name without samples is not written */
-        head(out, name, "counter", "gRPC requests by the version of the client library.");
+        head(out, name, "counter", "gRPC requests by client library version.");
     }
     for (size_t i = 0; i < METRICS_VERSIONS; i++) {
         const struct metrics_version *v = &c->versions[i];
@@ -309,12 +311,12 @@ static void write_grpc(const struct metrics_clients *c, struct buffer *out)
 {
     char labels[160];
     _Static_assert(METHOD_COUNT <= METRICS_METHODS, "every kind of method has its place");
-    per_method(out, "grpc_server_started_total", "Calls begun.", c->started);
+    per_method(out, "grpc_server_started_total", "RPCs started.", c->started);
     per_method(out, "grpc_server_msg_received_total", "Messages received.", c->messages_received);
     per_method(out, "grpc_server_msg_sent_total", "Messages sent.", c->messages_sent);
     write_handling(c, out);
     write_versions(c, out);
-    head(out, "grpc_server_handled_total", "counter", "Calls ended, by code.");
+    head(out, "grpc_server_handled_total", "counter", "RPCs completed, by status code.");
     for (size_t i = 0; i < METHOD_COUNT; i++) {
         const struct method *m = method_of_kind((enum method_kind)i);
         for (size_t k = 0; k < METRICS_CODES; k++) {
@@ -337,9 +339,9 @@ static void write_actors(const struct node_metrics *f, struct buffer *out)
         const char *name, *type, *help;
     } heads[] = {
         {"holdfast_actor_messages_total", "counter", "Messages handled by each thread of the node."},
-        {"holdfast_actor_rounds_total", "counter", "Rounds, each with one flush, of each thread."},
+        {"holdfast_actor_rounds_total", "counter", "Event loop iterations per thread, each with one flush."},
         {"holdfast_actor_busy_seconds_total", "counter", "Time each thread spent in its handlers."},
-        {"holdfast_actor_queue_length", "gauge", "Messages waiting for each thread."},
+        {"holdfast_actor_queue_length", "gauge", "Messages queued for each thread."},
     };
     for (size_t h = 0; h < ARRAY_COUNT(heads); h++) {
         head(out, heads[h].name, heads[h].type, heads[h].help);
@@ -355,7 +357,7 @@ static void write_actors(const struct node_metrics *f, struct buffer *out)
             }
         }
     }
-    head(out, "holdfast_actor_queue_wait_seconds", "histogram", "Time messages waited for each thread.");
+    head(out, "holdfast_actor_queue_wait_seconds", "histogram", "Time messages spent in each thread's queue.");
     for (size_t i = 0; i < f->actor_count; i++) {
         buckets(out, "holdfast_actor_queue_wait_seconds", "actor", f->actors[i].name, &f->actors[i].wait_us,
                 HISTOGRAM_TIMES);
@@ -386,20 +388,22 @@ static void write_checks(const struct node_metrics *f, struct buffer *out)
             compared_us = MIN(c->compared_us, compared_us);
         }
     }
-    gauge(out, "holdfast_replicas_damaged", "Replicas whose kv.db is damaged, and not yet replaced.", damaged);
-    gauge(out, "holdfast_replicas_disputed", "Replicas that differ from another member's while no majority decides.",
-          disputed);
+    gauge(out, "holdfast_replicas_damaged", "Replicas with a corrupt kv.db that has not been replaced yet.", damaged);
+    gauge(out, "holdfast_replicas_disputed",
+          "Replicas that diverge from another member's, with no majority to decide which is correct.", disputed);
     gauge(out, "holdfast_replicas_without_checksums", "Replicas with rows that have no checksum yet.", unchecked);
-    counter(out, "holdfast_repairs_total", "Damaged kv.db files that were replaced, also before this start.", repairs);
-    gauge(out, "holdfast_repair_completed_timestamp_seconds", "The end of the last repair; 0: none since the start.",
-          timestamp_s(f, repaired_us));
-    head(out, progress, "gauge", "How much the scans for damage have read; 1 between two scans.");
+    counter(out, "holdfast_repairs_total", "Corrupt kv.db files replaced, including before the last restart.", repairs);
+    gauge(out, "holdfast_repair_completed_timestamp_seconds",
+          "Unix time of the last completed repair, or 0 if none since startup.", timestamp_s(f, repaired_us));
+    head(out, progress, "gauge", "Progress of the current scrub, from 0 to 1; 1 between scrubs.");
     buffer_printf(out, "%s %.3f\n", progress, (double)permille / 1000 / (double)MAX(f->check_count, (size_t)1));
     gauge(out, "holdfast_scan_completed_timestamp_seconds",
-          "Since then a scan of each replica has ended; 0: not since the start.", timestamp_s(f, scanned_us));
+          "Unix time since which every replica has completed a scrub, or 0 if not since startup.",
+          timestamp_s(f, scanned_us));
     if (compared_us != UINT64_MAX) {
         gauge(out, "holdfast_comparison_completed_timestamp_seconds",
-              "Since then a majority has confirmed each replica; 0: not since the start.", timestamp_s(f, compared_us));
+              "Unix time since which a majority has confirmed every replica, or 0 if not since startup.",
+              timestamp_s(f, compared_us));
     }
 }
 
@@ -412,25 +416,27 @@ static void write_backup(const struct node_metrics *f, struct buffer *out)
     if (!f->backup.last.has_report) {
         return;
     }
-    gauge(out, "holdfast_backup_unarchived_seconds", "Age of the oldest change that is not archived; 0: there is none.",
-          ages.unarchived_ms / 1000);
-    head(out, verified, "gauge", "Time since a restore of the archive last had the cluster's hash; +Inf: never.");
+    gauge(out, "holdfast_backup_unarchived_seconds",
+          "Age of the oldest unarchived change (the current RPO), or 0 if there is none.", ages.unarchived_ms / 1000);
+    head(out, verified, "gauge", "Time since a test restore last matched the cluster's hash, or +Inf if never.");
     if (ages.verified_ago_ms == 0) {
         buffer_printf(out, "%s +Inf\n", verified);
     } else {
         buffer_printf(out, "%s %" PRIu64 "\n", verified, ages.verified_ago_ms / 1000);
     }
-    gauge(out, "holdfast_backup_silent_seconds", "Time since the last call of the active backup service.",
+    gauge(out, "holdfast_backup_silent_seconds", "Time since the active backup service last reported.",
           ages.silent_ms / 1000);
-    gauge(out, "holdfast_backup_has_problem", "Whether the last report of the backup service names a problem.",
+    gauge(out, "holdfast_backup_has_problem", "Whether the backup service's last report contained a problem.",
           f->backup.last.report.problem[0] != '\0');
     gauge(out, "holdfast_backup_uncopied_seconds",
-          "Age of the oldest archived change that no full copy has; 0: there is none.", ages.uncopied_ms / 1000);
-    gauge(out, "holdfast_backup_copy_overdue", "Whether that age is far beyond backup.full_every_s of this member.",
+          "Age of the oldest archived change not yet in a full backup, or 0 if there is none.",
+          ages.uncopied_ms / 1000);
+    gauge(out, "holdfast_backup_copy_overdue",
+          "Whether a full backup is long overdue, given this member's backup.full_every_s.",
           service->configured && ages.uncopied_ms / 1000 > backup_uncopied_limit_s(service->full_every_s));
     uint64_t limit_s = backup_unverified_limit_s(service->configured ? service->verify_every_s : 0, service->lacks_key);
     gauge(out, "holdfast_backup_verification_overdue",
-          "Whether the last verification has failed, or the next one is long overdue.",
+          "Whether the last backup verification failed or the next one is long overdue.",
           ages.verification_failed || ages.unverified_ms / 1000 > limit_s);
 }
 
@@ -442,12 +448,13 @@ static void write_groups(const struct node_metrics *f, struct buffer *out)
     } heads[] = {
         {"holdfast_group_has_leader", "gauge", "Whether a leader of the Raft group is known."},
         {"holdfast_group_is_leader", "gauge", "Whether this member leads the Raft group."},
-        {"holdfast_group_term", "gauge", "The group's term."},
-        {"holdfast_group_leader_changes_total", "counter", "Changes of the group's leader that this member has seen."},
+        {"holdfast_group_term", "gauge", "Current Raft term of the group."},
+        {"holdfast_group_leader_changes_total", "counter", "Leader changes in the group seen by this member."},
         {"holdfast_group_commit_index", "gauge", "Highest committed index of the group's log."},
         {"holdfast_group_applied_index", "gauge", "Highest applied index of the group's log."},
         {"holdfast_group_revision", "gauge", "The newest revision of the group's keys."},
-        {"holdfast_group_writes_total", "counter", "Puts, deletes and transactions of the group, applied here."},
+        {"holdfast_group_writes_total", "counter",
+         "Puts, deletes and transactions applied to the group on this member."},
         {"holdfast_group_db_bytes", "gauge", "Size of the group's kv.db."},
     };
     for (size_t h = 0; f->group_count > 1 && h < ARRAY_COUNT(heads); h++) {
@@ -475,53 +482,55 @@ static void write_own(const struct node_metrics *f, struct buffer *out)
 {
     head(out, "holdfast_build_info", "gauge", "The version of holdfast that this member runs, as a label.");
     buffer_printf(out, "holdfast_build_info{version=\"" HOLDFAST_VERSION "\"} 1\n");
-    head(out, "holdfast_member_info", "gauge", "The names of the cluster and of this member, as labels.");
+    head(out, "holdfast_member_info", "gauge", "Cluster and member name, as labels.");
     put_label(out, "cluster_name", f->cluster, "holdfast_member_info{", ",");
     put_label(out, "member", f->node, "", "} 1\n");
-    gauge(out, "holdfast_members", "Members of the cluster.", f->configuration.count);
-    gauge(out, "holdfast_groups_at_risk", "Raft groups that the loss of one more member can stop.",
+    gauge(out, "holdfast_members", "Number of cluster members.", f->configuration.count);
+    gauge(out, "holdfast_groups_at_risk", "Raft groups that can lose quorum if one more member fails.",
           f->outlook.at_risk_count);
     gauge(out, "holdfast_backup_configured", "Whether backup.to is set.", f->backup_service.configured);
-    gauge(out, "holdfast_backup_idle_failing", "Whether the idle backup service of this member could not take over.",
+    gauge(out, "holdfast_backup_idle_failing",
+          "Whether this member's idle backup service would be unable to take over.",
           f->backup_service.problem[0] != '\0');
-    head(out, "holdfast_clock_seconds", "gauge", "The time since 1970 by this member's clock.");
+    head(out, "holdfast_clock_seconds", "gauge", "Unix time on this member's clock.");
     buffer_printf(out, "holdfast_clock_seconds %.3f\n", (double)(f->now_us + f->wall_offset_us) * 1e-6);
-    gauge(out, "holdfast_feature_level", "The feature level that the cluster uses. All members understand it.",
+    gauge(out, "holdfast_feature_level", "Feature level in use by the cluster, which all members support.",
           f->raft.feature_level);
-    gauge(out, "holdfast_feature_level_understood", "The newest feature level that this member understands.",
+    gauge(out, "holdfast_feature_level_understood", "Highest feature level that this member supports.",
           FEATURE_LEVEL_NEWEST);
-    times(out, "holdfast_write_seconds", "From a client's write to its answer: raft, disk, quorum and apply together.",
-          &f->clients.write_us);
+    times(out, "holdfast_write_seconds",
+          "Write latency from request to response, including Raft, disk, quorum and apply.", &f->clients.write_us);
     head(out, "holdfast_write_stage_seconds", "histogram",
-         "Stages of a write on this member. disk: until it is on disk here; commit: until it is known to be committed, "
-         "which overlaps with disk; apply: from then until it is applied.");
+         "Write latency on this member by stage. disk: until durable locally; commit: until known to be committed "
+         "(overlaps with disk); apply: from commit until applied.");
     buckets(out, "holdfast_write_stage_seconds", "stage", "disk", &f->write_disk_us, HISTOGRAM_TIMES);
     buckets(out, "holdfast_write_stage_seconds", "stage", "commit", &f->write_commit_us, HISTOGRAM_TIMES);
     buckets(out, "holdfast_write_stage_seconds", "stage", "apply", &f->write_apply_us, HISTOGRAM_TIMES);
     if (f->space.free_bytes != 0 || f->space.low) {
         gauge(out, "holdfast_disk_free_bytes", "Free space on the data directory's file system.", f->space.free_bytes);
-        gauge(out, "holdfast_disk_wanted_bytes", "Space that should be free for snapshots and repairs.",
+        gauge(out, "holdfast_disk_wanted_bytes", "Free space needed for snapshots and repairs.",
               metrics_wanted_bytes(f));
-        gauge(out, "holdfast_disk_reserve_bytes", "Space that the reserve file holds in addition.",
-              f->space.reserve_bytes);
-        gauge(out, "holdfast_disk_low_space", "Whether this member is short of disk space.", f->space.low);
+        gauge(out, "holdfast_disk_reserve_bytes", "Additional space held by the reserve file.", f->space.reserve_bytes);
+        gauge(out, "holdfast_disk_low_space", "Whether this member is low on disk space.", f->space.low);
     }
     if (f->space.limits_inodes) {
         gauge(out, "holdfast_disk_free_inodes", "Free inodes on the data directory's file system.",
               f->space.free_inodes);
     }
-    gauge(out, "holdfast_cluster_low_space", "Whether writes that need disk space are refused.",
+    gauge(out, "holdfast_cluster_low_space", "Whether writes that need disk space are rejected.",
           f->raft.cluster_low_space);
-    gauge(out, "holdfast_disk_hangs", "Whether a disk write is older than raft.disk_stall_ms.", f->disk_hangs);
-    head(out, "holdfast_disk_oldest_write_seconds", "gauge", "Age of the oldest write of the log that is not durable.");
+    gauge(out, "holdfast_disk_hangs", "Whether a disk write has been pending for longer than raft.disk_stall_ms.",
+          f->disk_hangs);
+    head(out, "holdfast_disk_oldest_write_seconds", "gauge", "Age of the oldest log write that is not yet durable.");
     buffer_printf(out, "holdfast_disk_oldest_write_seconds %" PRIu64 ".%06" PRIu64 "\n", f->raft.disk_age_us / 1000000,
                   f->raft.disk_age_us % 1000000);
-    gauge(out, "holdfast_overlay_bytes", "Changes that kv.db does not have yet, and cached values.", f->overlay_bytes);
-    gauge(out, "holdfast_key_cache_bytes", "Cached keys; kv.key_cache_bytes_max limits them in each group.",
+    gauge(out, "holdfast_overlay_bytes", "Size of cached values and of changes not yet flushed to kv.db.",
+          f->overlay_bytes);
+    gauge(out, "holdfast_key_cache_bytes", "Size of the key cache, limited per group by kv.key_cache_bytes_max.",
           f->key_cache_bytes);
     gauge(out, "holdfast_leases", "Leases.", f->lease_count);
-    gauge(out, "holdfast_client_connections", "Connections of clients.", f->clients.connections);
-    gauge(out, "holdfast_client_calls", "Requests of clients in progress.", f->clients.calls);
+    gauge(out, "holdfast_client_connections", "Open client connections.", f->clients.connections);
+    gauge(out, "holdfast_client_calls", "Client requests in flight.", f->clients.calls);
 }
 
 /* The figures of the actors that write the files. */
@@ -539,33 +548,33 @@ static void write_files(const struct node_metrics *f, struct buffer *out)
         gauge(out, "etcd_server_quota_backend_bytes", "Size of kv.db plus the free space on its file system.",
               f->kv_db.file_bytes + f->space.free_bytes);
     }
-    times(out, "etcd_disk_wal_fsync_duration_seconds",
-          "Transactions of raft.db, from their first statement to the end of the fsync.", &f->log_commit_us);
+    times(out, "etcd_disk_wal_fsync_duration_seconds", "Latency of raft.db transactions, including the fsync.",
+          &f->log_commit_us);
     counter(out, "etcd_disk_wal_write_bytes_total", "Bytes of entries written to raft.db.", f->log_bytes);
-    times(out, "etcd_disk_backend_commit_duration_seconds",
-          "Transactions of kv.db, from their first statement to the end of the commit.", &f->flush_commit_us);
-    counts(out, "holdfast_group_commit_appends", "Appends gathered in one transaction of raft.db.", &f->log_batch);
-    counts(out, "holdfast_flush_changes", "Changes gathered in one transaction of kv.db.", &f->flush_changes);
+    times(out, "etcd_disk_backend_commit_duration_seconds", "Latency of kv.db transactions, including the commit.",
+          &f->flush_commit_us);
+    counts(out, "holdfast_group_commit_appends", "Appends batched per raft.db transaction.", &f->log_batch);
+    counts(out, "holdfast_flush_changes", "Changes batched per kv.db transaction.", &f->flush_changes);
     const struct {
         const char *name;
         const struct db_figures *db;
     } files[] = {{"raft.db", &f->log_db}, {"kv.db", &f->kv_db}};
-    head(out, "holdfast_wal_bytes", "gauge", "Size of the part of a file's WAL that is in use.");
+    head(out, "holdfast_wal_bytes", "gauge", "Bytes in use in each database's WAL.");
     for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
         buffer_printf(out, "holdfast_wal_bytes{file=\"%s\"} %" PRIu64 "\n", files[i].name, files[i].db->wal_bytes);
     }
     head(out, "holdfast_wal_pinned_seconds", "gauge",
-         "How long the oldest reader has kept a WAL from being emptied; 0 if none does.");
+         "How long the oldest reader has pinned the WAL, or 0 if it is not pinned.");
     for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
         buffer_printf(out, "holdfast_wal_pinned_seconds{file=\"%s\"} %.9g\n", files[i].name,
                       (double)files[i].db->pinned_us * 1e-6);
     }
-    head(out, "holdfast_checkpoints_total", "counter", "Checkpoints of a file's WAL.");
+    head(out, "holdfast_checkpoints_total", "counter", "WAL checkpoints per database.");
     for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
         buffer_printf(out, "holdfast_checkpoints_total{file=\"%s\"} %" PRIu64 "\n", files[i].name,
                       files[i].db->checkpoints);
     }
-    head(out, "holdfast_db_bytes", "gauge", "Size of a file.");
+    head(out, "holdfast_db_bytes", "gauge", "Size of each file.");
     for (size_t i = 0; i < ARRAY_COUNT(files); i++) {
         buffer_printf(out, "holdfast_db_bytes{file=\"%s\"} %" PRIu64 "\n", files[i].name, files[i].db->file_bytes);
     }
@@ -575,7 +584,7 @@ static void write_files(const struct node_metrics *f, struct buffer *out)
 static void write_silence(const struct node_metrics *f, struct buffer *out)
 {
     static const char name[] = "holdfast_member_silent_seconds";
-    head(out, name, "gauge", "Time since this leader has heard the member; 0: within an election timeout.");
+    head(out, name, "gauge", "Time since this leader last heard from the member, or 0 if within the election timeout.");
     for (size_t i = 0; i < f->report.member_count; i++) {
         const struct pilot_member *seen = &f->report.members[i].seen;
         int at = configuration_find(&f->configuration, seen->id);
@@ -598,14 +607,15 @@ static void write_sickness(const struct node_metrics *f, uint64_t member_id, str
     static const char aside[] = "holdfast_member_aside", write[] = "holdfast_disk_write_seconds";
     const struct member_aside *own = sickness_report_find(&f->sickness, member_id);
     struct sickness sickness = own != NULL ? own->sickness : (struct sickness){.kind = SICK_NOT};
-    head(out, aside, "gauge", "Whether this member has stepped aside. The labels say why, and name a bad link's peer.");
+    head(out, aside, "gauge",
+         "Whether this member is degraded (aside). The labels give the reason and, for a bad link, the peer.");
     buffer_printf(out, "%s{reason=\"%s\"", aside, sickness_name(sickness.kind));
     put_label(out, "peer", member_name(f, sickness.other), ",", "}");
     buffer_printf(out, " %d\n", own != NULL);
-    gauge(out, "holdfast_sends_clients_away", "Whether this member moves clients to other members.",
+    gauge(out, "holdfast_sends_clients_away", "Whether this member is shedding clients to other members.",
           own != NULL && own->sends_away);
     if (f->sickness.disk_write_us != 0) {
-        head(out, write, "gauge", "Recent time of a write to disk, which this member compares with the others.");
+        head(out, write, "gauge", "Recent disk write latency, which this member compares with its peers'.");
         buffer_printf(out, "%s %.6f\n", write, (double)f->sickness.disk_write_us * 1e-6);
     }
 }
@@ -616,8 +626,8 @@ static void write_links(const struct node_metrics *f, struct buffer *out)
     static const struct {
         const char *name, *help;
     } heads[] = {
-        {"holdfast_link_round_trip_seconds", "Shortest recent time in which the peer has answered this member."},
-        {"holdfast_link_delayed_ratio", "Share of recent round trips that were as late as a lost packet makes them."},
+        {"holdfast_link_round_trip_seconds", "Minimum recent round-trip time to the peer."},
+        {"holdfast_link_delayed_ratio", "Fraction of recent round trips slow enough to indicate packet loss."},
     };
     for (size_t h = 0; h < ARRAY_COUNT(heads); h++) {
         size_t written = 0;
@@ -649,9 +659,9 @@ static void write_process(const struct process_metrics *p, struct buffer *out)
         {"process_resident_memory_bytes", "Resident memory.", p->resident_bytes},
         {"process_virtual_memory_bytes", "Virtual memory.", p->virtual_bytes},
         {"process_open_fds", "Open file descriptors.", p->open_fds},
-        {"process_max_fds", "File descriptors that may be open.", p->max_fds},
+        {"process_max_fds", "Maximum number of open file descriptors.", p->max_fds},
         {"os_fd_used", "Open file descriptors.", p->open_fds},
-        {"os_fd_limit", "File descriptors that may be open.", p->max_fds},
+        {"os_fd_limit", "Maximum number of open file descriptors.", p->max_fds},
     };
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) {
         if (numbers[i].value >= 0) {
@@ -659,11 +669,11 @@ static void write_process(const struct process_metrics *p, struct buffer *out)
         }
     }
     if (p->cpu_s >= 0) {
-        head(out, "process_cpu_seconds_total", "counter", "Processor time, user and system.");
+        head(out, "process_cpu_seconds_total", "counter", "Total user and system CPU time.");
         buffer_printf(out, "process_cpu_seconds_total %.9g\n", p->cpu_s);
     }
     if (p->start_s >= 0) {
-        head(out, "process_start_time_seconds", "gauge", "Start, in seconds since 1970.");
+        head(out, "process_start_time_seconds", "gauge", "Process start time, in seconds since the Unix epoch.");
         buffer_printf(out, "process_start_time_seconds %.3f\n", p->start_s);
     }
 }
@@ -691,18 +701,18 @@ static void write_tls(const struct metrics_tls *tls, struct buffer *out)
     write_expiring_clients(&tls->expiring_clients, out);
     gauge(out, "holdfast_tls_files_invalid", "1 if changed certificate files cannot be used.",
           tls->certificates.files_invalid);
-    head(out, handshakes, "counter", "TLS handshakes at the client port.");
+    head(out, handshakes, "counter", "TLS handshakes on the client port.");
     buffer_printf(out, "%s{result=\"full\"} %" PRIu64 "\n", handshakes, tls->full_handshakes);
     buffer_printf(out, "%s{result=\"resumed\"} %" PRIu64 "\n", handshakes, tls->resumed_handshakes);
     buffer_printf(out, "%s{result=\"failed\"} %" PRIu64 "\n", handshakes, tls->failed_handshakes);
-    gauge(out, "holdfast_tls_plain_connections", "Open connections of clients without TLS.", tls->plain_connections);
+    gauge(out, "holdfast_tls_plain_connections", "Open plaintext client connections.", tls->plain_connections);
 }
 
 static void write_zones(const struct outlook *outlook, struct buffer *out)
 {
     static const char name[] = "holdfast_zone_loss_survived";
     if (outlook->zone_count > 0) {
-        head(out, name, "gauge", "1 if every group keeps a majority of working voters without this zone.");
+        head(out, name, "gauge", "1 if every Raft group would keep quorum after losing this zone.");
     }
     for (size_t i = 0; i < outlook->zone_count; i++) {
         buffer_printf(out, "%s", name);
@@ -717,15 +727,16 @@ static void write_catch_ups(const struct node_metrics *f, uint64_t member_id, st
     static const struct {
         const char *name, *help;
     } gauges[GAUGES] = {
-        [PHASE] = {"holdfast_catch_up_info",
-                   "The phase of a replica that catches up, and its last failure, as labels."},
-        [DONE] = {"holdfast_catch_up_done_bytes", "Bytes that this phase has completed."},
-        [SIZE] = {"holdfast_catch_up_size_bytes", "Bytes of this phase in total."},
-        [RATE] = {"holdfast_catch_up_bytes_per_second", "Throughput of the last few seconds."},
-        [LEFT] = {"holdfast_catch_up_remaining_seconds", "Estimated time until this phase ends."},
-        [ATTEMPT] = {"holdfast_catch_up_attempt", "1 for the first snapshot; 0: the replica has needed none."},
+        [PHASE] = {"holdfast_catch_up_info", "Catch-up phase of a replica and its last failure, as labels."},
+        [DONE] = {"holdfast_catch_up_done_bytes", "Bytes completed in the current catch-up phase."},
+        [SIZE] = {"holdfast_catch_up_size_bytes", "Total bytes in the current catch-up phase."},
+        [RATE] = {"holdfast_catch_up_bytes_per_second", "Catch-up throughput over the last few seconds."},
+        [LEFT] = {"holdfast_catch_up_remaining_seconds", "Estimated time remaining in the current catch-up phase."},
+        [ATTEMPT] = {"holdfast_catch_up_attempt",
+                     "Snapshot attempt number, or 0 if the replica has not needed a snapshot."},
         [STALLED] = {"holdfast_catch_up_stalled", "Whether the replica has stopped making progress."},
-        [THROTTLES] = {"holdfast_catch_up_throttles", "Whether the leader delays writes for the replica."},
+        [THROTTLES] = {"holdfast_catch_up_throttles",
+                       "Whether the leader is throttling writes so that the replica can catch up."},
     };
     for (size_t g = 0; g < GAUGES && f->catch_up_count > 0; g++) {
         head(out, gauges[g].name, "gauge", gauges[g].help);
@@ -772,12 +783,11 @@ void metrics_write(const struct node_metrics *metrics, const struct metrics_keys
     write_groups(metrics, out);
     write_zones(&metrics->outlook, out);
     if (keys->partitions > 0) {
-        gauge(out, "holdfast_partitions", "Partitions of the cluster.", keys->partitions);
-        gauge(out, "holdfast_partitions_without_leader",
-              "Partitions of the cluster from whose leader this member hears nothing.",
+        gauge(out, "holdfast_partitions", "Number of partitions.", keys->partitions);
+        gauge(out, "holdfast_partitions_without_leader", "Partitions with no leader that this member can reach.",
               keys->partitions_without_leader);
         gauge(out, "holdfast_partitions_held",
-              "Partitions that wait until a partition without a leader decides a transaction.", keys->partitions_held);
+              "Partitions blocked on a transaction that a leaderless partition must decide.", keys->partitions_held);
     }
     if (metrics->tls.certificates.count > 0) {
         write_tls(&metrics->tls, out);
