@@ -16,7 +16,8 @@
 /* After the active service has not called for this much cluster time, another one may become active. */
 #define BACKUP_SILENCE_US UINT64_C(10000000)
 
-/* A problem whose text begins like this is only a warning: the service still does all its work. */
+/* A problem whose text begins like this is only a warning: the service still does all its work. Do not reword
+ * it: doctor matches this text in reports from other versions. */
 #define BACKUP_PROBLEM_SHARED "another cluster shares the archive"
 
 /* holdfast.proto explains the fields. */

@@ -362,6 +362,7 @@ enum log_level { LOG_ERROR = 3, LOG_WARNING = 4, LOG_NOTICE = 5, LOG_INFO = 6, L
  * Logs one line for an event: the event text, then key=value pairs from the format, e.g.
  *   log_event(LOG_NOTICE, "became leader", "term=%" PRIu64 " log=%" PRIu64, term, last);
  * The caller quotes values that contain blanks. Never log a line per request, and never log secrets.
+ * Do not reword existing event texts: the console (src/web/data/events.js) matches them, also across versions.
  */
 void log_event(enum log_level level, const char *event, const char *format, ...) PRINTF_LIKE(3, 4);
 

@@ -26,7 +26,7 @@ static void become_daemon(char *name, const char *config_path, bool strict)
         (void)execv(beside, words);
     }
     (void)execvp(DAEMON, words);
-    fprintf(stderr, "holdfast-etcd: " DAEMON ": %s; expected it beside this program, or in PATH\n", strerror(errno));
+    fprintf(stderr, "holdfast-etcd: " DAEMON ": %s; expected it next to this binary, or in PATH\n", strerror(errno));
 }
 
 static enum exit_code start(struct dropin *d, char *name)

@@ -503,13 +503,13 @@ static enum exit_code ask_to_reload(pid_t pid)
 {
     static const char *const texts[] = {
         [RELOAD_DONE] = "the configuration is reloaded",
-        [RELOAD_NEEDS_RESTART] = "the configuration is reloaded, but some keys need a restart; "
-                                 "the log and holdfastctl config show name them",
-        [RELOAD_REFUSED] = "the configuration is refused, and no key has changed; the log says why",
-        [RELOAD_NEEDS_APPLY] = "the configuration is reloaded, but the cluster stores some of the changed keys; "
-                               "if it has other values, holdfastctl cluster apply changes them; the log names them",
-        [RELOAD_NEEDS_BOTH] = "the configuration is reloaded, but some keys need a restart, and others need "
-                              "holdfastctl cluster apply; the log names them",
+        [RELOAD_NEEDS_RESTART] = "the configuration is reloaded, but some settings need a restart; the log and "
+                                 "holdfastctl config show list them",
+        [RELOAD_REFUSED] = "the configuration is refused, and no setting has changed; the log says why",
+        [RELOAD_NEEDS_APPLY] = "the configuration is reloaded, but the cluster stores some of the changed settings; "
+                               "if it has other values, holdfastctl cluster apply changes them; the log lists them",
+        [RELOAD_NEEDS_BOTH] = "the configuration is reloaded, but some settings need a restart, and others need "
+                              "holdfastctl cluster apply; the log lists them",
     };
     sigset_t answers;
     sigemptyset(&answers);
@@ -586,9 +586,9 @@ static enum exit_code judge_table(const struct daemon *d)
     fprintf(
         stderr,
         "holdfastd: %s/group-0/kv.db is damaged (%s), and this cluster has no other member that has a copy. Nothing "
-        "was deleted. Check the disk. Then restore a backup with holdfastctl snapshot restore; without one, make it "
-        "from the sound keys first: holdfastctl snapshot salvage FILE -f %s. If you have put a sound file back, remove "
-        "kv-%" PRIu64 ".db-damaged beside it\n",
+        "was deleted. Check the disk. Then restore a backup with holdfastctl snapshot restore; without one, create "
+        "one from the intact keys first: holdfastctl snapshot salvage FILE -f %s. If you have put back an intact "
+        "file, remove kv-%" PRIu64 ".db-damaged next to it\n",
         d->config.data_dir, d->stores.damage.reason, d->config_path, d->stores.meta.generation);
     return EXIT_CODE_DATA_FORMAT;
 }
@@ -605,19 +605,18 @@ static enum exit_code judge_damage(struct daemon *d)
         return EXIT_CODE_OK;
     }
     if (!is_alone(d)) {
-        log_event(
-            LOG_ERROR, "log damaged",
-            "what=\"%s\" next=\"nothing: the node follows without voting until the others have given it back what it "
-            "lost\"",
-            what);
+        log_event(LOG_ERROR, "log damaged",
+                  "what=\"%s\" next=\"no action needed: the node does not vote until it has recovered the lost entries "
+                  "from its peers\"",
+                  what);
         return EXIT_CODE_OK;
     }
     if (found->lost_entries && !d->accept_damaged_log) {
         fprintf(
             stderr,
             "holdfastd: acknowledged writes are missing in %s (%s), and this cluster has no other member that could "
-            "give them back. Check the disk and put back what was lost, or restore a backup with holdfastctl "
-            "snapshot restore; or go on with what is left: holdfastd -c %s --accept-damaged-log\n",
+            "give them back. Check the disk and recover the lost files, or restore a backup with holdfastctl "
+            "snapshot restore; or accept the data loss: holdfastd -c %s --accept-damaged-log\n",
             d->config.data_dir, what, d->config_path);
         return EXIT_CODE_DATA_FORMAT;
     }
@@ -649,7 +648,7 @@ static enum exit_code listen_on(const char *address, const sigset_t *stopping, i
         if (!logged) {
             logged = true;
             log_event(LOG_WARNING, "waiting for name servers",
-                      "address=%s reason=\"%s\" next=\"trying again every second\"", address, problem.text);
+                      "address=%s reason=\"%s\" next=\"retrying every second\"", address, problem.text);
             notify_send("STATUS=Waiting for name servers to resolve %s", address);
         }
         const struct timespec pause = {.tv_sec = LISTEN_RETRY_S};
@@ -704,9 +703,8 @@ static enum exit_code open_stores(struct daemon *d, const sigset_t *stopping, st
         }
         if (!logged) {
             logged = true;
-            log_event(LOG_ERROR, "waiting for disk space",
-                      "data_dir=%s reason=\"%s\" next=\"trying again every second\"", d->config.data_dir,
-                      problem->text);
+            log_event(LOG_ERROR, "waiting for disk space", "data_dir=%s reason=\"%s\" next=\"retrying every second\"",
+                      d->config.data_dir, problem->text);
             notify_send("STATUS=Waiting for disk space in %s", d->config.data_dir);
         }
         const struct timespec pause = {.tv_sec = ROOM_RETRY_S};
@@ -838,7 +836,7 @@ static enum err load_token_keys(struct daemon *d, bool strict, struct problem *p
         return ERR_CONFIG;
     }
     log_event(LOG_WARNING, "all users of this machine have access to a key",
-              "file=%s consequence=\"they can make tokens for any user\" next=\"chmod o-rw\"", path);
+              "file=%s consequence=\"they can forge tokens for any user\" next=\"chmod o-rw\"", path);
     return OK;
 }
 
@@ -867,7 +865,7 @@ static void say_how_to_start(void)
             "  holdfastd --dev                try one node on this machine; its data is not kept\n"
             "  holdfastctl config new --help  write the configuration of a new cluster\n"
             "  holdfastd -c FILE              run a node with another configuration file\n"
-            "The manual pages holdfastd(8) and holdfast.conf(5) say more.\n",
+            "See holdfastd(8) and holdfast.conf(5) for details.\n",
             daemon_default_config);
 }
 

@@ -153,8 +153,8 @@ void limits_log(const struct limits *limits, uint64_t allowed)
     uint64_t connections = limits_connections(limits, allowed);
     if (connections < limits->connections) {
         log_event(LOG_NOTICE, "fewer clients can connect than client.connections_max",
-                  "connections=%" PRIu64 " reason=\"the process may open %" PRIu64
-                  " files\" next=\"raise LimitNOFILE= or ulimit -n, if more clients will come\"",
+                  "connections=%" PRIu64 " reason=\"the process may open %" PRIu64 " files\" next=\"raise "
+                  "LimitNOFILE= or ulimit -n if you expect more clients\"",
                   connections, allowed);
     }
 }

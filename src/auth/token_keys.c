@@ -82,7 +82,7 @@ static const char *read_key(const char *path, struct token_keys *keys)
     } else if (keys->signing_size == sizeof(keys->signing)) {
         wrong = "the file is too large; expected one key";
     } else if (keys->kind == TOKEN_HMAC && has_public_key && keys->is_exposed) {
-        wrong = "a public key is no secret; expected a secret, or another auth.token";
+        wrong = "a public key is not a secret; expected a secret, or another auth.token";
     }
     (void)fclose(file);
     return wrong;

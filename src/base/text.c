@@ -121,17 +121,17 @@ static const struct lookalike {
     char meant; /* '\0': none */
     const char *what;
 } lookalikes[] = {
-    {0xa0, 0xa0, ' ', "is a no-break space; expected a blank"},
+    {0xa0, 0xa0, ' ', "is a no-break space; expected a space"},
     {0xab, 0xab, '"', "is a typographic quote; expected \""},
     {0xbb, 0xbb, '"', "is a typographic quote; expected \""},
-    {0x2000, 0x200a, ' ', "is a typographic space; expected a blank"},
+    {0x2000, 0x200a, ' ', "is a typographic space; expected a space"},
     {0x200b, 0x200f, '\0', "is an invisible character; remove it"},
     {0x2010, 0x2015, '-', "is a typographic dash; expected -"},
     {0x2018, 0x201b, '\'', "is a typographic quote; expected '"},
     {0x201c, 0x201f, '"', "is a typographic quote; expected \""},
-    {0x202f, 0x202f, ' ', "is a no-break space; expected a blank"},
+    {0x202f, 0x202f, ' ', "is a no-break space; expected a space"},
     {0x2212, 0x2212, '-', "is a minus sign; expected -"},
-    {0x3000, 0x3000, ' ', "is a wide space; expected a blank"},
+    {0x3000, 0x3000, ' ', "is a wide space; expected a space"},
     {0xfeff, 0xfeff, '\0', "is a byte-order mark in the middle; remove it"},
 };
 
@@ -150,7 +150,7 @@ void text_name_stray(struct view at, char *out)
     uint32_t code = 0;
     size_t size = utf8_next(at, &code);
     if (size == 0) {
-        (void)snprintf(out, TEXT_STRAY_MAX, "byte 0x%02x is no UTF-8; save the text as UTF-8", at.data[0]);
+        (void)snprintf(out, TEXT_STRAY_MAX, "byte 0x%02x is not UTF-8; save the text as UTF-8", at.data[0]);
         return;
     }
     const struct lookalike *like = lookalike_of(code);

@@ -62,8 +62,8 @@ static bool take_endpoint(const char *text, size_t size, char *out, enum endpoin
     if (size <= MEMBER_ADDRESS_MAX && *scheme == SCHEME_NONE && address_socket_path(out) != NULL) {
         *scheme = address_is_plain(out) ? SCHEME_HTTP : SCHEME_HTTPS;
     } else if (size > MEMBER_ADDRESS_MAX || address_split(out, host, sizeof(host), &port) != OK) {
-        (void)snprintf(problem, USAGE_PROBLEM_MAX, "has \"%.*s\", which is no address; expected host:port,host:port",
-                       whole_size, whole);
+        (void)snprintf(problem, USAGE_PROBLEM_MAX,
+                       "has \"%.*s\", which is not an address; expected host:port,host:port", whole_size, whole);
         return false;
     }
     return true;
@@ -107,7 +107,8 @@ bool cli_take_ttl(const char *value, void *values, char *problem)
     struct cli_arguments *arguments = values;
     uint64_t ms = 0;
     if (!usage_time(value, &ms) || ms % 1000 != 0 || ms == 0 || ms / 1000 > TTL_MAX_S) {
-        (void)snprintf(problem, USAGE_PROBLEM_MAX, "is no time in whole seconds from 1s on; expected 30s, 5m, 24h");
+        (void)snprintf(problem, USAGE_PROBLEM_MAX,
+                       "is not a time in whole seconds, at least 1s; expected 30s, 5m, 24h");
         return false;
     }
     arguments->ttl_s = (uint32_t)(ms / 1000);

@@ -30,7 +30,7 @@ static const struct usage_option options[] = {
      .environment = "HOLDFASTCTL_ENDPOINTS",
      .fallback = "127.0.0.1:2379",
      .take = cli_take_endpoints,
-     .text = "Nodes to ask, tried in this order; https:// before an address means TLS"},
+     .text = "Endpoints, tried in order; an https:// prefix enables TLS"},
     {.name = "output",
      .letter = 'o',
      .kind = USAGE_CHOICE,
@@ -38,7 +38,7 @@ static const struct usage_option options[] = {
      .offset = OPTION_FIELD(cli_arguments, output, enum output_format),
      .value = "simple|json|table",
      .fallback = "simple",
-     .text = "How answers are printed"},
+     .text = "Output format"},
     {.name = "timeout",
      .kind = USAGE_TIME,
      .everywhere = true,
@@ -46,63 +46,65 @@ static const struct usage_option options[] = {
      .value = "TIME",
      .most = TIMEOUT_MS_MAX,
      .fallback = "10s",
-     .text = "For each try: 500ms, 5s, 2m"},
+     .text = "Timeout per attempt, such as 500ms, 5s or 2m"},
     CREDENTIAL(ca_file, "cacert", USAGE_FILE, "FILE", "HOLDFASTCTL_CACERT",
-               "Use TLS, and trust these CAs instead of the system's"),
-    CREDENTIAL(cert_file, "cert", USAGE_FILE, "FILE", "HOLDFASTCTL_CERT", "Use TLS, and show this client certificate"),
-    CREDENTIAL(key_file, "key", USAGE_FILE, "FILE", "HOLDFASTCTL_KEY", "The key of --cert"),
+               "Use TLS and verify servers against this CA bundle instead of the system's"),
+    CREDENTIAL(cert_file, "cert", USAGE_FILE, "FILE", "HOLDFASTCTL_CERT",
+               "Use TLS and present this client certificate (mTLS)"),
+    CREDENTIAL(key_file, "key", USAGE_FILE, "FILE", "HOLDFASTCTL_KEY", "Private key for --cert"),
     CREDENTIAL(server_name, "server-name", USAGE_TEXT, "NAME", "HOLDFASTCTL_SERVER_NAME",
-               "Expect this name in the certificates of nodes, instead of the host that is dialled"),
+               "Verify server certificates against this name instead of the endpoint's host"),
     CREDENTIAL(user_config, "config", USAGE_FILE, "FILE", "HOLDFASTCTL_CONFIG",
-               "Take endpoints and TLS files that are not given from this file of the user"),
+               "Read default endpoints and TLS files from this client configuration file"),
     CREDENTIAL(node_config, "node-config", USAGE_FILE, "FILE", "HOLDFASTCTL_NODE_CONFIG",
-               "Take endpoint and TLS files that are not given from this configuration of a node"),
-    CREDENTIAL(user, "user", USAGE_TEXT, "NAME", "HOLDFASTCTL_USER", "Log in as this user; NAME:PASSWORD works too"),
+               "Read the default endpoint and TLS files from this node configuration file"),
+    CREDENTIAL(user, "user", USAGE_TEXT, "NAME", "HOLDFASTCTL_USER",
+               "Authenticate as this user; also accepts NAME:PASSWORD"),
     CREDENTIAL(password_file, "password-file", USAGE_FILE, "FILE", "HOLDFASTCTL_PASSWORD_FILE",
-               "Its first line is the password of --user; - is standard input"),
+               "Read the password for --user from the first line of FILE (- for standard input)"),
     CREDENTIAL(password_option, "password", USAGE_TEXT, "TEXT", "HOLDFASTCTL_PASSWORD",
-               "The password of --user; without one the terminal asks"),
+               "Password for --user; prompted for if omitted"),
 
     /* for several commands */
     {.name = "prefix",
      .kind = USAGE_FLAG,
      .offset = OPTION_FIELD(cli_arguments, prefix, bool),
      .place = OPTION_FIELD(cli_arguments, prefix_at, size_t),
-     .text = "All keys that begin with KEY"},
-    OPTION_FLAG(cli_arguments, from_key, "from-key", "All keys from KEY on"),
-    OPTION_NUMBER(cli_arguments, revision, "rev", "REVISION", "As of this revision of the store"),
+     .text = "Select all keys with the prefix KEY"},
+    OPTION_FLAG(cli_arguments, from_key, "from-key", "Select all keys greater than or equal to KEY"),
+    OPTION_NUMBER(cli_arguments, revision, "rev", "REVISION", "As of this revision"),
     OPTION_NUMBER(cli_arguments, seen_revision, "seen-rev", "REVISION",
-                  "Leave alone what clients changed after this revision, which --plan prints"),
+                  "Skip keys modified after this revision (printed by --plan)"),
     OPTION_TEXT(cli_arguments, at, "at", USAGE_TEXT, "TIME", NULL,
                 "As of this time: 14:05, 'yesterday 14:05:30', '2026-12-28 14:05 UTC', '10 minutes ago'"),
-    OPTION_NUMBER(cli_arguments, limit, "limit", "N", "At most N keys"),
-    OPTION_FLAG(cli_arguments, keys_only, "keys-only", "Without values"),
+    OPTION_NUMBER(cli_arguments, limit, "limit", "N", "Return at most N keys"),
+    OPTION_FLAG(cli_arguments, keys_only, "keys-only", "Print keys without their values"),
     OPTION_FLAG(cli_arguments, value_only, "value-only", "Print values without their keys"),
     OPTION_FLAG(cli_arguments, serializable, "serializable",
-                "Answer from the asked node's own state: may be stale, needs no leader"),
-    OPTION_FLAG(cli_arguments, previous, "prev-kv", "Also print what was there before"),
-    OPTION_FLAG(cli_arguments, once, "once", "Renew once and end"),
+                "Read from the node's local state: may be stale, but needs no leader"),
+    OPTION_FLAG(cli_arguments, previous, "prev-kv", "Also print the previous key and value"),
+    OPTION_FLAG(cli_arguments, once, "once", "Renew once and exit"),
     {.name = "ttl",
      .kind = USAGE_OTHER,
      .value = "TIME",
      .take = cli_take_ttl,
-     .text = "Time after which a dead holder loses the lock or election (default 10s)"},
+     .text = "Lease TTL: how long a crashed holder keeps the lock or leadership (default 10s)"},
     OPTION_TIME(cli_arguments, wait_ms, "wait", "Give up after this time"),
     {.name = "file",
      .letter = 'f',
      .kind = USAGE_FILE,
      .offset = OPTION_FIELD(cli_arguments, file, const char *),
      .value = "FILE",
-     .text = "Configuration of a node"},
-    OPTION_FLAG(cli_arguments, plan, "plan",
-                "Print what a new cluster of only this node would contain; change nothing"),
-    OPTION_FLAG(cli_arguments, force, "force", "Make this node a cluster of its own"),
+     .text = "Node configuration file"},
+    OPTION_FLAG(cli_arguments, plan, "plan", "Dry run: show what the new single-node cluster would contain"),
+    OPTION_FLAG(cli_arguments, force, "force", "Turn this node into a new single-node cluster"),
 
     /* for `user add` and `user passwd`. cli_arguments_take_passwords needs them before the command runs */
     OPTION_TEXT(cli_arguments, new_password_file, "new-password-file", USAGE_FILE, "FILE", NULL,
-                "Its first line is the new password"),
+                "Read the new password from the first line of FILE"),
     OPTION_TEXT(cli_arguments, new_password_option, "new-user-password", USAGE_TEXT, "TEXT", NULL, "The new password"),
-    OPTION_FLAG(cli_arguments, no_password, "no-password", "The user is known only by a client certificate"),
+    OPTION_FLAG(cli_arguments, no_password, "no-password",
+                "Create a user who authenticates only by client certificate"),
 };
 
 /* The options that belong to one command, or to one group. options.h explains them. */
@@ -137,9 +139,9 @@ static const struct usage_command commands[] = {
      .run = command_put,
      .daily = true,
      .text = "Write a key",
-     .options = {"ttl=The key ends after this time, unless it is put again", "lease", "prev-kv", "ignore-value",
+     .options = {"ttl=Expire the key after this time unless it is written again", "lease", "prev-kv", "ignore-value",
                  "ignore-lease"},
-     .details = "Without VALUE the value is read from standard input, byte by byte as it is.",
+     .details = "If VALUE is omitted, the value is read verbatim from standard input.",
      .example = "holdfastctl put config/a hello\n"
                 "holdfastctl put config/a --prev-kv <file\n"
                 "holdfastctl put sessions/7 ann --ttl 30m\n"
@@ -153,8 +155,9 @@ static const struct usage_command commands[] = {
      .options = {"prefix", "from-key", "rev", "at", "limit", "order", "sort-by", "keys-only", "count-only",
                  "value-only", "serializable", "max-staleness", "min-mod-rev", "max-mod-rev", "min-create-rev",
                  "max-create-rev"},
-     .details = "RANGE_END is the first key that is not read. The exit code is 2 if a single key does not exist.\n\n"
-                "With --at the revision and the time zone that were used go to standard error, or into the JSON.",
+     .details = "RANGE_END is exclusive. The exit code is 2 if a single key was requested and does not exist.\n\n"
+                "With --at, the resolved revision and time zone are printed to standard error, or included in JSON "
+                "output.",
      .example = "holdfastctl get config/a\n"
                 "holdfastctl get config/ --prefix --sort-by modify --order descend --limit 10\n"
                 "holdfastctl get config/a --rev 17\n"
@@ -164,17 +167,17 @@ static const struct usage_command commands[] = {
      .arguments = "KEY [RANGE_END]",
      .run = command_del,
      .daily = true,
-     .text = "Delete a key or a range of keys, and print how many",
+     .text = "Delete a key or a range of keys and print the count",
      .options = {"prefix", "from-key", "prev-kv"},
      .example = "holdfastctl del config/ --prefix --prev-kv"},
     {.group = KEYS,
      .name = "add",
      .arguments = "KEY [N]",
      .run = command_add,
-     .text = "Add N or 1 to a counter, and print the new number",
-     .options = {"ttl=A counter that does not expire yet ends after this time"},
-     .details = "The value is decimal text. A missing key counts as 0. Any other text is refused, and so is a sum that "
-                "does not fit into 64 bits.",
+     .text = "Add N (default 1) to a counter and print the new value",
+     .options = {"ttl=Expire the counter after this time, unless it already has an expiry"},
+     .details = "Counters are stored as decimal text, and a missing key counts as 0. The request is rejected if the "
+                "value is not an integer or the result would overflow 64 bits.",
      .example = "holdfastctl add visits\n"
                 "holdfastctl add stock/apples -- -3\n"
                 "holdfastctl add requests/ann --ttl 1m    # requests in this minute"},
@@ -182,25 +185,23 @@ static const struct usage_command commands[] = {
      .name = "du",
      .arguments = "[PREFIX]",
      .run = command_du,
-     .text = "Print keys, live bytes and bytes of history by folder",
-     .options = {"limit=Print the N largest folders and keys instead of 50", "separator"},
-     .details =
-         "The bytes are those of keys and values, in one replica. History is older versions and deletions, which "
-         "compaction removes. The user must have the right to read all keys with PREFIX.",
+     .text = "Show key count, live size and history size by prefix",
+     .options = {"limit=Show the N largest prefixes and keys (default 50)", "separator"},
+     .details = "Sizes count the keys and values in one replica. History consists of old versions and tombstones, "
+                "which compaction removes. Requires read permission on all keys under PREFIX.",
      .example = "holdfastctl du\n"
                 "holdfastctl du config/ --limit 10"},
     {.group = KEYS,
      .name = "txn",
      .arguments = "",
      .run = command_txn,
-     .text = "Compare, then write: a transaction from standard input",
+     .text = "Run a transaction from standard input",
      .options = {"json", "interactive"},
-     .details =
-         "The input has three parts, each ended by an empty line: comparisons, operations if all of them hold, "
-         "operations if not. A comparison is TARGET(\"KEY\") OP \"VALUE\", or TARGET(\"KEY\", \"RANGE_END\") for "
-         "every key of a range. TARGET is version, create, mod, value or lease; OP is =, !=, < or >. An operation "
-         "is put, get or del with its options.\n\n"
-         "The exit code is 2 if the comparisons did not hold. Nothing is sent unless the whole input makes sense.",
+     .details = "The input has three sections, each terminated by a blank line: comparisons, operations on success, "
+                "and operations on failure. A comparison is TARGET(\"KEY\") OP \"VALUE\", or TARGET(\"KEY\", "
+                "\"RANGE_END\") for every key in a range. TARGET is version, create, mod, value or lease; OP is =, "
+                "!=, < or >. An operation is put, get or del with its options.\n\n"
+                "The exit code is 2 if a comparison failed. Nothing is sent unless the entire input is valid.",
      .example = "holdfastctl txn <<'END'\n"
                 "mod(\"config/a\") = \"17\"\n"
                 "\n"
@@ -214,13 +215,13 @@ static const struct usage_command commands[] = {
      .arguments = "KEY [RANGE_END] [-- COMMAND...]",
      .run = command_watch,
      .daily = true,
-     .text = "Print changes as they happen, or run COMMAND for each",
-     .options = {"prefix", "from-key", "rev=From this revision on: history first, then live", "from-now", "prev-kv",
-                 "progress-notify", "no-put", "no-delete", "exec", "value-only"},
-     .details =
-         "Every event is reported once and in order, also when the watch moves to another endpoint.\n\n"
-         "COMMAND gets the value as its standard input, and in its environment HOLDFAST_WATCH_EVENT_TYPE (PUT or "
-         "DELETE), HOLDFAST_WATCH_KEY, _VALUE, _PREVIOUS, _REVISION, _CREATE_REVISION and _VERSION.",
+     .text = "Stream changes, or run COMMAND for each one",
+     .options = {"prefix", "from-key", "rev=Replay history from this revision, then stream new changes", "from-now",
+                 "prev-kv", "progress-notify", "no-put", "no-delete", "exec", "value-only"},
+     .details = "Events are delivered exactly once and in order, even if the watch fails over to another "
+                "endpoint.\n\n"
+                "COMMAND receives the value on standard input. Its environment contains HOLDFAST_WATCH_EVENT_TYPE "
+                "(PUT or DELETE), HOLDFAST_WATCH_KEY, _VALUE, _PREVIOUS, _REVISION, _CREATE_REVISION and _VERSION.",
      .example = "holdfastctl watch config/ --prefix\n"
                 "holdfastctl watch config/ --prefix --rev 17 -o json\n"
                 "holdfastctl watch config/ --prefix -- ./reload.sh"},
@@ -228,27 +229,28 @@ static const struct usage_command commands[] = {
      .name = "export",
      .arguments = "PREFIX [DIRECTORY]",
      .run = command_export,
-     .text = "Print the keys that begin with PREFIX as JSON Lines, or write a file for each",
-     .options = {"prune=Delete the files in DIRECTORY that are no keys"},
-     .details = "All keys are of one revision. Keys with a lease or a time to live are left out. The PREFIX '' means "
-                "all keys.\n\n"
-                "DIRECTORY is new, empty, or from an earlier export. The path of a file is its key without PREFIX, "
-                "with %XX for each byte that is not safe in a name. Names that begin with a dot are left alone.",
+     .text = "Export the keys under PREFIX as JSON Lines, or as one file per key",
+     .options = {"prune=Delete files in DIRECTORY that have no matching key"},
+     .details = "All keys are read at the same revision. Keys with a lease or TTL are skipped. An empty PREFIX ('') "
+                "selects all keys.\n\n"
+                "DIRECTORY must be new, empty, or a previous export. Each file's path is its key without PREFIX, "
+                "with unsafe bytes encoded as %XX. Dotfiles are left untouched.",
      .example = "holdfastctl export config/ >config.jsonl\n"
                 "holdfastctl export config/ config --prune"},
     {.group = KEYS,
      .name = "import",
      .arguments = "PREFIX FILE",
      .run = command_import,
-     .text = "Write the keys of a file or directory that differ from those in the cluster",
-     .options = {"plan=Print what would change; change nothing", "prune", "seen-rev"},
-     .details = "FILE is a file or directory as export writes it, or the output of etcdctl get -w json or of consul kv "
-                "export; - is standard input. All keys must begin with PREFIX. After a mistake in a file, nothing is "
-                "written.\n\n"
-                "Up to 128 changes with 512 KiB are one transaction, which fails if a client changes one of these keys "
-                "meanwhile. In a larger import only that key is left out. The exit code is then 1.\n\n"
-                "--prune needs a PREFIX that ends with a separator such as /, and rejects a truncated export. It "
-                "deletes no key that has a lease or a time to live.",
+     .text = "Import keys from a file or directory, writing only those that differ",
+     .options = {"plan=Dry run: show what would change", "prune", "seen-rev"},
+     .details = "FILE is a file or directory written by export, the output of etcdctl get -w json or consul kv "
+                "export, or - for standard input. All keys must begin with PREFIX. Nothing is written if the input "
+                "is invalid.\n\n"
+                "An import of up to 128 changes and 512 KiB is a single transaction, which fails if a client "
+                "modifies one of its keys concurrently. A larger import skips only the conflicting key. Either way, "
+                "the exit code is 1.\n\n"
+                "--prune requires a PREFIX that ends in a separator such as /, and rejects a truncated export. It "
+                "never deletes keys with a lease or TTL.",
      .example = "holdfastctl import config/ config.jsonl --plan\n"
                 "holdfastctl import config/ config --prune"},
 
@@ -256,54 +258,55 @@ static const struct usage_command commands[] = {
      .name = "lease grant",
      .arguments = "TTL [ID]",
      .run = command_lease_grant,
-     .text = "Create a lease of TTL seconds",
-     .details = "A key that is attached to a lease (put --lease) is deleted when the lease ends. Ids are hexadecimal.",
+     .text = "Create a lease that expires after TTL seconds",
+     .details = "Keys attached to a lease (put --lease) are deleted when it expires or is revoked. Lease IDs are "
+                "hexadecimal.",
      .example = "holdfastctl lease grant 60"},
     {.group = HOLDS,
      .name = "lease keep-alive",
      .arguments = "ID",
      .run = command_lease_keep_alive,
-     .text = "Renew a lease until a signal comes",
+     .text = "Keep a lease alive until interrupted",
      .options = {"once"},
      .example = "holdfastctl lease keep-alive 694d7b0a"},
     {.group = HOLDS,
      .name = "lease timetolive",
      .arguments = "ID",
      .run = command_lease_time_to_live,
-     .text = "Print how long a lease still lasts",
+     .text = "Show the remaining TTL of a lease",
      .options = {"keys"},
      .example = "holdfastctl lease timetolive 694d7b0a --keys"},
     {.group = HOLDS,
      .name = "lease revoke",
      .arguments = "ID",
      .run = command_lease_revoke,
-     .text = "End a lease and delete its keys",
+     .text = "Revoke a lease and delete its keys",
      .example = "holdfastctl lease revoke 694d7b0a"},
     {.group = HOLDS,
      .name = "lease list",
      .arguments = "",
      .run = command_lease_list,
-     .text = "Print the ids of all leases",
+     .text = "List all lease IDs",
      .example = "holdfastctl lease list"},
     {.group = HOLDS,
      .name = "lock",
      .arguments = "NAME [-- COMMAND...]",
      .run = command_lock,
-     .text = "Take a lock, and hold it while COMMAND runs or until a signal comes",
+     .text = "Acquire a lock and hold it while COMMAND runs, or until interrupted",
      .options = {"ttl", "wait"},
-     .details =
-         "The exit code is COMMAND's (128 + N if signal N ended it), or 5 if the lock was lost. COMMAND finds "
-         "HOLDFAST_LOCK_KEY, HOLDFAST_LOCK_REVISION and HOLDFAST_LOCK_LEASE in its environment. The revision is a "
-         "fencing token: a write that compares the key's create revision with it fails once the lock is lost.",
+     .details = "The exit code is COMMAND's (128 + N if killed by signal N), or 5 if the lock was lost. COMMAND "
+                "receives HOLDFAST_LOCK_KEY, HOLDFAST_LOCK_REVISION and HOLDFAST_LOCK_LEASE in its environment. The "
+                "revision is a fencing token: a write that compares the key's create revision with it fails once the "
+                "lock is lost.",
      .example = "holdfastctl lock jobs/nightly -- ./nightly.sh\n"
                 "holdfastctl lock jobs/nightly --wait 5s"},
     {.group = HOLDS,
      .name = "elect",
      .arguments = "NAME [VALUE]",
      .run = command_elect,
-     .text = "Be a candidate with VALUE; lead until a signal comes",
+     .text = "Campaign with VALUE and stay leader until interrupted",
      .options = {"listen", "ttl", "wait"},
-     .details = "The exit code is 5 if the leadership was lost.",
+     .details = "The exit code is 5 if leadership was lost.",
      .example = "holdfastctl elect service/leader host1:8080\n"
                 "holdfastctl elect --listen service/leader"},
 
@@ -312,9 +315,10 @@ static const struct usage_command commands[] = {
      .arguments = "",
      .run = command_status,
      .daily = true,
-     .text = "Ask every member: role, term, lag, revision, size, version",
-     .details = "Members are asked side by side; those that take longer than a second are printed last. LAG counts the "
-                "entries that a member has not applied yet. The exit code is 1 if no member knows a leader.",
+     .text = "Show each member's role, term, lag, revision, size, version",
+     .details = "Members are queried in parallel; those that take over a second to respond are listed last. LAG is "
+                "the number of log entries a member has yet to apply. The exit code is 1 if no member reports a "
+                "leader.",
      .example = "holdfastctl status"},
     {.group = CLUSTER,
      .name = "top",
@@ -322,18 +326,19 @@ static const struct usage_command commands[] = {
      .run = command_top,
      .daily = true,
      .text = "Show the busiest users, addresses, prefixes and keys",
-     .options = {"last", "limit=Show N of each kind instead of 5", "once=Print once, also on a terminal"},
-     .details = "On a terminal the table is renewed until Ctrl-C. All figures are per second, for the whole cluster. "
-                "It needs the role root.",
+     .options = {"last", "limit=Show the top N in each category (default 5)",
+                 "once=Print once and exit, even on a terminal"},
+     .details = "On a terminal, the table refreshes until you press Ctrl-C. All figures are cluster-wide rates per "
+                "second. Requires the root role.",
      .example = "holdfastctl top\n"
                 "holdfastctl top --once --last 5m --limit 20"},
     {.group = CLUSTER,
      .name = "clients",
      .arguments = "[close] [NODE/ID]",
      .run = command_clients,
-     .text = "Print the connections of clients at all nodes, or close one",
-     .options = {"limit=Print the N connections with the most bytes at each node"},
-     .details = "Most clients connect again at once. It needs the role root.",
+     .text = "List client connections on all nodes, or close one",
+     .options = {"limit=Show the N connections with the most traffic on each node"},
+     .details = "Most clients reconnect immediately. Requires the root role.",
      .example = "holdfastctl clients --limit 10\n"
                 "holdfastctl clients close n1/17"},
     {.group = CLUSTER,
@@ -341,130 +346,130 @@ static const struct usage_command commands[] = {
      .arguments = "",
      .run = command_member_list,
      .daily = true,
-     .text = "Print the members and their addresses",
+     .text = "List the members and their addresses",
      .example = "holdfastctl member list -o table"},
     {.group = CLUSTER,
      .name = "cluster status",
      .arguments = "",
      .run = command_cluster_status,
      .daily = true,
-     .text = "Print who votes, how many should, and what the autopilot does",
-     .details = "A cluster with partitions also has a row for each Raft group, as the asked node sees it.",
+     .text = "Show voters, the target voter count and autopilot activity",
+     .details = "A partitioned cluster also shows one row per Raft group, as seen by the responding node.",
      .example = "holdfastctl cluster status"},
     {.group = CLUSTER,
      .name = "cluster scale",
      .arguments = "1|3|5|7|auto",
      .run = command_cluster_scale,
-     .text = "Set how many members vote from now on",
+     .text = "Set the target number of voters",
      .example = "holdfastctl cluster scale 5"},
     {.group = CLUSTER,
      .name = "cluster replace",
      .arguments = "NAME",
      .run = command_cluster_replace,
-     .text = "Remove a member for good; a standby gets its vote",
-     .details = "The member's old disk is refused afterwards.",
+     .text = "Remove a member permanently and promote a standby in its place",
+     .details = "The member cannot rejoin with its old data directory.",
      .example = "holdfastctl cluster replace n2"},
     {.group = CLUSTER,
      .name = "cluster drain",
      .arguments = "NAME",
      .run = command_cluster_drain,
-     .text = "Let a member neither vote nor lead, before work on its machine",
-     .details = "A standby gets its vote if there is one. The member goes on serving clients.",
+     .text = "Move leadership and voting off a member before maintenance",
+     .details = "A standby, if available, replaces it as a voter. The member keeps serving clients.",
      .example = "holdfastctl cluster drain n2"},
     {.group = CLUSTER,
      .name = "cluster undrain",
      .arguments = "NAME",
      .run = command_cluster_undrain,
-     .text = "Let a member vote and lead again",
+     .text = "Allow a drained member to vote and lead again",
      .example = "holdfastctl cluster undrain n2"},
     {.group = CLUSTER,
      .name = "cluster leave",
      .arguments = "[NAME]",
      .run = command_cluster_leave,
-     .text = "Drain a member, wait until others have its votes and replicas, and remove it",
+     .text = "Decommission a member: drain it, wait for its votes and replicas to move, and remove it",
      .options = {"wait=Stop waiting after this time; the member stays drained"},
-     .details =
-         "Without NAME it is the node of this machine. Run it before a machine ends for good, not before a restart.",
+     .details = "NAME defaults to the local node. Run this before retiring a machine permanently, not before a "
+                "restart.",
      .example = "holdfastctl cluster leave n2"},
     {.group = CLUSTER,
      .name = "cluster remove-after",
      .arguments = "TIME",
      .run = command_cluster_remove_after,
-     .text = "Set after how much silence a member without a vote is removed",
-     .details = "With the TIME never, such a member goes only when a new node finds no free place.",
+     .text = "Set how long a non-voting member may be unreachable before it is removed",
+     .details = "If TIME is never, such a member is removed only when a new node needs its slot.",
      .example = "holdfastctl cluster remove-after 30m"},
     {.group = CLUSTER,
      .name = "cluster plan",
      .arguments = "",
      .run = command_cluster_plan,
-     .text = "Print the next moves of replicas, or the steps that make the cluster as a file declares it",
-     .options = {"file=Configuration of a node that lists the members and partitions"},
+     .text = "Show upcoming replica moves, or the steps needed to match a configuration file",
+     .options = {"file=Node configuration file that declares the members and partitions"},
      .example = "holdfastctl cluster plan\n"
                 "holdfastctl cluster plan -f cluster.conf"},
     {.group = CLUSTER,
      .name = "cluster apply",
      .arguments = "--file=FILE",
      .run = command_cluster_apply,
-     .text = "Carry out the steps for FILE, and print each",
-     .options = {"file=Configuration of a node that lists the members and partitions"},
-     .details = "Ctrl-C stops between two steps; the same command continues with the remaining steps.",
+     .text = "Change the cluster to match FILE, printing each step",
+     .options = {"file=Node configuration file that declares the members and partitions"},
+     .details = "Ctrl-C stops between steps. Run the command again to resume.",
      .example = "holdfastctl cluster apply -f cluster.conf"},
     {.group = CLUSTER,
      .name = "cluster pause",
      .arguments = "",
      .run = command_cluster_pause,
-     .text = "Stop the autopilot: it changes no members and moves no replicas until cluster resume",
+     .text = "Pause the autopilot: no membership changes or replica moves until cluster resume",
      .example = "holdfastctl cluster pause"},
     {.group = CLUSTER,
      .name = "cluster resume",
      .arguments = "",
      .run = command_cluster_resume,
-     .text = "Let the autopilot go on",
+     .text = "Resume the autopilot",
      .example = "holdfastctl cluster resume"},
     {.group = CLUSTER,
      .name = "partition list",
      .arguments = "",
      .run = command_partition_list,
-     .text = "Print which Raft group serves which keys, and its leader",
-     .details =
-         "A leader is \"?\" if the asked node reaches no replica of the group. Changes under way follow the table.",
+     .text = "List the partitions (shards) with their key ranges, Raft groups and leaders",
+     .details = "The leader is shown as \"?\" if the responding node cannot reach any replica of the group. Changes "
+                "in progress are listed below the table.",
      .example = "holdfastctl partition list"},
     {.group = CLUSTER,
      .name = "partition leaders",
      .arguments = "",
      .run = command_partition_leaders,
-     .text = "Print which member leads which partitions",
+     .text = "Show which partitions each member leads",
      .details = "The exit code is 1 if a partition has no leader.",
      .example = "holdfastctl partition leaders"},
     {.group = CLUSTER,
      .name = "partition plan",
      .arguments = "--file=FILE",
      .run = command_partition_plan,
-     .text = "Print what would change for the partitions that FILE declares",
-     .options = {"file=Configuration of a node that lists the partitions", "offline"},
+     .text = "Show the steps needed to match the partitions declared in FILE",
+     .options = {"file=Node configuration file that declares the partitions", "offline"},
      .example = "holdfastctl partition plan -f plan.conf\n"
                 "holdfastctl partition plan -f plan.conf --offline"},
     {.group = CLUSTER,
      .name = "partition apply",
      .arguments = "--file=FILE",
      .run = command_partition_apply,
-     .text = "Split, merge and move until the partitions are as FILE declares",
-     .options = {"file=Configuration of a node that lists the partitions", "wait=Stop waiting after this time"},
-     .details = "If the command is interrupted, the cluster finishes the present step. Run it again for the others.",
+     .text = "Split, merge and move partitions to match FILE",
+     .options = {"file=Node configuration file that declares the partitions", "wait=Stop waiting after this time"},
+     .details = "If the command is interrupted, the cluster finishes the current step. Run it again to resume.",
      .example = "holdfastctl partition apply -f plan.conf"},
     {.group = CLUSTER,
      .name = "partition split",
      .arguments = "AT",
      .run = command_partition_split,
-     .text = "Give the keys of a partition from AT on to a new one",
+     .text = "Split a partition, moving the keys from AT onward to a new one",
      .options = {"name", "replicas", "to", "voters", "lower", "hex", "wait=Stop waiting after this time"},
-     .details = "Without --replicas, --to and --voters the new partition is placed as the old one.",
+     .details = "Without --replicas, --to or --voters, the new partition inherits the original's placement.",
      .example = "holdfastctl partition split t/ --name tasks"},
     {.group = CLUSTER,
      .name = "partition move",
      .arguments = "NAME",
      .run = command_partition_move,
-     .text = "Change which members have a partition, and how many of them vote",
+     .text = "Change a partition's replica placement or voter count",
      .options = {"replicas", "to", "voters", "wait=Stop waiting after this time"},
      .details = "The keys of group 0 are copied to a new group, as in a split.",
      .example = "holdfastctl partition move tasks --replicas 3\n"
@@ -473,7 +478,7 @@ static const struct usage_command commands[] = {
      .name = "partition merge",
      .arguments = "NAME INTO",
      .run = command_partition_merge,
-     .text = "Give all keys of a partition to its neighbour INTO",
+     .text = "Merge a partition into the adjacent partition INTO",
      .options = {"wait=Stop waiting after this time"},
      .details = "The keys of NAME are copied, so name the smaller partition first.",
      .example = "holdfastctl partition merge tasks rest"},
@@ -481,17 +486,17 @@ static const struct usage_command commands[] = {
      .name = "partition cancel",
      .arguments = "",
      .run = command_partition_cancel,
-     .text = "Give up a split or merge that is still copying keys",
+     .text = "Cancel a split or merge that is still copying keys",
      .options = {"wait=Stop waiting after this time"},
-     .details = "To give up a move, move the partition back.",
+     .details = "To cancel a move, move the partition back.",
      .example = "holdfastctl partition cancel"},
     {.group = CLUSTER,
      .name = "recover",
      .arguments = "--plan|--force",
      .run = command_recover,
      .offline = true,
-     .text = "Offline: make a survivor a cluster of its own when a majority is lost for good",
-     .options = {"plan", "force", "file=Configuration of this node (default: " CLI_CONFIG_DEFAULT ")"},
+     .text = "Offline: turn a surviving node into a new cluster after permanent quorum loss",
+     .options = {"plan", "force", "file=This node's configuration file (default: " CLI_CONFIG_DEFAULT ")"},
      .example = "holdfastctl recover --plan\n"
                 "holdfastctl recover --force -f /etc/holdfast/holdfast.conf"},
 
@@ -500,19 +505,19 @@ static const struct usage_command commands[] = {
      .arguments = "FILE",
      .run = command_snapshot_save,
      .daily = true,
-     .text = "Copy the store of one member into FILE while it runs",
-     .details =
-         "FILE is replaced when the copy is complete and its SHA-256 is right. sqlite3 opens it. "
-         "Standard output (-), a pipe or a device gets the bytes as they come; trust them only after exit code 0.",
+     .text = "Save a snapshot of a running member to FILE",
+     .details = "FILE is an SQLite database, and is replaced only once the snapshot is complete and its SHA-256 is "
+                "verified. Output to a pipe, a device or standard output (-) is streamed, so trust it only if the "
+                "exit code is 0.",
      .example = "holdfastctl snapshot save backup.db"},
     {.group = STORE,
      .name = "snapshot export",
      .arguments = "",
      .run = command_snapshot_export,
      .text = "With --etcd FILE: write a snapshot that etcd can restore",
-     .options = {"etcd", "from", "force=Take the database of etcd even if its log may have later writes"},
-     .details = "It has keys, history, leases, users and roles. A backup of a cluster with partitions has no history. "
-                "FILE is written as by snapshot save.",
+     .options = {"etcd", "from", "force=Accept an etcd database even if its WAL may contain newer writes"},
+     .details = "The snapshot contains keys, history, leases, users and roles; backups of partitioned clusters have "
+                "no history. FILE is written as in snapshot save.",
      .example = "holdfastctl snapshot export --etcd etcd.db\n"
                 "holdfastctl snapshot export --etcd etcd.db --from backup.db"},
     {.group = STORE,
@@ -520,36 +525,36 @@ static const struct usage_command commands[] = {
      .arguments = "FILE",
      .run = command_snapshot_salvage,
      .offline = true,
-     .text = "Offline: make a backup from the files of a stopped node",
-     .options = {"force=Leave out the keys that this node does not have, or that are damaged",
-                 "file=Configuration of this node (default: " CLI_CONFIG_DEFAULT ")"},
-     .details = "For a majority that is lost for good, or a damaged file without a copy. The last writes may be "
-                "missing, also parts of a transaction.",
+     .text = "Offline: build a backup from a stopped node's data directory",
+     .options = {"force=Skip keys that are corrupt or not stored on this node",
+                 "file=This node's configuration file (default: " CLI_CONFIG_DEFAULT ")"},
+     .details = "Use this after permanent quorum loss, or when the only replica is corrupt. The latest writes may be "
+                "missing, and transactions may be incomplete.",
      .example = "holdfastctl snapshot salvage salvaged.db -f /etc/holdfast/holdfast.conf"},
     {.group = STORE,
      .name = "snapshot status",
      .arguments = "FILE",
      .run = command_snapshot_status,
      .offline = true,
-     .text = "Check a snapshot of holdfast, etcd or kine, and print its revision and how many keys it has",
-     .options = {"force=Take the database of etcd even if its log may have later writes"},
+     .text = "Verify a holdfast, etcd or kine snapshot and show its revision and key count",
+     .options = {"force=Accept an etcd database even if its WAL may contain newer writes"},
      .example = "holdfastctl snapshot status backup.db"},
     {.group = STORE,
      .name = "snapshot restore",
      .arguments = "FILE [PREFIX]",
      .run = command_snapshot_restore,
-     .text = "Offline: make a new cluster from a snapshot; with --prefix PREFIX: write keys into the running cluster",
-     .options = {"plan=Check FILE and print what would change; change nothing",
-                 "file=Configuration of the node that gets the data", "bump-revision",
-                 "prefix=Restore only the keys that begin with PREFIX, into the running cluster",
-                 "rev=With --prefix: leave alone what clients changed after this revision", "exact",
-                 "force=Take the database of etcd even if its log may have later writes"},
-     .details =
-         "FILE may also be a snapshot of etcd, the data directory of a stopped etcd, or the SQLite file of kine.\n\n"
-         "Without --prefix the data directory that the configuration (" CLI_CONFIG_DEFAULT
-         ", or --file) names must be empty. The node becomes the only member of a new "
-         "cluster. The other nodes join it when they start with empty data directories, and receive the data.\n\n"
-         "With --prefix a key that a client changes meanwhile stays as the client left it.",
+     .text = "Offline: create a cluster from a snapshot; with --prefix PREFIX: restore keys into the running cluster",
+     .options = {"plan=Dry run: verify FILE and show what would change",
+                 "file=Configuration file of the node to restore to", "bump-revision",
+                 "prefix=Restore only the keys under PREFIX, into the running cluster",
+                 "rev=With --prefix: skip keys modified after this revision", "exact",
+                 "force=Accept an etcd database even if its WAL may contain newer writes"},
+     .details = "FILE can also be an etcd snapshot, the data directory of a stopped etcd, or a kine SQLite "
+                "database.\n\n"
+                "Without --prefix, the data directory set in the configuration (" CLI_CONFIG_DEFAULT ", or --file) "
+                "must be empty. The node becomes the only member of a new cluster. Start the other nodes with empty "
+                "data directories; they join and replicate the data.\n\n"
+                "With --prefix, keys that clients modify during the restore are skipped.",
      .example = "holdfastctl snapshot restore backup.db -f /etc/holdfast/holdfast.conf --bump-revision 100000000000\n"
                 "holdfastctl snapshot restore backup.db --prefix config/ --plan\n"
                 "holdfastctl snapshot restore backup.db --prefix config/"},
@@ -557,16 +562,15 @@ static const struct usage_command commands[] = {
      .name = "undo",
      .arguments = "PREFIX",
      .run = command_undo,
-     .text = "Make the keys that begin with PREFIX what they were at a time or revision",
-     .options = {"at", "rev", "plan=Print what would change; change nothing", "seen-rev",
-                 "ttl=TTL of an ended lease that is granted again (default 10s), unless the keys come from the archive",
-                 ("file=Configuration that names the archive (default: " CLI_CONFIG_DEFAULT ")"), "cluster-id",
+     .text = "Roll back the keys under PREFIX to an earlier time or revision",
+     .options = {"at", "rev", "plan=Dry run: show what would change", "seen-rev",
+                 "ttl=TTL for expired or revoked leases that are recreated (default 10s), unless the keys come from "
+                 "the archive",
+                 ("file=Configuration file that specifies the archive (default: " CLI_CONFIG_DEFAULT ")"), "cluster-id",
                  "identity-file", "s3-credentials-file", "s3-ca-file"},
-     .details =
-         "It creates, changes and deletes keys by ordinary writes. The old keys come from the cluster's "
-         "history, or from the "
-         "archive if that is compacted. The PREFIX '' means all keys.\n\n"
-         "A key that a client changes meanwhile stays as the client left it. It is named, and the exit code is 1.",
+     .details = "The rollback uses ordinary puts and deletes. Old values come from the cluster's history, or from "
+                "the backup archive if the history has been compacted. An empty PREFIX ('') selects all keys.\n\n"
+                "Keys that clients modify during the rollback are skipped and listed, and the exit code is 1.",
      .example = "holdfastctl undo config/ --at 14:05 --plan\n"
                 "holdfastctl undo config/ --at '10 minutes ago'\n"
                 "holdfastctl undo config/ --rev 17"},
@@ -575,16 +579,17 @@ static const struct usage_command commands[] = {
      .arguments = "",
      .run = command_backup_run,
      .offline = true,
-     .text = "The backup service: archive full copies and all changes to the configuration's backup.to",
+     .text = "Run the backup service, which archives full backups and every change to backup.to",
      .options = {"file"},
-     .details = "Run it beside every node, as the unit holdfast-backup does. One of the services is active at a time.",
+     .details = "Run it alongside every node, as the holdfast-backup unit does. Only one instance is active at a "
+                "time.",
      .example = "holdfastctl backup run -f /etc/holdfast/holdfast.conf"},
     {.group = STORE,
      .name = "backup list",
      .arguments = "",
      .run = command_backup_list,
      .offline = true,
-     .text = "Offline: print which times the archive can restore, and its holes",
+     .text = "Offline: list the archive's restorable time ranges and any gaps",
      .options = {"file", "cluster-id", "identity-file", "s3-credentials-file", "s3-ca-file"},
      .details = "The exit code is 2 if the archive has no backup of the cluster.",
      .example = "holdfastctl backup list"},
@@ -593,32 +598,33 @@ static const struct usage_command commands[] = {
      .arguments = "",
      .run = command_backup_verify,
      .offline = true,
-     .text = "Restore the archive's newest point into a temporary file, and compare its hash with the cluster's",
+     .text = "Restore the latest recovery point into a temporary file and compare its hash with the cluster's",
      .options = {"file", "identity-file", "s3-credentials-file", "s3-ca-file"},
-     .details = "It needs room in TMPDIR or /var/tmp: twice the size of the keys and values of the store.",
+     .details = "Requires free space in TMPDIR or /var/tmp of twice the total size of all keys and values.",
      .example = "holdfastctl backup verify"},
     {.group = STORE,
      .name = "backup restore",
      .arguments = "",
      .run = command_backup_restore,
      .offline = true,
-     .text = "Offline: make a new cluster from the archive, as of its end or of any second",
-     .options = {"file=Configuration of the node that gets the data", "at", "rev", "cluster-id",
-                 "plan=Restore into a temporary file and print what it has; change nothing", "drill", "identity-file",
+     .text = "Offline: create a cluster from the archive's latest state or any earlier second (point-in-time "
+             "recovery)",
+     .options = {"file=Configuration file of the node to restore to", "at", "rev", "cluster-id",
+                 "plan=Dry run: restore into a temporary file and summarize its contents", "drill", "identity-file",
                  "s3-credentials-file", "s3-ca-file"},
-     .details =
-         "The data directory must be empty. The node becomes the only member of a new cluster with the partitions, "
-         "users and leases of the old one. Its revisions are greater than all that the old one had. The other "
-         "nodes join it when they start with empty data directories.\n\n"
-         "With --drill it runs on any machine that can read the archive. It restores into DIR/data, writes "
-         "DIR/holdfast.conf, and prints how to start and query that node. The node has another cluster name and no "
-         "archive. Clients reach it through a socket in DIR, without a log-in.",
+     .details = "The data directory must be empty. The node becomes the only member of a new cluster with the old "
+                "cluster's partitions, users and leases, and with revisions higher than any the old cluster used. "
+                "Start the other nodes with empty data directories to join them.\n\n"
+                "--drill rehearses disaster recovery on any machine that can read the archive. It restores into "
+                "DIR/data, writes DIR/holdfast.conf, and prints how to start and query that node. The node has a "
+                "different cluster name and no archive. Clients connect through a Unix socket in DIR, without "
+                "authentication.",
      .example = "holdfastctl backup restore -f /etc/holdfast/holdfast.conf --at '14:05'"},
     {.group = STORE,
      .name = "compact",
      .arguments = "REVISION",
      .run = command_compact,
-     .text = "Forget the history before REVISION",
+     .text = "Discard the history before REVISION",
      .options = {"physical"},
      .example = "holdfastctl compact 100 --physical"},
     {.group = STORE,
@@ -626,7 +632,7 @@ static const struct usage_command commands[] = {
      .arguments = "",
      .run = command_hash,
      .text = "Compare all members' data at one revision",
-     .options = {"rev=At this revision instead of the newest that all have"},
+     .options = {"rev=Compare at this revision instead of the latest one common to all members"},
      .details = "The exit code is 1 if the members differ.",
      .example = "holdfastctl hash"},
     {.group = STORE,
@@ -634,30 +640,30 @@ static const struct usage_command commands[] = {
      .arguments = "A B",
      .run = command_compare,
      .offline = true,
-     .text = "Print the differences between two stores: holdfast, etcd or kine",
-     .options = {"limit=Print the first N differences instead of 100"},
-     .details =
-         "It compares revisions, keys, leases, users and roles, and prints no values. The exit code is 0 without "
-         "differences, 1 with differences, and 2 if something could not be read.\n\n"
-         "A and B are endpoints, or files as for --config, which bring their own TLS files. USER@ before a side "
-         "names its user. With --password-file -, each side then reads one line.",
+     .text = "Show the differences between two holdfast, etcd or kine stores",
+     .options = {"limit=Show the first N differences (default 100)"},
+     .details = "Compares revisions, keys, leases, users and roles, but never prints values. The exit code is 0 if "
+                "the stores match, 1 if they differ, and 2 on a read error.\n\n"
+                "A and B are endpoints, or files in the --config format with their own TLS settings. Prefix either "
+                "with USER@ to set its user. With --password-file -, each side then reads one line.",
      .example = "holdfastctl compare etcd1:2379 host1:2379"},
     {.group = STORE,
      .name = "doctor",
      .arguments = "",
      .run = command_doctor,
      .daily = true,
-     .text = "Say what is wrong or risky in the cluster, and what to do",
-     .details = "The exit code is that of a monitoring plugin: 0 healthy, 1 warning, 2 critical, 3 unknown.",
+     .text = "Diagnose cluster problems and risks, and suggest fixes",
+     .details = "Exit codes follow the monitoring plugin convention: 0 healthy, 1 warning, 2 critical, 3 unknown.",
      .example = "holdfastctl doctor"},
     {.group = STORE,
      .name = "check",
      .arguments = "",
      .run = command_check,
-     .text = "Scan all members' files for damage now, and compare their keys",
-     .options = {"file=Offline: check the data directory of the stopped node with this configuration", "replace"},
-     .details =
-         "Members repair what is found. The exit code is 1 if damage remains, or if a member could not be checked.",
+     .text = "Scrub all members' files for corruption now, and compare their keys",
+     .options = {"file=Offline: check the data directory of the stopped node that uses this configuration file",
+                 "replace"},
+     .details = "Members repair the corruption they find. The exit code is 1 if any remains or a member could not be "
+                "checked.",
      .example = "holdfastctl check\n"
                 "holdfastctl check -f /etc/holdfast/holdfast.conf"},
 
@@ -666,35 +672,34 @@ static const struct usage_command commands[] = {
      .arguments = "[DIR]",
      .run = command_config_new,
      .offline = true,
-     .text = "Write the configuration of a new cluster, and a bundle for each machine and for the operator",
+     .text = "Generate a new cluster's configuration, with an install bundle for each machine and the operator",
      .options = {"cluster", "nodes", "dns", "expect", "tls", "partitions", "release", "days", "hosts"},
-     .details = "DIR must not exist; its default is the name of the cluster. A bundle is a shell script that has all "
-                "its files in it. "
-                "node-NAME.sh installs them in /etc/holdfast and starts holdfastd. operator.sh installs them in "
-                "~/.config/holdfast. "
-                "With --dns there is one node.sh for all machines, which also serves as user data of cloud-init. "
-                "With --release the machines need no holdfast beforehand, but a bundle is too large for user data. "
-                "Without --partitions the cluster has one Raft group, and every machine has all keys.",
+     .details = "DIR defaults to the cluster name and must not exist. A bundle is a self-contained shell script: "
+                "node-NAME.sh installs its files in /etc/holdfast and starts holdfastd, and operator.sh installs its "
+                "files in ~/.config/holdfast.\n\n"
+                "With --dns, all machines share one node.sh, which also works as cloud-init user data. With "
+                "--release, the bundles install holdfast itself, but are too large for user data. Without "
+                "--partitions, the cluster is a single Raft group and every machine stores all keys.",
      .example = "holdfastctl config new --cluster prod --nodes host1,host2,host3 --tls"},
     {.group = CERTS,
      .name = "config bundle",
      .arguments = "DIR",
      .run = command_config_bundle,
      .offline = true,
-     .text = "Write the bundles of config new again, from DIR/holdfast.conf and the present certificates",
+     .text = "Regenerate the install bundles from DIR/holdfast.conf and the current certificates",
      .options = {"release"},
-     .details = "DIR keeps one release for amd64 and one for arm64, and the bundles carry both. --release adds one, or "
-                "replaces that of the same architecture.",
+     .details = "DIR keeps one amd64 and one arm64 release, and the bundles include both. --release adds a release "
+                "or replaces the one for the same architecture.",
      .example = "holdfastctl config bundle prod"},
     {.group = CERTS,
      .name = "config from-etcd",
      .arguments = "[FILE] [-- FLAG...]",
      .run = command_config_from_etcd,
      .offline = true,
-     .text = "Print a configuration for etcd's flags, ETCD_* variables or YAML file",
-     .details = "FILE has variables, as /etc/default/etcd does. They take precedence over those of the environment. "
-                "Standard error says "
-                "what became of each setting. holdfast-etcd(8) starts a node from the same settings.",
+     .text = "Convert etcd's flags, ETCD_* variables or YAML file to a holdfast configuration",
+     .details = "FILE is an environment file such as /etc/default/etcd, and overrides the process environment. The "
+                "configuration is printed to standard output, and a report on each setting to standard error. "
+                "holdfast-etcd(8) starts a node directly from the same settings.",
      .example = "holdfastctl config from-etcd /etc/default/etcd\n"
                 "holdfastctl config from-etcd -- --name n1 --data-dir /var/lib/holdfast\n"
                 "holdfastctl config from-etcd -- --config-file etcd.yml"},
@@ -702,26 +707,27 @@ static const struct usage_command commands[] = {
      .name = "config show",
      .arguments = "",
      .run = command_config_show,
-     .text = "Print the configuration that a running node uses",
-     .details = "It asks the first endpoint that answers. A comment at the top names the keys that have needed a "
-                "restart since the last reload.",
+     .text = "Show a running node's effective configuration",
+     .details = "Queries the first endpoint that responds. A comment at the top lists reloaded settings that still "
+                "require a restart.",
      .example = "holdfastctl config show -e host1:2379"},
     {.group = CERTS,
      .name = "certs create",
      .arguments = "",
      .run = command_certs_create,
      .offline = true,
-     .text = "Make a private CA and certificates for all members, and print the lines for the configuration",
-     .options = {("file=Configuration that lists the members (default: " CLI_CONFIG_DEFAULT ")"), "dir", "days",
+     .text = "Create a private CA and certificates for all members, and print the TLS settings",
+     .options = {("file=Configuration file that lists the members (default: " CLI_CONFIG_DEFAULT ")"), "dir", "days",
                  "hosts", "install-dir", "mode"},
-     .details = "A CA in the directory is used again. A valid certificate is replaced only if it lacks a host.",
+     .details = "An existing CA in the directory is reused. A valid certificate is replaced only if it is missing a "
+                "host.",
      .example = "holdfastctl certs create -f holdfast.conf --hosts kv.example.org"},
     {.group = CERTS,
      .name = "certs client",
      .arguments = "NAME",
      .run = command_certs_client,
      .offline = true,
-     .text = "Make a certificate for the user NAME, and print the environment variables for it",
+     .text = "Issue a client certificate for user NAME and print the environment variables to use it",
      .options = {"dir", "days"},
      .example = "holdfastctl certs client alice --days 90"},
     {.group = CERTS,
@@ -729,28 +735,28 @@ static const struct usage_command commands[] = {
      .arguments = "[NAME]",
      .run = command_certs_renew,
      .offline = true,
-     .text = "Make new keys and certificates for all nodes and clients, or for one",
+     .text = "Rotate the keys and certificates of all nodes and clients, or only of NAME",
      .options = {"dir", "days"},
-     .details = "Names and hosts stay. Nodes use copied files without a restart. The old certificates remain valid "
-                "until they expire.",
+     .details = "Names and hosts are preserved. Once you copy the files, nodes load them without a restart. The old "
+                "certificates remain valid until they expire.",
      .example = "holdfastctl certs renew"},
     {.group = CERTS,
      .name = "certs revoke",
      .arguments = "[NAME]",
      .run = command_certs_revoke,
      .offline = true,
-     .text = "Put all certificates of a node or client on the revocation list ca.crl",
+     .text = "Add all certificates of a node or client to the revocation list (ca.crl)",
      .options = {"dir"},
-     .details =
-         "A NAME with a / is the file of one certificate. Without NAME the list is only written, also if it is empty. "
-         "Copy it to the nodes, as the crl_file of client_tls and peer_tls.",
+     .details = "A NAME that contains / is the path of a single certificate. Without NAME, the command just writes "
+                "the list, even if it is empty. Copy the list to the nodes and set it as crl_file in client_tls and "
+                "peer_tls.",
      .example = "holdfastctl certs revoke alice"},
     {.group = CERTS,
      .name = "certs list",
      .arguments = "",
      .run = command_certs_list,
      .offline = true,
-     .text = "Print all certificates of the CA, and when they expire",
+     .text = "List the CA's certificates and their expiry dates",
      .options = {"dir"},
      .example = "holdfastctl certs list"},
 
@@ -758,20 +764,20 @@ static const struct usage_command commands[] = {
      .name = "auth enable",
      .arguments = "",
      .run = command_auth_enable,
-     .text = "Check the rights of every call from now on",
-     .details = "The user root must exist. It gets the role root, which allows everything.",
+     .text = "Enable authentication and role-based access control (RBAC)",
+     .details = "The root user must exist. It is granted the root role, which has all permissions.",
      .example = "holdfastctl auth enable"},
     {.group = USERS,
      .name = "auth disable",
      .arguments = "",
      .run = command_auth_disable,
-     .text = "Allow every call again; users and roles stay",
+     .text = "Disable authentication, keeping users and roles",
      .example = "holdfastctl auth disable --user root"},
     {.group = USERS,
      .name = "auth status",
      .arguments = "",
      .run = command_auth_status,
-     .text = "Print whether authentication is enabled",
+     .text = "Show whether authentication is enabled",
      .example = "holdfastctl auth status"},
     {.group = USERS,
      .name = "user add",
@@ -779,42 +785,41 @@ static const struct usage_command commands[] = {
      .run = command_user_add,
      .text = "Add a user",
      .options = {"new-password-file", "new-user-password", "no-password"},
-     .details = "The password comes from the terminal, or from the first line of standard input if that is no "
-                "terminal. NAME:PASSWORD works too.",
+     .details = "Prompts for the password, or reads the first line of standard input if it is not a terminal. Also "
+                "accepts NAME:PASSWORD.",
      .example = "holdfastctl user add alice"},
     {.group = USERS,
      .name = "user passwd",
      .arguments = "NAME",
      .run = command_user_passwd,
-     .text = "Change the password of a user",
+     .text = "Change a user's password",
      .options = {"new-password-file", "new-user-password"},
-     .details =
-         "The password comes from the terminal, or from the first line of standard input if that is no terminal.",
+     .details = "Prompts for the password, or reads the first line of standard input if it is not a terminal.",
      .example = "holdfastctl user passwd alice --new-password-file alice.password"},
     {.group = USERS,
      .name = "user get",
      .arguments = "NAME",
      .run = command_user_get,
-     .text = "Print the roles of a user",
+     .text = "Show a user's roles",
      .options = {"detail"},
      .example = "holdfastctl user get alice --detail"},
     {.group = USERS,
      .name = "user list",
      .arguments = "",
      .run = command_user_list,
-     .text = "Print all users",
+     .text = "List all users",
      .example = "holdfastctl user list"},
     {.group = USERS,
      .name = "user grant-role",
      .arguments = "NAME ROLE",
      .run = command_user_grant_role,
-     .text = "Give a role to a user",
+     .text = "Grant a role to a user",
      .example = "holdfastctl user grant-role alice editor"},
     {.group = USERS,
      .name = "user revoke-role",
      .arguments = "NAME ROLE",
      .run = command_user_revoke_role,
-     .text = "Take a role from a user",
+     .text = "Revoke a role from a user",
      .example = "holdfastctl user revoke-role alice editor"},
     {.group = USERS,
      .name = "user delete",
@@ -832,33 +837,33 @@ static const struct usage_command commands[] = {
      .name = "role get",
      .arguments = "ROLE",
      .run = command_role_get,
-     .text = "Print the permissions of a role",
+     .text = "Show a role's permissions",
      .example = "holdfastctl role get editor"},
     {.group = USERS,
      .name = "role list",
      .arguments = "",
      .run = command_role_list,
-     .text = "Print all roles",
+     .text = "List all roles",
      .example = "holdfastctl role list"},
     {.group = USERS,
      .name = "role grant-permission",
      .arguments = "ROLE " CLI_PERMISSIONS " KEY [RANGE_END]",
      .run = command_role_grant_permission,
-     .text = "Let a role read or write a key or a range of keys",
+     .text = "Grant a role read or write permission on a key or range",
      .options = {"prefix", "from-key"},
      .example = "holdfastctl role grant-permission editor readwrite config/ --prefix"},
     {.group = USERS,
      .name = "role revoke-permission",
      .arguments = "ROLE KEY [RANGE_END]",
      .run = command_role_revoke_permission,
-     .text = "Take a permission from a role; name the range as it was granted",
+     .text = "Revoke a permission from a role; specify the range exactly as granted",
      .options = {"prefix", "from-key"},
      .example = "holdfastctl role revoke-permission editor config/ --prefix"},
     {.group = USERS,
      .name = "role delete",
      .arguments = "ROLE",
      .run = command_role_delete,
-     .text = "Delete a role, and take it from all users",
+     .text = "Delete a role and revoke it from all users",
      .example = "holdfastctl role delete editor"},
 
     {.group = TOOLS,
@@ -866,13 +871,14 @@ static const struct usage_command commands[] = {
      .arguments = "[QUERY]",
      .run = command_sql,
      .offline = true,
-     .text = "Query the files of the node on this machine, running or stopped",
-     .options = {"file=Configuration or data directory of the node, instead of /etc/holdfast/holdfast.conf", "csv",
-                 "raw", "save"},
-     .details = "The views keys, history, leases, members, partitions, users, roles, log and status cover all replicas "
-                "of the node. The query .tables lists their columns. Without QUERY, queries come from the terminal or "
+     .text = "Run SQL queries on the local node's data, whether it is running or stopped",
+     .options = {"file=Node configuration file or data directory (default: /etc/holdfast/holdfast.conf)", "csv", "raw",
+                 "save"},
+     .details = "The views keys, history, leases, members, partitions, users, roles, log and status cover all "
+                "replicas on the node; .tables lists their columns. Without QUERY, queries are read interactively or "
                 "from standard input.\n\n"
-                "It only reads, and needs the right to read the data directory: root has it, and the group holdfast.",
+                "Access is read-only and requires read permission on the data directory, which root and the holdfast "
+                "group have.",
      .example = "holdfastctl sql \"SELECT key, size FROM keys ORDER BY size DESC LIMIT 10\"\n"
                 "holdfastctl sql --csv \"SELECT * FROM leases\"\n"
                 "holdfastctl sql --save node.db"},
@@ -880,39 +886,39 @@ static const struct usage_command commands[] = {
      .name = "bench",
      .arguments = "put|get|txn|swap|grant|keep-alive|watch",
      .run = command_bench,
-     .text = "Put load on a cluster and print rates and latencies",
+     .text = "Benchmark a cluster's throughput and latency",
      .options = {"connections", "streams", "requests", "duration", "warm-up", "rate", "key-count", "first-key",
                  "value-size", "seed", "operations", "watchers", "prefix=watch: all watchers see all puts", "hold",
                  "serializable", "ttl=grant, keep-alive: TTL of the leases (default 10s)",
-                 "file=Write the time and latency of each call there"},
-     .details = "It writes to the store that it is pointed at.",
+                 "file=Write each request's time and latency to FILE"},
+     .details = "The benchmark writes to the target cluster.",
      .example = "holdfastctl bench put\n"
                 "holdfastctl bench get --connections 100 --duration 10s --warm-up 1s\n"
                 "holdfastctl bench put --rate 2000 --duration 10s --streams 100"},
 };
 
 static const struct usage_exit exits[] = {
-    {CLI_OK, "done"},
-    {CLI_FAILED, "refused or failed: the server said no, members disagree, a watch was compacted away"},
-    {CLI_NOT_FOUND, "no such key or lease; of a txn: its comparisons did not hold, and the other branch ran"},
-    {CLI_UNKNOWN, "a write's outcome is unknown: read before writing again"},
-    {CLI_UNREACHABLE, "no endpoint answered"},
+    {CLI_OK, "success"},
+    {CLI_FAILED, "failure: the server rejected the request, members disagree, or a watch's revision was compacted"},
+    {CLI_NOT_FOUND, "key or lease not found; for txn, a comparison failed and the failure branch ran"},
+    {CLI_UNKNOWN, "a write's outcome is unknown: read before retrying"},
+    {CLI_UNREACHABLE, "no endpoint responded"},
     {CLI_LOST, "a lock, leadership or lease was lost while it was held"},
-    {CLI_USAGE, "the command line or the text of a txn makes no sense; nothing was sent"},
+    {CLI_USAGE, "invalid command line or txn input; nothing was sent"},
     {0},
 };
 
 static const struct usage_term environment[] = {
-    {"HOLDFASTCTL_ENDPOINTS", "Nodes to ask when --endpoints is not given"},
-    {"HOLDFASTCTL_CACERT", "Used when --cacert is not given"},
-    {"HOLDFASTCTL_CERT", "Used when --cert is not given"},
-    {"HOLDFASTCTL_KEY", "Used when --key is not given"},
-    {"HOLDFASTCTL_SERVER_NAME", "Used when --server-name is not given"},
-    {"HOLDFASTCTL_CONFIG", "Used when --config is not given"},
-    {"HOLDFASTCTL_NODE_CONFIG", "Used when --node-config is not given"},
-    {"HOLDFASTCTL_USER", "Used when --user is not given"},
-    {"HOLDFASTCTL_PASSWORD_FILE", "Used when --password-file is not given"},
-    {"HOLDFASTCTL_PASSWORD", "Used when --password is not given"},
+    {"HOLDFASTCTL_ENDPOINTS", "Default for --endpoints"},
+    {"HOLDFASTCTL_CACERT", "Default for --cacert"},
+    {"HOLDFASTCTL_CERT", "Default for --cert"},
+    {"HOLDFASTCTL_KEY", "Default for --key"},
+    {"HOLDFASTCTL_SERVER_NAME", "Default for --server-name"},
+    {"HOLDFASTCTL_CONFIG", "Default for --config"},
+    {"HOLDFASTCTL_NODE_CONFIG", "Default for --node-config"},
+    {"HOLDFASTCTL_USER", "Default for --user"},
+    {"HOLDFASTCTL_PASSWORD_FILE", "Default for --password-file"},
+    {"HOLDFASTCTL_PASSWORD", "Default for --password"},
     {0},
 };
 
@@ -920,18 +926,18 @@ const struct usage_program cli_program = {
     .name = "holdfastctl",
     .section = "1",
     .title = "read, write and watch a holdfast cluster",
-    .text = "Read, write and watch a holdfast cluster (or any etcd v3 server), and look after its members.",
+    .text = "Read, write and watch a holdfast cluster (or any etcd v3 server), and manage its members.",
     .description =
-        "Endpoints are tried in their order. A read goes on to the next one after any failure. A write goes on only if "
-        "it was certainly not carried out; otherwise its outcome is unknown, and the exit code says so. Commands that "
-        "stay (watch, lease keep-alive, lock, elect) go on at another endpoint when a connection breaks.\n\n"
-        "Without --config and --node-config, ~/.config/holdfast/" CLI_USER_CONFIG
-        " counts as --config, unless an endpoint is "
-        "given that it does not list. Its keys are endpoints, cacert, cert, key and server_name. Without that "
-        "file and without endpoints, "
-        "holdfastctl asks the node of " CLI_CONFIG_DEFAULT ".\n\n"
-        "With -o json each answer or event is one JSON value in a line. Keys and values that are not UTF-8 are called "
-        "key_base64 and value_base64.",
+        "Endpoints are tried in order. A read is retried on the next endpoint after any failure. A write is retried "
+        "only if it definitely was not applied; otherwise the exit code reports an unknown outcome. Long-running "
+        "commands (watch, lease keep-alive, lock, elect) fail over to another endpoint when the connection "
+        "breaks.\n\n"
+        "Without --config or --node-config, holdfastctl reads ~/.config/holdfast/" CLI_USER_CONFIG ", unless you "
+        "specify an endpoint that this file does not list. Its settings are endpoints, cacert, cert, key and "
+        "server_name. If there is no such file and no endpoint is given, holdfastctl connects to the node configured "
+        "in " CLI_CONFIG_DEFAULT ".\n\n"
+        "With -o json, each response or event is one line of JSON. Keys and values that are not valid UTF-8 appear "
+        "as key_base64 and value_base64.",
     .commands = commands,
     .command_count = ARRAY_COUNT(commands),
     .options = options,

@@ -178,7 +178,7 @@ static const char *text_fault(const struct config_key *key, char *text)
     case CONFIG_WORDS:
         for (const char *byte = text; *byte != '\0'; byte++) {
             if ((unsigned char)*byte < 0x20 || (unsigned char)*byte > 0x7e || *byte == '"') {
-                return "words of ASCII divided by blanks or commas";
+                return "ASCII words separated by spaces or commas";
             }
         }
         return NULL;
@@ -207,7 +207,7 @@ static enum err read_text(const struct config_key *key, const config_setting_t *
     const char *text = config_setting_get_string(setting);
     config_key_name(key, name, sizeof(name));
     if (text == NULL) {
-        return config_refuse(at, line, "%s is not a text; expected \"...\", the %s", name, key->text);
+        return config_refuse(at, line, "%s is not a string; expected \"...\", the %s", name, key->text);
     }
     if (text[0] == '\0' && key->least > 0) {
         return config_refuse(at, line, "%s is empty; expected the %s", name, key->text);
@@ -237,7 +237,7 @@ static enum err read_level(const struct config_key *key, const config_setting_t 
         }
     }
     return config_refuse(at, config_setting_source_line(setting),
-                         "%s is no level; expected \"error\", \"warning\", \"notice\", \"info\" or \"debug\"",
+                         "%s is not a level; expected \"error\", \"warning\", \"notice\", \"info\" or \"debug\"",
                          config_key_name(key, name, sizeof(name)));
 }
 
@@ -260,7 +260,7 @@ static enum err read_voters(const struct config_key *key, const config_setting_t
         return OK;
     }
     return config_refuse(at, config_setting_source_line(setting),
-                         "%s is no number of voters; expected 1, 3, 5 or 7 without quotes, or \"auto\"",
+                         "%s is not a number of voters; expected 1, 3, 5 or 7 without quotes, or \"auto\"",
                          config_key_name(key, name, sizeof(name)));
 }
 
@@ -294,7 +294,7 @@ static enum err read_nodes(const struct config_key *key, const config_setting_t 
     for (int i = 0; i < count; i++) {
         const char *text = config_setting_get_string_elem(setting, i);
         if (text == NULL || text[0] == '\0' || strlen(text) > MEMBER_NAME_MAX || !text_is_name(text)) {
-            return config_refuse(at, line, "%s has \"%s\"; expected names of members", name, text != NULL ? text : "");
+            return config_refuse(at, line, "%s has \"%s\"; expected member names", name, text != NULL ? text : "");
         }
         memcpy(names[i], text, strlen(text) + 1);
     }

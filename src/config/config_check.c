@@ -54,7 +54,8 @@ static enum err check_member(const struct config *c, size_t at, const struct con
     unsigned line = lines->member[at];
     if (address_is_unspecified(m->peer) || address_is_unspecified(m->client)) {
         return config_refuse(problem, line,
-                             "member \"%s\" has an address for all interfaces; expected one that others can dial",
+                             "member \"%s\" has an address for all interfaces; expected one that others can connect "
+                             "to",
                              m->name);
     }
     if (strcmp(m->peer, known_client(c, m)) == 0) {
@@ -110,7 +111,8 @@ static enum err check_join(struct config *c, const struct config_lines *lines, c
             break;
         }
         if (c->join_count == CONFIG_JOIN_MAX) {
-            return config_refuse(problem, line, "join has more than %d addresses; expected as many", CONFIG_JOIN_MAX);
+            return config_refuse(problem, line, "join has more than %d addresses; expected no more than that",
+                                 CONFIG_JOIN_MAX);
         }
         char *address = c->join[c->join_count];
         if (size <= MEMBER_ADDRESS_MAX) {
@@ -203,12 +205,13 @@ static enum err check_discovery(const struct config *c, const struct config_line
     bool is_host = address_split(with_port, host, sizeof(host), &port) == OK;
     if (services && (name[0] != '_' || strstr(name, "._") == NULL || !is_host)) {
         return config_refuse(problem, line,
-                             "discovery_srv \"%s\" is no name of SRV records; expected _holdfast._tcp.DOMAIN", name);
+                             "discovery_srv \"%s\" is not an SRV record name; expected _holdfast._tcp.DOMAIN", name);
     }
     if (!services && (!is_host || name[0] == '_' || name[0] == '[' || name[strspn(name, "0123456789.")] == '\0')) {
-        return config_refuse(
-            problem, line, "discovery_dns \"%s\" is no host name; expected one such as kv.example.org, without a port",
-            name);
+        return config_refuse(problem, line,
+                             "discovery_dns \"%s\" is not a host name; expected one such as kv.example.org, without a "
+                             "port",
+                             name);
     }
     if (services && c->discovery_dns[0] != '\0') {
         return config_refuse(problem, line, "discovery_dns and discovery_srv are both given; expected one of them");
@@ -293,7 +296,7 @@ static enum err check_backup(const struct config_backup *b, const struct config_
         const char *key, *text;
     } checks[] = {
         {b->to[0] != '\0' && b->to[0] != '/' && !s3, "to",
-         "is no place for an archive; expected a directory that begins with /, or s3://BUCKET/PATH"},
+         "is not a valid archive location; expected an absolute path or s3://BUCKET/PATH"},
         {s3 && !is_bucket_and_path(b->to + strlen(CONFIG_S3_SCHEME)), "to",
          "is malformed; expected s3://BUCKET/PATH with names of letters, digits, '.', '_' and '-' "
          "that do not begin with '.'"},

@@ -138,7 +138,7 @@ enum err config_reload(const char *path, const struct config *running, const str
                                         &(struct config_problem){.path = path, .problem = &why});
     mem_free(no_lines);
     if (error != OK) {
-        problem_set(problem, "%s. The node has the old value of the first key until it restarts", why.text);
+        problem_set(problem, "%s. The node keeps the old value of the first setting until it restarts", why.text);
     }
     return error;
 }

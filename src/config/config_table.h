@@ -45,11 +45,11 @@
     X("", "node", RESTART, CONFIG_NAME, struct config, node, "", 1, MEMBER_NAME_MAX, DERIVED,                          \
       "name of this node, one of the members")                                                                         \
     X("", "data_dir", RESTART, CONFIG_PATH, struct config, data_dir, "", 1, PATH_TEXT_MAX, DERIVED,                    \
-      "directory of this node's databases")                                                                            \
+      "directory for this node's databases")                                                                           \
     X("", "listen_client", RESTART, CONFIG_LISTEN, struct config, listen_client, "host:port", 3, CONFIG_WORDS_MAX,     \
-      CONFIG_CLIENT_PORT, "addresses to accept clients on")                                                            \
+      CONFIG_CLIENT_PORT, "addresses to listen on for clients")                                                        \
     X("", "listen_peer", RESTART, CONFIG_LISTEN, struct config, listen_peer, "host:port", 3, CONFIG_WORDS_MAX,         \
-      CONFIG_PEER_PORT, "addresses to accept other nodes on")                                                          \
+      CONFIG_PEER_PORT, "addresses to listen on for peers")                                                            \
     X("", "listen_metrics", RESTART, CONFIG_LISTEN, struct config, listen_metrics, "host:port", 0, CONFIG_WORDS_MAX,   \
       0, "addresses for health, version and metrics; empty: none")                                                     \
                                                                                                                        \
@@ -67,32 +67,31 @@
     X("members", "name", CLUSTER, CONFIG_NAME, struct config_member, name, "", 1, MEMBER_NAME_MAX, DERIVED,            \
       "the member's name")                                                                                             \
     X("members", "peer", CLUSTER, CONFIG_ADDRESS, struct config_member, peer, "host:port", 3, MEMBER_ADDRESS_MAX,      \
-      CONFIG_PEER_PORT, "address at which other nodes reach the member")                                               \
+      CONFIG_PEER_PORT, "address that peers use to reach the member")                                                  \
     X("members", "client", CLUSTER, CONFIG_ADDRESS, struct config_member, client, "host:port", 3, MEMBER_ADDRESS_MAX,  \
-      CONFIG_CLIENT_PORT, "address at which clients reach the member")                                                 \
+      CONFIG_CLIENT_PORT, "address that clients use to reach the member")                                              \
     X("members", "zone", CLUSTER, CONFIG_NAME, struct config_member, zone, "", 0, MEMBER_NAME_MAX, 0,                  \
-      "name that the member shares with those that may fail together with it")                                         \
+      "failure domain of the member, such as an availability zone")                                                    \
     X("members", "leader_priority", CLUSTER, CONFIG_U32, struct config_member, leader_priority, "", 0,                 \
       LEADER_PRIORITY_MAX, LEADER_PRIORITY_DEFAULT,                                                                    \
-      "voters with a higher one lead; 0: the member leads only if no other can")                                       \
+      "leader preference, highest first; with 0, the member leads only if no other can")                               \
                                                                                                                        \
     X("partitions", "name", CLUSTER, CONFIG_NAME, struct config_partition, name, "", 1, PARTITION_NAME_MAX, 0,         \
       "the partition's name")                                                                                          \
     X("partitions", "from", CLUSTER, CONFIG_BOUND, struct config_partition, from, "", 0, PARTITION_BOUND_MAX, 0,       \
-      "its first key; \"\": the beginning of the keys")                                                                \
+      "first key of the partition; \"\" for the start of the keyspace")                                                \
     X("partitions", "to", CLUSTER, CONFIG_BOUND, struct config_partition, to, "", 0, PARTITION_BOUND_MAX, 0,           \
-      "the first key after it; \"\": the end of the keys")                                                             \
+      "end of the partition (exclusive); \"\" for the end of the keyspace")                                            \
     X("partitions", "from_hex", CLUSTER, CONFIG_HEX, struct config_partition, from_hex, "", 0,                         \
-      2 * PARTITION_BOUND_MAX, 0, "`from` in hexadecimal digits, for keys that are no text")                           \
+      2 * PARTITION_BOUND_MAX, 0, "`from` in hexadecimal, for binary keys")                                            \
     X("partitions", "to_hex", CLUSTER, CONFIG_HEX, struct config_partition, to_hex, "", 0, 2 * PARTITION_BOUND_MAX, 0, \
-      "`to` in hexadecimal digits")                                                                                    \
+      "`to` in hexadecimal")                                                                                           \
     X("partitions", "replicas", CLUSTER, CONFIG_VOTERS, struct config_partition, replicas, "", 0, POLICY_VOTERS_MAX,   \
-      CONFIG_VOTERS_LISTED,                                                                                            \
-      "members that have its keys, chosen by the cluster: 1, 3, 5 or 7; instead of voters and nodes")                  \
+      CONFIG_VOTERS_LISTED, "number of automatically placed replicas: 1, 3, 5 or 7; replaces voters and nodes")        \
     X("partitions", "voters", CLUSTER, CONFIG_VOTERS, struct config_partition, voters, "", 0, POLICY_VOTERS_MAX,       \
-      CONFIG_VOTERS_LISTED, "members that should vote in its group: 1, 3, 5 or 7; \"\": as many as in the cluster")    \
+      CONFIG_VOTERS_LISTED, "number of voters in its Raft group: 1, 3, 5 or 7; \"\" for the cluster's voter count")    \
     X("partitions", "nodes", CLUSTER, CONFIG_NODES, struct config_partition, nodes, "", 0, PARTITION_NODES_MAX, 0,     \
-      "names of the members that should serve it; none: any member")                                                   \
+      "names of the members to place it on; empty for any member")                                                     \
                                                                                                                        \
     X("membership", "voters", CLUSTER, CONFIG_VOTERS, struct config, voters, "", 0, POLICY_VOTERS_MAX,                 \
       CONFIG_VOTERS_LISTED,                                                                                            \
@@ -105,7 +104,7 @@
     X("membership", "finish_upgrade_after_s", RESTART, CONFIG_U32, struct config, finish_upgrade_after_s, "s", 0,      \
       10000000, 3600, "time for which members can go back to the version before once all are upgraded")                \
     X("membership", "admit", RESTART, CONFIG_WORDS, struct config, admit, "", 0, CONFIG_ADMIT_MAX, 0,                  \
-      "who may become a member: any node of the cluster's name, or declared ones only")                                \
+      "admission policy: any node with the cluster's name, or only declared ones")                                     \
                                                                                                                        \
     X("client_tls", "mode", RESTART, CONFIG_WORDS, struct config, client_tls.mode_word, "", 0, CONFIG_MODE_MAX, 0,     \
       "TLS with clients: off, accept or require; empty: require if there is a certificate")                            \
@@ -116,7 +115,7 @@
     X("client_tls", "ca_file", RESTART, CONFIG_PATH, struct config, client_tls.ca_file, "", 0, PATH_TEXT_MAX, 0,       \
       "PEM file with the CAs that sign the certificates of clients")                                                   \
     X("client_tls", "crl_file", RESTART, CONFIG_PATH, struct config, client_tls.crl_file, "", 0, PATH_TEXT_MAX, 0,     \
-      "file with lists of revoked certificates of clients")                                                            \
+      "revocation list (CRL) file for client certificates")                                                            \
     X("client_tls", "client_certificates", RESTART, CONFIG_WORDS, struct config, client_tls.client_certificates_word,  \
       "", 0, CONFIG_MODE_MAX, 0,                                                                                       \
       "certificates of clients: off, accept or require; empty: require if there is a ca_file")                         \
@@ -127,7 +126,7 @@
     X("client_tls", "min_version", RESTART, CONFIG_WORDS, struct config, client_tls.min_version, "", 0,                \
       CONFIG_MODE_MAX, 0, "oldest version of TLS that clients may use: 1.2 or 1.3; empty: 1.2")                        \
     X("client_tls", "ciphers", RESTART, CONFIG_WORDS, struct config, client_tls.ciphers, "", 0, CONFIG_WORDS_MAX, 0,   \
-      "cipher suites of TLS 1.2 that clients may use; empty: all that holdfast has")                                   \
+      "TLS 1.2 cipher suites that clients may use; empty: all supported ones")                                         \
                                                                                                                        \
     X("peer_tls", "mode", RESTART, CONFIG_WORDS, struct config, peer_tls.mode_word, "", 0, CONFIG_MODE_MAX, 0,         \
       "TLS with other nodes: off, accept or require; empty: require if there is a certificate")                        \
@@ -138,7 +137,7 @@
     X("peer_tls", "ca_file", RESTART, CONFIG_PATH, struct config, peer_tls.ca_file, "", 0, PATH_TEXT_MAX, 0,           \
       "PEM file with the CAs that sign the certificates of other nodes")                                               \
     X("peer_tls", "crl_file", RESTART, CONFIG_PATH, struct config, peer_tls.crl_file, "", 0, PATH_TEXT_MAX, 0,         \
-      "file with lists of revoked certificates of other nodes")                                                        \
+      "revocation list (CRL) file for peer certificates")                                                              \
     X("peer_tls", "shared_name", RESTART, CONFIG_NAME, struct config, peer_tls.shared_name, "", 0, MEMBER_ADDRESS_MAX, \
       0, "name in a certificate that any node may use; empty: a certificate must name its node")                       \
     X("peer_tls", "by_host", RESTART, CONFIG_FLAG, struct config, peer_tls.by_host, "", 0, 1, 0,                       \
@@ -242,18 +241,18 @@
       "election timeouts")                                                                                             \
                                                                                                                        \
     X("web", "hosts", RELOAD, CONFIG_WORDS, struct config, web_hosts, "", 0, CONFIG_WORDS_MAX, 0,                      \
-      "names beside those of the members under which browsers reach this node")                                        \
+      "additional host names that browsers use to reach this node")                                                    \
     X("web", "hosts_only", RESTART, CONFIG_FLAG, struct config, web_hosts_only, "", 0, 1, 0,                           \
       "true: every HTTP request without TLS must name one of web.hosts")                                               \
     X("web", "origins", RELOAD, CONFIG_WORDS, struct config, web_origins, "", 0, CONFIG_WORDS_MAX, 0,                  \
-      "web pages (their scheme and host) that may talk to this node")                                                  \
+      "origins (scheme and host) allowed to make cross-origin requests")                                               \
     X("web", "console", RELOAD, CONFIG_FLAG, struct config, web_console, "", 0, 1, 1,                                  \
       "true: the node serves the web console at /ui")                                                                  \
     X("web", "console_read_only", RELOAD, CONFIG_FLAG, struct config, web_console_read_only, "", 0, 1, 0,              \
       "true: the node refuses changes that come from the web console")                                                 \
                                                                                                                        \
     X("auth", "token", RESTART, CONFIG_WORDS, struct config, auth.token, "", 0, CONFIG_TOKEN_KIND_MAX, 0,              \
-      "kind of the tokens that users get: simple, RS256, ES256 or HS256, or these with 384 or 512")                    \
+      "token type: simple, RS256, ES256 or HS256, or these with 384 or 512")                                           \
     X("auth", "jwt_key", RESTART, CONFIG_PATH, struct config, auth.jwt_key, "", 0, PATH_TEXT_MAX, 0,                   \
       "key or secret of JSON Web Tokens, the same on all nodes; a public key only checks them")                        \
     X("auth", "token_ttl_s", RELOAD, CONFIG_U32, struct config, auth.token_ttl_s, "s", 1, 31536000, 300,               \
@@ -265,7 +264,7 @@
     X("auth", "status", RELOAD, CONFIG_FLAG, struct config, auth.status, "", 0, 1, 0,                                  \
       "true: Status, MemberList and alarms need a user while authentication is on")                                    \
     X("auth", "audit_log", RELOAD, CONFIG_PATH, struct config, auth.audit_log, "", 0, PATH_TEXT_MAX, 0,                \
-      "file that gets a line for each change and each refused call")                                                   \
+      "audit log file, which records every change and every rejected request")                                         \
                                                                                                                        \
     X("watch", "progress_interval_ms", RELOAD, CONFIG_U32, struct config, watch.progress_interval_ms, "ms", 100,       \
       86400000, 600000, "interval of progress notifications for quiet watchers")                                       \
@@ -279,7 +278,7 @@
       1 * GIB, 64 * MIB, "events of one revision for one watcher; a watcher of more is cancelled")                     \
                                                                                                                        \
     X("backup", "to", SERVICE, CONFIG_PATH, struct config, backup.to, "", 0, PATH_TEXT_MAX, 0,                         \
-      "place of the archive: a directory, or s3://BUCKET/PATH")                                                        \
+      "archive location: a directory, or s3://BUCKET/PATH")                                                            \
     X("backup", "s3_endpoint", SERVICE, CONFIG_WORDS, struct config, backup.s3_endpoint, "", 0, MEMBER_ADDRESS_MAX, 0, \
       "URL of the S3 server; empty: Amazon")                                                                           \
     X("backup", "s3_bucket_in_host", SERVICE, CONFIG_FLAG, struct config, backup.s3_bucket_in_host, "", 0, 1, 0,       \
@@ -287,7 +286,7 @@
     X("backup", "s3_region", SERVICE, CONFIG_NAME, struct config, backup.s3_region, "", 0, MEMBER_NAME_MAX, 0,         \
       "region of the bucket; empty: us-east-1")                                                                        \
     X("backup", "s3_credentials_file", SERVICE, CONFIG_PATH, struct config, backup.s3_credentials_file, "", 0,         \
-      PATH_TEXT_MAX, 0, "file with the keys for S3, in the format of AWS")                                             \
+      PATH_TEXT_MAX, 0, "S3 credentials file, in AWS format")                                                          \
     X("backup", "s3_ca_file", SERVICE, CONFIG_PATH, struct config, backup.s3_ca_file, "", 0, PATH_TEXT_MAX, 0,         \
       "CAs that sign the certificate of the S3 server")                                                                \
     X("backup", "s3_server_side_encryption", SERVICE, CONFIG_WORDS, struct config, backup.s3_server_side_encryption,   \
@@ -295,11 +294,11 @@
     X("backup", "s3_kms_key_id", SERVICE, CONFIG_WORDS, struct config, backup.s3_kms_key_id, "", 0,                    \
       CONFIG_KMS_KEY_MAX, 0, "key for that encryption; empty: the server's default")                                   \
     X("backup", "encrypt_to", SERVICE, CONFIG_WORDS, struct config, backup.encrypt_to, "", 0, CONFIG_WORDS_MAX, 0,     \
-      "public keys of age that can open the archive")                                                                  \
+      "age public keys to encrypt the archive to")                                                                     \
     X("backup", "identity_file", SERVICE, CONFIG_PATH, struct config, backup.identity_file, "", 0, PATH_TEXT_MAX, 0,   \
-      "file with a private key of age, to restore and to verify")                                                      \
+      "age private key file, for restore and verification")                                                            \
     X("backup", "user", SERVICE, CONFIG_PATH, struct config, backup.user, "", 0, CONFIG_USER_MAX, 0,                   \
-      "user as which the backup service logs in")                                                                      \
+      "user that the backup service authenticates as")                                                                 \
     X("backup", "password_file", SERVICE, CONFIG_PATH, struct config, backup.password_file, "", 0, PATH_TEXT_MAX, 0,   \
       "file with the password of that user")                                                                           \
     X("backup", "cert_file", SERVICE, CONFIG_PATH, struct config, backup.cert_file, "", 0, PATH_TEXT_MAX, 0,           \

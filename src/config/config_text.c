@@ -89,7 +89,7 @@ static enum err check_escape(const struct scan *s)
     bool hex =
         (kind == 'x' || kind == 'X') && isxdigit((unsigned char)peek(s, 2)) && isxdigit((unsigned char)peek(s, 3));
     if (hex && peek(s, 2) == '0' && peek(s, 3) == '0') {
-        return config_refuse(s->problem, s->line, "a text cannot have the zero byte \\x00; expected %s",
+        return config_refuse(s->problem, s->line, "a string cannot contain the zero byte \\x00; expected %s",
                              s->in_bound ? "from_hex or to_hex for such a bound" : "other characters");
     }
     if (s->in_bound && !hex && strchr("\\\"fnrt", kind) == NULL) {
@@ -111,8 +111,7 @@ static enum err copy_text(struct scan *s)
         if (size == 0 && s->in_bound) {
             char stray[TEXT_STRAY_MAX];
             text_name_stray(rest, stray);
-            return config_refuse(s->problem, s->line, "%s; expected from_hex or to_hex for a bound that is no text",
-                                 stray);
+            return config_refuse(s->problem, s->line, "%s; expected from_hex or to_hex for a binary bound", stray);
         }
         if (size > 0 && code == 0) {
             return config_refuse(s->problem, s->line, "zero byte; expected text");
@@ -214,7 +213,7 @@ static enum err copy_token(struct scan *s, char byte)
         return error;
     }
     if (byte == '@') {
-        return config_refuse(s->problem, s->line, "@include is not supported; expected one whole file");
+        return config_refuse(s->problem, s->line, "@include is not supported; expected a single file");
     }
     if (isdigit((unsigned char)byte)) {
         return copy_number(s);

@@ -52,8 +52,8 @@ static enum err check_allowed_names(const char *list, const char *group, const s
         return OK;
     }
     return config_refuse(problem, config_line_of(lines, group, "allowed_names"),
-                         "%s.allowed_names has \"%s\"; expected hosts and " CONFIG_COMMON_NAME
-                         "NAME, with commas between them",
+                         "%s.allowed_names has \"%s\"; expected hosts and " CONFIG_COMMON_NAME "NAME, separated by "
+                         "commas",
                          group, name);
 }
 
@@ -121,8 +121,9 @@ static enum err check_port(struct config_tls *tls, bool peers, const struct conf
     for (size_t i = 0; line == 0 && i < config_key_count; i++) {
         line = strcmp(config_keys[i].group, group) == 0 ? lines->keys[i] : 0;
     }
-    return config_refuse(problem, line, "%s.%s is missing; expected a PEM file, as holdfastctl certs create makes it",
-                         group, missing);
+    return config_refuse(problem, line,
+                         "%s.%s is missing; expected a PEM file, such as one from holdfastctl certs create", group,
+                         missing);
 }
 
 static enum err check_protocols(const struct config_tls *tls, const struct config_lines *lines,

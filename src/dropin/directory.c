@@ -94,15 +94,16 @@ static void print_move(struct dropin *d)
                              shell_word(d, dropin_absolute(d, settings_get(d, "wal-dir")->value)), kept);
     }
     fprintf(stderr,
-            "To move the data, stop the clients, and then etcd on ALL members. "
-            "Let --initial-cluster list all members, on each of them.\n"
-            "If you had to change it, start again to get the right commands. On each member, put etcd's files aside:\n"
+            "To migrate the data, stop the clients, then stop etcd on ALL members. --initial-cluster must list all "
+            "members on each of them.\n"
+            "If you had to change it, run this again to get the right commands. On each member, move etcd's files "
+            "aside:\n"
             "    mkdir -p %s && mv -T %s %s/member && touch %s%s\n",
             kept, member, kept, member, link);
     if (d->other_peers.count > 0) {
         fprintf(stderr,
-                "On each member, look at the revision. If one is higher than that of %s, convert a copy "
-                "of that member's files instead:\n"
+                "On each member, check the revision. If one is higher than that of %s, convert a copy of that "
+                "member's files instead:\n"
                 "    holdfastctl snapshot status %s\n",
                 d->first_name, kept);
     }
@@ -112,8 +113,8 @@ static void print_move(struct dropin *d)
         fprintf(stderr, "On %s, convert the files with the command that it prints.\n", d->first_name);
     }
     fprintf(stderr,
-            "Then start all members. They get the data from %s.\n"
-            "Until holdfast has taken writes, etcd can start again after: rm %s && mv %s/member %s\n",
+            "Then start all members. They replicate the data from %s.\n"
+            "Until holdfast has accepted writes, you can roll back to etcd with: rm %s && mv %s/member %s\n",
             d->first_name, member, kept, member);
 }
 
@@ -126,8 +127,8 @@ static void check_origin(struct dropin *d)
     struct problem problem = {""};
     if (has_etcd && !empty) {
         dropin_refuse(d, directory->source,
-                      "%s has data of both etcd (the folder member) and holdfast; move the outdated data away. "
-                      "holdfast's is all but member",
+                      "%s has data of both etcd (the member directory) and holdfast; move the outdated data away. "
+                      "Everything outside member belongs to holdfast",
                       directory->value);
     } else if (has_etcd) {
         dropin_refuse(d, directory->source, "%s has the data of etcd, which holdfast cannot open. Nothing was changed",

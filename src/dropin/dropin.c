@@ -153,7 +153,7 @@ const char *dropin_read_file(struct dropin *d, const char *path)
     } else if (encoding != NULL) {
         dropin_refuse(d, path, "%s", encoding);
     } else if (!feof(file) || memchr(text.data, 0, text.size) != NULL) {
-        dropin_refuse(d, path, "is too large or no text; expected less than %d bytes of text", FILE_BYTES_MAX);
+        dropin_refuse(d, path, "is too large or not text; expected less than %d bytes of text", FILE_BYTES_MAX);
     }
     (void)fclose(file);
     return d->failed ? NULL : (const char *)text.data;

@@ -6,8 +6,8 @@
 
 #define EXPERIMENTAL "experimental-"
 
-#define NO_DISCOVERY "holdfast uses no discovery service; list the members in --initial-cluster"
-#define NO_GATEWAY   "accepted; only etcd's gateway calls the client port with it"
+#define NO_DISCOVERY "holdfast does not support discovery services; list the members in --initial-cluster"
+#define NO_GATEWAY   "accepted; only etcd's gateway uses it, to connect to the client port"
 #define NO_V2        "holdfast has no v2 API"
 
 const struct flag flag_table[] = {
@@ -19,8 +19,8 @@ const struct flag flag_table[] = {
     {"initial-advertise-peer-urls", FLAG_TEXT, FLAG_USED, "http://localhost:2380", "members"},
     {"advertise-client-urls", FLAG_TEXT, FLAG_USED, NULL, "members"},
     {"initial-cluster-state", FLAG_TEXT, FLAG_USED, "new", "join"},
-    {"force-new-cluster", FLAG_BOOL, FLAG_USED, NULL, "does holdfastctl recover --force at each start"},
-    {"strict-reconfig-check", FLAG_BOOL, FLAG_USED, "true", "the option of holdfastd with this name"},
+    {"force-new-cluster", FLAG_BOOL, FLAG_USED, NULL, "runs holdfastctl recover --force at every start"},
+    {"strict-reconfig-check", FLAG_BOOL, FLAG_USED, "true", "the holdfastd option of the same name"},
     {"discovery-srv", FLAG_TEXT, FLAG_USED, NULL, "discovery_srv, only to join"},
     {"discovery-srv-name", FLAG_TEXT, FLAG_USED, NULL, "discovery_srv, only to join"},
     {"listen-client-urls", FLAG_TEXT, FLAG_USED, "http://localhost:2379", "listen_client"},
@@ -35,7 +35,7 @@ const struct flag flag_table[] = {
     {"max-txn-ops", FLAG_TEXT, FLAG_USED, NULL, "client.txn_ops_max"},
     {"max-concurrent-streams", FLAG_TEXT, FLAG_USED, NULL, "client.streams_per_connection_max"},
     {"watch-progress-notify-interval", FLAG_DURATION, FLAG_USED, NULL, "watch.progress_interval_ms"},
-    {"self-signed-cert-validity", FLAG_TEXT, FLAG_USED, "1", "the years of a certificate from automatic TLS"},
+    {"self-signed-cert-validity", FLAG_TEXT, FLAG_USED, "1", "validity of auto-TLS certificates, in years"},
     {"log-level", FLAG_TEXT, FLAG_USED, NULL, "log.level"},
     {"debug", FLAG_BOOL, FLAG_USED, NULL, "log.level"},
 
@@ -48,11 +48,11 @@ const struct flag flag_table[] = {
     {"peer-key-file", FLAG_PATH, FLAG_GUARD, NULL, "peer_tls.key_file"},
     {"peer-trusted-ca-file", FLAG_PATH, FLAG_GUARD, NULL, "peer_tls.ca_file"},
     {"peer-crl-file", FLAG_PATH, FLAG_GUARD, NULL, "peer_tls.crl_file"},
-    {"peer-client-cert-auth", FLAG_BOOL, FLAG_GUARD, NULL, "peers with a CA always need certificates"},
-    {"peer-client-cert-file", FLAG_PATH, FLAG_GUARD, NULL, "accepted if it is the file of --peer-cert-file"},
-    {"peer-client-key-file", FLAG_PATH, FLAG_GUARD, NULL, "accepted if it is the file of --peer-key-file"},
+    {"peer-client-cert-auth", FLAG_BOOL, FLAG_GUARD, NULL, "peer certificates are always required once a CA is set"},
+    {"peer-client-cert-file", FLAG_PATH, FLAG_GUARD, NULL, "accepted if it is the same file as --peer-cert-file"},
+    {"peer-client-key-file", FLAG_PATH, FLAG_GUARD, NULL, "accepted if it is the same file as --peer-key-file"},
     {"peer-skip-client-san-verification", FLAG_BOOL, FLAG_GUARD, NULL,
-     "accepted; a peer may call from any address, but its certificate must name the member or its host"},
+     "accepted; a peer may connect from any address, but its certificate must name the member or its host"},
     {"client-cert-file", FLAG_TEXT, FLAG_GUARD, NULL, NO_GATEWAY},
     {"client-key-file", FLAG_TEXT, FLAG_GUARD, NULL, NO_GATEWAY},
     {"client-cert-allowed-hostname", FLAG_TEXT, FLAG_GUARD, NULL, "client_tls.allowed_names"},
@@ -62,7 +62,7 @@ const struct flag flag_table[] = {
     {"auto-tls", FLAG_BOOL, FLAG_GUARD, NULL, "a self-signed certificate in DATA_DIR/fixtures/client"},
     {"peer-auto-tls", FLAG_BOOL, FLAG_GUARD, NULL, "one in DATA_DIR/fixtures/peer, and peer_tls.verify"},
     {"tls-min-version", FLAG_TEXT, FLAG_GUARD, "TLS1.2", "client_tls.min_version"},
-    {"tls-max-version", FLAG_TEXT, FLAG_GUARD, "TLS1.3", "refused if it forbids TLS 1.3"},
+    {"tls-max-version", FLAG_TEXT, FLAG_GUARD, "TLS1.3", "rejected if it excludes TLS 1.3"},
     {"cipher-suites", FLAG_TEXT, FLAG_GUARD, NULL, "client_tls.ciphers"},
     {"auth-token", FLAG_TEXT, FLAG_GUARD, "simple", "auth.token, auth.jwt_key, auth.token_ttl_s"},
     {"auth-token-ttl", FLAG_TEXT, FLAG_GUARD, NULL, "auth.token_ttl_s"},
@@ -71,7 +71,7 @@ const struct flag flag_table[] = {
     {"host-whitelist", FLAG_TEXT, FLAG_GUARD, NULL, "web.hosts, web.hosts_only"},
 
     {"enable-grpc-gateway", FLAG_BOOL, FLAG_REFUSED, "true",
-     "holdfast always serves JSON, with the same rights as gRPC"},
+     "holdfast always serves JSON, with the same permissions as gRPC"},
     {"discovery", FLAG_TEXT, FLAG_REFUSED, NULL, NO_DISCOVERY},
     {"discovery-token", FLAG_TEXT, FLAG_REFUSED, NULL, NO_DISCOVERY},
     {"discovery-endpoints", FLAG_TEXT, FLAG_REFUSED, NULL, NO_DISCOVERY},
@@ -81,7 +81,7 @@ const struct flag flag_table[] = {
     {"enable-v2v3", FLAG_TEXT, FLAG_IGNORED, NULL, NO_V2},
     {"wal-dir", FLAG_TEXT, FLAG_IGNORED, NULL, "the log is in the data directory"},
     {"log-outputs", FLAG_TEXT, FLAG_IGNORED, "default", "holdfast logs to standard error"},
-    {"enable-distributed-tracing", FLAG_BOOL, FLAG_IGNORED, NULL, "holdfast sends no traces"},
+    {"enable-distributed-tracing", FLAG_BOOL, FLAG_IGNORED, NULL, "holdfast does not support tracing"},
 
     /* storage */
     {"quota-backend-bytes", FLAG_TEXT, FLAG_IGNORED, NULL, NULL},

@@ -5,41 +5,39 @@
 #include "data_dir.h"
 
 static const struct usage_exit exits[] = {
-    {EXIT_CODE_FAILURE, "the data directory cannot be written, or holdfastd cannot be run"},
-    {EXIT_CODE_USAGE, "the command line makes no sense"},
-    {EXIT_CODE_DATA_FORMAT, "the data directory has etcd's data, or lacks the data that it should have"},
-    {EXIT_CODE_IN_USE, "another process uses the data directory"},
-    {EXIT_CODE_CONFIG, "a setting is wrong or refused"},
+    {EXIT_CODE_FAILURE, "the data directory is not writable, or holdfastd cannot be executed"},
+    {EXIT_CODE_USAGE, "invalid command line"},
+    {EXIT_CODE_DATA_FORMAT, "the data directory contains etcd data, or expected data is missing"},
+    {EXIT_CODE_IN_USE, "the data directory is in use by another process"},
+    {EXIT_CODE_CONFIG, "a setting is invalid or unsupported"},
     {0},
 };
 
 static const struct usage_term environment[] = {
-    {"ETCD_*", "The value of a flag: ETCD_DATA_DIR stands for --data-dir"},
-    {OWN_PREFIX "*",
-     "A key of holdfast.conf(5): " OWN_PREFIX "BACKUP_TO sets backup.to. It takes precedence over etcd's settings"},
+    {"ETCD_*", "Sets an etcd flag: ETCD_DATA_DIR is equivalent to --data-dir"},
+    {OWN_PREFIX "*", "A holdfast.conf(5) setting: " OWN_PREFIX "BACKUP_TO sets backup.to. Overrides etcd's settings"},
     {0},
 };
 
 static const struct usage_term files[] = {
     {"DATA_DIR/" DROPIN_CONFIG_NAME,
-     "The configuration, which each start replaces. Give it to the commands of holdfastctl that take --file"},
+     "The generated configuration, rewritten at every start. Pass it to holdfastctl commands that take --file"},
     {0},
 };
 
 const struct usage_program dropin_program = {
     .name = "holdfast-etcd",
     .section = "8",
-    .title = "start holdfast with the settings of etcd",
-    .text = "Start a node of holdfast with the flags, ETCD_* variables or YAML file of etcd 3.4 to 3.7.",
+    .title = "start holdfast with etcd's settings",
+    .text = "Start a holdfast node with the flags, ETCD_* variables or YAML file of etcd 3.4 to 3.7.",
     .description =
-        "The program writes a configuration into the data directory, and becomes holdfastd with the same process id. "
-        "From then on the signals and exit codes of holdfastd(8) apply. "
-        "holdfastctl config from-etcd prints the configuration and starts nothing.\n\n"
-        "etcd's defaults apply. A setting that restricts access is honoured or refused. "
-        "Settings that holdfast does not need are "
-        "ignored, and one line names them. --help lists every flag, and what becomes of it.\n\n"
-        "If the data directory has etcd's data, the program changes nothing, and prints the commands "
-        "that convert the data.",
+        "holdfast-etcd writes a configuration file to the data directory and then executes holdfastd, keeping its "
+        "process ID. From then on, the signals and exit codes of holdfastd(8) apply. To preview the configuration "
+        "without starting a node, run holdfastctl config from-etcd.\n\n"
+        "etcd's defaults apply. A setting that restricts access is either honored or rejected. Settings that "
+        "holdfast does not need are ignored and listed in one log line. --help shows how each flag is handled.\n\n"
+        "If the data directory contains etcd data, holdfast-etcd leaves it untouched and prints the commands to "
+        "convert it.",
     .exits = exits,
     .environment = environment,
     .files = files,
@@ -51,10 +49,10 @@ const struct usage_program dropin_program = {
 void dropin_print_flags(FILE *out)
 {
     static const char *const titles[] = {
-        [FLAG_USED] = "Flags of etcd, and the keys of holdfast.conf(5) that they set",
+        [FLAG_USED] = "etcd flags and the holdfast.conf(5) settings they map to",
         [FLAG_GUARD] = "Security",
         [FLAG_IGNORED] = "Ignored",
-        [FLAG_REFUSED] = "Refused, unless they have etcd's default",
+        [FLAG_REFUSED] = "Rejected unless set to etcd's default",
     };
     for (size_t i = 0; i < flag_count; i++) {
         const struct flag *flag = &flag_table[i];
@@ -67,6 +65,6 @@ void dropin_print_flags(FILE *out)
             fprintf(out, "  --%s\n", flag->name);
         }
     }
-    fprintf(out, "\nA flag may also begin with --experimental-. A variable such as " OWN_PREFIX
-                 "BACKUP_TO sets a key of holdfast.\n");
+    fprintf(out, "\nA flag may also begin with --experimental-. A variable such as " OWN_PREFIX "BACKUP_TO sets a "
+                 "holdfast setting.\n");
 }

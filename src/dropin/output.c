@@ -129,7 +129,7 @@ const char *output_config(struct dropin *d)
 static void report_setting(struct dropin *d, const struct setting *s, bool each)
 {
     if (each && s->given) {
-        dropin_say(d, s->source, s->outcome != NULL ? s->outcome : "accepted; it needs no key");
+        dropin_say(d, s->source, s->outcome != NULL ? s->outcome : "accepted; no setting is needed");
     }
     if (s->warning != NULL) {
         dropin_say(d, s->source, s->warning);

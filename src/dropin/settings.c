@@ -33,7 +33,7 @@ static const char *read_bool(struct dropin *d, const char *source, const char *v
         return "true";
     }
     if (usage_choice(value, "0|f|F|false|False|FALSE") < 0) {
-        dropin_refuse(d, source, "\"%s\" is no boolean; expected true or false", value);
+        dropin_refuse(d, source, "\"%s\" is not a boolean; expected true or false", value);
     }
     return "";
 }
@@ -132,7 +132,7 @@ static void read_own_variable(struct dropin *d, const char *name, const char *va
 {
     const char *wanted = as_flag(d, name + strlen(OWN_PREFIX));
     if (usage_choice(wanted, "node|data-dir") >= 0) {
-        dropin_refuse(d, name, "other keys depend on this one; expected --name or --data-dir");
+        dropin_refuse(d, name, "other settings depend on this one; expected --name or --data-dir");
     }
     for (size_t i = 0; i < config_key_count && !d->failed; i++) {
         char key[CONFIG_KEY_NAME_SIZE];
@@ -204,7 +204,7 @@ static const char *read_variables(struct dropin *d, const char *path)
     /* The scripts of Bitnami's image turn on authentication with the first variable. The second shows that they run. */
     if (texts_have(&d->unknown, "ETCD_ROOT_PASSWORD") && !texts_have(&d->unknown, "ETCD_DAEMON_USER")) {
         dropin_refuse(d, "ETCD_ROOT_PASSWORD",
-                      "holdfast makes no user from it; remove it, and run holdfastctl auth enable");
+                      "holdfast does not create a user from it; remove it, and run holdfastctl auth enable");
     }
     mem_free(all.items);
     mem_free(seen.items);

@@ -31,7 +31,7 @@ static const char *read_value(const char **text, struct buffer *out)
             return "a shell would expand this value, and systemd would not; "
                    "expected the value itself, or single quotes";
         } else if (quote == '\0' && *at == '#' && strchr(BLANKS, at[-1]) != NULL) {
-            return "systemd takes a comment after a value as a part of it; expected the comment on a line of its own";
+            return "systemd treats a trailing comment as part of the value; expected the comment on a line of its own";
         } else {
             buffer_append(out, at, 1);
             if (quote != '\0' || strchr(BLANKS, *at) == NULL) {
@@ -52,7 +52,7 @@ static const char *read_assignment(const char **text, struct buffer *out)
     size_t size = strspn(name, NAME_CHARACTERS);
     const char *equals = name + size + strspn(name + size, " \t");
     if (size == 0 || *equals != '=') {
-        return "expected NAME=VALUE; give a YAML file as -- --config-file FILE";
+        return "expected NAME=VALUE; pass a YAML file as -- --config-file FILE";
     }
     buffer_append(out, name, size);
     buffer_u8(out, '=');

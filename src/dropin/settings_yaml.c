@@ -121,7 +121,7 @@ static void read_pair(struct yaml_file *f, const struct group *group, const yaml
     } else if (flag == NULL) {
         texts_add(&d->unknown, source);
     } else if (value == NULL) {
-        dropin_refuse(d, source, "expected a text or a list of texts, of at most %d bytes", VALUE_BYTES_MAX);
+        dropin_refuse(d, source, "expected a string or a list of strings of at most %d bytes", VALUE_BYTES_MAX);
     } else if (strstr(key, "allowed-") != NULL &&
                has_item_with_comma(f, yaml_document_get_node(&f->document, pair->value))) {
         dropin_refuse(d, source, "has a name with a comma, which holdfast cannot match; expected names without one");

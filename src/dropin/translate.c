@@ -31,7 +31,7 @@ uint64_t translate_duration_ms(struct dropin *d, const struct setting *s, const 
     uint64_t ms = 0;
     bool has_unit = text[0] != '\0' && isalpha((unsigned char)text[strlen(text) - 1]);
     if (strcmp(text, "0") != 0 && (!has_unit || !usage_time(text + (text[0] == '+'), &ms))) {
-        dropin_refuse(d, s->source, "\"%s\" is no duration; expected one such as 500ms, 5s or 1h30m", text);
+        dropin_refuse(d, s->source, "\"%s\" is not a duration; expected one such as 500ms, 5s or 1h30m", text);
     }
     return ms;
 }
@@ -42,7 +42,7 @@ static void set_at_most(struct dropin *d, const char *key, struct setting *s, ui
 {
     uint64_t most = config_keys[output_find(key)].most;
     if (number > most) {
-        s->warning = dropin_format(d, "lowered to %" PRIu64 ", the greatest value of %s", most, key);
+        s->warning = dropin_format(d, "lowered to %" PRIu64 ", the maximum for %s", most, key);
     }
     output_number(d, key, s, MIN(number, most));
 }
@@ -86,7 +86,7 @@ static void translate_compaction(struct dropin *d)
         const char *time = is_digits(keep->value) ? dropin_format(d, "%sh", keep->value) : keep->value;
         set_at_most(d, "compaction.keep_s", keep, (translate_duration_ms(d, keep, time) + 999) / 1000);
     } else {
-        dropin_refuse(d, mode->source, "\"%s\" is no mode; expected periodic or revision", mode->value);
+        dropin_refuse(d, mode->source, "\"%s\" is not a mode; expected periodic or revision", mode->value);
     }
 }
 
@@ -100,7 +100,7 @@ static void translate_log_level(struct dropin *d)
     } else if (place >= 0) {
         output_text(d, "log.level", level, levels[MIN((size_t)place, ARRAY_COUNT(levels) - 1)]);
     } else if (level->given) {
-        dropin_refuse(d, level->source, "\"%s\" is no level; expected debug, info, warn, error, panic or fatal",
+        dropin_refuse(d, level->source, "\"%s\" is not a level; expected debug, info, warn, error, panic or fatal",
                       level->value);
     }
 }

@@ -77,7 +77,7 @@ static struct url read_url(struct dropin *d, const struct setting *s, const char
                       text);
     }
     if (strpbrk(text, BLANKS) != NULL) { /* it would separate two addresses in listen_client */
-        dropin_refuse(d, s->source, "\"%s\" has a blank; expected a path without one", text);
+        dropin_refuse(d, s->source, "\"%s\" has a space; expected a path without one", text);
     }
     return url;
 }
@@ -300,7 +300,7 @@ static void translate_members(struct dropin *d)
     for (const char *rest = own->value; next_url(d, own, &rest, &url);) {
         if (listed) {
             check_peer_url(d, own, &url);
-            own->outcome = dropin_format(d, "the member's address in %s counts", cluster->source);
+            own->outcome = dropin_format(d, "the member's address in %s takes precedence", cluster->source);
         } else {
             add_member(d, &list, d->node, &url);
         }
@@ -360,13 +360,13 @@ static void translate_membership(struct dropin *d)
     if (joins) {
         translate_join(d);
     } else if (!setting_is_default(state)) {
-        dropin_refuse(d, state->source, "\"%s\" is no state; expected new or existing", state->value);
+        dropin_refuse(d, state->source, "\"%s\" is not a state; expected new or existing", state->value);
     }
     translate_discovery(d, joins);
     struct setting *force = settings_get(d, "force-new-cluster");
     if (!setting_is_default(force)) {
-        force->outcome = "has no key; for holdfastd run holdfastctl recover --force once";
-        force->warning = "each start with it removes all other members; take it out before you add any";
+        force->outcome = "has no equivalent setting; with holdfastd, run holdfastctl recover --force once";
+        force->warning = "every start with this flag removes all other members; remove it before adding any";
     }
     if (joins || d->other_peers.count == 0) { /* here the default would be "auto", which promotes learners */
         size_t odd = d->other_peers.count / 2 * 2 + 1;

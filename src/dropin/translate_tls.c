@@ -95,8 +95,8 @@ static void translate_certificate(struct dropin *d, const struct port_flags *fla
         (void)auto_tls_days(d);
         output_text(d, cert->flag->text, automatic, auto_tls_path(d, flags->port, "cert.pem"));
         output_text(d, key->flag->text, automatic, auto_tls_path(d, flags->port, "key.pem"));
-        automatic->warning = "holdfast-etcd makes a self-signed certificate. That encrypts, but does not show who "
-                             "answers: a program in between can read and change all traffic";
+        automatic->warning = "holdfast-etcd generates a self-signed certificate, which encrypts but does not "
+                             "authenticate: a man in the middle can read and modify all traffic";
         return;
     }
     require(d, urls, flags->cert, "TLS needs a certificate");
@@ -120,7 +120,7 @@ static void translate_allowed_names(struct dropin *d, const char *flag, const ch
     if (names.count > 0) {
         output_text(d, s->flag->text, s, texts_join(d, &names, ", "));
     } else if (s->given) {
-        dropin_refuse(d, s->source, "has no name; expected names with commas between them");
+        dropin_refuse(d, s->source, "has no name; expected comma-separated names");
     }
     mem_free(names.items);
 }
@@ -183,8 +183,8 @@ static void translate_peers(struct dropin *d)
     struct setting *ca = settings_get(d, peer_flags.ca);
     if (!ca->given) {
         output_set(d, "peer_tls.verify", ca, "false");
-        ca->warning = "is not set, so peers do not check each other: every program that reaches the peer port can "
-                      "act as a member";
+        ca->warning = "is not set, so peers do not check each other: anyone who can reach the peer port can act as a "
+                      "member";
     } else if (d->ports[PEER_PORT].makes_keys) {
         dropin_refuse(d, ca->source, "has not signed a certificate from --%s; expected --%s", peer_flags.auto_tls,
                       peer_flags.cert);
@@ -198,7 +198,7 @@ static bool is_1_3(struct dropin *d, const struct setting *s)
 {
     int place = usage_choice(s->value, "TLS1.2|TLS1.3");
     if (place < 0) {
-        dropin_refuse(d, s->source, "\"%s\" is no version; expected TLS1.2 or TLS1.3", s->value);
+        dropin_refuse(d, s->source, "\"%s\" is not a version; expected TLS1.2 or TLS1.3", s->value);
     }
     return place == 1;
 }
@@ -233,7 +233,7 @@ static void translate_ciphers(struct dropin *d)
             name = dropin_format(d, "%s_SHA256", name);
         }
         if (!is_cipher_suite(name)) {
-            dropin_refuse(d, s->source, "\"%s\" is no cipher suite; expected names such as %.*s", name,
+            dropin_refuse(d, s->source, "\"%s\" is not a cipher suite; expected names such as %.*s", name,
                           (int)strcspn(CONFIG_CIPHERS, ","), CONFIG_CIPHERS);
         }
         struct texts *list = text_has_word(CONFIG_CIPHERS, view_of_text(name)) ? &offered : &lacking;
@@ -245,7 +245,7 @@ static void translate_ciphers(struct dropin *d)
         output_text(d, s->flag->text, s, texts_join(d, &offered, ", "));
     } else if (s->value[strspn(s->value, "," BLANKS)] != '\0' && !is_set(d, "tls-min-version")) {
         output_text(d, "client_tls.min_version", s, "1.3");
-        s->warning = "has no suite of TLS 1.2 that holdfast offers, so clients need TLS 1.3";
+        s->warning = "has no TLS 1.2 cipher suite that holdfast supports, so clients need TLS 1.3";
     }
     if (lacking.count > 0 && offered.count > 0) {
         s->warning = dropin_format(d, "holdfast does not offer %s", texts_join(d, &lacking, ", "));

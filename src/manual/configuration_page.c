@@ -171,7 +171,7 @@ void page_configuration(FILE *file, FILE *out)
         read_line(s, line);
     }
     free(line);
-    roff_start(out, "holdfast.conf", "5", "configuration of a holdfast node");
+    roff_start(out, "holdfast.conf", "5", "holdfast node configuration file");
     roff_heading(out, "Description");
     print_paragraphs(out, comment_of(s, ""));
     const char *group = NULL;
@@ -186,7 +186,7 @@ void page_configuration(FILE *file, FILE *out)
     }
     roff_heading(out, "Files");
     roff_term(out, "/etc/holdfast/holdfast.conf");
-    roff_text(out, "Where holdfastd looks unless it is told otherwise.");
+    roff_text(out, "The default configuration file.");
     roff_heading(out, "See also");
     roff_text(out, "holdfastd(8), holdfastctl(1)");
     for (size_t i = 0; i < s->count; i++) {

@@ -75,14 +75,14 @@ void page_program(const struct usage_program *program, FILE *out)
     for (size_t i = 0; i < program->command_count; i++) {
         print_command(program, &program->commands[i], out);
     }
-    roff_heading(out, program->command_count > 0 ? "Options of every command" : "Options");
+    roff_heading(out, program->command_count > 0 ? "Global options" : "Options");
     for (size_t i = 0; i < program->option_count; i++) {
         if (program->options[i].everywhere || program->command_count == 0) {
             print_option(out, &program->options[i], program->options[i].text);
         }
     }
     roff_term(out, "-h, --help");
-    roff_text(out, program->command_count > 0 ? "Print help; after a command, that command's." : "Print help.");
+    roff_text(out, program->command_count > 0 ? "Print help for the program or a command." : "Print help.");
     roff_term(out, "-V, --version");
     roff_text(out, "Print the version.");
     roff_heading(out, "Exit status");

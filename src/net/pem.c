@@ -68,13 +68,13 @@ static const char *name_binary(struct view file)
     size_t length_bytes = file.size > 1 && file.data[1] > 0x80 ? file.data[1] - 0x80u : 0;
     struct view first = file.data[0] == 0x30 ? after(file, 2 + length_bytes) : view_of("", 0);
     if (begins(first, "\x02\x01\x03", 3)) {
-        return "is PKCS#12; make PEM with: openssl pkcs12 -nodes -in FILE";
+        return "is PKCS#12; convert it to PEM with: openssl pkcs12 -nodes -in FILE";
     }
     if (begins(first, "\x06", 1)) {
-        return "is PKCS#7; make PEM with: openssl pkcs7 -inform DER -print_certs -in FILE";
+        return "is PKCS#7; convert it to PEM with: openssl pkcs7 -inform DER -print_certs -in FILE";
     }
     if (first.size > 0) {
-        return "is DER; make PEM with: openssl x509 (or pkey) -inform DER -in FILE";
+        return "is DER; convert it to PEM with: openssl x509 (or pkey) -inform DER -in FILE";
     }
     return "has binary data, such as DER; expected only PEM";
 }
@@ -117,10 +117,11 @@ static const char *put_body(struct view body, struct bytes *out)
 {
     size_t count = 0;
     if (has(body, "Proc-Type:")) {
-        return "has an encrypted key; expected PEM without a pass phrase";
+        return "has an encrypted key; expected PEM without a passphrase";
     }
     if (has(body, "\\n")) {
-        return "has \\n in the place of line ends, as in JSON; expected real line ends";
+        return "has \\n"
+               " instead of newlines, as in JSON; expected real newlines";
     }
     for (size_t i = 0; i < body.size; i++) {
         if (is_base64(body.data[i])) {
@@ -147,7 +148,7 @@ static const char *take_block(struct view *rest, struct bytes *out)
         return "has a block without its END line; it may be cut off";
     }
     if (has(label, "PKCS7") || has(label, "CMS")) {
-        return "has PKCS#7; make certificates of it with: openssl pkcs7 -print_certs -in FILE";
+        return "has PKCS#7; extract the certificates with: openssl pkcs7 -print_certs -in FILE";
     }
     put(out, rest->data, (size_t)(body.data - rest->data));
     const char *problem = put_body(view_of(body.data, size), out);
@@ -172,7 +173,8 @@ const char *pem_tidy(struct view file, struct bytes *out)
             rest = after(last, last.data == rest.data ? line.size : find(last, "\n"));
         } else if (has(line, BEGIN)) {
             problem =
-                "has other text before " BEGIN "in the same line; expected only blanks, or # to turn the block off";
+                "has other text before " BEGIN "in the same line; expected only whitespace, or # to comment out the "
+                "block";
         } else {
             problem = check_comment(line);
             rest = after(rest, line.size);

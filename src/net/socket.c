@@ -254,7 +254,7 @@ enum err socket_listen(const char *address, int *out, struct problem *problem)
     int last_error = 0;
 
     if (address_split(address, host, sizeof(host), &port) != OK) {
-        problem_set(problem, "cannot listen on '%s': write host:port or [v6 address]:port", address);
+        problem_set(problem, "cannot listen on '%s': use host:port or [v6 address]:port", address);
         goto out;
     }
     (void)snprintf(service, sizeof(service), "%u", port);

@@ -99,7 +99,7 @@ static const char *why_no_key(struct view file, struct view blocks)
         return "has no private key: it is empty";
     }
     if (pem_has(blocks, "ENCRYPTED PRIVATE KEY")) {
-        return "has an encrypted key; expected PEM without a pass phrase";
+        return "has an encrypted key; expected PEM without a passphrase";
     }
     if (pem_has(blocks, "PRIVATE KEY")) {
         return name_other(blocks, "has a damaged key");

@@ -195,8 +195,8 @@ static enum err open_stores(const struct config *config, uint64_t seed, struct n
         problem_set(
             problem,
             "%s has lost keys: kv.db is gone, empty or too old, and raft.db no longer has the missing entries. Put "
-            "back the kv.db that belongs here, or restore a backup with holdfastctl snapshot restore. If the "
-            "cluster has other members: write the peer address of one into 'join' and start again",
+            "back the kv.db that belongs here, or restore a backup with holdfastctl snapshot restore. If the cluster "
+            "has other members, set 'join' to the peer address of one and restart",
             config->data_dir);
         goto fail;
     }
@@ -279,8 +279,9 @@ static enum err replace_log(const struct config *config, bool accept_damaged_log
     }
     if (error == OK && !rebuilt && !replaceable) {
         problem_set(problem,
-                    "raft.db is damaged, and no other voter has the log. Nothing was changed. Put back a sound file or "
-                    "restore a backup; or start once with --accept-damaged-log, which keeps only what kv.db has. %s",
+                    "raft.db is damaged, and no other voter has the log. Nothing was changed. Put back an intact "
+                    "file or restore a backup; or start once with --accept-damaged-log, which keeps only what kv.db "
+                    "has. %s",
                     found.text);
         return ERR_CORRUPT;
     }

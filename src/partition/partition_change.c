@@ -244,7 +244,7 @@ enum err partition_map_merge(struct partition_map *m, uint32_t source, uint32_t 
     const struct partition *p = &m->items[from];
     if (from + 1 != to && to + 1 != from) {
         (void)snprintf(problem, PARTITION_PROBLEM_MAX,
-                       "partitions \"%s\" and \"%s\" have no common bound; expected neighbours", p->name,
+                       "partitions \"%s\" and \"%s\" have no common bound; expected adjacent partitions", p->name,
                        m->items[to].name);
         return ERR_INVALID;
     }

@@ -220,7 +220,7 @@ static enum err check_nodes(const struct partition *p, char *problem)
                       p->automatic ? "replicas" : "voters");
     }
     if (!p->automatic && p->node_count > 0 && p->voters > p->node_count) {
-        return refuse(problem, "partition \"%s\" has %" PRIu32 " voters on %zu nodes; expected as many nodes at least",
+        return refuse(problem, "partition \"%s\" has %" PRIu32 " voters on %zu nodes; expected at least as many nodes",
                       p->name, p->voters, p->node_count);
     }
     return OK;

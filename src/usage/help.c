@@ -95,8 +95,7 @@ static void print_common_options(const struct usage_program *program, FILE *out)
             print_option(out, &program->options[i], program->options[i].text);
         }
     }
-    print_term(out, "-h, --help",
-               program->command_count > 0 ? "Print help; after a command, that command's" : "Print help",
+    print_term(out, "-h, --help", program->command_count > 0 ? "Print help for the program or a command" : "Print help",
                OPTION_COLUMN);
     print_term(out, "-V, --version", "Print the version", OPTION_COLUMN);
 }
@@ -142,11 +141,11 @@ void usage_print_program(const struct usage_program *program, FILE *out)
         }
         print_command_line(out, command);
     }
-    fprintf(out, "\n%s:\n", program->command_count > 0 ? "Options of every command" : "Options");
+    fprintf(out, "\n%s:\n", program->command_count > 0 ? "Global options" : "Options");
     print_common_options(program, out);
     print_exits(out, program->exits);
     if (program->command_count > 0) {
-        fprintf(out, "\n%s COMMAND --help has the command's options and an example.\n", program->name);
+        fprintf(out, "\n%s COMMAND --help shows the command's options and an example.\n", program->name);
     }
 }
 
@@ -195,26 +194,26 @@ void usage_print_overview(const struct usage_program *program, FILE *out)
     fprintf(out, "\n");
     print_wrapped(out, program->text, 0, 0);
 
-    fprintf(out, "\nCommands of daily use:\n");
+    fprintf(out, "\nCommon commands:\n");
     for (size_t i = 0; i < program->command_count; i++) {
         if (program->commands[i].daily) {
             print_term(out, program->commands[i].name, program->commands[i].text, DAILY_COLUMN);
         }
     }
 
-    fprintf(out, "\nMore commands, and groups of commands:\n");
+    fprintf(out, "\nOther commands and command groups:\n");
     for (size_t i = 0; i < program->command_count;) {
         i = print_group_names(program, i, out);
     }
 
-    fprintf(out, "\nOptions of every command:\n");
+    fprintf(out, "\nGlobal options:\n");
     print_common_names(program, out);
 
     fprintf(out, "\nMore help:\n");
-    fprintf(out, "  %s help COMMAND   Its arguments and options, and an example\n", program->name);
-    fprintf(out, "  %s help GROUP     The commands of a group\n", program->name);
-    fprintf(out, "  %s help --all     All commands, their common options, the exit codes\n", program->name);
-    fprintf(out, "  man %s            The whole manual\n", program->name);
+    fprintf(out, "  %s help COMMAND   Arguments, options and an example\n", program->name);
+    fprintf(out, "  %s help GROUP     The commands in a group\n", program->name);
+    fprintf(out, "  %s help --all     All commands, global options and exit codes\n", program->name);
+    fprintf(out, "  man %s            The full manual\n", program->name);
 }
 
 bool usage_print_family(const struct usage_program *program, const char *first, FILE *out)
@@ -232,7 +231,7 @@ bool usage_print_family(const struct usage_program *program, const char *first, 
         }
     }
     if (found) {
-        fprintf(out, "\n%s %s COMMAND --help has the command's options and an example.\n", program->name, first);
+        fprintf(out, "\n%s %s COMMAND --help shows the command's options and an example.\n", program->name, first);
     }
     return found;
 }
@@ -251,7 +250,7 @@ void usage_print_command(const struct usage_program *program, const struct usage
         fprintf(out, "%s", i == 0 ? "\nOptions:\n" : "");
         print_option(out, option, text);
     }
-    fprintf(out, "\nOptions of every command:\n");
+    fprintf(out, "\nGlobal options:\n");
     print_common_options(program, out);
     fprintf(out, "\nExample:\n");
     for (const char *line = command->example; *line != '\0';) {

@@ -15,68 +15,68 @@ static const struct usage_option options[] = {
     {.name = "dev",
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, dev),
-     .text = "Try holdfast: run one node on loopback, in a temporary directory that is removed at the end"},
+     .text = "Run a single development node on loopback, in a temporary directory that is removed on exit"},
     {.name = "check-config",
      .kind = USAGE_FILE,
      .offset = offsetof(struct daemon_arguments, check_path),
      .value = "FILE",
-     .text = "Check FILE, print what is wrong with it, and exit"},
+     .text = "Validate FILE, print any errors, and exit"},
     {.name = "check-health",
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, check_health),
-     .text = "Ask the running node of the configuration whether it is alive, and exit with 0 if it is"},
+     .text = "Probe the configured node and exit with 0 if it is alive"},
     {.name = "reload",
      .kind = USAGE_COUNT,
      .offset = offsetof(struct daemon_arguments, reload_pid),
      .value = "PID",
      .least = 1,
      .most = INT32_MAX,
-     .text = "Send SIGHUP to the node with this process id, wait until it has reloaded its configuration, and exit"},
+     .text = "Send SIGHUP to the node with this process ID and wait until it has reloaded its configuration"},
     {.name = "print-config",
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, print_config),
-     .text = "Print the configuration file with every default, and exit"},
+     .text = "Print a configuration file with all defaults and exit"},
     {.name = "accept-damaged-log",
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, accept_damaged_log),
-     .text = "For the only voter of a cluster or partition: go on with what is left of a damaged log. Acknowledged "
-             "writes in "
-             "the damaged part are lost"},
+     .text = "On the only voter of a cluster or partition: start with what remains of a corrupt log. Acknowledged "
+             "writes in the corrupt part are lost"},
     {.name = "as-etcd",
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, as_etcd),
-     .text = "Stop when this member is removed, and log the lines for which scripts around etcd wait. "
-             "holdfast-etcd passes this option"},
+     .text = "Exit when this member is removed, and log the lines that scripts written for etcd wait for. Set by "
+             "holdfast-etcd"},
     {.name = "strict-reconfig-check",
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, strict_reconfig),
-     .text = "Refuse to add and remove members where etcd does with this flag. holdfast-etcd passes it on"},
+     .text = "Reject the membership changes that etcd rejects with this flag. Passed through by holdfast-etcd"},
 };
 
 static const struct usage_exit exits[] = {
-    {EXIT_CODE_OK, "stopped in order"},
-    {EXIT_CODE_FAILURE, "failure that a restart may heal, such as a port in use"},
-    {EXIT_CODE_USAGE, "the command line makes no sense"},
+    {EXIT_CODE_OK, "clean shutdown"},
+    {EXIT_CODE_FAILURE, "failure that a restart may fix, such as a port in use"},
+    {EXIT_CODE_USAGE, "invalid command line"},
     {EXIT_CODE_DATA_FORMAT,
-     "the data directory has a newer format or that of etcd, is damaged beyond repair, or is empty beside an archive"},
+     "the data directory is in etcd's or a newer format, is corrupt beyond repair, or is empty although a backup "
+     "archive exists"},
     {EXIT_CODE_IDENTITY, "the data directory belongs to another member or cluster"},
     {EXIT_CODE_BUG, "a bug: an assertion failed"},
-    {EXIT_CODE_IN_USE, "another process uses the data directory"},
-    {EXIT_CODE_DISK, "the disk failed"},
-    {EXIT_CODE_CONFIG, "the configuration is wrong"},
+    {EXIT_CODE_IN_USE, "the data directory is in use by another process"},
+    {EXIT_CODE_DISK, "disk failure"},
+    {EXIT_CODE_CONFIG, "invalid configuration"},
     {0},
 };
 
 static const struct usage_term files[] = {
-    {"/etc/holdfast/holdfast.conf", "The configuration: holdfast.conf(5)"},
-    {"DATA_DIR/raft.db", "The replicated log, as an SQLite file"},
-    {"DATA_DIR/kv.db", "The keys and their history, as an SQLite file"},
+    {"/etc/holdfast/holdfast.conf", "The configuration file; see holdfast.conf(5)"},
+    {"DATA_DIR/raft.db", "The replicated log (an SQLite database)"},
+    {"DATA_DIR/kv.db", "The keys and their history (an SQLite database)"},
     {0},
 };
 
 static const struct usage_term environment[] = {
-    {"HOLDFAST_NODE", "The name of this node, if the configuration has no key node"},
-    {"TMPDIR", "Where --dev makes its directory, instead of /tmp"},
+    {"HOLDFAST_NODE", "This node's name, if the configuration does not set node"},
+    {"TMPDIR", "Where --dev creates its directory (default /tmp)"},
     {0},
 };
 
@@ -86,17 +86,16 @@ const struct usage_program daemon_program = {
     .title = "node of a replicated key-value store",
     .text = "Run a node of a holdfast cluster: a strongly consistent key-value store with etcd's v3 API.",
     .description =
-        "A node keeps the cluster's replicated log and its keys in SQLite files under data_dir. Clients of "
-        "etcd's v3 API "
-        "and of HTTP talk to any node.\n\n"
-        "SIGHUP makes the node read its configuration again. It takes all keys that can change while it runs, "
-        "or none if the file has a mistake. It logs each change, and the keys that need a restart.\n\n"
-        "SIGTERM and SIGINT stop the node in order: a leader hands over first, and requests under way are answered. A "
-        "second signal ends it at once; acknowledged writes are on the disk by then. SIGUSR1 and SIGUSR2 "
-        "are logged and ignored.\n\n"
-        "--dev needs no configuration, and takes no other option. The node serves clients at 127.0.0.1:2379, or at a "
-        "free port if that one is taken. When it is ready, it prints its address and some commands to try. It logs "
-        "only warnings and errors. SIGINT, SIGTERM and SIGHUP end it at once, and remove all its data.",
+        "A node stores the replicated log and the keys in SQLite databases under data_dir. etcd v3 and HTTP clients "
+        "can connect to any node.\n\n"
+        "SIGHUP reloads the configuration. The node applies all settings that can change at runtime, or none if the "
+        "file is invalid. It logs each change and any settings that require a restart.\n\n"
+        "SIGTERM and SIGINT shut the node down gracefully: it transfers leadership and completes the requests in "
+        "flight. A second signal makes it exit immediately; acknowledged writes are already on disk. SIGUSR1 and "
+        "SIGUSR2 are logged and ignored.\n\n"
+        "--dev needs no configuration and accepts no other options. The node listens on 127.0.0.1:2379, or on a free "
+        "port if that one is in use. Once ready, it prints its address and some commands to try. It logs only "
+        "warnings and errors. On SIGINT, SIGTERM or SIGHUP it exits immediately and deletes its data.",
     .options = options,
     .option_count = ARRAY_COUNT(options),
     .exits = exits,

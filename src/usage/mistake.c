@@ -118,7 +118,7 @@ void usage_unknown_command(const struct usage_program *program, const char *firs
     struct nearest nearest = {.typed = first};
     if (list_family(program, first, words, sizeof(words))) {
         if (second == NULL) {
-            fprintf(stderr, "%s: %s: a word is missing; expected %s\n", program->name, first, words);
+            fprintf(stderr, "%s: %s: a subcommand is missing; expected %s\n", program->name, first, words);
         } else {
             fprintf(stderr, "%s: %s: \"%s\" is not known; expected %s\n", program->name, first, second, words);
         }

@@ -135,7 +135,7 @@ static void take_word(struct parse *p, const char *word)
     if (p->line->word_count < USAGE_WORDS_MAX) {
         p->line->words[p->line->word_count++] = word;
     } else if (p->problem[0] == '\0') {
-        (void)snprintf(p->problem, sizeof(p->problem), "too many words from \"%s\" on", word);
+        (void)snprintf(p->problem, sizeof(p->problem), "too many arguments, starting at \"%s\"", word);
     }
 }
 
@@ -247,7 +247,7 @@ static void check_words(struct parse *p)
     }
     if (p->problem[0] == '\0' && at < line->word_count) {
         (void)snprintf(p->problem, sizeof(p->problem),
-                       "\"%s\" is one word too many; write a word with blanks in quotes", line->words[at]);
+                       "\"%s\" is one argument too many; quote arguments that contain spaces", line->words[at]);
     }
 }
 

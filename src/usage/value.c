@@ -127,7 +127,7 @@ static bool take_number(const struct usage_option *option, const char *value, ui
     int64_t most = most_of(option);
     if (!usage_number(value, option->least, most, &number)) {
         bool digits = value[strspn(value, "-0123456789")] == '\0' && value[0] != '\0';
-        const char *what = digits ? "is out of range" : "is no whole number";
+        const char *what = digits ? "is out of range" : "is not a whole number";
         if (option->most != 0) {
             (void)snprintf(problem, USAGE_PROBLEM_MAX, "%s; expected %" PRId64 " to %" PRId64, what, option->least,
                            most);
@@ -152,7 +152,7 @@ static bool take_time(const struct usage_option *option, const char *value, uint
     uint64_t least_ms = option->least > 0 ? (uint64_t)option->least : 1;
     uint64_t most_ms = (uint64_t)most_of(option);
     if (!usage_time(value, &ms)) {
-        (void)snprintf(problem, USAGE_PROBLEM_MAX, "is no time; expected 500ms, 5s, 2m");
+        (void)snprintf(problem, USAGE_PROBLEM_MAX, "is not a time; expected 500ms, 5s, 2m");
         return false;
     }
     if (ms < least_ms || ms > most_ms) {
@@ -195,7 +195,7 @@ static bool take(const struct usage_option *option, const char *value, void *val
         lower[size] = '\0';
         int place = usage_choice(lower, option->value);
         choices_text(option->value, choices, sizeof(choices));
-        (void)snprintf(problem, USAGE_PROBLEM_MAX, "is not one of its words; expected %s", choices);
+        (void)snprintf(problem, USAGE_PROBLEM_MAX, "is not a valid choice; expected %s", choices);
         memcpy(field, &place, sizeof(place));
         return place >= 0;
     }

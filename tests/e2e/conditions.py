@@ -290,7 +290,7 @@ class Conditions(Examined):
         self.cluster.start()
         leave_behind(n3)
         n3.start()
-        self.see("member_not_serving", r"n3 does not serve linearizable reads: .* It lacks \d+ entries", n3)
+        self.see("member_not_serving", r"n3 does not serve linearizable reads: .* It is missing \d+ log entries", n3)
         lift_snapshot_limit(self.cluster)
 
     def test_a_member_runs_0_2(self) -> None:
@@ -326,12 +326,12 @@ class Conditions(Examined):
         disks.fill(n3.data_dir, leave=40 * MIB)
         self.see("disk_nearly_full", r"has only \d+ MiB free", n3)
         disks.fill(n3.data_dir, leave=8 * MIB)
-        self.see("disk_full", "n3 has stepped aside, because its disk is full.* Writes go on", n3)
+        self.see("disk_full", r"n3 is degraded \(aside\) because its disk is full.* Writes continue", n3)
         disks.empty(n3.data_dir)
         self.see()
         disk.freeze()
         put(n1)
-        self.see("disk_hangs", "n3 hangs", n3, "CRITICAL")
+        self.see("disk_hangs", "n3 is stalled", n3, "CRITICAL")
         disk.thaw()
 
     @unittest.skipUnless(os.geteuid() == 0, "mounting a file system needs root")
@@ -355,7 +355,7 @@ class Conditions(Examined):
     def test_a_disk_is_slow(self) -> None:
         n1, n2, _ = self.begin()
         self.machines[n2].add(sync_ms=150)
-        self.see("disk_slow", r"n2 has stepped aside, because its disk takes \d+ ms", n2, meanwhile=lambda: put(n1))
+        self.see("disk_slow", r"n2 is degraded \(aside\) because its disk takes \d+ ms", n2, meanwhile=lambda: put(n1))
         self.machines[n2].add(sync_ms=-150)
         self.let_pass(60)
 
@@ -378,13 +378,13 @@ class Conditions(Examined):
                 self.machines[n2].add(sync_ms=-SLOW_SYNC_MS)
             for _ in range(10):  # most recent fsyncs must be fast ones
                 put(n1)
-        self.see("member_aside", r"n2 has stepped aside, because its disk takes \d+ ms", n2, meanwhile=keep_aside)
+        self.see("member_aside", r"n2 is degraded \(aside\) because its disk takes \d+ ms", n2, meanwhile=keep_aside)
 
     def test_the_only_disk_is_full(self) -> None:
         (node,) = self.prepare(e2e.Cluster(1, extra=f"store = {{ low_space_bytes = {1 << 40}; }};"))
         self.ignored.add("node_loss_not_survived")
         node.start()
-        self.see("disk_full", "The disk of n1 is full.* refuses writes", node, "CRITICAL")
+        self.see("disk_full", "The disk of n1 is full.* rejects writes", node, "CRITICAL")
         node.kill9()
 
     def test_a_reader_pins_a_file(self) -> None:
@@ -475,7 +475,7 @@ class Conditions(Examined):
             for i in range(17):
                 connect(f"app{i}", 10)
             connect("first", 1)
-            self.see("client_certificate_expires", '^The certificate of the client "first" .* This also concerns over 11 more.$')
+            self.see("client_certificate_expires", '^The certificate of the client "first" .* This also affects over 11 more.$')
 
     def test_peers_are_not_authenticated(self) -> None:
         cluster = secured.Cluster(1)
@@ -517,7 +517,7 @@ class Conditions(Examined):
         n2.wait_healthy()
         self.see("file_not_applied", text, n2, "NOTE")
         self.ctl("cluster", "apply", "-f", n2.config_path)
-        self.see("file_not_applied", "n1 differs .* the file has 60, and the cluster has 90. This also concerns n3.$", severity="NOTE")
+        self.see("file_not_applied", "n1 differs .* the file has 60, and the cluster has 90. This also affects n3.$", severity="NOTE")
         for node in self.cluster:
             reload(node, extra)
 
@@ -572,7 +572,7 @@ class Conditions(Examined):
         archived.update(archived_revision=101, archived_ms=2)
         self.see(meanwhile=serve)
         self.stay_down(3 * 3600)
-        self.see("backup_overdue", "last 3 hours are in no full copy", meanwhile=serve)
+        self.see("backup_overdue", "last 3 hours are not in any full backup", meanwhile=serve)
         archived.update(full_copy_ms=2)
         self.see(meanwhile=serve)
 
@@ -582,7 +582,7 @@ class Conditions(Examined):
         report_backup(n1, verification=True, report={"verified_ms": 1})
         self.see(meanwhile=serve)
         report_backup(n1, verification=True, report={"verified_ms": 0})
-        self.see("backup_unverified", "has failed", meanwhile=serve)
+        self.see("backup_unverified", "restore of the archive failed", meanwhile=serve)
         report_backup(n1, verification=True, report={"verified_ms": 1})
 
     def test_idle_backup_services(self) -> None:
@@ -625,7 +625,7 @@ class Conditions(Examined):
         self.see("replica_damaged", "group 0 at n2 is damaged, and cannot be repaired", n2, "CRITICAL")
         n2.write_config()
         restart(n2)
-        self.see("replica_repaired", "n2 has replaced", n2)
+        self.see("replica_repaired", "n2 replaced a corrupt", n2)
         self.let_pass(DAY_S)
 
     def test_scans_are_off(self) -> None:
@@ -634,7 +634,7 @@ class Conditions(Examined):
         reload(n1, "store = { scan_bytes_per_second = 0; };")
         n1.wait_log("configuration changed")
         self.let_pass(8 * DAY_S)
-        self.see("damage_not_checked", "not been scanned for damage for 8 days", n1)
+        self.see("damage_not_checked", "not been scrubbed for 8 days", n1)
         self.ctl("check")
 
     def test_a_key_is_rewritten_through_all_nodes(self) -> None:
@@ -652,7 +652,7 @@ class Conditions(Examined):
         self.ctl("auth", "enable")
         self.assertEqual(self.run_ctl("doctor")[0], 3)
         self.options = ["--user", "monitor:secret"]
-        self.see("not_checked", "history grows fast", severity="NOTE")
+        self.see("not_checked", "fast-growing key history", severity="NOTE")
         self.options = ["--user", "root:secret"]
 
     def test_a_healthy_cluster_under_load_raises_nothing(self) -> None:

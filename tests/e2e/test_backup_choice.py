@@ -176,7 +176,7 @@ class Choice(unittest.TestCase):
         self.assertIn("letters, digits", c.backup("restore", "--drill", folder + '"; x')[2])
         code, out, err = c.backup("restore", "--drill", folder)
         self.assertEqual((code, os.stat(folder).st_mode & 0o777), (0, 0o700), err)
-        self.assertIn("expected a new or empty folder", c.backup("restore", "--drill", folder)[2])
+        self.assertIn("expected a new or empty directory", c.backup("restore", "--drill", folder)[2])
 
         config, socket = f"{folder}/holdfast.conf", f"unix://{folder}/kv.sock"
         self.assertIn(f"holdfastd -c {config}\n", out)

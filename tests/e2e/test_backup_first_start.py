@@ -46,7 +46,7 @@ class FirstStart(unittest.TestCase):
         node.start()
         self.assertEqual(node.wait(), EXIT_DATA)
         for words in ("the archive /srv/backup has backups", f"holdfastctl backup restore -f {node.config_path}",
-                      "To begin empty on purpose"):
+                      "To start an empty cluster instead"):
             self.assertIn(words, node.log_text().splitlines()[-1])
         self.assert_no_cluster()
         self.answer(node, EMPTY)

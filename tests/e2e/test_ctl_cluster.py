@@ -112,7 +112,7 @@ class CtlCluster(unittest.TestCase):
         process.send_signal(signal.SIGINT)
         out, _ = process.communicate(timeout=e2e.LIMIT_S)
         self.assertEqual(process.returncode, 1, out)
-        self.assertIn("the same command continues", out)
+        self.assertIn("run the same command again to resume", out)
         self.assertFalse(self.status()["wish"]["paused"])
 
         self.join("n5")

@@ -86,7 +86,7 @@ class Lines(Base):
         for output in "simple", "json", "table":
             self.assertEqual(self.run_ctl("export", "p/", "-o", output), (expected, ""))
         self.assertEqual(self.run_ctl("export", "")[0].count("\n"), 4)
-        self.refused("write > before", "export", "p/", self.folder / "p.jsonl", code=ctl.USAGE)
+        self.refused("use > to redirect", "export", "p/", self.folder / "p.jsonl", code=ctl.USAGE)
         self.refused("needs a DIRECTORY", "export", "p/", "--prune", code=ctl.USAGE)
         code, _, err = e2e.run(["sh", "-c", '"$0" -e "$1" export p/ >/dev/full', e2e.HOLDFASTCTL, self.node.client_address])
         self.assertEqual((code, "No space left" in err), (ctl.REFUSED, True))

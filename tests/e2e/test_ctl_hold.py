@@ -199,7 +199,7 @@ class Lock(CtlTest):
         self.fails(UNREACHABLE, "no endpoint", "lock", "a", endpoints=dead)
         self.fails(UNREACHABLE, "no endpoint", "elect", "--listen", "a", endpoints=dead)
         for words in (("lock", "a"), ("elect", "a", "b"), ("elect", "--listen", "a")):
-            self.fails(REFUSED, "does not have that call", *words, endpoints=self.fake({}).address)
+            self.fails(REFUSED, "does not implement that RPC", *words, endpoints=self.fake({}).address)
 
 
 class Elect(CtlTest):

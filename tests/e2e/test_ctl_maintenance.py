@@ -216,7 +216,7 @@ class Maintenance(CtlTest):
         for words in ((), ("save",), ("status",), ("restore",), ("bring back", "x"), ("save", "a", "b"), ("save", "")):
             self.fails(USAGE, "usage", "snapshot", *words)
         self.fails(UNREACHABLE, "no endpoint", "snapshot", "save", self.file, endpoints=f"127.0.0.1:{e2e.free_port()}")
-        self.fails(REFUSED, "does not have that call", "snapshot", "save", self.file, endpoints=self.fake({}).address)
+        self.fails(REFUSED, "does not implement that RPC", "snapshot", "save", self.file, endpoints=self.fake({}).address)
         self.assertEqual(os.listdir(self.directory), [])
 
     def test_a_part_without_a_holder_is_replaced(self):

@@ -116,14 +116,14 @@ class Enabled(unittest.TestCase):
         self.assertEqual(must(*self.root, "get", "a/1", "--value-only"), "the value\n")
 
     def test_refusals(self):
-        for words, code, said in (("put a/1 x", 1, "give --user NAME"), ("--user ann:wrong put a/1 x", 1, "authentication failed"),
+        for words, code, said in (("put a/1 x", 1, "pass --user NAME"), ("--user ann:wrong put a/1 x", 1, "authentication failed"),
                                   ("--user ann:wrong watch a/1", 1, "authentication failed"),
                                   ("--user ann:wrong lock a/lock", 1, "authentication failed"),
                                   ("--user ann:se:cret watch b", 1, "permission denied"),
                                   ("--user ann:se:cret lock b", 1, "permission denied"),
                                   ("--user ann get a/1", 64, "the password is missing"), ("--password x get a/1", 64, "no user"),
                                   ("--user ann --password-file /dev/null get a/1", 64, "expected a password"),
-                                  ("user add bob:", 64, "the password is empty"), ("--cert x get a/1", 64, "go together")):
+                                  ("user add bob:", 64, "the password is empty"), ("--cert x get a/1", 64, "must be used together")):
             found, _, err = e2e.run(["setsid", "-w", *self.anonymous, *words.split()], "")
             self.assertEqual(found, code, f"{words}: {err}")
             self.assertIn(said, err)

@@ -97,7 +97,7 @@ class Watch(CtlTest):
         self.fails(UNREACHABLE, dead, "watch", "a", endpoints=dead)
         self.fails(UNREACHABLE, "trying the next endpoint", "watch", "a", endpoints=f"{dead},127.0.0.1:{e2e.free_port()}")
         fake = self.fake({})
-        self.fails(REFUSED, "does not have that call", "watch", "a", endpoints=fake.address)
+        self.fails(REFUSED, "does not implement that RPC", "watch", "a", endpoints=fake.address)
         watch = self.begin("watch", "a", "-o", "json", endpoints=f"{dead},{self.endpoints}")
         self.assertEqual(self.events(watch, 1)[0]["type"], "CREATED")
 
@@ -173,7 +173,7 @@ class Watch(CtlTest):
         way.mend()
         self.assertEqual(watch.wait(), REFUSED)
         self.assertEqual(watch.rest(), [])
-        self.assertRegex("".join(watch.err), r"the events of \d+ to \d+ cannot be told any more")
+        self.assertRegex("".join(watch.err), r"the events of \d+ to \d+ are no longer available")
 
     def test_progress(self):
         """Progress is printed when asked for, and a break after it goes on behind it."""

@@ -86,7 +86,7 @@ class Calls(conditions.Examined):
         n4.kill9()
         os.remove(os.path.join(n4.data_dir, "raft.mark"))
         n4.start()
-        self.see("no_leader", "n4 runs, but waits for a leader", severity="CRITICAL")
+        self.see("no_leader", "n4 is running, but needs a leader", severity="CRITICAL")
 
     def test_advice_on_credentials_while_a_member_is_down(self):
         n1, _, _ = self.begin(extra="auth = { bcrypt_cost = 4; };")
@@ -94,7 +94,7 @@ class Calls(conditions.Examined):
             root.enable()
         n1.kill9()
         self.cluster.wait_healthy()
-        for options, advice in ([], "Log in as"), (["--user", "root:wrong"], "Check the user's name and password"):
+        for options, advice in ([], "Authenticate as"), (["--user", "root:wrong"], "Check the user name and password"):
             code, out, _ = self.run_ctl(*options, "doctor")
             self.assertEqual(code, 3, out)
             self.assertIn(advice, out)
@@ -118,7 +118,7 @@ class Calls(conditions.Examined):
         self.see("member_down", "n3", n3)
         e2e.wait_until(lambda: self.diagnose(self.examine(n1), self.examine(n2)) == {"member_down": self.findings()["member_down"]["text"]},
                        "Diagnose says what doctor says")
-        e2e.wait_until(lambda: "n3 runs, but" in self.diagnose(self.examine(n1), self.examine(n2), before).get("member_down", ""),
+        e2e.wait_until(lambda: "n3 is running, but" in self.diagnose(self.examine(n1), self.examine(n2), before).get("member_down", ""),
                        "a member that answers only the client is cut off", every_s=0.2)
 
     def test_answers_that_are_late_missing_or_from_another_node(self):
@@ -129,7 +129,7 @@ class Calls(conditions.Examined):
         self.assertIn("another node answers", self.diagnose(leader, one, dict(two, facts=one["facts"]))["member_unreachable"])
         for member in (leader, one, two):
             member["facts"]["uncompared_s"] = 9000
-        self.assertRegex(self.diagnose(leader, one, two)["damage_not_checked"], "n1 .* for 2 hours. This also concerns n2 and n3.$")
+        self.assertRegex(self.diagnose(leader, one, two)["damage_not_checked"], "n1 .* for 2 hours. This also affects n2 and n3.$")
 
     def test_a_member_that_has_stepped_aside_is_reported_once(self):
         self.begin(election_timeout_ms=3000)
@@ -146,18 +146,19 @@ class Calls(conditions.Examined):
             answers[2]["facts"].update(facts)
             found = self.post(nodes[0], "diagnose", {"members": answers if teller == 2 else answers[:2]})["findings"]
             (only,) = (f for f in found if f["name"] not in self.ignored)
-            self.assertEqual((only["node"], only["text"].count("has stepped aside")), (name, 1), only)
+            self.assertEqual((only["node"], only["text"].count("is degraded (aside)")), (name, 1), only)
             return " | ".join(only[key] for key in ("severity", "name", "text", "advice"))
 
-        self.assertRegex(findings("LINK_SLOW"), f"^WARNING . member_aside . {name} .*because it is ill.*sends clients.*Check the network")
-        self.assertRegex(findings("DISK_SLOW"), "^WARNING . member_aside .*still serves its clients.*a faster disk")
+        self.assertRegex(findings("LINK_SLOW"),
+                         f"^WARNING . member_aside . {name} .*because it is ill.*sheds its clients.*Check connectivity")
+        self.assertRegex(findings("DISK_SLOW"), "^WARNING . member_aside .*still serves its clients.*a faster or dedicated disk")
         self.assertRegex(findings("DISK_FULL", teller=1), "^WARNING . member_aside .*because it is ill.*disk space")
         self.assertRegex(findings("DISK_SLOW", recent_syncs=20, recent_slow_syncs=20), "^WARNING . disk_slow .*because it is ill")
         self.assertRegex(findings("DISK_SLOW", disk_hangs=True), "^CRITICAL . disk_hangs")
-        self.assertRegex(findings("DISK_FULL", low_space=True), "^WARNING . disk_full .*because it is ill.*Writes go on")
-        self.assertRegex(findings("DISK_FULL", low_space=True, refused=True), "^CRITICAL . disk_full .*refuses writes")
+        self.assertRegex(findings("DISK_FULL", low_space=True), "^WARNING . disk_full .*because it is ill.*Writes continue")
+        self.assertRegex(findings("DISK_FULL", low_space=True, refused=True), "^CRITICAL . disk_full .*rejects writes")
         for teller in 1, 2:
-            self.assertRegex(findings("CUT_OFF", teller, heard=False), f"^WARNING . member_down . {name} runs, .*because it is ill")
+            self.assertRegex(findings("CUT_OFF", teller, heard=False), f"^WARNING . member_down . {name} is running, .*because it is ill")
 
     def test_catch_ups_are_merged_from_all_members(self):
         self.begin(election_timeout_ms=3000)
@@ -182,10 +183,10 @@ class Calls(conditions.Examined):
         self.begin(election_timeout_ms=3000)
         leader, one, two = (self.examine(node) for node in (self.cluster.leader(), *self.cluster.followers()))
         del two["facts"]["cluster"]["leader_id"]
-        self.assertIn("knows no leader", self.diagnose(leader, one, two)["member_not_serving"])
+        self.assertIn("has no leader", self.diagnose(leader, one, two)["member_not_serving"])
         seen = next(m for m in leader["facts"]["cluster"]["members"] if m["id"] == two["member_id"])
         seen.update(caught_up=False, lag_entries=1000)
-        self.assertIn("has not confirmed the last 1000 entries", self.diagnose(leader, one, two)["member_behind"])
+        self.assertIn("has not acknowledged the last 1000 log entries", self.diagnose(leader, one, two)["member_behind"])
 
     def test_plan_says_what_is_wrong_with_its_input(self):
         (node,) = self.prepare(e2e.Cluster(1)).start()
@@ -198,7 +199,7 @@ class Calls(conditions.Examined):
             answer = web.post(node.client_address, "/v3/cluster/plan", {"text": web.b64(text), "cluster": present})
             self.assertEqual(answer.status, 400, answer)
             self.assertIn(words, answer.json["message"])
-        self.assertIn("expected an answer of GetCluster", web.post(node.client_address, "/v3/cluster/plan", {}).text)
+        self.assertIn("expected a GetCluster response", web.post(node.client_address, "/v3/cluster/plan", {}).text)
 
     def test_diagnose_takes_any_input(self):
         (node,) = self.prepare(e2e.Cluster(1)).start()

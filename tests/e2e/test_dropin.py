@@ -376,7 +376,7 @@ class EtcdsData(Case):
         self.run_etcd({node: words})
         os.mkdir(f"{node.data_dir}/fixtures")
         self.paste(self.refused(node, words)[0])
-        self.paste(node.log_text().split("etcd can start again after: ")[1])
+        self.paste(node.log_text().split("roll back to etcd with: ")[1])
         self.run_etcd({node: words})
         aside, restore = self.refused(node, words)
         self.paste(aside)

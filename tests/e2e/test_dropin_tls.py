@@ -37,7 +37,7 @@ class Unchecked(Case):
         for each in nodes:
             start(each, [*flags(each, nodes, "https"), "--auto-tls", "--peer-auto-tls", "--self-signed-cert-validity=3"])
         node.wait_log("ready to serve client requests")
-        for said in ("--auto-tls: holdfast-etcd makes a self-signed certificate", "do not check who the other side is", "tls=yes"):
+        for said in ("--auto-tls: holdfast-etcd generates a self-signed certificate", "do not check who the other side is", "tls=yes"):
             node.wait_log(said)
         certificate, key = (pathlib.Path(node.data_dir, "fixtures/client", name) for name in ("cert.pem", "key.pem"))
         self.assertEqual(key.stat().st_mode & 0o007, 0)

@@ -344,7 +344,7 @@ class CommandLine(WithCluster):
         self.assertRegex(out, r"\A\S+ \S+ \(commit ([0-9a-f]{12,}(-modified)?|unknown), SQLite 3\.[\d.]+, OpenSSL 3\.[\d.]+\)\n\Z")
         code, out, _ = daemon("--help")
         self.assertEqual(code, 0)
-        for word in ("--config", "--check-config", "--print-config", "78 the configuration is wrong"):
+        for word in ("--config", "--check-config", "--print-config", "78 invalid configuration"):
             self.assertIn(word, " ".join(out.split()))
         for words in (("--no-such-option",), ("surplus",), ("-c",)):
             self.assertEqual(daemon(*words)[0], e2e.EXIT_USAGE, words)

@@ -154,7 +154,7 @@ class Mistakes(unittest.TestCase):
         for words, text in (("--nodes a", "expected --cluster NAME"), ("--cluster a/b --nodes a", "--cluster: expected"),
                             ("--cluster p --nodes a:1", "--nodes: expected"), ("--cluster p --nodes a,a", "is there twice"),
                             ("--cluster p --nodes ,", "members has 0"), ("--cluster p --nodes a --hosts lb", "expected --tls"),
-                            ("--cluster p --nodes a --tls --hosts a:1", "is no host")):
+                            ("--cluster p --nodes a --tls --hosts a:1", "is not a host")):
             with self.subTest(words):
                 code, err = self.ctl("config", "new", *words.split())
                 self.assertEqual((code, text in err, list(self.folder.iterdir())), (e2e.EXIT_USAGE, True, []), err)
@@ -174,7 +174,7 @@ class Mistakes(unittest.TestCase):
         self.assertEqual((code, "File exists" in err, list((self.folder / "p").iterdir())), (1, True, []), err)
 
     def test_mistakes_in_the_file_of_a_user_are_named(self):
-        for text, words in (('\nendpoint = "";', 'my.conf:2: unknown key "endpoint"'), ("cert = 1;", "my.conf:1: cert is not a text"),
+        for text, words in (('\nendpoint = "";', 'my.conf:2: unknown key "endpoint"'), ("cert = 1;", "my.conf:1: cert is not a string"),
                             ('endpoints = "a";', 'my.conf: endpoints has "a"'), ("", "my.conf: endpoints names no address")):
             (self.folder / "my.conf").write_text(text)
             code, err = self.ctl("--config", "my.conf", "status")

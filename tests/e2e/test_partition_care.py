@@ -209,7 +209,7 @@ class Care(unittest.TestCase):
                                for name, answer in answers.items()})
             self.addCleanup(server.close)
             for words in (["cluster", "drain", "n1"], ["partition", "split", "m"], ["role", "add", "readers"]):
-                self.assertEqual("no member can go back to holdfast" in ctl.ctl(server.address, *words)[2], warns, words)
+                self.assertEqual("no member can be downgraded to holdfast" in ctl.ctl(server.address, *words)[2], warns, words)
 
 
 if __name__ == "__main__":

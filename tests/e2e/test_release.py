@@ -155,9 +155,9 @@ class Release(unittest.TestCase):
         for content, why in (
                 (whole[:len(whole) // 2], "damaged or cut off"),
                 (whole[:-9] + bytes([whole[-9] ^ 0xff]) + whole[-8:], "damaged or cut off"),
-                (gzip.decompress(whole), "expected the tar file of a release"),
-                (gzip.compress(b"config.json" + bytes(1000)), "expected the tar file of a release"),
-                (b"", "expected the tar file of a release")):
+                (gzip.decompress(whole), "expected a release tarball"),
+                (gzip.compress(b"config.json" + bytes(1000)), "expected a release tarball"),
+                (b"", "expected a release tarball")):
             (self.folder / "file").write_bytes(content)
             code, _, err = self.new("file")
             self.assertEqual((code, f"file: {why}" in err or f"is {why}" in err), (1, True), err)

@@ -414,7 +414,7 @@ class AllOrNone(Base):
         self.start()
         self.node.write_config(extra="client = { threads = 3; txn_ops_max = 7; };")
         code, err = reload(self.node)
-        self.assertEqual((code, "some keys need a restart" in err), (0, True), err)
+        self.assertEqual((code, "some settings need a restart" in err), (0, True), err)
         self.node.wait_log('some keys need a restart keys="client.threads"')
         self.node.wait_log("configuration changed key=client.txn_ops_max from=128 to=7")
         self.assertRegex(self.show(), r"(?s)^# .* need a restart: client.threads\n.* threads = 2;.* txn_ops_max = 7;")

@@ -142,7 +142,7 @@ class Running(e2e.ClusterTest):
         for words, text in ((["SELEC 1"], '"SELEC": syntax error'), (["SELECT * FROM kv"], ".tables"), (["DELETE FROM keys"], "may not"),
                             (["DROP TABLE keys"], "only queries"), ([f"ATTACH '{new}' AS a"], "only queries"), ([".mode x"], "cannot do"),
                             ([f"VACUUM INTO '{new}'"], "only queries"), (["--save", f"{self.node.data_dir}/raft.db"], "File exists"),
-                            (["-f", new, "SELECT 1"], "-f names"), (["-f", self.cluster.directory, "--save", new], "raft.db cannot")):
+                            (["-f", new, "SELECT 1"], "use -f to"), (["-f", self.cluster.directory, "--save", new], "raft.db cannot")):
             code, out, err = e2e.run(command(self.node, *words))
             self.assertEqual((code, out, os.path.exists(new)), (1, "", False), words)
             self.assertIn(text, err)
@@ -268,7 +268,7 @@ class OwnNode(unittest.TestCase):
                 self.assertEqual(run(os.getegid(), "sqlite3", "-readonly", f"{node.data_dir}/{file}", text)[:2], (0, out))
             node.start()
             e2e.wait_until(lambda: node.client.range("z"), "the node serves")
-        self.assertIn("member of the group holdfast", run(OTHER_ID, *query)[2])
+        self.assertIn("member of the holdfast group", run(OTHER_ID, *query)[2])
 
     def test_a_replica_that_has_moved_away_is_not_called_damaged(self):
         cluster = e2e.Cluster(2, extra=groups.listed(["m"]))

@@ -151,7 +151,7 @@ class Tokens(OneNode):
         for kind, key, mode, text in [("HS256", b"short", 0o600, "at least 32 bytes"), ("HS256", b"s" * 32, 0o644, "chmod o="),
                                       ("RS256", p384, 0o600, "an RSA key"), ("ES256", p384, 0o600, "P-256"),
                                       ("ES256", b"text", 0o600, "in PEM"), ("jwt", b"", 0o600, "expected simple, RS256"),
-                                      ("HS256", public, 0o644, "is no secret"), ("RS256", public, 0o644, "an RSA key"),
+                                      ("HS256", public, 0o644, "is not a secret"), ("RS256", public, 0o644, "an RSA key"),
                                       ("ES256", public, 0o646, "chmod o="), ("ES384", public + p384, 0o644, "chmod o="),
                                       ("ES256", public[:60], 0o644, "in PEM"), ("HS512", b"s" * 63, 0o600, "at least 64 bytes"),
                                       ("simple", b"", 0o600, "use no key")]:

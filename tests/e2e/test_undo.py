@@ -88,8 +88,8 @@ class GetAt(Base):
         self.assertEqual(self.run_ctl("get", "a", "--at", "0 seconds ago")[0], "a\nnew\n")
 
     def test_refusals(self):
-        self.assertIn("exclude each other", self.run_ctl("get", "a", "--at", "14:05", "--rev", "1", code=ctl.USAGE)[1])
-        self.assertIn("is no time", self.run_ctl("get", "a", "--at", "noon", code=ctl.USAGE)[1])
+        self.assertIn("are mutually exclusive", self.run_ctl("get", "a", "--at", "14:05", "--rev", "1", code=ctl.USAGE)[1])
+        self.assertIn("is not a time", self.run_ctl("get", "a", "--at", "noon", code=ctl.USAGE)[1])
         self.assertIn("in the future", self.run_ctl("get", "a", "--at", "2999-01-01 00:00", code=ctl.USAGE)[1])
         first_ms = self.time_of(self.put({"a": "1"}))
         self.time_of(self.put({"a": "2"}))
@@ -192,7 +192,7 @@ class Undo(Base):
         revision = self.put({"p/a": "2"})
         for words, code, text in [(["--rev", "2"], ctl.USAGE, "PREFIX"),
                                   (["p/"], ctl.USAGE, "expected --at TIME or --rev"),
-                                  (["p/", "--rev", "2", "--at", "14:05"], ctl.USAGE, "exclude each other"),
+                                  (["p/", "--rev", "2", "--at", "14:05"], ctl.USAGE, "are mutually exclusive"),
                                   (["p/", "--rev", "3", "--seen-rev", "2"], ctl.USAGE, "--seen-rev is before"),
                                   (["p/", "--rev", "99"], ctl.REFUSED, "future revision")]:
             self.assertIn(text, self.run_ctl("undo", *words, code=code)[1])

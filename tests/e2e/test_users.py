@@ -117,7 +117,7 @@ class Rights(e2e.ClusterTest):
         self.root.auth("UserAdd", name="hugo", hashedPassword=base64.b64encode(HASH_OF_HUGO))
         self.assertEqual(self.enterContext(User(self.address)).log_in("hugo").auth("UserGet", name="hugo").roles, [])
         self.assertIn("invalid user ID or password", refusal(self.root.auth, "Authenticate", name="hugo", password=HASH_OF_HUGO))
-        self.assertIn("no bcrypt hash in base64", refusal(self.root.auth, "UserChangePassword", name="hugo", hashedPassword="x"))
+        self.assertIn("not a bcrypt hash in base64", refusal(self.root.auth, "UserChangePassword", name="hugo", hashedPassword="x"))
 
     def test_no_user_gets_the_empty_password(self):
         self.root.add("emil")
@@ -128,7 +128,7 @@ class Rights(e2e.ClusterTest):
 
     def test_a_role_has_a_limit(self):
         self.root.add("max")
-        self.assertIn("a role may take 1 MiB", refusal(self.root.grant, "max", "k" * 600_000))
+        self.assertIn("a role is limited to 1 MiB", refusal(self.root.grant, "max", "k" * 600_000))
 
     def test_a_lease_does_not_reach_the_keys_of_others(self):
         lea, leo = self.user("lea"), self.user("leo")

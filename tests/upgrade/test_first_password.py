@@ -34,7 +34,7 @@ class Upgrade(unittest.TestCase):
         n3.program = e2e.HOLDFASTD
         n3.start()
         change = "--user root:new user passwd root --new-user-password new".split()
-        e2e.wait_until(lambda: "no member can go back to holdfast 0.3" in ctl.ctl(n2.client_address, *change)[2], "the command warns")
+        e2e.wait_until(lambda: "no member can be downgraded to holdfast 0.3" in ctl.ctl(n2.client_address, *change)[2], "the command warns")
         e2e.wait_until(lambda: run(n2, "--user root:new user passwd web --new-user-password first") == "ok", "the password is set")
         for node in cluster:
             e2e.wait_until(lambda: run(node, "--user web:first user get web") == "ok", f"web logs in at {node.name}")

@@ -182,7 +182,7 @@ static Holdfast__V1__Finding *message_of(const struct doctor_finding *f)
     struct phrase others = {0};
     char text[sizeof(f->text) + sizeof(others.text)];
     if (f->member_count > 1) {
-        phrase_add(&others, " This also concerns %s.", phrase_of_members(f->members + 1, f->member_count - 1).text);
+        phrase_add(&others, " This also affects %s.", phrase_of_members(f->members + 1, f->member_count - 1).text);
     }
     (void)snprintf(text, sizeof(text), "%s%s", f->text, others.text);
     Holdfast__V1__Finding *out = mem_alloc(sizeof(*out));
@@ -201,13 +201,13 @@ static void report_no_facts(struct doctor *d, Holdfast__V1__Examination *const *
 {
     const char *error = count > 0 ? asked[0]->error : "";
     const char *advice =
-        "The members must run holdfast 0.3 or later. Before 0.4, their client addresses must be reachable from here.";
+        "Members must run holdfast 0.3 or later. Before 0.4, their client addresses must be reachable from here.";
     for (size_t i = 0; i < count; i++) {
         bool wrong = strstr(asked[i]->error, "authentication failed") != NULL;
         if (wrong || strstr(asked[i]->error, "user name is empty") != NULL ||
             strstr(asked[i]->error, "permission denied") != NULL) {
             error = asked[i]->error;
-            advice = wrong ? "Check the user's name and password." : "Log in as a user of the cluster.";
+            advice = wrong ? "Check the user name and password." : "Authenticate as a cluster user.";
         }
     }
     doctor_report(d, "not_checked", WARNING, NULL, advice, "No member could be examined%s%s.",
@@ -245,7 +245,8 @@ void doctor_diagnose_outage(const char *waiting, struct diagnosis *out)
 {
     struct doctor_finding f = {.name = "no_leader", .severity = CRITICAL, .advice = NO_LEADER_ADVICE};
     (void)snprintf(f.text, sizeof(f.text),
-                   "The voters do not answer or have no leader. %s runs, but waits for a leader to check rights.",
+                   "The voters are unreachable or have no leader. %s is running, but needs a leader to check "
+                   "permissions.",
                    waiting);
     *out = (struct diagnosis){.count = 1, .findings = {message_of(&f)}};
 }

@@ -12,8 +12,8 @@
  * because it may run on a machine that is no node. */
 #define RETIRED_S (2 * DAY_S)
 
-static const char start[] = "Run `systemctl enable --now holdfast-backup` on the nodes, and read its log.";
-static const char read_log[] = "Read the log of holdfast-backup on that node.";
+static const char start[] = "Run `systemctl enable --now holdfast-backup` on the nodes and check its log.";
+static const char read_log[] = "Check the holdfast-backup log on that node.";
 
 /* The facts of the active service's node, or else of another member with backup.to. NULL: no member has that key. */
 static const Holdfast__V1__ExamineResponse *settings_of(const struct doctor *d, const Holdfast__V1__Backup *b)
@@ -59,19 +59,18 @@ static void check_copies(struct doctor *d, const Holdfast__V1__Backup *b, const 
         b->uncopied_ms / 1000 <= backup_uncopied_limit_s(settings->backup_full_every_s)) {
         return;
     }
-    doctor_report(
-        d, "backup_overdue", WARNING, NULL,
-        "Read the log of holdfast-backup on that node. If copies take that long, raise backup.bytes_per_second or "
-        "backup.full_every_s.",
-        "The changes of the last %s are in no full copy, though backup.full_every_s is %" PRIu32
-        ". The service on %s is active.",
-        phrase_of_seconds(b->uncopied_ms / 1000).text, settings->backup_full_every_s, b->report->node);
+    doctor_report(d, "backup_overdue", WARNING, NULL,
+                  "Check the holdfast-backup log on that node. If full backups really take that long, raise "
+                  "backup.bytes_per_second or backup.full_every_s.",
+                  "The changes of the last %s are not in any full backup, although backup.full_every_s is "
+                  "%" PRIu32 ". The service on %s is active.",
+                  phrase_of_seconds(b->uncopied_ms / 1000).text, settings->backup_full_every_s, b->report->node);
 }
 
 static void check_verifications(struct doctor *d, const Holdfast__V1__Backup *b,
                                 const Holdfast__V1__ExamineResponse *settings)
 {
-    static const char verify[] = "Run `holdfastctl backup verify`, and read the log of holdfast-backup.";
+    static const char verify[] = "Run `holdfastctl backup verify` and check the holdfast-backup log.";
     static const char elsewhere[] =
         "The nodes have no private key. Run `holdfastctl backup verify --identity-file FILE` "
         "regularly on another machine, for example daily from cron.";
@@ -80,8 +79,7 @@ static void check_verifications(struct doctor *d, const Holdfast__V1__Backup *b,
     uint64_t unverified_s = MAX(b->unverified_ms, b->verified_ago_ms) / 1000;
     const char *advice = lacks_key ? elsewhere : verify;
     if (b->verification_failed) {
-        doctor_report(d, "backup_unverified", WARNING, NULL, advice,
-                      "The last trial restore of the archive has failed.");
+        doctor_report(d, "backup_unverified", WARNING, NULL, advice, "The last test restore of the archive failed.");
     } else if (b->unverified_ms == 0 && b->verified_ago_ms == 0) { /* holdfast 0.3 does not tell since when */
         doctor_report(d, "backup_unverified", WARNING, NULL, advice, "No restore of the archive is known to work.");
     } else if (unverified_s > limit_s) {
@@ -103,7 +101,7 @@ static void check_idle(struct doctor *d, const struct doctor_member *m, const Ho
     } else if (has_report && !b->vacant && m->facts->backup_configured &&
                m->facts->backup_service_silent_s > BACKUP_LATE_S) {
         doctor_report(d, "backup_idle_missing", NOTE, m,
-                      "If one should run there, run `systemctl enable --now holdfast-backup`, and read its log.",
+                      "If one should run there, run `systemctl enable --now holdfast-backup` and check its log.",
                       "%s has backup.to, but has not heard from a backup service for %s.", m->name,
                       phrase_of_seconds(m->facts->backup_service_silent_s).text);
     }

@@ -87,13 +87,12 @@ void doctor_check_clients(struct doctor *d)
         phrase_add(&text, "%s", sentence.text);
     }
     if (shown < count) {
-        phrase_add(&others, " This also concerns %s%zu more.", more ? "over " : "", count - shown);
+        phrase_add(&others, " This also affects %s%zu more.", more ? "over " : "", count - shown);
     }
     if (shown > 0) {
-        doctor_report(
-            d, "client_certificate_expires", WARNING, NULL,
-            "Give each a new certificate, for example from `holdfastctl certs client`, and let it connect again.",
-            "%s%s", text.text + 1, others.text);
+        doctor_report(d, "client_certificate_expires", WARNING, NULL,
+                      "Issue new certificates, for example with `holdfastctl certs client`, and reconnect the clients.",
+                      "%s%s", text.text + 1, others.text);
     }
     mem_free(all);
 }

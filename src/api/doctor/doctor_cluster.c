@@ -14,7 +14,7 @@
 #define CATCH_UPS_SHOWN    3  /* in one finding */
 
 #define BEHIND_ADVICE \
-    "Wait while it catches up. If it does not, check its disk, its network and raft.snapshot_bytes_per_second."
+    "Wait for it to catch up. If it does not, check its disk, its network and raft.snapshot_bytes_per_second."
 
 /* Whether the member runs holdfast 0.1 or 0.2. These lack the method Examine, so they tell no facts. */
 static bool is_old(const struct doctor_member *m)
@@ -43,8 +43,8 @@ static void check_replicas(struct doctor *d)
         if (alarm != NULL) {
             bool heals = (enum condition)alarm->condition == CONDITION_REPAIRING;
             doctor_report(d, "replica_damaged", heals ? WARNING : CRITICAL, m,
-                          heals ? "Wait for the repair. Then check the disk and the memory of the machine."
-                                : "Follow the step that the node's log names after next=.",
+                          heals ? "Wait for the repair to finish, then check the machine's disk and memory."
+                                : "Follow the instructions in the next= field of the node's log.",
                           "The replica of group %" PRIu32 " at %s %s.", alarm->group, m->name,
                           condition_text((enum condition)alarm->condition));
         }
@@ -71,7 +71,8 @@ static struct phrase missing_members(const struct doctor *d)
     if (connected_count > 0 && d->cluster->leader_id == 0) {
         phrase_add(
             &p,
-            " %s %s connected, but could not be examined. Such a node may hang, or wait for a leader to check rights.",
+            " %s %s connected, but could not be examined. Such a node may be hung, or waiting for a leader to check "
+            "permissions.",
             phrase_of_members(connected, connected_count).text, connected_count == 1 ? "is" : "are");
     }
     return p;
@@ -109,20 +110,20 @@ static void report_down(struct doctor *d, const struct doctor_member *m, const c
     }
     bool runs = m->facts != NULL || m->aside != NULL;
     doctor_report(d, "member_down", WARNING, m,
-                  runs ? "Check the network between the peer addresses, and read the node's log."
-                       : "Start the node. If it is gone for good, use `holdfastctl cluster replace`.",
-                  "%s %s.%s", m->name, runs ? "runs, but the leader does not hear it" : "is down", p.text);
+                  runs ? "Check connectivity between the peer addresses, and the node's log."
+                       : "Start the node. If it is permanently lost, run `holdfastctl cluster replace`.",
+                  "%s %s.%s", m->name, runs ? "is running, but the leader cannot reach it" : "is down", p.text);
 }
 
 static const char *aside_advice(const struct doctor_member *m)
 {
     if (doctor_is_aside_for(m, ASIDE_DISK_SLOW)) {
-        return DISK_SLOW_ADVICE " It returns by itself.";
+        return DISK_SLOW_ADVICE " It returns to service automatically.";
     }
     if (doctor_is_aside_for(m, ASIDE_DISK_FULL)) {
-        return DISK_FULL_ADVICE " The node returns by itself.";
+        return DISK_FULL_ADVICE " The node returns to service automatically.";
     }
-    return "Check the network between the peer addresses. The node returns by itself.";
+    return "Check connectivity between the peer addresses. The node returns to service automatically.";
 }
 
 /* A member that has stepped aside is reported here, unless another finding says so already. */
@@ -171,10 +172,10 @@ static void check_catch_ups(struct doctor *d, bool failing)
     }
     for (size_t i = 0; i < count; i++) {
         if (failing) {
-            doctor_report(
-                d, "catch_up_failing", WARNING, receivers[i],
-                "Check the logs, disks and network of receiver and sender. The transfer is retried automatically.",
-                "%s", p.text + 1);
+            doctor_report(d, "catch_up_failing", WARNING, receivers[i],
+                          "Check the logs, disks and network on both sender and receiver. The transfer is retried "
+                          "automatically.",
+                          "%s", p.text + 1);
         } else {
             doctor_report(d, "member_behind", WARNING, receivers[i], BEHIND_ADVICE, "%s", p.text + 1);
         }
@@ -184,14 +185,14 @@ static void check_catch_ups(struct doctor *d, bool failing)
 /* The fallback for a member that does not serve, for a cause that no other check knows. */
 static void check_serving(struct doctor *d, const struct doctor_member *m)
 {
-    static const char advice[] = "Read the node's log, and check its disk, its CPU load and its network to the leader.";
+    static const char advice[] = "Check the node's log, disk, CPU load and connectivity to the leader.";
     if (m->facts->cluster->leader_id == 0) {
-        doctor_report(d, "member_not_serving", WARNING, m, advice, "%s does not serve, because it knows no leader.",
-                      m->name);
+        doctor_report(d, "member_not_serving", WARNING, m, advice,
+                      "%s is not serving requests because it has no leader.", m->name);
     } else if (m->asked->read_error[0] != '\0') {
         struct phrase lag = {0};
         if (d->cluster->from_leader && !m->seen->caught_up) {
-            phrase_add(&lag, " It lacks %" PRIu64 " entries of the log.", m->seen->lag_entries);
+            phrase_add(&lag, " It is missing %" PRIu64 " log entries.", m->seen->lag_entries);
         }
         doctor_report(d, "member_not_serving", WARNING, m, advice, "%s does not serve linearizable reads: %s.%s",
                       m->name, m->asked->read_error, lag.text);
@@ -210,11 +211,11 @@ static void check_member(struct doctor *d, const struct doctor_member *m, const 
     }
     if (d->cluster->from_leader && !m->seen->caught_up && m->seen->lag_entries >= BEHIND_ENTRIES) {
         doctor_report(d, "member_behind", WARNING, m, BEHIND_ADVICE,
-                      "%s has not confirmed the last %" PRIu64 " entries of the log.", m->name, m->seen->lag_entries);
+                      "%s has not acknowledged the last %" PRIu64 " log entries.", m->name, m->seen->lag_entries);
     } else if (m->facts == NULL && !is_old(m)) {
         const char *why = m->asked == NULL ? "it was not asked" : m->asked->error;
         doctor_report(d, "member_unreachable", WARNING, m,
-                      "Read the node's log. A node before 0.4 must be reachable from here at its client address.",
+                      "Check the node's log. A node older than 0.4 must be reachable from here at its client address.",
                       "%s is connected to the cluster, but could not be examined from here: %s.", m->name,
                       why[0] != '\0' ? why : "another node answers at its address");
     } else if (m->facts != NULL) {
@@ -239,8 +240,8 @@ static void check_survival(struct doctor *d, const char *risk)
     if (risk[0] != '\0') {
         const char *advice =
             strcmp(risk, "the cluster") == 0
-                ? "Give the cluster at least three voters with `holdfastctl cluster scale`."
-                : "Give each partition at least three nodes and voters with `holdfastctl partition move`.";
+                ? "Scale to at least three voters with `holdfastctl cluster scale`."
+                : "Give each partition at least three replicas and voters with `holdfastctl partition move`.";
         doctor_report(d, "node_loss_not_survived", d->count == 1 ? NOTE : WARNING, NULL,
                       d->count < 3 ? "Run at least three nodes." : advice,
                       "The loss of one node can stop %s: there are too few working voters.", risk);
@@ -257,7 +258,7 @@ static void check_survival(struct doctor *d, const char *risk)
     }
     if (zones.text[0] != '\0') {
         doctor_report(d, "zone_loss_not_survived", WARNING, NULL,
-                      "Spread the members, and the nodes of each partition, over at least three zones.", "%s",
+                      "Spread the members, and each partition's replicas, across at least three zones.", "%s",
                       zones.text + 1);
     }
 }
@@ -273,15 +274,16 @@ static void check_upgrade(struct doctor *d)
     }
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (m->seen->version[0] != '\0' && strcmp(m->seen->version, newest) != 0) {
-            doctor_report(d, "upgrade_unfinished", WARNING, m, "Upgrade one node after the other.",
+            doctor_report(d, "upgrade_unfinished", WARNING, m, "Finish the rolling upgrade, one node at a time.",
                           "%s runs holdfast %s, while others run %s.%s", m->name, m->seen->version, newest,
                           is_old(m) ? " It is too old to be examined." : "");
         }
     }
     if (upgrade != NULL && strverscmp(upgrade->possible_release, upgrade->release) > 0) {
-        doctor_report(
-            d, "upgrade_unfinished", NOTE, NULL, "Wait. `holdfastctl cluster status` says when the version rises.",
-            "All members are upgraded. The cluster version is still %s, so that they can go back.", upgrade->release);
+        doctor_report(d, "upgrade_unfinished", NOTE, NULL,
+                      "No action is needed. `holdfastctl cluster status` shows when the cluster version will advance.",
+                      "All members are upgraded. The cluster version is still %s, so rollback is possible.",
+                      upgrade->release);
     }
 }
 
@@ -289,13 +291,14 @@ static void check_upgrade(struct doctor *d)
 static void check_maintenance(struct doctor *d)
 {
     if (d->cluster->wish != NULL && d->cluster->wish->paused) {
-        doctor_report(d, "autopilot_paused", NOTE, NULL, "Run `holdfastctl cluster resume` when your work is done.",
-                      "The autopilot is paused, so it replaces no voter that fails.");
+        doctor_report(d, "autopilot_paused", NOTE, NULL,
+                      "Run `holdfastctl cluster resume` when maintenance is finished.",
+                      "The autopilot is paused, so it will not replace a failed voter.");
     }
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (m->seen->draining) {
-            doctor_report(d, "member_drained", NOTE, m, "Run `holdfastctl cluster undrain` when your work is done.",
-                          "%s is drained.", m->name);
+            doctor_report(d, "member_drained", NOTE, m,
+                          "Run `holdfastctl cluster undrain` when maintenance is finished.", "%s is drained.", m->name);
         }
     }
 }
@@ -307,7 +310,7 @@ static void check_clones_of(struct doctor *d, const struct doctor_member *origin
             const Holdfast__V1__Clone *clone = m->facts->clones[i];
             if (strcmp(clone->name, original->name) == 0) {
                 doctor_report(d, "member_cloned", clone->ago_s < CLONE_GONE_S ? WARNING : NOTE, original,
-                              "Stop holdfastd on the copied machine, and empty its data directory.",
+                              "Stop holdfastd on the cloned machine and empty its data directory.",
                               "A clone of %s connects from %s. %s last rejected it %s ago.", original->name,
                               clone->host, m->name, phrase_of_seconds(clone->ago_s).text);
             }
@@ -325,13 +328,15 @@ void doctor_check_cluster(struct doctor *d)
     check_maintenance(d);
     if (d->cluster->leader_id == 0) {
         doctor_report(d, "no_leader", CRITICAL, NULL, NO_LEADER_ADVICE,
-                      "The members that answered have no leader, so they take no writes.%s", missing_members(d).text);
+                      "The members that responded have no leader, so they cannot accept writes.%s",
+                      missing_members(d).text);
         return;
     }
     if (d->cluster->outage[0] != '\0') {
         const char *outage = d->cluster->outage, *more = strstr(outage, "; partition ");
         doctor_report(d, "partition_down", CRITICAL, NULL,
-                      "Start a majority of the voters of each partition. `holdfastctl partition list` names them.",
+                      "Restore quorum by starting a majority of each partition's voters. `holdfastctl partition "
+                      "list` shows them.",
                       "Some keys cannot be written: %.*s.%s%s",
                       (int)(more != NULL ? (size_t)(more - outage) : strlen(outage)), outage,
                       more != NULL ? " More partitions are down." : "", missing_members(d).text);
@@ -345,7 +350,7 @@ void doctor_check_cluster(struct doctor *d)
     check_survival(d, risk.text);
     if (d->view->recent_leader_changes > LEADER_CHANGES_MAX) {
         doctor_report(d, "leader_changes_often", WARNING, NULL,
-                      "Look for slow disks, busy processors and lost packets, or raise raft.election_timeout_ms.",
+                      "Check for slow disks, CPU saturation and packet loss, or raise raft.election_timeout_ms.",
                       "The leader has changed %" PRIu64 " times within 15 minutes.", d->view->recent_leader_changes);
     }
 }

@@ -14,23 +14,23 @@ static void check_damage(struct doctor *d, const struct doctor_member *m)
 {
     static const char *const obstacles[] = {"no_leader",  "partition_down",     "member_down",     "member_behind",
                                             "disk_hangs", "upgrade_unfinished", "catch_up_failing"};
-    static const char advice[] = "Run `holdfastctl check`. If scans take too long, raise store.scan_bytes_per_second.";
+    static const char advice[] = "Run `holdfastctl check`. If scrubs take too long, raise "
+                                 "store.scan_bytes_per_second.";
     bool can_compare = true;
     for (size_t i = 0; i < ARRAY_COUNT(obstacles); i++) {
         can_compare = can_compare && !doctor_has(d, obstacles[i]);
     }
     if (m->facts->recent_repairs > 0) {
         doctor_report(d, "replica_repaired", WARNING, m,
-                      "Check the disk and the memory of the machine. The node's log names the damage.",
-                      "%s has replaced a damaged replica within the last day.", m->name);
+                      "Check the machine's disk and memory. The node's log describes the corruption.",
+                      "%s replaced a corrupt replica within the last day.", m->name);
     }
     if (doctor_has(d, "replica_damaged")) {
         return;
     }
     if (m->facts->unscanned_s > UNSCANNED_S) {
-        doctor_report(d, "damage_not_checked", WARNING, m, advice,
-                      "A replica at %s has not been scanned for damage for %s.", m->name,
-                      phrase_of_seconds(m->facts->unscanned_s).text);
+        doctor_report(d, "damage_not_checked", WARNING, m, advice, "A replica at %s has not been scrubbed for %s.",
+                      m->name, phrase_of_seconds(m->facts->unscanned_s).text);
     } else if (m->facts->uncompared_s > UNCOMPARED_S && can_compare) {
         doctor_report(d, "damage_not_checked", WARNING, m, advice,
                       "A replica at %s has not been compared with the others for %s.", m->name,
@@ -76,8 +76,8 @@ static void check_history(struct doctor *d)
         if (m->facts != NULL && m->asked->load != NULL) {
             count = add_growth(all, count, m->asked->load);
         } else if (m->facts != NULL && can_check_rights) {
-            doctor_report(d, "not_checked", NOTE, m, "Ask as a user with the role root.",
-                          "Keys whose history grows fast were not looked for at %s.", m->name);
+            doctor_report(d, "not_checked", NOTE, m, "Run the check as a user with the root role.",
+                          "The check for fast-growing key history was skipped on %s.", m->name);
         }
     }
     const struct growth *worst = all;
@@ -90,7 +90,8 @@ static void check_history(struct doctor *d)
         char *key = phrase_escape(view_of(worst->key.data, MIN(worst->key.size, (size_t)KEY_SHOWN_BYTES)));
         doctor_report(
             d, "history_grows_fast", WARNING, NULL,
-            "Find the client with `holdfastctl top`, and let it write less. Or keep less history: compaction.keep_s.",
+            "Find the client with `holdfastctl top` and reduce its write rate, or lower compaction.keep_s to retain "
+            "less history.",
             "The history of the key \"%s\" grows by %s an hour, with %.0f puts a minute.", key,
             phrase_of_bytes(worst->bytes_per_hour).text, worst->puts_per_hour / 60);
         mem_free(key);

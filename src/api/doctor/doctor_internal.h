@@ -17,10 +17,12 @@
 #define ASIDE_DISK_SLOW HOLDFAST__V1__ASIDE__REASON__DISK_SLOW
 #define ASIDE_DISK_FULL HOLDFAST__V1__ASIDE__REASON__DISK_FULL
 
-#define DISK_SLOW_ADVICE "Give the node a faster disk, or one that other programs do not load."
+#define DISK_SLOW_ADVICE "Move the node to a faster or dedicated disk."
 #define DISK_FULL_ADVICE \
-    "Free or add disk space. `holdfastctl du` shows what takes it, and `holdfastctl compact` removes history."
-#define NO_LEADER_ADVICE "Start a majority of the voters, and let them reach each other. If they run, read their logs."
+    "Free or add disk space. `holdfastctl du` shows usage by prefix, and `holdfastctl compact` removes history."
+#define NO_LEADER_ADVICE                                                                                        \
+    "Restore quorum: start a majority of the voters and check connectivity between them. If they are running, " \
+    "check their logs."
 
 struct doctor_member {
     const char *name;

@@ -15,7 +15,7 @@
 #define CERTIFICATE_CRITICAL_S (2 * DAY_S)
 
 #define OPEN_FILES_ADVICE \
-    "Raise LimitNOFILE= of the unit, or find the client with many connections: `holdfastctl clients`."
+    "Raise LimitNOFILE= in the systemd unit, or look for a connection leak with `holdfastctl clients`."
 
 static void report_full(struct doctor *d, const struct doctor_member *m)
 {
@@ -28,8 +28,8 @@ static void report_full(struct doctor *d, const struct doctor_member *m)
     }
     bool refused = d->view->writes_refused;
     doctor_report(d, "disk_full", refused ? CRITICAL : WARNING, m, DISK_FULL_ADVICE, "%s %s", p.text,
-                  refused ? "The cluster refuses writes that need space."
-                          : "Writes go on while a majority of the voters has room.");
+                  refused ? "The cluster rejects writes that need space."
+                          : "Writes continue as long as a quorum of voters has free space.");
 }
 
 static void report_slow(struct doctor *d, const struct doctor_member *m)
@@ -38,7 +38,7 @@ static void report_slow(struct doctor *d, const struct doctor_member *m)
     if (doctor_is_aside_for(m, ASIDE_DISK_SLOW)) {
         p = phrase_of_aside(m->name, m->aside);
     } else {
-        phrase_add(&p, "The disk of %s is slow: %" PRIu64 " of its last %" PRIu64 " syncs took over %d ms.", m->name,
+        phrase_add(&p, "The disk of %s is slow: %" PRIu64 " of its last %" PRIu64 " fsyncs took over %d ms.", m->name,
                    m->facts->recent_slow_syncs, m->facts->recent_syncs, METRICS_SLOW_SYNC_US / 1000);
     }
     doctor_report(d, "disk_slow", WARNING, m, DISK_SLOW_ADVICE, "%s", p.text);
@@ -49,14 +49,14 @@ static void check_space(struct doctor *d, const struct doctor_member *m)
     const Holdfast__V1__ExamineResponse *f = m->facts;
     if (f->lacks_inodes) {
         doctor_report(d, "disk_out_of_inodes", WARNING, m,
-                      "Delete unrelated files on the file system of the data directory. `df -i` shows its inodes.",
+                      "Delete unrelated files from the data directory's file system. `df -i` shows inode usage.",
                       "The disk of %s is out of inodes, so snapshots, repairs and restarts can fail.", m->name);
     }
     if (f->low_space) {
         report_full(d, m);
     } else if (f->free_bytes != 0 && f->free_bytes < f->wanted_bytes) {
         doctor_report(d, "disk_nearly_full", WARNING, m, DISK_FULL_ADVICE,
-                      "The disk of %s has only %s free. A snapshot or a repair wants %s.", m->name,
+                      "The disk of %s has only %s free. A snapshot or repair needs %s.", m->name,
                       phrase_of_bytes((double)f->free_bytes).text, phrase_of_bytes((double)f->wanted_bytes).text);
     }
 }
@@ -65,14 +65,15 @@ static void check_files(struct doctor *d, const struct doctor_member *m)
 {
     const Holdfast__V1__ExamineResponse *f = m->facts;
     if (f->disk_hangs && !f->low_space) {
-        doctor_report(d, "disk_hangs", CRITICAL, m, "Look at the disk, its controller and the hypervisor.",
-                      "The disk of %s hangs: a write does not end.%s", m->name,
-                      m->aside != NULL ? " The member has stepped aside." : "");
+        doctor_report(d, "disk_hangs", CRITICAL, m, "Check the disk, its controller and the hypervisor.",
+                      "The disk of %s is stalled: a write has not completed.%s", m->name,
+                      m->aside != NULL ? " The member is degraded (aside)." : "");
     } else if (f->recent_slow_syncs >= SLOW_SYNCS_MIN && f->recent_slow_syncs > f->recent_syncs / 2) {
         report_slow(d, m);
     }
     if (f->wal_pinned_s > PINNED_S) {
-        doctor_report(d, "wal_pinned", WARNING, m, "End the program that reads the node's files, such as sqlite3.",
+        doctor_report(d, "wal_pinned", WARNING, m,
+                      "Stop the process that is reading the node's database files, such as sqlite3.",
                       "A read transaction has been open at %s for %s, so a write-ahead log keeps growing.", m->name,
                       phrase_of_seconds(f->wal_pinned_s).text);
     }
@@ -89,14 +90,14 @@ static void check_connections(struct doctor *d, const struct doctor_member *m)
     const Holdfast__V1__ExamineResponse *f = m->facts;
     if (f->open_files_max != 0 && f->open_files >= f->open_files_max) {
         doctor_report(d, "connections_refused", WARNING, m, OPEN_FILES_ADVICE,
-                      "%s refuses new connections, because it is out of file descriptors: its limit is %" PRIu64 ".",
+                      "%s rejects new connections because it is out of file descriptors: its limit is %" PRIu64 ".",
                       m->name, f->open_files_max);
     } else if (f->at_connection_limit) {
         doctor_report(d, "connections_refused", WARNING, m,
-                      "Raise client.connections_max and LimitNOFILE= of the unit, "
-                      "or find the client with many connections: `holdfastctl clients`.",
-                      "%s refuses new connections, because it has reached client.connections_max, "
-                      "or as many as its file descriptors allow.",
+                      "Raise client.connections_max and LimitNOFILE= in the systemd unit, or look for a connection "
+                      "leak with `holdfastctl clients`.",
+                      "%s rejects new connections because it has reached client.connections_max, or as many as its "
+                      "file descriptors allow.",
                       m->name);
     }
 }
@@ -120,12 +121,12 @@ static void check_certificates(struct doctor *d, const struct doctor_member *m)
     if (expiring.text[0] != '\0') {
         doctor_report(
             d, "certificate_expires", urgent ? CRITICAL : WARNING, m,
-            "Renew each, for example with `holdfastctl certs renew`, and copy the files. No restart is needed.", "%s",
-            expiring.text + 1);
+            "Rotate the certificates, for example with `holdfastctl certs renew`, and copy them to the nodes. No "
+            "restart is needed.",
+            "%s", expiring.text + 1);
     }
     if (own->certificate_files_invalid) {
-        doctor_report(d, "certificate_files_invalid", WARNING, m,
-                      "Correct the files. The node's log says what is wrong.",
+        doctor_report(d, "certificate_files_invalid", WARNING, m, "Fix the TLS files. The node's log has the error.",
                       "%s cannot use its changed TLS files, so its next start may fail.", m->name);
     }
 }
@@ -154,7 +155,7 @@ static double median(const double *values, size_t count)
 static void check_clocks(struct doctor *d)
 {
     static const char advice[] =
-        "Synchronize the clocks with NTP. Tokens, certificates and restores to a time depend on them.";
+        "Synchronize the clocks with NTP. Tokens, certificates and point-in-time recovery depend on them.";
     const struct doctor_member *timed[DOCTOR_MEMBERS_MAX];
     double least_ms[DOCTOR_MEMBERS_MAX + 1] = {0}, most_ms[DOCTOR_MEMBERS_MAX + 1] = {0};
     size_t count = 0;
@@ -238,21 +239,23 @@ void doctor_check_security(struct doctor *d)
     if (d->view->permissions_not_enforced) {
         doctor_report(
             d, "permissions_not_enforced", WARNING, NULL,
-            "Add the user root if it is missing, and run `holdfastctl auth enable`. Or delete all users and roles.",
+            "Add the root user if it is missing and run `holdfastctl auth enable`, or delete all users and roles.",
             "Users or roles exist, but authentication is off, so permissions are not enforced: "
             "every client can read and write all keys.");
     }
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (has_setting(m, "peer_tls.mode", "off") || has_setting(m, "peer_tls.mode", "accept")) {
             doctor_report(d, "peers_plaintext", NOTE, m,
-                          "Set up peer_tls with the mode require, or let only members reach the port.",
-                          "%s accepts plaintext peers, so any program that reaches its peer port can act as a member.",
+                          "Configure peer_tls with mode require, or firewall the port so that only members can reach "
+                          "it.",
+                          "%s accepts plaintext peers, so anyone who can reach its peer port can act as a member.",
                           m->name);
         } else if (has_setting(m, "peer_tls.verify", "false")) {
             doctor_report(d, "peers_unverified", NOTE, m,
-                          "Set peer_tls.ca_file and peer_tls.verify, or let only members reach the port.",
-                          "%s accepts peers with unverified certificates, so any program that reaches its peer "
-                          "port can act as a member.",
+                          "Set peer_tls.ca_file and peer_tls.verify, or firewall the port so that only members can "
+                          "reach it.",
+                          "%s accepts peers with unverified certificates, so anyone who can reach its peer port can "
+                          "act as a member.",
                           m->name);
         }
     }
@@ -266,12 +269,12 @@ static void check_settings(struct doctor *d)
     }
     if (differences.text[0] != '\0') {
         doctor_report(d, "settings_differ", WARNING, NULL,
-                      "Give all nodes the same values, and reload or restart them.", "Settings differ between nodes.%s",
-                      differences.text);
+                      "Use the same values on all nodes, then reload or restart them.",
+                      "Settings differ between nodes.%s", differences.text);
     }
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         if (m->facts != NULL && m->facts->restart_keys[0] != '\0') {
-            doctor_report(d, "restart_needed", NOTE, m, "Restart one node after the other.",
+            doctor_report(d, "restart_needed", NOTE, m, "Do a rolling restart, one node at a time.",
                           "%s needs a restart for its changed settings: %s.", m->name, m->facts->restart_keys);
         }
     }
@@ -285,10 +288,10 @@ static void check_stored_keys(struct doctor *d, const struct doctor_member *m)
     }
     if (differences.text[0] != '\0') {
         doctor_report(d, "file_not_applied", NOTE, m,
-                      "If the cluster is right, correct the file and reload. "
-                      "If the file is right, read `holdfastctl cluster plan -f FILE`, "
-                      "and run `holdfastctl cluster apply -f FILE`.",
-                      "The file of %s differs from what the cluster stores.%s", m->name, differences.text);
+                      "If the cluster is right, fix the file and reload. If the file is right, review `holdfastctl "
+                      "cluster plan -f FILE`, then run `holdfastctl cluster apply -f FILE`.",
+                      "The configuration file of %s differs from what the cluster stores.%s", m->name,
+                      differences.text);
     }
 }
 
@@ -304,8 +307,8 @@ void doctor_check_nodes(struct doctor *d)
         }
     }
     if (d->view->writes_refused) { /* this text stays only if no member with a full disk has answered */
-        doctor_report(d, "disk_full", CRITICAL, NULL, "Free disk space at the members that were not examined.",
-                      "Too few voters have free disk space. The cluster refuses writes that need space.");
+        doctor_report(d, "disk_full", CRITICAL, NULL, "Free disk space on the members that were not examined.",
+                      "Too few voters have free disk space. The cluster rejects writes that need space.");
     }
     check_clocks(d);
     check_settings(d);

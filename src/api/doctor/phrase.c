@@ -61,8 +61,8 @@ struct phrase phrase_of_members(const struct doctor_member *const *members, size
 struct phrase phrase_of_aside(const char *who, const Holdfast__V1__Aside *aside)
 {
     struct phrase p = {0};
-    phrase_add(&p, "%s has stepped aside, because %s. It leaves leading to the others, and %s.", who, aside->text,
-               aside->sends_away ? "sends clients to them" : "still serves its clients");
+    phrase_add(&p, "%s is degraded (aside) because %s. It avoids leadership and %s.", who, aside->text,
+               aside->sends_away ? "sheds its clients" : "still serves its clients");
     return p;
 }
 

@@ -109,8 +109,8 @@ struct rpc_error rpc_error_of(enum err error)
                                   "drain the member or move the partition first"};
     case ERR_NOT_AGREED:
         return (struct rpc_error){CODE_FAILED_PRECONDITION,
-                                  "holdfast: some members run an older version that does not understand this; upgrade "
-                                  "them ('holdfastctl cluster status' names them)"};
+                                  "holdfast: some members run an older version that does not understand this; "
+                                  "upgrade them ('holdfastctl cluster status' lists them)"};
     case ERR_NO_SPACE_LEFT:
         return (struct rpc_error){CODE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"};
     /* etcd has no such states: each of its changes is a single step, and they wait for each other. */
@@ -192,10 +192,11 @@ struct rpc_error rpc_error_of(enum err error)
         return (struct rpc_error){CODE_INVALID, "holdfast: a password has at most 72 bytes, and no zero byte"};
     case ERR_HASH_FORM:
         return (struct rpc_error){CODE_INVALID,
-                                  "holdfast: hashedPassword is no bcrypt hash in base64, with a cost from 4 to 15"};
+                                  "holdfast: hashedPassword is not a bcrypt hash in base64, with a cost from 4 to 15"};
     case ERR_AUTH_FULL:
         return (struct rpc_error){CODE_EXHAUSTED,
-                                  "holdfast: a role may take 1 MiB, and all users and roles 16 MiB: delete some"};
+                                  "holdfast: a role is limited to 1 MiB, and all users and roles to 16 MiB: delete "
+                                  "some"};
     case ERR_LEASE_SHARED:
         return (struct rpc_error){
             CODE_FAILED_PRECONDITION,

@@ -151,7 +151,7 @@ static enum err plan(const Holdfast__V1__PlanRequest *request, const struct part
 {
     struct view text = view_of(request->text.data, request->text.len);
     if (request->cluster == NULL || request->cluster->n_members > MEMBERS_MAX + DECLARED_MAX) {
-        problem_set(problem, "cluster: expected an answer of GetCluster");
+        problem_set(problem, "cluster: expected a GetCluster response");
         return ERR_INVALID;
     }
     if (is_too_large(text)) {

@@ -143,15 +143,15 @@ static int parse_of_write(struct rest_request *r, const struct allowed *allowed,
                           char problem[REST_PROBLEM_MAX])
 {
     if (is(name, "lease") && allowed->put) {
-        return parse_lease(value, &r->lease) ? 0 : refuse(problem, "lease is no id of a lease", value);
+        return parse_lease(value, &r->lease) ? 0 : refuse(problem, "lease is not a lease ID", value);
     }
     if (is(name, "ttl")) {
         bool good = web_number(value, &r->ttl_s) && r->ttl_s >= 1 && r->ttl_s <= SHARED_LEASE_TTL_MAX_S;
-        return good ? 0 : refuse(problem, "ttl is no number of seconds from 1 to 315360000", value);
+        return good ? 0 : refuse(problem, "ttl is not a number of seconds from 1 to 315360000", value);
     }
     if (is(name, "add") && allowed->add) {
         r->adds = true;
-        return web_number(value, &r->addend) ? 0 : refuse(problem, "add is no whole number of 64 bits", value);
+        return web_number(value, &r->addend) ? 0 : refuse(problem, "add is not a 64-bit integer", value);
     }
     return refuse_parameter(problem, name);
 }
@@ -185,15 +185,15 @@ static int parse_parameter(struct rest_request *r, const struct allowed *allowed
     } else if (is(name, "max_staleness_ms") && allowed->read) {
         if (!web_number(value, &r->max_staleness_ms) || r->max_staleness_ms < 0 ||
             r->max_staleness_ms > REST_STALENESS_MAX_MS) {
-            return refuse(problem, "max_staleness_ms is no number of milliseconds", value);
+            return refuse(problem, "max_staleness_ms is not a number of milliseconds", value);
         }
     } else if (is(name, "rev") && (allowed->read || allowed->watch)) {
         if (!web_number(value, &r->revision) || r->revision < 1) {
-            return refuse(problem, "rev is no revision", value);
+            return refuse(problem, "rev is not a revision", value);
         }
     } else if (is(name, "limit") && allowed->read) {
         if (!web_number(value, &r->limit) || r->limit < 1) {
-            return refuse(problem, "limit is no number above zero", value);
+            return refuse(problem, "limit is not a number above zero", value);
         }
     } else if (is(name, "type") && allowed->read) {
         if (!is(value, "text") && !is(value, "json")) {
@@ -203,7 +203,7 @@ static int parse_parameter(struct rest_request *r, const struct allowed *allowed
     } else if (is(name, "wait") && allowed->read) {
         r->wait = true;
         if (value.size > 0 && (!web_number(value, &r->wait_revision) || r->wait_revision < 0)) {
-            return refuse(problem, "wait is no revision", value);
+            return refuse(problem, "wait is not a revision", value);
         }
     } else {
         return refuse_parameter(problem, name);
@@ -244,13 +244,13 @@ static const char *conflict_of(const struct rest_request *r)
         return "the key is empty; with ?prefix that means all keys";
     }
     if (!r->prefix && (r->keys_only || r->limit != 0)) {
-        return "keys and limit go with prefix";
+        return "keys and limit require prefix";
     }
     if (r->wait && (r->revision != 0 || r->limit != 0)) {
-        return "wait goes with neither rev nor limit";
+        return "wait cannot be combined with rev or limit";
     }
     if (is_paged && (!r->prefix || r->wait)) {
-        return "after and separator go with prefix, and not with wait";
+        return "after and separator require prefix and cannot be combined with wait";
     }
     if (r->after.size > 0 && view_shared(key, view_of(r->after.data, r->after.size)) < key.size) {
         return "after is a whole key, so it must begin with the prefix";
@@ -313,11 +313,11 @@ int rest_parse(const char *method, struct view key, struct view query, struct vi
     }
     int status = parse_rest(&r, &allowed, key, query, problem);
     if (status == 0 && (!parse_tags(if_match, &r.if_match) || !parse_tags(if_none_match, &r.if_none_match))) {
-        status = refuse(problem, "If-Match or If-None-Match is no list of entity tags", (struct view){0});
+        status = refuse(problem, "If-Match or If-None-Match is not a list of entity tags", (struct view){0});
     }
     bool conditions = r.if_match.given || r.if_none_match.given;
     if (status == 0 && conditions && r.wait) {
-        status = refuse(problem, "wait goes with neither If-Match nor If-None-Match", (struct view){0});
+        status = refuse(problem, "wait cannot be combined with If-Match or If-None-Match", (struct view){0});
     }
     if (status == 0 && conditions && r.prefix) {
         status = refuse(problem, "If-Match and If-None-Match are for a single key", (struct view){0});
@@ -362,7 +362,7 @@ int rest_parse_watch(const char *method, struct view key, struct view query, str
     int status = parse_rest(&r, &allowed, key, query, problem);
     if (status == 0 && last_event_id.size > 0) { /* continue where the stream stopped */
         if (!web_number(last_event_id, &seen) || seen < 0 || seen == INT64_MAX) {
-            status = refuse(problem, "Last-Event-ID is no revision", last_event_id);
+            status = refuse(problem, "Last-Event-ID is not a revision", last_event_id);
         }
         r.revision = seen + 1;
     }

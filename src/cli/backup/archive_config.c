@@ -12,13 +12,13 @@
 
 static const struct usage_option option_rows[] = {
     OPTION_TEXT(archive_options, cluster_id, "cluster-id", USAGE_TEXT, "ID", NULL,
-                "Use the backups of this cluster, if the archive has several or it has another name"),
+                "Cluster whose backups to use, if the archive holds several or the cluster name differs"),
     OPTION_TEXT(archive_options, identity_file, "identity-file", USAGE_FILE, "FILE", NULL,
-                "The private key of an encrypted archive, instead of backup.identity_file; - is standard input"),
+                "Private key of an encrypted archive; overrides backup.identity_file (- for standard input)"),
     OPTION_TEXT(archive_options, s3_credentials_file, "s3-credentials-file", USAGE_FILE, "FILE", NULL,
-                "The credentials for S3, instead of backup.s3_credentials_file; - is standard input"),
+                "S3 credentials; overrides backup.s3_credentials_file (- for standard input)"),
     OPTION_TEXT(archive_options, s3_ca_file, "s3-ca-file", USAGE_FILE, "FILE", NULL,
-                "The CAs of the S3 server, instead of backup.s3_ca_file"),
+                "CA bundle for the S3 server; overrides backup.s3_ca_file"),
 };
 const struct usage_set archive_options = OPTION_SET(archive_options, option_rows);
 
@@ -101,7 +101,7 @@ enum err archive_config_cluster_id(const struct cli_arguments *arguments, uint64
     const char *id = CLI_OPTIONS(arguments, archive_options)->cluster_id;
     *out = id != NULL ? strtoull(id, NULL, 16) : 0;
     if (id != NULL && (*out == 0 || strlen(id) > 16 || id[strspn(id, "0123456789abcdefABCDEF")] != '\0')) {
-        problem_set(problem, "--cluster-id is no id of a cluster; expected 16 hexadecimal digits");
+        problem_set(problem, "--cluster-id is not a cluster ID; expected 16 hexadecimal digits");
         return ERR_INVALID;
     }
     return OK;

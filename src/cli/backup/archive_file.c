@@ -279,7 +279,7 @@ static enum err decrypt(const struct config_backup *settings, const struct archi
                         struct problem *problem)
 {
     struct buffer plain = {0};
-    struct problem why = {"give the private key with --identity-file, or set backup.identity_file"};
+    struct problem why = {"pass the private key with --identity-file, or set backup.identity_file"};
     enum err error = settings->identity_file[0] == '\0'
                          ? ERR_CONFIG
                          : age_decrypt(settings->identity_file, all_of(bytes), &plain, &why);

@@ -24,7 +24,8 @@ struct backup_restore_options {
 
 static const struct usage_option option_rows[] = {
     OPTION_TEXT(backup_restore_options, drill_dir, "drill", USAGE_FILE, "DIR", NULL,
-                "Restore into DIR, as a single node that can run beside the cluster and never writes to the archive"),
+                "Restore into DIR as a standalone node that can run alongside the cluster and never writes to the "
+                "archive"),
 };
 const struct usage_set backup_restore_options = OPTION_SET(backup_restore_options, option_rows);
 
@@ -377,7 +378,7 @@ static enum cli_exit restore(struct setup *s)
                           .drill_dir = CLI_OPTIONS(a, backup_restore_options)->drill_dir,
                           .request = {.revision = a->revision, .now_ms = wall_time_now_ms(), .may_be_earlier = true}};
     if (a->at != NULL && a->revision != 0) {
-        return cli_misuse(a, "--at and --rev do not go together");
+        return cli_misuse(a, "--at and --rev are mutually exclusive");
     }
     if (a->at != NULL && !wall_time_parse(a->at, r.request.now_ms, &r.request.time_ms, &s->problem)) {
         return cli_misuse(a, s->problem.text);

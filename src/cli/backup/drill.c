@@ -50,7 +50,7 @@ static enum err make_folder(const char *folder, struct drill *d, struct problem 
 {
     d->made_folder = mkdir(folder, 0700) == 0;
     if (!d->made_folder && errno == EEXIST && !is_empty(folder)) {
-        problem_set(problem, "--drill %s exists; expected a new or empty folder", folder);
+        problem_set(problem, "--drill %s exists; expected a new or empty directory", folder);
         return ERR_INVALID;
     }
     if ((!d->made_folder && errno != EEXIST) || chmod(folder, 0700) != 0 || realpath(folder, d->folder) == NULL) {

@@ -243,7 +243,7 @@ static enum err make_file(struct extraction *x, struct extracted *out)
 {
     enum err error = write_and_check(x, out);
     if (error != OK && x->problem->text[0] == '\0') {
-        problem_set(x->problem, "the temporary file in %s cannot be made: %s; name another folder in TMPDIR",
+        problem_set(x->problem, "the temporary file in %s cannot be made: %s; set TMPDIR to another directory",
                     out->folder, err_text(error));
     }
     return error;

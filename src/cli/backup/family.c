@@ -243,8 +243,8 @@ enum err family_head(const struct family *f, struct relative **out, struct probl
         return ERR_NOT_FOUND;
     }
     problem_set(problem,
-                "the archive has several clusters with the name \"%s\", and none has replaced the others. "
-                "Choose one; --plan shows what it has:",
+                "the archive has several clusters with the name \"%s\", and none has replaced the others. Choose "
+                "one; --plan shows its contents:",
                 f->clusters[0].folder.label);
     for (struct relative *r = f->clusters; r < f->clusters + f->count; r++) {
         if (family_is_head(f, r) && heads++ < HEADS_NAMED_MAX) {
@@ -321,8 +321,8 @@ enum err family_choose(const struct family *f, struct relative *head, struct res
         }
         if (successor != NULL && out->cluster == r && is_after_restore(out, successor)) {
             problem_set(problem,
-                        "the cluster %016" PRIx64 " has no backup of that time. Its origin went on without it; "
-                        "for the data of that one, use --cluster-id %016" PRIx64,
+                        "the cluster %016" PRIx64 " has no backup of that time. The cluster it was restored from "
+                        "kept running; for that cluster's data, use --cluster-id %016" PRIx64,
                         successor->folder.cluster_id, r->folder.cluster_id);
             return ERR_NOT_FOUND;
         }

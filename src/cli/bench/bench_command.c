@@ -20,7 +20,7 @@
 
 static const struct usage_option option_rows[] = {
     OPTION_COUNT(bench_options, connections, "connections", "N", 1, 1000, "10", "Connections"),
-    OPTION_COUNT(bench_options, streams, "streams", "N", 1, 0, "10", "Calls under way on each connection"),
+    OPTION_COUNT(bench_options, streams, "streams", "N", 1, 0, "10", "Requests in flight per connection"),
     {.name = "requests",
      .kind = USAGE_NUMBER,
      .offset = OPTION_FIELD(bench_options, requests, uint64_t),
@@ -28,25 +28,25 @@ static const struct usage_option option_rows[] = {
      .least = 1,
      .most = 1000000000,
      .fallback = "100000",
-     .text = "Calls in all"},
-    OPTION_COUNT(bench_options, keys, "key-count", "N", 1, 0, "100000", "Random keys to draw from"),
+     .text = "Total number of requests"},
+    OPTION_COUNT(bench_options, keys, "key-count", "N", 1, 0, "100000", "Number of distinct keys, chosen at random"),
     OPTION_COUNT(bench_options, first_key, "first-key", "N", 0, 0, "0",
-                 "put, get, txn: the keys begin with bench/N, in ten digits"),
-    OPTION_COUNT(bench_options, value_bytes, "value-size", "BYTES", 0, 0, "256", "Size of a value"),
+                 "put, get, txn: start at key bench/N, with N padded to ten digits"),
+    OPTION_COUNT(bench_options, value_bytes, "value-size", "BYTES", 0, 0, "256", "Value size"),
     {.name = "seed",
      .kind = USAGE_NUMBER,
      .offset = OPTION_FIELD(bench_options, seed, uint64_t),
      .value = "N",
      .fallback = "1",
-     .text = "Seed of the random keys"},
+     .text = "Random seed for key selection"},
     OPTION_COUNT(
         bench_options, rate, "rate", "N", 0, 0, NULL,
-        "Calls a second at fixed times, from which latency counts; without it, each call follows the one before"),
-    OPTION_TIME(bench_options, duration_ms, "duration", "How long the load lasts, instead of --requests"),
-    OPTION_TIME(bench_options, warm_up_ms, "warm-up", "Load before anything is counted"),
-    OPTION_COUNT(bench_options, operations, "operations", "N", 0, 0, "10", "txn: puts in one transaction"),
+        "Requests per second (open loop: latency counts from the scheduled time); the default is a closed loop"),
+    OPTION_TIME(bench_options, duration_ms, "duration", "Run for this long instead of a fixed number of --requests"),
+    OPTION_TIME(bench_options, warm_up_ms, "warm-up", "Warm-up period, excluded from the results"),
+    OPTION_COUNT(bench_options, operations, "operations", "N", 0, 0, "10", "txn: puts per transaction"),
     OPTION_COUNT(bench_options, watchers, "watchers", "N", 0, 0, "10000",
-                 "watch: watchers, each on one of the --key-count keys, or with --prefix on all"),
+                 "watch: number of watchers, each on one of the --key-count keys, or on all with --prefix"),
     OPTION_FLAG(bench_options, hold, "hold", "watch: wait for a line on standard input before the first put"),
 };
 const struct usage_set bench_options = OPTION_SET(bench_options, option_rows);
@@ -74,11 +74,11 @@ static enum cli_exit refuse(const char *why)
 static enum cli_exit check(const struct bench_options *options, const struct bench_kind *kind)
 {
     if (options->rate > 0 && !kind->open_loop) {
-        return refuse("no --rate for that kind of load");
+        return refuse("this workload does not support --rate");
     }
     if (kind == &bench_txn && (options->operations == 0 || options->operations > BENCH_OPERATIONS_MAX ||
                                options->operations > options->keys)) {
-        return refuse("operations are 1 to 100, and no more than there are keys");
+        return refuse("--operations must be 1 to 100, and at most --key-count");
     }
     if (kind == &bench_watched_put && (options->watchers == 0 || options->value_bytes < sizeof(uint64_t))) {
         return refuse("at least one watcher, and values of 8 bytes or more");

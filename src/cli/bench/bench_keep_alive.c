@@ -14,7 +14,7 @@ static void kept(void *context, struct view message)
     if (answer == NULL || answer->id != BENCH_FIRST_LEASE + (int64_t)call->key) {
         failure = "not the answer to that keepalive";
     } else if (answer->ttl <= 0) {
-        failure = "no such lease; bench grant makes them";
+        failure = "no such lease; run bench grant first";
     }
     cli_free(answer);
     bench_call_ended(call, failure, true);

@@ -22,14 +22,14 @@
 
 static const struct usage_option option_rows[] = {
     OPTION_TEXT(certs_options, directory, "dir", USAGE_FILE, "DIR", "certs",
-                "Directory of the CA and its certificates"),
-    OPTION_COUNT(certs_options, days, "days", "N", 1, 36500, "365", "How long new certificates are valid"),
+                "Directory that holds the CA and its certificates"),
+    OPTION_COUNT(certs_options, days, "days", "N", 1, 36500, "365", "Validity period of new certificates"),
     OPTION_TEXT(certs_options, hosts, "hosts", USAGE_TEXT, "HOST,...", NULL,
-                "More names and IP addresses that clients dial, such as a load balancer's"),
+                "Additional host names and IP addresses (SANs), such as a load balancer's"),
     OPTION_TEXT(certs_options, install_dir, "install-dir", USAGE_TEXT, "DIR", "/etc/holdfast/tls",
-                "Where the printed lines expect a node's files"),
+                "Certificate directory on the nodes, as used in the printed settings"),
     OPTION_CHOICE(certs_options, mode, "mode", "require|accept",
-                  "The mode in the printed lines; accept is the first step for a running cluster"),
+                  "TLS mode in the printed settings; start with accept on a running cluster"),
 };
 const struct usage_set certs_options = OPTION_SET(certs_options, option_rows);
 
@@ -98,8 +98,8 @@ static bool open_ca(struct authority *ca, const char *cluster, bool with_key)
     }
     if (cluster == NULL) {
         fprintf(stderr,
-                "holdfastctl: there is no CA in %s; name its directory with --dir, or run: holdfastctl certs create "
-                "-f FILE\n",
+                "holdfastctl: there is no CA in %s; specify its directory with --dir, or run: holdfastctl certs "
+                "create -f FILE\n",
                 directory);
         return false;
     }
@@ -119,14 +119,13 @@ static bool outlast(struct authority *ca, uint32_t days)
         return true;
     }
     if (X509_self_signed(ca->pair.certificate, 0) != 1) {
-        fprintf(stderr,
-                "holdfastctl: %s expires within %" PRIu32 " days; renew it at its own CA, or give fewer --days\n",
+        fprintf(stderr, "holdfastctl: %s expires within %" PRIu32 " days; renew it with its issuer, or lower --days\n",
                 ca->place.certificate, days);
         return false;
     }
     certs_extend_ca(&ca->pair, days + CA_DAYS);
     file_set_report(&ca->files,
-                    "the CA would expire first and is extended; give its new ca.crt to all nodes and clients");
+                    "the CA would expire first and is extended; distribute its new ca.crt to all nodes and clients");
     return write_ca(ca, "renewed");
 }
 
@@ -186,7 +185,7 @@ static bool add_hosts(GENERAL_NAMES *hosts, const char *list)
         host[size > 1 && host[size - 1] == '.' ? size - 1 : size] = '\0';
         good = certs_add_host(hosts, host);
         if (!good) {
-            fprintf(stderr, "holdfastctl: \"%s\" is no host; expected names and IP addresses without ports\n", host);
+            fprintf(stderr, "holdfastctl: \"%s\" is not a host; expected names and IP addresses without ports\n", host);
         }
     }
     mem_free(copy);
@@ -314,7 +313,7 @@ int command_certs_create(const struct cli_arguments *arguments)
         return CLI_USAGE;
     }
     if (strpbrk(ca.options->install_dir, "\"\\\n") != NULL) {
-        return cli_misuse(arguments, "--install-dir: expected a path without quotes, backslashes and line ends");
+        return cli_misuse(arguments, "--install-dir: expected a path without quotes, backslashes or newlines");
     }
     if (config_load_declared(path, &config, &problem) != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
@@ -328,7 +327,7 @@ int command_certs_create(const struct cli_arguments *arguments)
     if (good) {
         fprintf(stderr,
                 "Keep %s secret; no node needs it. Copy the files in %s/nodes/NAME to %s on each machine,\n"
-                "for the user of holdfastd. Every configuration file gets the same lines.\n",
+                "readable by the user that runs holdfastd. Add the same lines to every configuration file.\n",
                 ca.place.key, ca.options->directory, ca.options->install_dir);
         certs_print_groups(ca.options, false, config.peer_tls.shared_name, stdout);
     }
@@ -490,8 +489,8 @@ int command_certs_revoke(const struct cli_arguments *arguments)
     bool good = certs_visit(ca.place.folder, hand_out_list, &ca) && file_set_write(&ca.files);
     if (good) {
         fprintf(stderr,
-                "wrote %s/ca.crl, and a copy for each node. It counts at a node when you have copied it there,\n"
-                "and crl_file names it in client_tls and peer_tls.\n",
+                "wrote %s/ca.crl, and a copy for each node. It takes effect on a node once you copy it there\n"
+                "and set it as crl_file in client_tls and peer_tls.\n",
                 ca.place.folder);
     }
     return finish(&ca, good);

@@ -182,8 +182,7 @@ static enum cli_exit stop_apply(struct cli_session *session, enum cli_exit code)
     if (cluster_set_paused(session, false) != CLI_OK) {
         fprintf(stderr, "holdfastctl: the autopilot is still paused: holdfastctl cluster resume\n");
     }
-    fprintf(stderr, "holdfastctl: %s; the same command continues with the remaining steps\n",
-            stopping ? "stopped" : "a step failed");
+    fprintf(stderr, "holdfastctl: %s; run the same command again to resume\n", stopping ? "stopped" : "a step failed");
     return code == CLI_OK ? CLI_FAILED : code;
 }
 

@@ -113,10 +113,8 @@ static enum cli_exit look(struct cli_session *session, const char *name, char te
         find_wait(session, c, m, text);
     }
     if (m != NULL && text[0] != '\0' && c->wish != NULL && c->wish->paused) {
-        fprintf(
-            stderr,
-            "holdfastctl: %s, and the autopilot is paused; run 'holdfastctl cluster resume', and this command again\n",
-            text);
+        fprintf(stderr, "holdfastctl: %s, and the autopilot is paused; run 'holdfastctl cluster resume', then retry\n",
+                text);
         code = CLI_FAILED;
     }
     cli_free(c);

@@ -45,8 +45,8 @@ void cli_warn_of_upgrade_if(const struct cli_arguments *arguments, unsigned leve
     Holdfast__V1__GetClusterResponse *cluster = ask_any(arguments);
     if (cluster != NULL && raises_version(cluster, level)) {
         fprintf(stderr,
-                "holdfastctl: %sthis command needs cluster version %s; "
-                "afterwards no member can go back to holdfast %s\n",
+                "holdfastctl: %sthis command needs cluster version %s; afterwards no member can be downgraded to "
+                "holdfast %s\n",
                 condition, feature_level_release(level), cluster->upgrade->release);
     }
     cli_free(cluster);

@@ -26,7 +26,7 @@ static enum cli_exit take_word(struct side *side, const char *word)
         a->user = side->user = mem_strdup(word);
         side->user[at - word] = '\0';
         if (at == word || strchr(side->user, ':') != NULL) {
-            return cli_misuse(a, "expected only the name of a user before @; give the password with --password-file");
+            return cli_misuse(a, "expected only a user name before @; pass the password with --password-file");
         }
         word = at + 1;
     }

@@ -75,7 +75,7 @@ static bool read_tar(const char *path, struct buffer *out, size_t *architecture)
             return is_whole || fail(path, "the file is damaged or cut off; compare it with SHA256SUMS");
         }
     }
-    return fail(path, "expected the tar file of a release: holdfast-VERSION-linux-amd64.tar.gz, or that for arm64");
+    return fail(path, "expected a release tarball: holdfast-VERSION-linux-amd64.tar.gz, or its arm64 equivalent");
 }
 
 static void kept_path(const char *directory, size_t architecture, char out[PATH_MAX])

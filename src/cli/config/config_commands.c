@@ -46,19 +46,19 @@ struct config_options {
 };
 
 static const struct usage_option option_rows[] = {
-    OPTION_TEXT(config_options, cluster, "cluster", USAGE_TEXT, "NAME", NULL, "Name of the cluster"),
+    OPTION_TEXT(config_options, cluster, "cluster", USAGE_TEXT, "NAME", NULL, "Cluster name"),
     OPTION_TEXT(config_options, nodes, "nodes", USAGE_TEXT, "HOST,...", NULL,
                 "Host names or IPv4 addresses of the machines"),
     OPTION_TEXT(config_options, dns, "dns", USAGE_TEXT, "NAME", NULL,
-                "Instead of --nodes: a DNS name that has the addresses of all machines"),
+                "Instead of --nodes: a DNS name that resolves to all machines"),
     OPTION_COUNT(config_options, expect, "expect", "N", CONFIG_EXPECT_MIN, MEMBERS_MAX, "3",
-                 "With --dns: the machines that create the cluster"),
+                 "With --dns: number of machines that bootstrap the cluster"),
     OPTION_FLAG(config_options, tls, "tls",
-                "Also make a private CA, and certificates for the machines and for the user root"),
+                "Also create a private CA, and certificates for the machines and the root user"),
     OPTION_FLAG(config_options, partitions, "partitions",
-                "Keep each key on three machines, in partitions that split as they grow"),
+                "Shard the keys into partitions that have three replicas and split as they grow"),
     OPTION_TEXT(config_options, release, "release", USAGE_FILE, "FILE", NULL,
-                "Let the bundles of the machines carry and install this tar file of a release"),
+                "Embed this release tarball in the node bundles, which then install it"),
 };
 const struct usage_set config_options = OPTION_SET(config_options, option_rows);
 
@@ -170,7 +170,7 @@ static const char *plan(struct setup *s, const struct cli_arguments *a, struct p
     bool named = print_config(a, text);
     (void)fclose(text);
     if (!named) {
-        return "--nodes: expected host names or IPv4 addresses without ports, with commas between them";
+        return "--nodes: expected comma-separated host names or IPv4 addresses without ports";
     }
     return config_parse_declared("holdfast.conf", view_of(s->text, s->text_size), &s->config, problem) == OK
                ? NULL
@@ -367,7 +367,7 @@ static enum cli_exit write_directory(struct setup *s)
     if (has_tls(s)) {
         fprintf(stderr, "Keep %s/ca.key secret; no node needs it. Next:\n", s->certs_dir);
     } else {
-        fprintf(stderr, "Without --tls, every program that reaches the machines can read and write all data. Next:\n");
+        fprintf(stderr, "Without --tls, anyone who can reach the machines can read and write all data. Next:\n");
     }
     for (size_t i = 0; i < s->config.member_count; i++) {
         const char *node = s->config.members[i].name;
@@ -416,9 +416,9 @@ static bool read_directory(struct setup *s, struct problem *problem)
         (void)fclose(file);
     }
     if (size <= 0 || s->text[size - 1] != '\n' || strstr(s->text, "\nEND\n") != NULL) {
-        problem_set(problem, "%s: expected a line end after its last line, and no line that is only END", path);
+        problem_set(problem, "%s: expected a trailing newline, and no line that is only END", path);
     } else if (s->config.cluster[0] == '\0' || s->config.node[0] != '\0') {
-        problem_set(problem, "%s is no file for all machines; expected cluster, and no node", path);
+        problem_set(problem, "%s is not a file for all machines; expected cluster, and no node", path);
     } else if (has_tls(s) && strcmp(s->config.peer_tls.cert_file, TLS_FOLDER "/node.crt") != 0) {
         problem_set(problem, "%s: peer_tls.cert_file is not where a bundle puts it; expected " TLS_FOLDER "/node.crt",
                     path);

@@ -227,13 +227,13 @@ static enum cli_exit load_tls(struct credentials *c, const struct cli_arguments 
         used = used || a->schemes[i] == SCHEME_HTTPS || (wanted && a->schemes[i] == SCHEME_NONE);
         if (wanted && a->schemes[i] == SCHEME_HTTP && address_socket_path(a->endpoints[i]) == NULL) {
             fprintf(stderr,
-                    "holdfastctl: http://%s is not encrypted, and uses neither --cacert nor --cert; "
-                    "write https:// for TLS\n",
+                    "holdfastctl: http://%s is not encrypted, and uses neither --cacert nor --cert; use https:// for "
+                    "TLS\n",
                     a->endpoints[i]);
         }
     }
     if ((a->cert_file == NULL) != (a->key_file == NULL)) {
-        return cli_misuse(a, "--cert and --key go together, as do HOLDFASTCTL_CERT and HOLDFASTCTL_KEY");
+        return cli_misuse(a, "--cert and --key must be used together, as must HOLDFASTCTL_CERT and HOLDFASTCTL_KEY");
     }
     struct problem problem = {""};
     bool good = !used || read_tls(c, &problem);

@@ -830,6 +830,7 @@ static enum err break_off_protocol(struct grpc_channel *channel)
     if (tls_reason(channel->tls)[0] == '\0') {
         return break_off(channel, channel->mismatch != NULL ? channel->mismatch : "does not speak gRPC");
     }
+    /* cli_unreachable recognizes a TLS failure by this prefix. */
     (void)snprintf(why, sizeof(why), "TLS: %s (%s)", tls_reason(channel->tls),
                    tls_was_answered(channel->tls) ? "see --cacert, --cert and --key" : "use http://");
     return break_off(channel, why);

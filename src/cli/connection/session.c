@@ -186,7 +186,9 @@ static bool makes_another_round(const struct cli_session *session, struct cli_po
 static enum cli_exit report_unknown(const struct cli_session *session, struct cli_policy policy)
 {
     if (!policy.quiet && !policy.settles_unknown) {
-        fprintf(stderr, "holdfastctl: %s\n  the write may have happened; read the key before writing again\n",
+        fprintf(stderr,
+                "holdfastctl: %s\n"
+                "  the write may have happened; read the key before retrying\n",
                 session->problem);
     }
     return CLI_UNKNOWN;
@@ -204,7 +206,7 @@ static enum cli_exit report_refusal(struct cli_session *session, struct cli_poli
     }
     (void)cli_refused(endpoint, answer->status, answer->message);
     if (answer->status == GRPC_UNAVAILABLE) {
-        fprintf(stderr, "  look at the cluster with: holdfastctl status\n");
+        fprintf(stderr, "  check the cluster with: holdfastctl status\n");
     }
     return CLI_FAILED;
 }

@@ -123,7 +123,7 @@ static enum cli_exit write_tree(struct export_job *job)
     if (error != OK) {
         (void)fflush(stdout);
         fprintf(stderr, "holdfastctl: %s\n  %s\n", problem.text,
-                error == ERR_INVALID ? "nothing was written" : "remove the cause, and run the command again");
+                error == ERR_INVALID ? "nothing was written" : "fix the cause and run the command again");
         return CLI_FAILED;
     }
     return CLI_OK;
@@ -146,7 +146,7 @@ int command_export(const struct cli_arguments *arguments)
         job.directory = NULL;
     }
     if (job.directory != NULL && is_named_as_json(job.directory)) {
-        return cli_misuse(arguments, "JSON Lines go to standard output; write > before the name of the file");
+        return cli_misuse(arguments, "JSON Lines go to standard output; use > to redirect them to a file");
     }
     if (job.directory == NULL && job.prunes) {
         return cli_misuse(arguments, "--prune needs a DIRECTORY");

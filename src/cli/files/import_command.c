@@ -11,7 +11,7 @@
 #include <ctype.h>
 
 static const struct usage_option option_rows[] = {
-    OPTION_FLAG(files_options, prunes, "prune", "Delete the keys with PREFIX that FILE does not have"),
+    OPTION_FLAG(files_options, prunes, "prune", "Delete keys under PREFIX that are not in FILE"),
 };
 const struct usage_set files_options = OPTION_SET(files_options, option_rows);
 
@@ -107,12 +107,12 @@ static enum cli_exit run(struct restore_job *job)
     (void)fflush(stdout);
     if (!job->finished && job->written > 0) {
         fprintf(stderr,
-                "holdfastctl: %" PRIu64 " keys were written before that; run the command again for the others\n",
+                "holdfastctl: %" PRIu64 " keys were written before that; run the command again to write the rest\n",
                 job->written);
     } else if (job->finished && job->kept > 0) {
         fprintf(stderr,
-                "holdfastctl: clients have changed %" PRIu64 " keys since revision %" PRId64
-                ", so %s; a new --plan shows the differences\n",
+                "holdfastctl: clients have changed %" PRIu64 " keys since revision %" PRId64 ", so %s; run --plan "
+                "again to see the differences\n",
                 job->kept, job->seen_revision, job->is_atomic ? "nothing was written" : "these were not written");
         code = CLI_FAILED;
     }

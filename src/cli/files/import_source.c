@@ -72,10 +72,10 @@ static enum err read_item(void *context, const struct tree_item *item, struct pr
         return read_file(context, item, problem);
     case TREE_OTHER:
         return pair_mistake(problem, (struct pair_origin){.file = item->shown},
-                            "it is a symbolic link or a special file; expected a plain file or a folder");
+                            "it is a symbolic link or a special file; expected a regular file or a directory");
     case TREE_HIDDEN:
         if (text_after(item->name, ".git") == NULL && text_after(item->name, ".holdfast-") == NULL) {
-            fprintf(stderr, "holdfastctl: %s is left out; for a key, write %%2E instead of the first dot\n",
+            fprintf(stderr, "holdfastctl: %s is left out; to import it, replace the leading dot with %%2E\n",
                     escape_line(item->shown).text);
         }
         break;

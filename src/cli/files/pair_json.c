@@ -185,7 +185,7 @@ static enum err explain_syntax(const struct reading *r, const json_error_t *caus
     struct pair_origin at = r->at;
     at.line += cause->line > 1 ? (size_t)cause->line - 1 : 0;
     if (json_error_code(cause) == json_error_invalid_utf8) {
-        return pair_mistake(r->problem, at, "the text is no UTF-8; save it as UTF-8");
+        return pair_mistake(r->problem, at, "the text is not UTF-8; save it as UTF-8");
     }
     /* jansson ends its text with the token at which it has stopped. */
     const char *token = strstr(cause->text, " near '");
@@ -332,7 +332,7 @@ static enum err take_bytes(const struct reading *r, const struct parsed_pair *pa
     const json_t *field = json_object_get(pair->object, name);
     const json_t *base64_field = json_object_get(pair->object, base64_name);
     if (field != NULL && base64_field != NULL) {
-        return pair_mistake(r->problem, pair->origin, "\"%s\" and \"%s\" exclude each other", name, base64_name);
+        return pair_mistake(r->problem, pair->origin, "\"%s\" and \"%s\" are mutually exclusive", name, base64_name);
     }
     if (field == NULL && base64_field == NULL) {
         return pair_mistake(r->problem, pair->origin, "\"%s\" is missing", name);
@@ -343,7 +343,7 @@ static enum err take_bytes(const struct reading *r, const struct parsed_pair *pa
         is_base64 = true;
     }
     if (!json_is_string(field)) {
-        return pair_mistake(r->problem, pair->origin, "\"%s\" is no string; expected it in double quotes", name);
+        return pair_mistake(r->problem, pair->origin, "\"%s\" is not a string; expected it in double quotes", name);
     }
     struct view text = string_view(field);
     if (!is_base64) {
@@ -353,7 +353,7 @@ static enum err take_bytes(const struct reading *r, const struct parsed_pair *pa
     size_t start = out->size, size = 0;
     bool is_well_formed = base64_field != NULL || is_strict_base64(field);
     if (!is_well_formed || base64_read(text, buffer_extend(out, base64_bytes_max(text.size)), &size) != OK) {
-        return pair_mistake(r->problem, pair->origin, "\"%s\" is no base64", name);
+        return pair_mistake(r->problem, pair->origin, "\"%s\" is not base64", name);
     }
     out->size = start + size;
     return OK;

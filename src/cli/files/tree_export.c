@@ -54,7 +54,7 @@ static enum err look_at(void *context, const struct tree_item *item, struct prob
     struct exporting *e = context;
     if (!e->is_marked && item->kind != TREE_HIDDEN) {
         return pair_mistake(problem, (struct pair_origin){.file = e->job->directory},
-                            "it is not empty, and no export has made it. If an export may replace its files, create "
+                            "it is not empty, and no export has made it. To let export overwrite its files, create "
                             "the file " TREE_MARK " there");
     }
     if (!e->job->prunes && is_stranger(e, item)) {
@@ -262,7 +262,8 @@ static enum err update_tree(struct exporting *e, struct problem *problem)
     }
     if (e->strangers > 0) {
         return pair_mistake(problem, (struct pair_origin){.file = directory},
-                            "%" PRIu64 " files are no keys of the prefix; move them away, or delete them with --prune",
+                            "%" PRIu64 " files do not match any key under the prefix; move them away, or delete them "
+                            "with --prune",
                             e->strangers);
     }
     if (!e->is_marked && !replace_file(e->root, TREE_MARK, view_of_text(MARK_TEXT), NULL)) {

@@ -26,7 +26,7 @@
 
 static const struct usage_option option_rows[] = {
     OPTION_TEXT(check_options, replace_group, "replace", USAGE_TEXT, "GROUP", NULL,
-                "With -f: treat the kv.db of this group as damaged, so that the node fetches a copy at its start"),
+                "With -f: mark this group's kv.db as corrupt, so that the node fetches a new copy at startup"),
 };
 const struct usage_set check_options = OPTION_SET(check_options, option_rows);
 

@@ -140,8 +140,8 @@ static bool check_all(const char *data_dir, bool json, struct problem *problem)
     listing_end(&f.listing);
     if (f.damaged_tables > 0) {
         problem_set(problem,
-                    "start the node: it replaces a damaged kv.db by the copy of another member. If there is none, "
-                    "restore a backup, or save the sound keys with holdfastctl snapshot salvage");
+                    "start the node: it replaces a corrupt kv.db with a copy from another member. If there is none, "
+                    "restore a backup, or save the intact keys with holdfastctl snapshot salvage");
     }
     return !f.failed;
 }
@@ -175,7 +175,7 @@ int check_files(const struct cli_arguments *arguments)
     const struct check_options *options = CLI_OPTIONS(arguments, check_options);
     uint32_t group = 0;
     if (options->replace_group != NULL && !group_of(options->replace_group, &group)) {
-        return cli_misuse(arguments, "--replace expects the number of a group, such as 0");
+        return cli_misuse(arguments, "--replace expects a group number, such as 0");
     }
     struct config *config = mem_zalloc(sizeof(*config));
     struct problem problem = {""};

@@ -20,7 +20,7 @@ struct du_options {
 };
 
 static const struct usage_option option_rows[] = {
-    OPTION_TEXT(du_options, separator, "separator", USAGE_TEXT, "TEXT", "/", "What ends the name of a folder"),
+    OPTION_TEXT(du_options, separator, "separator", USAGE_TEXT, "TEXT", "/", "Separator between the levels of a key"),
 };
 const struct usage_set du_options = OPTION_SET(du_options, option_rows);
 

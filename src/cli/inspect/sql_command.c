@@ -29,17 +29,16 @@ struct sql_options {
 };
 
 static const struct usage_option option_rows[] = {
-    OPTION_FLAG(sql_options, csv, "csv", "Print comma-separated values, with a line of titles"),
-    OPTION_FLAG(sql_options, raw, "raw",
-                "With --csv: leave text as it is, also if a spreadsheet would run it as a formula"),
+    OPTION_FLAG(sql_options, csv, "csv", "Print CSV with a header row"),
+    OPTION_FLAG(sql_options, raw, "raw", "With --csv: do not escape text that a spreadsheet would run as a formula"),
     OPTION_TEXT(sql_options, save_file, "save", USAGE_FILE, "FILE", NULL,
-                "Write all views into a new SQLite file, with the keys of one revision"),
+                "Save all views to a new SQLite file, with the keys at a single revision"),
 };
 const struct usage_set sql_options = OPTION_SET(sql_options, option_rows);
 
-static const char help[] = "End a query with a semicolon. Ctrl-C stops it.\n"
+static const char help[] = "End a query with a semicolon. Ctrl-C cancels it.\n"
                            "  .tables                 the views and their columns\n"
-                           "  .mode " SQL_FORMATS "    how answers are printed\n"
+                           "  .mode " SQL_FORMATS "    output format\n"
                            "  .quit                   or Ctrl-D\n";
 static const char views[] =
     "SELECT s.name AS view, (SELECT group_concat(name, ', ') FROM pragma_table_info(s.name)) AS columns"
@@ -309,11 +308,12 @@ static char *find_data_dir(const struct cli_arguments *arguments)
     } else if (named != NULL && is_database(named)) {
         fprintf(stderr,
                 "holdfastctl: %s is a single SQLite file; expected a data directory or a configuration\n"
-                "  help: name the folder that has raft.db, or open this file with sqlite3 -readonly\n",
+                "  help: specify the directory that contains raft.db, or open this file with sqlite3 -readonly\n",
                 named);
     } else {
         fprintf(stderr,
-                "holdfastctl: %s\n  help: sql reads a node on this machine; -f names its configuration or its data "
+                "holdfastctl: %s\n"
+                "  help: sql reads a node on this machine; use -f to specify its configuration file or data "
                 "directory\n",
                 problem.text);
     }
@@ -368,7 +368,7 @@ int command_sql(const struct cli_arguments *arguments)
         return cli_misuse(arguments, "expected --csv or --output, not both");
     }
     if (options->raw && !options->csv) {
-        return cli_misuse(arguments, "--raw is about the text in CSV; expected --csv");
+        return cli_misuse(arguments, "--raw applies only to CSV output; expected --csv");
     }
     struct shell shell = {.format = format_of(arguments), .raw = options->raw};
     struct problem problem = {""};

@@ -21,7 +21,9 @@ static enum cli_exit call_until_known(const struct cli_arguments *arguments, con
     code = cli_call(&session, METHOD_ADD, &request->base, again, response);
     cli_session_close(&session);
     if (code != CLI_OK) {
-        fprintf(stderr, "holdfastctl: %s\n  the number may have been added: read the key before you add again\n",
+        fprintf(stderr,
+                "holdfastctl: %s\n"
+                "  the number may have been added: read the key before retrying\n",
                 session.problem);
         return CLI_UNKNOWN;
     }
@@ -54,7 +56,7 @@ int command_add(const struct cli_arguments *arguments)
     request.ttl_s = arguments->has_ttl ? arguments->ttl_s : 0;
     request.idempotency_key = cli_binary(view_of(idempotency_key, sizeof(idempotency_key)));
     if (arguments->word_count == 3 && !usage_number(arguments->words[2], INT64_MIN, INT64_MAX, &request.number)) {
-        return cli_misuse(arguments, "N is not a whole number of 64 bits");
+        return cli_misuse(arguments, "N is not a 64-bit integer");
     }
     enum cli_exit code = call_until_known(arguments, &request, &response);
     if (code == CLI_OK) {

@@ -29,15 +29,19 @@ struct get_options {
 };
 
 static const struct usage_option option_rows[] = {
-    OPTION_FLAG(get_options, count_only, "count-only", "Only how many keys there are"),
+    OPTION_FLAG(get_options, count_only, "count-only", "Print only the number of keys"),
     OPTION_TIME(get_options, max_staleness_ms, "max-staleness",
-                "Answer from the asked node's own state if it is certainly not older than this"),
-    OPTION_CHOICE(get_options, sort_order, "order", CLI_SORT_ORDERS, "Order of the result"),
-    OPTION_CHOICE(get_options, sort_target, "sort-by", CLI_SORT_TARGETS, "What the order goes by"),
-    OPTION_NUMBER(get_options, min_mod_revision, "min-mod-rev", "REVISION", "Only keys changed at it or later"),
-    OPTION_NUMBER(get_options, max_mod_revision, "max-mod-rev", "REVISION", "Only keys changed at it or earlier"),
-    OPTION_NUMBER(get_options, min_create_revision, "min-create-rev", "REVISION", "Only keys created at it or later"),
-    OPTION_NUMBER(get_options, max_create_revision, "max-create-rev", "REVISION", "Only keys created at it or earlier"),
+                "Read from the node's local state if it is guaranteed to be at most this stale"),
+    OPTION_CHOICE(get_options, sort_order, "order", CLI_SORT_ORDERS, "Sort order"),
+    OPTION_CHOICE(get_options, sort_target, "sort-by", CLI_SORT_TARGETS, "Field to sort by"),
+    OPTION_NUMBER(get_options, min_mod_revision, "min-mod-rev", "REVISION",
+                  "Only keys last modified at or after this revision"),
+    OPTION_NUMBER(get_options, max_mod_revision, "max-mod-rev", "REVISION",
+                  "Only keys last modified at or before this revision"),
+    OPTION_NUMBER(get_options, min_create_revision, "min-create-rev", "REVISION",
+                  "Only keys created at or after this revision"),
+    OPTION_NUMBER(get_options, max_create_revision, "max-create-rev", "REVISION",
+                  "Only keys created at or before this revision"),
 };
 const struct usage_set get_options = OPTION_SET(get_options, option_rows);
 
@@ -216,7 +220,7 @@ static enum cli_exit get(struct get *g, struct view key, struct view end)
     const struct cli_arguments *arguments = g->arguments;
     const struct get_options *options = CLI_OPTIONS(arguments, get_options);
     if (arguments->serializable && options->max_staleness_ms > 0) {
-        return cli_misuse(arguments, "--serializable and --max-staleness exclude each other");
+        return cli_misuse(arguments, "--serializable and --max-staleness are mutually exclusive");
     }
     g->session.max_staleness_ms = options->max_staleness_ms;
     enum cli_exit code = arguments->at != NULL ? find_time(g, key, end) : CLI_OK;

@@ -6,10 +6,10 @@ const char *cli_key_end(struct view *key, const struct view *range_end, bool pre
 {
     static const uint8_t zero[] = {0};
     if (range_end != NULL && (prefix || from_key)) {
-        return "RANGE_END goes with neither --prefix nor --from-key";
+        return "RANGE_END cannot be combined with --prefix or --from-key";
     }
     if (prefix && from_key) {
-        return "--prefix and --from-key exclude each other";
+        return "--prefix and --from-key are mutually exclusive";
     }
     if (range_end != NULL) {
         *end = bytes_copy(*range_end);

@@ -20,7 +20,7 @@ static bool take_lease(const char *value, void *values, char *problem)
 {
     struct put_options *options = values;
     (void)snprintf(problem, USAGE_PROBLEM_MAX,
-                   "is no id of a lease; expected hexadecimal digits, as lease grant prints them");
+                   "is not a lease ID; expected hexadecimal digits, as printed by lease grant");
     return cli_parse_lease(value, &options->lease);
 }
 
@@ -29,7 +29,7 @@ static const struct usage_option put_rows[] = {
      .kind = USAGE_OTHER,
      .value = "ID",
      .take = take_lease,
-     .text = "Attach the key to this lease (hexadecimal); 0: to none"},
+     .text = "Attach the key to this lease (hexadecimal ID, or 0 for none)"},
     OPTION_FLAG(put_options, ignore_value, "ignore-value", "Keep the key's value"),
     OPTION_FLAG(put_options, ignore_lease, "ignore-lease", "Keep the key's lease"),
 };
@@ -40,7 +40,7 @@ struct compact_options {
 };
 
 static const struct usage_option compact_rows[] = {
-    OPTION_FLAG(compact_options, physical, "physical", "Wait until the history is gone from the disk"),
+    OPTION_FLAG(compact_options, physical, "physical", "Wait until the history has been removed from disk"),
 };
 const struct usage_set compact_options = OPTION_SET(compact_options, compact_rows);
 
@@ -52,7 +52,7 @@ int command_put(const struct cli_arguments *arguments)
     struct buffer value = {0};
     enum cli_exit code = CLI_OK;
     if (arguments->has_ttl && (options->lease != 0 || options->ignore_lease)) {
-        return cli_misuse(arguments, "--ttl goes with neither --lease nor --ignore-lease");
+        return cli_misuse(arguments, "--ttl cannot be combined with --lease or --ignore-lease");
     }
     if (arguments->word_count == 3) {
         buffer_append(&value, arguments->words[2], strlen(arguments->words[2]));
@@ -167,7 +167,7 @@ int command_compact(const struct cli_arguments *arguments)
                 "holdfastctl: the history is still being deleted from the disk; this continues in the background\n");
         }
     } else if (code == CLI_UNKNOWN) {
-        fprintf(stderr, "holdfastctl: no endpoint says whether it was compacted; the same command may be repeated\n");
+        fprintf(stderr, "holdfastctl: no endpoint says whether it was compacted; it is safe to retry\n");
     }
     if (code != CLI_OK) {
         return code;

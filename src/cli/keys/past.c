@@ -50,7 +50,7 @@ static enum cli_exit ask_revision(struct cli_session *session, struct past *past
         past->oldest_ms = times->oldest != NULL ? times->oldest->time_ms : 0;
         cli_free(times);
     } else if (session->answer.status == GRPC_UNIMPLEMENTED || session->answer.status == GRPC_FAILED_PRECONDITION) {
-        fprintf(stderr, "  revisions have a time from cluster version 0.3 on; --rev works with every version\n");
+        fprintf(stderr, "  revision timestamps require cluster version 0.3 or later; --rev works with every version\n");
     }
     return code;
 }
@@ -121,7 +121,7 @@ enum cli_exit past_parse(const struct cli_arguments *arguments, int64_t now_ms, 
         return CLI_OK;
     }
     if (arguments->revision != 0) {
-        return cli_misuse(arguments, "--at and --rev exclude each other");
+        return cli_misuse(arguments, "--at and --rev are mutually exclusive");
     }
     if (!wall_time_parse(arguments->at, now_ms, &out->time_ms, &problem)) {
         return cli_misuse(arguments, problem.text);
@@ -171,7 +171,8 @@ void past_print_missing(const struct past *past)
         fprintf(stderr, "holdfastctl: %s is before the kept history; the oldest time is %s\n",
                 wall_time_text(past->time_ms).text, wall_time_text(past->oldest_ms).text);
     } else {
-        fprintf(stderr, "holdfastctl: no revision of this cluster has a time yet; times begin with its next write\n");
+        fprintf(stderr,
+                "holdfastctl: no revision of this cluster has a time yet; timestamps start with the next write\n");
     }
 }
 

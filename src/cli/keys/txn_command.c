@@ -24,12 +24,12 @@ struct txn_options {
 };
 
 static const struct usage_option option_rows[] = {
-    OPTION_FLAG(txn_options, json, "json", "Read a TxnRequest as etcd's JSON (keys and values in base64)"),
+    OPTION_FLAG(txn_options, json, "json", "Read a TxnRequest in etcd's JSON format (base64 keys and values)"),
     {.name = "interactive",
      .letter = 'i',
      .kind = USAGE_FLAG,
      .offset = OPTION_FIELD(txn_options, interactive, bool),
-     .text = "Ask for each part"},
+     .text = "Prompt for each section"},
 };
 const struct usage_set txn_options = OPTION_SET(txn_options, option_rows);
 
@@ -59,8 +59,8 @@ static enum cli_exit read_text(const struct cli_arguments *arguments, struct buf
         line_number++;
         if (size <= 0 || line[size - 1] != '\n') {
             fprintf(stderr,
-                    "holdfastctl: the transaction ends early, in line %u: each of its three parts is ended by an empty "
-                    "line; add one if nothing is missing\n",
+                    "holdfastctl: the transaction ends early, in line %u: each of its three sections must end with "
+                    "an empty line; add one if nothing is missing\n",
                     line_number);
             code = CLI_USAGE;
             break;

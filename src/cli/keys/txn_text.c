@@ -179,7 +179,7 @@ static const char *parse_compare(struct view line, Etcdserverpb__Compare *compar
             problem = form;
         } else if (txn_word_take(&line, "", &value, &problem) == OK) {
             txn_skip_blanks(&line);
-            problem = line.size > 0 ? "after the value nothing follows"
+            problem = line.size > 0 ? "unexpected text after the value"
                                     : fill_compare(compare, target, &key, &range_end, &value);
         }
     }
@@ -281,7 +281,7 @@ static const char *take_option(const struct txn_word *words, size_t count, size_
         }
         bool set = set_option(option, &value, out);
         bytes_free(&value.bytes);
-        return set ? NULL : "an option's value is missing or no valid one";
+        return set ? NULL : "an option's value is missing or invalid";
     }
     return "this operation has no such option";
 }

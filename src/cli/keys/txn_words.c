@@ -143,10 +143,10 @@ enum err txn_word_take(struct view *in, const char *ends, struct txn_word *out, 
         wrong = take_quoted(&rest, quote, &word);
         if (wrong == NULL && rest.size > 0 && !is_blank(rest.data[0]) &&
             (rest.data[0] == '\0' || strchr(ends, rest.data[0]) == NULL)) {
-            wrong = "after a closing quote comes a blank";
+            wrong = "expected a space after the closing quote";
         }
     } else if (text_begins_with_stray_quote(rest)) {
-        wrong = "a typographic quote does not quote; write \" or '";
+        wrong = "typographic quotes are not supported; use \" or '";
     } else {
         while (rest.size > 0 && !is_blank(rest.data[0]) &&
                (rest.data[0] == '\0' || strchr(ends, rest.data[0]) == NULL)) {

@@ -26,13 +26,12 @@ struct watch_command_options {
 };
 
 static const struct usage_option option_rows[] = {
-    OPTION_FLAG(watch_command_options, from_now, "from-now",
-                "Only what happens from now on (the default without --rev)"),
+    OPTION_FLAG(watch_command_options, from_now, "from-now", "Report only new changes (the default without --rev)"),
     OPTION_FLAG(watch_command_options, progress_notify, "progress-notify",
-                "Also print the revision that a quiet watch has reached"),
-    OPTION_FLAG(watch_command_options, no_put, "no-put", "Without puts"),
-    OPTION_FLAG(watch_command_options, no_delete, "no-delete", "Without deletes"),
-    OPTION_FLAG(watch_command_options, exec, "exec", "Run COMMAND for every event, as -- COMMAND alone does"),
+                "Also print the revision that an idle watch has reached"),
+    OPTION_FLAG(watch_command_options, no_put, "no-put", "Omit put events"),
+    OPTION_FLAG(watch_command_options, no_delete, "no-delete", "Omit delete events"),
+    OPTION_FLAG(watch_command_options, exec, "exec", "Run COMMAND for every event (implied by -- COMMAND)"),
 };
 const struct usage_set watch_command_options = OPTION_SET(watch_command_options, option_rows);
 
@@ -262,7 +261,7 @@ static void on_child(void *context, int wait_status)
         cli_loop_stop(&watch->loop, CLI_OK);
     } else if (code != 0) {
         fprintf(stderr,
-                "holdfastctl: %s ended with exit code %d at revision %" PRId64 "; watch on with --rev %" PRId64 "\n",
+                "holdfastctl: %s ended with exit code %d at revision %" PRId64 "; resume with --rev %" PRId64 "\n",
                 watch->arguments->command[0], code, watch->running_revision, watch->running_revision);
         cli_loop_stop(&watch->loop, CLI_FAILED);
     } else {
@@ -356,9 +355,9 @@ static int check(const struct cli_arguments *a)
     const struct watch_command_options *options = CLI_OPTIONS(a, watch_command_options);
     const char *problem = NULL;
     if (options->from_now && a->revision > 0) {
-        problem = "--from-now and --rev exclude each other";
+        problem = "--from-now and --rev are mutually exclusive";
     } else if (options->exec && a->command == NULL) {
-        problem = "--exec wants a COMMAND: watch KEY --exec -- COMMAND...";
+        problem = "--exec requires a COMMAND: watch KEY --exec -- COMMAND...";
     } else if (options->no_put && options->no_delete) {
         problem = "--no-put and --no-delete leave nothing to watch";
     }

@@ -16,7 +16,7 @@ struct lease_options {
 };
 
 static const struct usage_option option_rows[] = {
-    OPTION_FLAG(lease_options, keys, "keys", "Also print the keys attached"),
+    OPTION_FLAG(lease_options, keys, "keys", "Also list the attached keys"),
 };
 const struct usage_set lease_options = OPTION_SET(lease_options, option_rows);
 

@@ -119,7 +119,8 @@ int command_clients(const struct cli_arguments *arguments)
     bool closes = arguments->word_count > 1;
     if (closes && (arguments->word_count != 3 || strcmp(arguments->words[1], "close") != 0 ||
                    !parse_connection(arguments->words[2], &node, &id))) {
-        return cli_misuse(arguments, "expected nothing, or 'close' and a connection of the list, such as: close n1/17");
+        return cli_misuse(arguments,
+                          "expected no arguments, or 'close' and a connection from the list, such as: close n1/17");
     }
     enum cli_exit code = each_member_open(arguments, &all);
     if (code == CLI_OK) {

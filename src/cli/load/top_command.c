@@ -30,7 +30,7 @@ static const struct usage_option option_rows[] = {
      .value = "TIME",
      .most = SURVEY_SECONDS_MAX * 1000,
      .fallback = "5s",
-     .text = "Take the mean of this time, at most 5m"},
+     .text = "Average over this period, at most 5m"},
 };
 const struct usage_set top_options = OPTION_SET(top_options, option_rows);
 

@@ -24,7 +24,7 @@ struct elect_options {
 };
 
 static const struct usage_option option_rows[] = {
-    OPTION_FLAG(elect_options, listen, "listen", "Print the leader and each later one, without being a candidate"),
+    OPTION_FLAG(elect_options, listen, "listen", "Observe the election: print each leader without campaigning"),
 };
 const struct usage_set elect_options = OPTION_SET(elect_options, option_rows);
 

@@ -346,7 +346,7 @@ void holder_release(struct holder *h)
         code = session.answer.status == GRPC_NOT_FOUND ? CLI_OK : code; /* the lease had already ended */
     }
     if (code != CLI_OK) {
-        fprintf(stderr, "holdfastctl: could not release it; it becomes free when its lease ends, within %u s\n",
+        fprintf(stderr, "holdfastctl: could not release it; it will be released when its lease expires, within %u s\n",
                 h->arguments->ttl_s);
     }
     cli_session_close(&session);

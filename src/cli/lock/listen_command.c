@@ -91,7 +91,7 @@ static void on_signal(void *context, int number, bool from_terminal)
 int command_elect_listen(const struct cli_arguments *arguments)
 {
     if (arguments->wait_ms > 0) {
-        return cli_misuse(arguments, "--wait does not go with --listen");
+        return cli_misuse(arguments, "--wait cannot be combined with --listen");
     }
     if (arguments->word_count != 2 || arguments->words[1][0] == '\0') {
         return cli_misuse(arguments, "expected NAME alone with --listen");

@@ -14,9 +14,9 @@
 #define DAY_MS        INT64_C(86400000)
 #define AGO_MS_MAX    (INT64_MAX / 2) /* far before 1970; sums stop here */
 
-#define EXPECTED                                                                                                   \
-    "expected one like 14:05, 'yesterday 14:05:30', '2026-12-28 14:05 UTC', '1h30m ago', @SECONDS, or the output " \
-    "of date -Ins"
+#define EXPECTED                                                                                                  \
+    "expected a time such as 14:05, 'yesterday 14:05:30', '2026-12-28 14:05 UTC', '1h30m ago', @SECONDS, or the " \
+    "output of date -Ins"
 
 bool time_text_is_utc(const char *zone)
 {
@@ -369,10 +369,10 @@ static const char *advice_for(const char *text)
         return "add the time of day, as in 'yesterday 14:05'";
     }
     if (digits > 0 && is_end(text + digits)) {
-        return "write @SECONDS for the seconds since 1970, --rev for a revision, or a date as in 2026-12-28";
+        return "use @SECONDS for Unix time, --rev for a revision, or a date as in 2026-12-28";
     }
     if (text[0] == '@') {
-        return "@ takes the seconds since 1970, as in @1798466700.250, and no milliseconds";
+        return "@ takes Unix time in seconds, as in @1798466700.250, not milliseconds";
     }
     at = text;
     if (take_spans(&at, &ms) && is_end(at)) {

@@ -141,8 +141,8 @@ static bool settle_zone(const char *text, struct time_text *t, int64_t near_s, s
     /* An operator may say CET in July, and mean the local time there. A text with a weekday comes from a program. */
     if ((zone->months & 1U << utc_time(near_s).tm_mon) == 0 && t->weekday == TIME_TEXT_NONE) {
         problem_set(problem,
-                    "\"%s\": %s is %+03d:00, but summer time may have put clocks there on another offset; write the "
-                    "offset that you mean",
+                    "\"%s\": %s is %+03d:00, but daylight saving time may have put clocks there on another offset; "
+                    "write the offset that you mean",
                     text, t->zone, zone->offset_hours);
         return false;
     }
@@ -165,7 +165,7 @@ static bool find_date(const char *text, const struct time_text *t, int64_t now_s
     }
     *out_s = timegm(&date);
     if (date.tm_mon != t->month - 1 || date.tm_mday != t->day) { /* timegm turns 30 February into a day of March */
-        problem_set(problem, "\"%s\" is no time; the calendar has no such day", text);
+        problem_set(problem, "\"%s\" is not a time; the calendar has no such day", text);
         return false;
     }
     if (t->weekday != TIME_TEXT_NONE && t->weekday != date.tm_wday) {
@@ -247,7 +247,7 @@ bool wall_time_parse(const char *text, int64_t now_ms, int64_t *out_ms, struct p
     struct time_text parts;
     const char *advice = time_text_read(text, &parts);
     if (advice != NULL) {
-        problem_set(problem, "\"%s\" is no time; %s", text, advice);
+        problem_set(problem, "\"%s\" is not a time; %s", text, advice);
         return false;
     }
     int64_t ms = parts.ms;

@@ -38,17 +38,17 @@ static const struct usage_option option_rows[] = {
      .kind = USAGE_TEXT,
      .offset = OPTION_FIELD(partition_options, nodes, const char *),
      .value = "NAME,...",
-     .text = "Members that have the partition, or any"},
+     .text = "Members to place the partition on, or any"},
     {.name = "voters",
      .kind = USAGE_TEXT,
      .offset = OPTION_FIELD(partition_options, voters, const char *),
      .value = "N",
-     .text = "How many of them vote: 1, 3, 5, 7, or cluster for as many as in the cluster"},
+     .text = "Number of voters: 1, 3, 5, 7, or cluster to follow the cluster's voter count"},
     OPTION_COUNT(partition_options, replicas, "replicas", "N", 1, POLICY_VOTERS_MAX, NULL,
-                 "Let the cluster choose so many members for the partition: 1, 3, 5 or 7"),
-    OPTION_FLAG(partition_options, hex, "hex", "AT is in hexadecimal digits"),
-    OPTION_FLAG(partition_options, lower, "lower", "The new partition gets the keys before AT"),
-    OPTION_FLAG(partition_options, offline, "offline", "Ask no node: print what a new cluster would have"),
+                 "Number of automatically placed replicas: 1, 3, 5 or 7"),
+    OPTION_FLAG(partition_options, hex, "hex", "Interpret AT as hexadecimal"),
+    OPTION_FLAG(partition_options, lower, "lower", "Move the keys before AT to the new partition instead"),
+    OPTION_FLAG(partition_options, offline, "offline", "Show the layout of a new cluster without contacting a node"),
 };
 const struct usage_set partition_options = OPTION_SET(partition_options, option_rows);
 
@@ -146,7 +146,7 @@ static enum cli_exit wait_for_rest(struct change *c, const char *placed)
     enum cli_exit code = look(c, placed, &busy);
     while (code == CLI_OK && busy) {
         if (limit_us != 0 && stopwatch_us() - c->began_us >= limit_us) {
-            fprintf(stderr, "holdfastctl: the time of --wait is over, and the cluster continues with this step\n"
+            fprintf(stderr, "holdfastctl: --wait timed out; the cluster continues with this step\n"
                             "  'holdfastctl partition list' shows its progress\n");
             return CLI_UNKNOWN;
         }
@@ -212,9 +212,8 @@ static enum cli_exit carry_out(struct change *c, const struct partition_request 
     }
     code = wait_for_rest(c, r->action == PARTITION_MOVE ? r->partition.name : "");
     if (code == CLI_OK && was_cancelled(r, &c->map)) {
-        fprintf(stderr,
-                "holdfastctl: the step was cancelled; its keys are where they were\n"
-                "  the cluster cancels it when a disk is about to be short of space; the leader's log says so\n");
+        fprintf(stderr, "holdfastctl: the step was cancelled; its keys are where they were\n"
+                        "  the cluster cancels it when a disk is about to run low on space; check the leader's log\n");
         return CLI_FAILED;
     }
     return code;
@@ -287,7 +286,7 @@ static const char *read_place(const struct cli_arguments *arguments, struct part
     for (const char *at = nodes; at != NULL && strcmp(nodes, "any") != 0;) {
         size_t size = strcspn(at, ",");
         if (p->node_count == PARTITION_NODES_MAX || read_name(at, size, p->nodes[p->node_count++]) != NULL) {
-            return "--to: expected up to 16 names of members with commas between them, or any";
+            return "--to: expected up to 16 comma-separated member names, or any";
         }
         at = at[size] == ',' ? at + size + 1 : NULL;
     }

@@ -146,8 +146,9 @@ struct difference {
 
 static enum cli_exit file_problem(void)
 {
-    fprintf(stderr, "holdfastctl: the temporary file with the differences cannot be written or read; is there room "
-                    "in /tmp?\n");
+    fprintf(stderr,
+            "holdfastctl: the temporary file with the differences cannot be written or read; check the free space in "
+            "/tmp\n");
     return CLI_FAILED;
 }
 
@@ -423,7 +424,7 @@ enum cli_exit restore_job_run(struct restore_job *job)
     job->seen_revision = r.present.request.revision;
     job->finished = code == CLI_OK;
     if (job->finished && job->skipped > 0) {
-        fprintf(stderr, "holdfastctl: %" PRIu64 " keys were skipped; remove the cause, and run the command again\n",
+        fprintf(stderr, "holdfastctl: %" PRIu64 " keys were skipped; fix the cause and run the command again\n",
                 job->skipped);
         code = CLI_FAILED;
     }
@@ -513,8 +514,8 @@ enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *pa
         print_outcome(&job, &l);
     } else if (job.written > 0) {
         fprintf(stderr,
-                "holdfastctl: %" PRIu64 " keys were restored before that; run the command again with --rev %" PRId64
-                " for the others\n",
+                "holdfastctl: %" PRIu64 " keys were restored before that; run the command again with --rev "
+                "%" PRId64 " to write the rest\n",
                 job.written, job.seen_revision);
     }
     source_close(&file);

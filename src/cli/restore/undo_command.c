@@ -194,8 +194,8 @@ static enum cli_exit run(struct undo *u)
     }
     if (!job->finished && job->written > 0) {
         fprintf(stderr,
-                "holdfastctl: %" PRIu64 " keys were written before that; undo with %s --seen-rev %" PRId64
-                " writes the others\n",
+                "holdfastctl: %" PRIu64 " keys were written before that; undo with %s --seen-rev %" PRId64 " writes "
+                "the rest\n",
                 job->written, source_options_of(u).text, job->seen_revision);
     } else if (job->finished && job->kept > 0) {
         fprintf(stderr,

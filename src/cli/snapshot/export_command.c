@@ -22,8 +22,9 @@ struct export_options {
 };
 
 static const struct usage_option option_rows[] = {
-    OPTION_TEXT(export_options, etcd_file, "etcd", USAGE_FILE, "FILE", NULL, "Write a snapshot of etcd into this file"),
-    OPTION_TEXT(export_options, from_file, "from", USAGE_FILE, "BACKUP", NULL, "Convert this backup, and ask no node"),
+    OPTION_TEXT(export_options, etcd_file, "etcd", USAGE_FILE, "FILE", NULL, "Write an etcd snapshot to this file"),
+    OPTION_TEXT(export_options, from_file, "from", USAGE_FILE, "BACKUP", NULL,
+                "Convert this backup instead of contacting a node"),
 };
 const struct usage_set export_options = OPTION_SET(export_options, option_rows);
 
@@ -78,7 +79,7 @@ static void print_exported(const struct cli_arguments *arguments, const struct b
     }
     if (file->bytes > ETCD_QUOTA_BYTES / 4 * 3) {
         fprintf(stderr,
-                "holdfastctl: note: etcd refuses writes at 2 GiB, unless you raise its --quota-backend-bytes\n");
+                "holdfastctl: note: etcd rejects writes at 2 GiB, unless you raise its --quota-backend-bytes\n");
     }
 }
 
@@ -120,7 +121,8 @@ static enum cli_exit open_cluster(const struct cli_arguments *arguments, struct 
         if (tries == TRIES_MAX) {
             problem_set(
                 problem,
-                "nothing saved. Try again later, or give up the history: export the file of snapshot save with --from");
+                "nothing saved. Try again later, or export without history: run snapshot save and pass its file to "
+                "--from");
             return CLI_FAILED;
         }
         source_close(out);

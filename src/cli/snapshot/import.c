@@ -20,7 +20,7 @@ static enum err written(struct import *im, enum err error)
     if (error == OK) {
         return OK;
     }
-    problem_set(im->problem, "the temporary file in %s cannot be made: %s; name another folder in TMPDIR", im->folder,
+    problem_set(im->problem, "the temporary file in %s cannot be made: %s; set TMPDIR to another directory", im->folder,
                 err_text(error));
     return ERR_DISK_FULL;
 }

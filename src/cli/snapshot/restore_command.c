@@ -20,9 +20,8 @@ struct snapshot_restore_options {
 
 static const struct usage_option option_rows[] = {
     OPTION_NUMBER(snapshot_restore_options, bump_revision, "bump-revision", "N",
-                  "Add N to the revision and mark all before as compacted, so that watchers and caches notice"),
-    OPTION_FLAG(snapshot_restore_options, exact, "exact",
-                "With --prefix: also delete the keys that FILE does not have"),
+                  "Add N to the revision and mark earlier revisions compacted, so that watchers and caches resync"),
+    OPTION_FLAG(snapshot_restore_options, exact, "exact", "With --prefix: also delete keys that are not in FILE"),
 };
 const struct usage_set snapshot_restore_options = OPTION_SET(snapshot_restore_options, option_rows);
 
@@ -35,8 +34,8 @@ static void warn_of_fewer_voters(const struct config *config, const struct sourc
     uint32_t voters = restore_policy_of(config).voters;
     if (voters != POLICY_VOTERS_AUTO && voters < file->members) {
         fprintf(stderr,
-                "holdfastctl: warning: etcd had %" PRIu64 " members, but only %" PRIu32 " will vote here. "
-                "List all members, and when they run, use holdfastctl cluster scale or etcdctl member promote\n",
+                "holdfastctl: warning: etcd had %" PRIu64 " members, but only %" PRIu32 " will vote here. List all "
+                "members, and once they are running, use holdfastctl cluster scale or etcdctl member promote\n",
                 file->members, voters);
     }
 }
@@ -55,9 +54,8 @@ static enum err check_founder(const struct config *config, const struct source *
         return OK;
     }
     problem_set(problem,
-                "restore the data of etcd only on %s, because each restore makes a cluster of its own. "
-                "Then start %s without a restore: it joins, and receives the data. "
-                "To restore here instead, set bootstrap = true",
+                "restore the data of etcd only on %s, because each restore creates a separate cluster. Then start %s "
+                "without a restore: it joins, and receives the data. To restore here instead, set bootstrap = true",
                 first, config->node);
     return ERR_INVALID;
 }
@@ -117,7 +115,8 @@ int command_snapshot_restore(const struct cli_arguments *arguments)
     }
     if (arguments->file != NULL || options->bump_revision > 0) {
         return cli_misuse(arguments,
-                          "--file and --bump-revision do not go with --prefix, which changes a running cluster");
+                          "--file and --bump-revision cannot be combined with --prefix, which changes a running "
+                          "cluster");
     }
     return (int)restore_keys(arguments, path, view_of_text(arguments->words[prefix_at]), options->exact);
 }

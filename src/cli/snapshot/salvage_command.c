@@ -122,9 +122,8 @@ static void warn_of_leases(const struct kv_merged *copy)
     const struct kv_snapshot_facts facts = *kv_merged_facts(copy);
     if (facts.unknown_leases > 0) {
         fprintf(stderr,
-                "holdfastctl: group-0 lacks %" PRIu64
-                " of the leases that keys have; these keys will end a second after the restore. "
-                "Another survivor may have a newer group-0\n",
+                "holdfastctl: group-0 lacks %" PRIu64 " of the leases that keys have; these keys will expire a "
+                "second after the restore. Another survivor may have a newer group-0\n",
                 facts.unknown_leases);
     }
 }
@@ -183,7 +182,7 @@ int command_snapshot_salvage(const struct cli_arguments *arguments)
     if (good && !is_complete(&s) && !arguments->force) {
         problem_set(
             &problem,
-            "nothing saved; copy these folders from another stopped node, or leave their keys out with --force");
+            "nothing saved; copy these directories from another stopped node, or leave their keys out with --force");
         good = false;
     }
     good = good && save(&s, path, arguments->force, &problem);

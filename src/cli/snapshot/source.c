@@ -90,9 +90,9 @@ static enum err check_log(struct source *s, struct etcd_log *log, bool force, st
         return OK;
     }
     problem_set(problem,
-                "%s. Start etcd again, and use the file of etcdctl snapshot save. --force takes the database as it is. "
-                "That is safe after a clean stop of a healthy etcd 3.4, which does not record "
-                "all entries that it has applied",
+                "%s. Start etcd again, and use a snapshot from etcdctl snapshot save. --force uses the database as "
+                "is. That is safe after a clean shutdown of a healthy etcd 3.4, which does not record all entries "
+                "that it has applied",
                 doubt.text);
     return ERR_TOO_FAR_BEHIND;
 }
@@ -103,7 +103,7 @@ static enum err open_etcd(int fd, bool force, struct source *s, struct problem *
     struct etcd_log log = {0};
     /* This lock also keeps etcd from starting while the file is read. */
     if (flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-        problem_set(problem, "etcd is running on it; stop etcd, or use the file of etcdctl snapshot save");
+        problem_set(problem, "etcd is running on it; stop etcd, or use a snapshot from etcdctl snapshot save");
         return ERR_BUSY_FILE;
     }
     s->has_digest = s->bytes % SECTOR_BYTES != 0;

@@ -23,7 +23,7 @@ struct user_get_options {
 };
 
 static const struct usage_option option_rows[] = {
-    OPTION_FLAG(user_get_options, detail, "detail", "Also print the permissions of each role"),
+    OPTION_FLAG(user_get_options, detail, "detail", "Also show each role's permissions"),
 };
 const struct usage_set user_get_options = OPTION_SET(user_get_options, option_rows);
 
@@ -291,7 +291,7 @@ int command_role_revoke_permission(const struct cli_arguments *a)
 static char *new_password(const struct cli_arguments *a, const char *user)
 {
     if (a->new_password != NULL && a->new_password[0] == '\0') {
-        (void)cli_misuse(a, "the password is empty; for a user without one give --no-password");
+        (void)cli_misuse(a, "the password is empty; to create a user without one, use --no-password");
         return NULL;
     }
     if (a->new_password != NULL) {
@@ -314,7 +314,7 @@ static char *new_password(const struct cli_arguments *a, const char *user)
 int command_user_add(const struct cli_arguments *a)
 {
     if (a->no_password && (a->new_password != NULL || a->new_password_file != NULL)) {
-        return cli_misuse(a, "--no-password and a password exclude each other");
+        return cli_misuse(a, "--no-password and a password are mutually exclusive");
     }
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
     Etcdserverpb__AuthUserAddRequest request;
@@ -465,8 +465,9 @@ static void warn_of_plain_peers(const struct cli_arguments *arguments)
         const Etcdserverpb__Member *m = members->members[i];
         if (m->n_peerurls > 0 && strncmp(m->peerurls[0], "http://", strlen("http://")) == 0) {
             fprintf(stderr,
-                    "holdfastctl: warning: the peer port is plain: every program that reaches it can join and read all "
-                    "data, without a user\n  set up peer_tls, or let only members reach the port\n");
+                    "holdfastctl: warning: the peer port is plain: anyone who can reach it can join and read all "
+                    "data, without authenticating\n"
+                    "  set up peer_tls, or restrict the port to members with a firewall\n");
             break;
         }
     }
@@ -484,7 +485,7 @@ int command_auth_enable(const struct cli_arguments *a)
     cli_session_close(&session);
     if (code != CLI_OK) {
         if (strstr(session.answer.message, "user name not found") != NULL) {
-            fprintf(stderr, "  authentication needs the user root: holdfastctl user add root\n");
+            fprintf(stderr, "  authentication requires the root user: holdfastctl user add root\n");
         }
         return code;
     }

@@ -97,8 +97,8 @@ static enum err check_no_wal(const struct backup *b, struct problem *problem)
     mem_free(wal);
     if (error == OK && there) {
         problem_set(problem,
-                    "%s has a write-ahead log beside it, so it is no complete copy; make one with: sqlite3 -readonly "
-                    "%s \"VACUUM INTO 'copy.db'\"",
+                    "%s has a write-ahead log beside it, so it is not a complete copy; make one with: sqlite3 "
+                    "-readonly %s \"VACUUM INTO 'copy.db'\"",
                     b->path, b->path);
         return ERR_INVALID;
     }
@@ -478,8 +478,8 @@ enum err backup_check_whole(const struct backup *b, struct problem *problem)
         return OK;
     }
     problem_set(problem,
-                "%s has one group of a cluster with partitions; it lacks the keys of the others. "
-                "Expected a file of holdfastctl snapshot save",
+                "%s has one group of a cluster with partitions; it lacks the keys of the others. Expected a file "
+                "from holdfastctl snapshot save",
                 b->path);
     return ERR_INVALID;
 }

@@ -23,7 +23,7 @@ static enum err written(int rc, struct problem *problem)
     if (rc == SQLITE_OK) {
         return OK;
     }
-    problem_set(problem, "the history cannot be kept in a temporary file: %s; name another folder in TMPDIR",
+    problem_set(problem, "the history cannot be kept in a temporary file: %s; set TMPDIR to another directory",
                 sqlite3_errstr(rc));
     return ERR_IO;
 }

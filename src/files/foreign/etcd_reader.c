@@ -119,8 +119,9 @@ static enum err take_alarm(struct reading *r, struct view key)
         return ERR_MALFORMED;
     }
     if (f.numbers[ETCD_ALARM_TYPE] == ALARM_CORRUPT) {
-        r->sink->warn(
-            r->sink, "etcd has the alarm CORRUPT, so its members differ; make sure that this file is from a sound one");
+        r->sink->warn(r->sink,
+                      "etcd has the alarm CORRUPT, so its members differ; make sure that this file is from a healthy "
+                      "member");
     }
     return OK;
 }

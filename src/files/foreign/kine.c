@@ -111,8 +111,8 @@ static enum err check_wal(const char *path, struct problem *problem)
         problem_set(problem, "its -wal file cannot be read");
     } else if (scan.damaged) {
         problem_set(problem,
-                    "its -wal file is damaged at frame %" PRIu64 ", and %" PRIu64 " later transactions are lost. "
-                    "To go on without them, run sqlite3 FILE VACUUM on a copy of both files",
+                    "its -wal file is damaged at frame %" PRIu64 ", and %" PRIu64 " later transactions are lost. To "
+                    "continue without them, run sqlite3 FILE VACUUM on a copy of both files",
                     scan.spoiled_frame, scan.lost_commits);
     }
     return error == OK && !scan.damaged ? OK : ERR_CORRUPT;

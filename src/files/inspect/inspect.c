@@ -161,7 +161,7 @@ static enum err keep_answer(struct inspect *s, struct problem *problem)
     }
     db_done(s->statement);
     if (rc != SQLITE_OK) {
-        problem_set(problem, "the answer cannot be kept in a temporary file: %s; TMPDIR names the folder",
+        problem_set(problem, "the answer cannot be kept in a temporary file: %s; set TMPDIR to another directory",
                     sqlite3_errstr(rc));
         return ERR_IO;
     }
@@ -179,7 +179,7 @@ enum err inspect_run(struct inspect *s, const char **sql, struct problem *proble
     }
     /* ATTACH and BEGIN count as read-only, but have no columns. */
     if (!sqlite3_stmt_readonly(s->statement) || sqlite3_column_count(s->statement) == 0) {
-        problem_set(problem, "only queries are allowed; --save makes a copy for other SQL");
+        problem_set(problem, "only queries are allowed; to run other statements, make a copy with --save");
         return ERR_INVALID;
     }
     s->context.last_change = INT64_MAX;

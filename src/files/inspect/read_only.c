@@ -71,7 +71,7 @@ enum err read_only_open(struct read_only *file, const char *path, int applicatio
     if (fstatat(AT_FDCWD, path, &facts, 0) != 0 || access(path, R_OK) != 0) {
         int number = errno;
         problem_set(problem, "%s cannot be read: %s%s", path, errno_text(number),
-                    number == EACCES ? "; run this as root, or as a member of the group holdfast" : "");
+                    number == EACCES ? "; run this as root, or as a member of the holdfast group" : "");
         return number == ENOENT ? ERR_NOT_FOUND : ERR_IO;
     }
     file->path = mem_strdup(path);

@@ -47,9 +47,8 @@ static enum err look_at_table(struct recover *r, const char *data_dir, struct pr
     }
     if (damage.marked) {
         problem_set(problem,
-                    "%s/group-%" PRIu32
-                    "/kv.db is damaged (%s); recover from another member, restore a backup, or save the "
-                    "sound keys with holdfastctl snapshot salvage",
+                    "%s/group-%" PRIu32 "/kv.db is damaged (%s); recover from another member, restore a backup, or "
+                    "save the intact keys with holdfastctl snapshot salvage",
                     data_dir, r->group, damage.reason);
         return ERR_CORRUPT;
     }
@@ -125,9 +124,9 @@ static enum err refuse_partitions(struct recover *r, const char *data_dir, struc
         problem_set(problem, "%s: the partitions cannot be read: %s", data_dir, err_text(error));
     } else if (found) {
         problem_set(problem,
-                    "%s belongs to a cluster with several Raft groups, which cannot be recovered in place; start a "
-                    "majority of the voters again, or make a backup with holdfastctl snapshot salvage and "
-                    "restore it with holdfastctl snapshot restore",
+                    "%s belongs to a cluster with several Raft groups, which cannot be recovered in place; restart "
+                    "enough voters to restore quorum, or make a backup with holdfastctl snapshot salvage and restore "
+                    "it with holdfastctl snapshot restore",
                     data_dir);
         error = ERR_UNIMPLEMENTED;
     }

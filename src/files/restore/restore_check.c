@@ -117,7 +117,7 @@ void restore_explain_foreign(const char *data_dir, struct problem *problem)
 {
     problem_set(problem,
                 "%s/group-0/kv.db is the store of another cluster than the log beside it: put back the file that "
-                "belongs here. To bring back a backup, empty the directory and run: holdfastctl snapshot restore FILE "
+                "belongs here. To restore a backup, empty the directory and run: holdfastctl snapshot restore FILE "
                 "-f CONFIG",
                 data_dir);
 }

@@ -172,8 +172,8 @@ enum err restore_folder_check_empty(const char *data_dir, struct problem *proble
         fine = fine || (strcmp(e->d_name, "member") == 0 && !is_there(data_dir, "member/."));
         if (!fine) {
             problem_set(problem,
-                        "data_dir %s is not empty: it has %s; a restore makes a new data directory, so move what is in "
-                        "it elsewhere first",
+                        "data_dir %s is not empty: it has %s; a restore creates a new data directory, so move its "
+                        "contents elsewhere first",
                         data_dir, e->d_name);
             error = ERR_INVALID;
         }

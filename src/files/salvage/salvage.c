@@ -169,7 +169,7 @@ static enum err look_without_map(struct salvage *s, const struct table *t, struc
     }
     if (t->serves || t->map_version != 0) {
         problem_set(problem,
-                    "the map of partitions in %s/group-0 is damaged; copy that folder from another stopped node",
+                    "the map of partitions in %s/group-0 is damaged; copy that directory from another stopped node",
                     s->data_dir);
         return ERR_CORRUPT;
     }

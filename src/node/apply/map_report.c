@@ -11,8 +11,8 @@ static void compare(const struct partition_map *listed, const struct partition_m
     if (partition_map_difference(listed, used, difference)) {
         log_event(
             LOG_WARNING, "the cluster keeps its partitions, not those of the configuration file",
-            "difference=\"%s\" next=\"run holdfastctl cluster apply -f FILE, or copy the partitions of the cluster "
-            "to the file; holdfastctl config show has them\"",
+            "difference=\"%s\" next=\"run holdfastctl cluster apply -f FILE, or copy the cluster's partitions from "
+            "holdfastctl config show into the file\"",
             difference);
     }
 }

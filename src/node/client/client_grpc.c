@@ -316,7 +316,7 @@ static void on_request(void *context, struct http2_stream *s)
     if (s->max_staleness_ms[0] != 0 && !parse_staleness(s->max_staleness_ms, &request.max_staleness_us)) {
         refuse_now(
             c, s, content_type,
-            (struct rpc_error){GRPC_INVALID_ARGUMENT, "holdfast: max-staleness-ms is no number of milliseconds"});
+            (struct rpc_error){GRPC_INVALID_ARGUMENT, "holdfast: max-staleness-ms is not a number of milliseconds"});
         return;
     }
     bool known_service = false;

@@ -10,8 +10,9 @@ void duty_identity_log(const struct raft_actor *a, const struct configuration *m
     }
     if (configuration_find_name(members, a->own.name) >= 0 && !a->seen.removed) {
         log_event(LOG_NOTICE, "returns as a new member",
-                  "reason=\"the files of this node were lost, or restored from an older copy\" member_id=%016" PRIx64
-                  " next=\"the leader gives it the former member's place when that one has been silent for a while\"",
+                  "reason=\"the files of this node were lost, or restored from an older copy\" "
+                  "member_id=%016" PRIx64 " next=\"the leader substitutes it for the former member once that has "
+                  "been unreachable for a while\"",
                   a->own.member_id);
         return;
     }

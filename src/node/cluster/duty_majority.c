@@ -92,9 +92,8 @@ static void log_stuck(struct raft_actor *a)
     log_event(
         LOG_ERROR, "no leader can be elected",
         "reason=\"a majority is connected, but too many voters lost files and may not vote\" next=\"start the nodes "
-        "whose files are complete; if they are no majority, stop all nodes and run "
-        "'holdfastctl recover --plan -f CONFIG' on "
-        "each, then 'holdfastctl recover --force -f CONFIG' on the one whose log ends last\"");
+        "whose files are intact; if they do not form a quorum, stop all nodes and run 'holdfastctl recover --plan -f "
+        "CONFIG' on each, then 'holdfastctl recover --force -f CONFIG' on the one with the most recent log\"");
 }
 
 void duty_majority_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)

@@ -82,13 +82,13 @@ static void log_not_admitted(struct raft_actor *a, const struct member_request *
     a->duties->refused_error = error;
     const char *next = "";
     if (error == ERR_UNKNOWN_MEMBER) {
-        next = " next=\"declare it: in this node's list of members, or by 'member add'\"";
+        next = " next=\"declare it in this node's members setting, or with 'member add'\"";
     } else if (error == ERR_IDENTITY) {
-        next = " next=\"'cluster replace' it, or wait until another member votes in its place\"";
+        next = " next=\"run 'cluster replace' on it, or wait until another member replaces it as a voter\"";
     } else if (error == ERR_TOO_MANY_MEMBERS || error == ERR_TOO_LARGE) {
-        next = " next=\"remove a member; none is silent and without a vote, or the autopilot is paused\"";
+        next = " next=\"remove a member; no non-voter is unreachable, or the autopilot is paused\"";
     } else if (error == ERR_UNHEALTHY || error == ERR_NOT_ENOUGH_STARTED) {
-        next = " next=\"start the other voters; if a majority of them is gone for good: 'holdfastctl recover'\"";
+        next = " next=\"start the other voters; if quorum is permanently lost, run 'holdfastctl recover'\"";
     }
     log_event(LOG_WARNING, "node not admitted", "peer=%s member_id=%016" PRIx64 " reason=\"%s\"%s", request->name,
               request->id, err_text(error), next);

@@ -27,19 +27,20 @@ static void log_stuck(const struct raft_actor *a, uint64_t now_us)
     const struct raft_checks *c = &a->checks;
     const char *reason = "no member with holdfast 0.3 or later offers a sound copy";
     const char *next =
-        "start or upgrade another member of the group; if none has a sound copy, restore a backup with 'holdfastctl "
-        "snapshot restore', or save the sound keys with 'holdfastctl snapshot salvage'";
+        "start or upgrade another member of the group; if none has an intact copy, restore a backup with "
+        "'holdfastctl snapshot restore', or save the intact keys with 'holdfastctl snapshot salvage'";
     if (c->repair.allowed_at_us == UINT64_MAX) {
         reason = "store.repairs_per_day is 0";
         next = "check the disk and the memory; then raise that limit, and restart the node";
     } else if (now_us < c->repair.allowed_at_us && c->repair.failures > 0) {
         reason = "copies from other members have failed";
-        next = "see the lines before this one, and make room for a second kv.db on the disk; "
-               "the node tries again by itself";
+        next = "check the preceding log lines and free enough disk space for a second kv.db; the node retries "
+               "automatically";
     } else if (now_us < c->repair.allowed_at_us) {
         reason = "store.repairs_per_day is reached";
         next =
-            "check the disk and the memory; then remove the file 'repairs' in the group's folder, and restart the node";
+            "check the disk and the memory; then remove the file 'repairs' in the group's directory, and restart the "
+            "node";
     }
     log_event(
         LOG_ERROR, "replica cannot be repaired", "group=%" PRIu32 " reason=\"%s\"%s next=\"%s\"", a->to.group, reason,

@@ -330,8 +330,8 @@ static void judge_damage(const struct groups_actor *a, struct log_recovered *fou
     found->may_not_vote = found->lost_entries && !a->accept_damaged_log;
     if (found->may_not_vote) {
         log_event(LOG_ERROR, "the only voter of a group has lost writes",
-                  "group=%" PRIu32
-                  " next=\"put back what was lost, restore a backup, or start with --accept-damaged-log\"",
+                  "group=%" PRIu32 " next=\"recover the lost files, restore a backup, or start with "
+                  "--accept-damaged-log\"",
                   a->opening);
     }
 }
@@ -480,8 +480,8 @@ static void settle_limits(struct groups_actor *a)
     limits_log_sum(&a->limits, a->logged_count);
     if (a->files.taken > 0) {
         log_event(LOG_NOTICE, "fewer clients can connect than client.connections_max",
-                  "connections=%" PRIu64 " reason=\"the groups need open files\" "
-                  "next=\"raise LimitNOFILE= or ulimit -n, if more clients will come\"",
+                  "connections=%" PRIu64 " reason=\"the groups need open files\" next=\"raise LimitNOFILE= or ulimit "
+                  "-n if you expect more clients\"",
                   a->files.connections_max - a->files.taken);
     }
 }

@@ -51,8 +51,7 @@ static void failed(struct multi_actor *a, struct multi_transfer *t, enum err err
         return;
     }
     if (error == ERR_TIMEOUT && ++t->timeouts == TRANSFER_WARN_TIMEOUTS) {
-        log_event(LOG_WARNING, "split or merge waits",
-                  "group=%" PRIu32 " next=\"see that a majority of the group's voters runs\"",
+        log_event(LOG_WARNING, "split or merge waits", "group=%" PRIu32 " next=\"restore the group's quorum\"",
                   t->job.kept.request.group);
     }
     t->source.id = t->target.id = t->proposed_version = 0;
@@ -229,8 +228,7 @@ static void give_up(struct multi_actor *a, struct multi_transfer *t, const char 
     enum err error = partition_map_cancel(&map, problem);
     ASSERT(error == OK); /* it is copying */
     log_event(LOG_WARNING, "split or merge is given up",
-              "reason=\"a disk is about to be short of space\" member=%s next=\"free disk space, and begin again\"",
-              member);
+              "reason=\"a disk is about to be short of space\" member=%s next=\"free disk space and retry\"", member);
     t->proposed_version = map.version;
     multi_job_propose_map(a, &t->job, &map, map_changed);
 }

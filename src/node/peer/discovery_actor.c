@@ -47,8 +47,7 @@ static void failed(struct discovery_actor *a, const char *reason)
     uint64_t hash = checksum64(view_of_text(reason)) | 1;
     if (a->logged != hash) {
         a->logged = hash;
-        log_event(LOG_WARNING, "discovery failed", "%s=%s reason=\"%s\" next=\"asking again\"", key_of(a), a->name,
-                  reason);
+        log_event(LOG_WARNING, "discovery failed", "%s=%s reason=\"%s\" next=\"retrying\"", key_of(a), a->name, reason);
     }
 }
 

@@ -92,8 +92,8 @@ static int take_answer(struct name_follower *f, const struct resolve_answer *ans
     bool unreachable = gone && fd < 0;
     if (unreachable && !f->warned) {
         log_event(LOG_WARNING, "a port listens on an address that this machine has lost",
-                  "name=%s port=%u next=\"give the name an address of this machine, on which that port is free\"",
-                  f->host, f->port);
+                  "name=%s port=%u next=\"point the name at a local address on which that port is free\"", f->host,
+                  f->port);
     }
     f->warned = unreachable;
     f->deadline_us = now_us + (unreachable ? LOOK_AGAIN_US : LOOK_EVERY_US);

@@ -88,7 +88,7 @@ void peer_lookup_done(struct peer *p)
         out->names_logged = 0;
     } else if (out->found.count > 0 && peer_is_news(&out->names_logged, out->found.reason)) {
         log_event(LOG_WARNING, "name cannot be resolved",
-                  "peer=%s address=%s reason=\"%s\" next=\"dialling the address that is known\"", p->settings.name,
+                  "peer=%s address=%s reason=\"%s\" next=\"using the last known address\"", p->settings.name,
                   out->dialled, out->found.reason);
     }
 }

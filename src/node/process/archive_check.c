@@ -139,8 +139,8 @@ static struct problem ways_out(const struct archive_check *check)
 {
     struct problem text;
     problem_set(&text,
-                "To bring the data back, stop holdfastd on one node, and run there: holdfastctl backup restore -f %s. "
-                "To begin empty on purpose, set backup.to to an empty place on all nodes, and start them again",
+                "To restore the data, stop holdfastd on one node, and run there: holdfastctl backup restore -f %s. "
+                "To start an empty cluster instead, set backup.to to an empty location on all nodes and restart them",
                 check->config_path);
     return text;
 }
@@ -158,8 +158,8 @@ static void take_answer(struct archive_check *check, struct config *config, enum
         break;
     case HAS_BACKUPS:
         log_event(LOG_WARNING, "will not create a cluster",
-                  "reason=\"this node has no data, and the archive %s has backups\" "
-                  "next=\"Nothing, if the cluster still exists: the node joins it. %s\"",
+                  "reason=\"this node has no data, and the archive %s has backups\" next=\"No action is needed if "
+                  "the cluster still exists: the node joins it. %s\"",
                   config->backup.to, ways_out(check).text);
         check->is_open = false;
         break;
@@ -167,8 +167,8 @@ static void take_answer(struct archive_check *check, struct config *config, enum
         if (!check->has_warned) {
             log_event(LOG_WARNING, "will not create a cluster",
                       "reason=\"this node has no data, and cannot tell whether the archive has backups (%s)\" "
-                      "next=\"Nothing, if the cluster still exists: the node joins it. Otherwise make the archive "
-                      "readable; the node tries it again. %s\"",
+                      "next=\"No action is needed if the cluster still exists: the node joins it. Otherwise make the "
+                      "archive readable; the node keeps retrying. %s\"",
                       check->reason, ways_out(check).text);
         }
         check->has_warned = true;

@@ -68,7 +68,7 @@ static bool make_directory(struct dev *d)
             return true;
         }
     }
-    fprintf(stderr, "holdfastd: cannot make a directory in %s: %s; set TMPDIR to another place\n", parent,
+    fprintf(stderr, "holdfastd: cannot make a directory in %s: %s; set TMPDIR to another directory\n", parent,
             errno_text(errno));
     return false;
 }
@@ -250,7 +250,7 @@ static int run_in_directory(struct dev *d, const sigset_t *awaited, char *progra
 int dev_run(int argc, char **argv, const char **config_path)
 {
     if (argc != 2) {
-        usage_mistake(&daemon_program, NULL, "--dev makes its own configuration, and takes no other option");
+        usage_mistake(&daemon_program, NULL, "--dev generates its own configuration and takes no other option");
         return EXIT_CODE_USAGE;
     }
     static struct dev dev; /* the child needs its path for as long as it runs */

@@ -21,18 +21,20 @@ static void warn_of_ports(const struct config *c)
 {
     if (is_public(c->listen_client, c->client_tls.mode == TLS_REQUIRE)) {
         log_event(LOG_WARNING, "clients are served without encryption beyond this machine",
-                  "client=%s next=\"trust the network, or set client_tls.mode to require and list no http:// address\"",
+                  "client=%s next=\"unless the network is trusted, set client_tls.mode to require and remove any "
+                  "http:// address\"",
                   c->listen_client);
     }
     if (c->peer_tls.mode != TLS_OFF && !c->peer_tls.verify) {
         log_event(LOG_WARNING,
                   "peers encrypt, but do not check who the other side is: every program that reaches the peer port, or "
                   "is in between, can act as a member and read all data",
-                  "peer=%s next=\"give the nodes certificates of one CA, or let only members reach the port\"",
+                  "peer=%s next=\"issue the nodes certificates from one CA, or restrict the port to members with a "
+                  "firewall\"",
                   c->listen_peer);
     } else if (c->peer_tls.mode == TLS_ACCEPT) {
         log_event(LOG_WARNING, "nodes without a certificate are accepted",
-                  "peer=%s next=\"set peer_tls.mode to require when no member has off\"", c->listen_peer);
+                  "peer=%s next=\"set peer_tls.mode to require once no member is set to off\"", c->listen_peer);
     }
 }
 
@@ -55,15 +57,16 @@ void exposure_warn(const struct config *config, enum exposure_moment moment)
     if (config->peer_tls.mode == TLS_OFF && matters) {
         log_event(LOG_WARNING,
                   "the peer port is plain: every program that reaches it can join and read all data, without a user",
-                  "peer=%s next=\"set up peer_tls, or let only members reach the port\"", config->listen_peer);
+                  "peer=%s next=\"set up peer_tls, or restrict the port to members with a firewall\"",
+                  config->listen_peer);
     }
     bool optional = client->mode == TLS_ACCEPT ||
                     (client->mode == TLS_REQUIRE &&
                      (client->client_certificates != TLS_REQUIRE || is_public(config->listen_client, true)));
     if (optional && (checks ? !inspect_auth_may_be_on(config->data_dir) : moment == EXPOSURE_AUTH_OFF)) {
-        log_event(
-            LOG_WARNING, "clients without a certificate can read and write all keys while authentication is off",
-            "client=%s next=\"holdfastctl auth enable, or require client certificates and give probes listen_metrics\"",
-            config->listen_client);
+        log_event(LOG_WARNING, "clients without a certificate can read and write all keys while authentication is off",
+                  "client=%s next=\"run holdfastctl auth enable, or require client certificates and point probes at "
+                  "listen_metrics\"",
+                  config->listen_client);
     }
 }

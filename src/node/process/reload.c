@@ -63,7 +63,7 @@ enum reload_result reload_node(const char *path, struct config *running, uint32_
     char stored_keys[CONFIG_STORED_KEYS_SIZE] = "";
     if (prepare(path, running, connections_max, actors->audit, &next, stored_keys, &problem) != OK) {
         log_event(LOG_ERROR, "configuration not reloaded",
-                  "reason=\"%s\" next=\"correct the file and reload; no key has changed\"", problem.text);
+                  "reason=\"%s\" next=\"correct the file and reload; no setting has changed\"", problem.text);
         return RELOAD_REFUSED;
     }
     actor_set_log_level(MAX(running->log_level, next.log_level)); /* the lines below show if either level has them */
@@ -76,7 +76,7 @@ enum reload_result reload_node(const char *path, struct config *running, uint32_
     *running = next;
     bool waits = next.restart_keys[0] != '\0';
     if (waits) {
-        log_event(LOG_WARNING, "some keys need a restart", "keys=\"%s\" next=\"restart one node after the other\"",
+        log_event(LOG_WARNING, "some keys need a restart", "keys=\"%s\" next=\"restart the nodes one at a time\"",
                   next.restart_keys);
     }
     if (needs_apply) {

@@ -359,11 +359,11 @@ enum err audit_check_path(const struct config *config, struct problem *problem)
         advice = "this user cannot write it";
     } else if (strncmp(config->data_dir, SERVICE_STATE, strlen(SERVICE_STATE) - 1) == 0 &&
                !is_below(path, SERVICE_LOGS)) {
-        advice = "under systemd its folder needs ReadWritePaths=";
+        advice = "under systemd its directory needs ReadWritePaths=";
     }
     if (advice != NULL) {
         log_event(LOG_WARNING, "the audit log is in a bad place",
-                  "path=\"%s\" reason=\"%s\" next=\"put it into " SERVICE_LOGS "\"", path, advice);
+                  "path=\"%s\" reason=\"%s\" next=\"move it to " SERVICE_LOGS "\"", path, advice);
     }
     return OK;
 }

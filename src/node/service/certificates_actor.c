@@ -53,7 +53,7 @@ static void warn_of_flaws(const struct config *config, const struct tls_files *f
     }
     if (context->has_expired_extra) {
         log_event(LOG_WARNING, "certificate file has an expired CA",
-                  "file=%s next=\"remove or renew it; clients that need it refuse the node\"",
+                  "file=%s next=\"remove or renew it; clients that need it will reject the node\"",
                   files->paths[TLS_CERT_FILE]);
     }
     if (context->is_revoked) {
@@ -69,7 +69,7 @@ static void warn_of_flaws(const struct config *config, const struct tls_files *f
         address_split(config->members[config->node_index].client, host, sizeof(host), &number) == OK &&
         !tls_context_has_host(context, host) && (shared[0] == '\0' || !tls_context_has_host(context, shared))) {
         log_event(LOG_WARNING, "certificate does not name the node's client address",
-                  "file=%s host=%s next=\"add the host, or clients that dial it refuse the node\"",
+                  "file=%s host=%s next=\"add the host, or clients that connect to it will reject the node\"",
                   files->paths[TLS_CERT_FILE], host);
     }
 }

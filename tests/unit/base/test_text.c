@@ -34,12 +34,12 @@ static void marks_are_passed_over(void)
 static void strays_are_named(void)
 {
     static const char *const cases[][2] = {
-        {"\u00a0 = 1", "\u00a0 (U+00A0) is a no-break space; expected a blank"},
+        {"\u00a0 = 1", "\u00a0 (U+00A0) is a no-break space; expected a space"},
         {"\u201cdemo\u201d", "\u201c (U+201C) is a typographic quote; expected \""},
         {"\u2019", "\u2019 (U+2019) is a typographic quote; expected '"},
         {"\u201314", "\u2013 (U+2013) is a typographic dash; expected -"},
         {"\u00fc", "\u00fc (U+00FC) is outside of quotes; expected ASCII"},
-        {"\xa0", "byte 0xa0 is no UTF-8; save the text as UTF-8"},
+        {"\xa0", "byte 0xa0 is not UTF-8; save the text as UTF-8"},
     };
     char out[TEXT_STRAY_MAX];
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {

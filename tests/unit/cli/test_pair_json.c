@@ -105,13 +105,13 @@ static void mistakes_name_their_line(void)
     expect("\n{\"key\":\"p/a\"}", "f:2: \"value\" is missing");
     expect("\n{\"value\":\"1\"}", "f:2: \"key\" is missing");
     expect("\n{\"key\":\"p/a\",\"vaule\":\"1\"}", "f:2: unknown field \"vaule\"");
-    expect("\n{\"key\":\"p/a\",\"value\":1}", "f:2: \"value\" is no string");
-    expect("\n{\"key\":\"p/a\",\"value_base64\":\"*\"}", "f:2: \"value_base64\" is no base64");
+    expect("\n{\"key\":\"p/a\",\"value\":1}", "f:2: \"value\" is not a string");
+    expect("\n{\"key\":\"p/a\",\"value_base64\":\"*\"}", "f:2: \"value_base64\" is not base64");
     expect("\n{\"key\":\"p/a\",\"value\":\"\",\"value_base64\":\"\"}", "f:2: \"value\" and \"value_base64\" exclude");
     expect("\n{\"key\":\"p/a\",\"value\":\"\",\"value\":\"\"}", "f:2: duplicate object key");
     expect("\n{\"key\":\"p/a\",\"value\":\"1\"\n" B_2,
            "f:3: '}' expected near '{', in the object that begins in line 2");
-    expect("\n{\"key\":\"p/a\",\"value\":\"\xfc\"}", "f:2: the text is no UTF-8");
+    expect("\n{\"key\":\"p/a\",\"value\":\"\xfc\"}", "f:2: the text is not UTF-8");
     expect("\n{\"key\":\u201cp/a\u201d}", "f:2: \u201c (U+201C) is a typographic quote");
     expect("\n\u00a0" A_1, "f:2: \u00a0 (U+00A0) is a no-break space");
     expect("[{\"key\":\"p/b\",\"flags\":0,\"value\":\"\"},\n" A_1 "]", "f:2: expected \"flags\" in all pairs");

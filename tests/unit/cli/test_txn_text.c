@@ -114,9 +114,9 @@ static void typographic_characters_are_named(void)
     struct problem problem = {""};
     txn_text_start(&t);
     CU_ASSERT_EQUAL(txn_text_line(&t, view_of_text("mod(\u201ck\u201d) > \"0\""), &problem), ERR_MALFORMED);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "a typographic quote does not quote; write \" or '"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "typographic quotes are not supported; use \" or '"));
     CU_ASSERT_EQUAL(txn_text_line(&t, view_of_text("mod(k)\u00a0> 0"), &problem), ERR_MALFORMED);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "is a no-break space; expected a blank"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "is a no-break space; expected a space"));
     CU_ASSERT_EQUAL(take(&t, ""), OK);
     CU_ASSERT_EQUAL(take(&t, "put k \"\u201cx\u201d\""), OK); /* quoted, they are text */
     txn_text_free(&t);

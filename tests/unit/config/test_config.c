@@ -327,7 +327,7 @@ static void words_are_read(void)
     CU_ASSERT_STRING_EQUAL(c.web_origins, "");
     check_prints_back(&c);
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "web = { hosts = \"a\\nb\"; };", 10, "web.hosts"));
-    CU_ASSERT_TRUE(refused(HEAD MEMBERS "web = { origins = 7; };", 10, "web.origins is not a text"));
+    CU_ASSERT_TRUE(refused(HEAD MEMBERS "web = { origins = 7; };", 10, "web.origins is not a string"));
 }
 
 static void discovery_srv_is_the_name_of_a_service(void)
@@ -341,7 +341,7 @@ static void discovery_srv_is_the_name_of_a_service(void)
     for (size_t i = 0; i < ARRAY_COUNT(bad); i++) {
         char text[1024];
         snprintf(text, sizeof(text), HEAD MEMBERS "discovery_srv = \"%s\";", bad[i]);
-        CU_ASSERT_TRUE(refused(text, 10, "is no name of SRV records"));
+        CU_ASSERT_TRUE(refused(text, 10, "is not an SRV record name"));
     }
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "discovery_srv = \"_a._b.c\"; bootstrap = true;", 10,
                            "bootstrap and discovery_srv are both given"));
@@ -389,10 +389,10 @@ static void ways_to_find_others_must_fit_together(void)
         {"expect = 65; discovery_dns = \"kv\";", "out of range"},
         {"expect = 3; discovery_dns = \"kv\"; join = \"a:1\";", "expect and join"},
         {"expect = 3; discovery_dns = \"kv\"; members = (\"a\", \"b\");", "expect and a list"},
-        {"discovery_dns = \"kv:2380\";", "is no host name"},
-        {"discovery_dns = \"10.0.0.1\";", "is no host name"},
-        {"discovery_dns = \"a, b\";", "is no host name"},
-        {"discovery_dns = \"_holdfast._tcp.kv\";", "is no host name"},
+        {"discovery_dns = \"kv:2380\";", "is not a host name"},
+        {"discovery_dns = \"10.0.0.1\";", "is not a host name"},
+        {"discovery_dns = \"a, b\";", "is not a host name"},
+        {"discovery_dns = \"_holdfast._tcp.kv\";", "is not a host name"},
         {"discovery_dns = \"kv\"; discovery_srv = \"_a._b.c\";", "are both given"},
         {"discovery_dns = \"kv\"; bootstrap = true;", "bootstrap and discovery_dns"},
         {"members = ({ name = \"b\"; leader_priority = 101; });", "out of range"},
@@ -561,8 +561,8 @@ static void names_for_browsers_are_checked(void)
 static void the_archive_is_checked(void)
 {
     static const char *const cases[][2] = {
-        {"to = \"backup\";", "backup.to is no place"},
-        {"to = \"https://bucket\";", "backup.to is no place"},
+        {"to = \"backup\";", "backup.to is not a valid archive location"},
+        {"to = \"https://bucket\";", "backup.to is not a valid archive location"},
         {"to = \"s3://\";", "backup.to is malformed"},
         {"to = \"s3://bucket/a:b\";", "backup.to is malformed"},
         {"to = \"s3://bucket/../b\";", "backup.to is malformed"},
@@ -633,7 +633,7 @@ static void files_of_other_editors_are_read(void)
 
 static void characters_that_only_look_right_are_named(void)
 {
-    CU_ASSERT_TRUE(refused("# m\u00fcde\ncluster\u00a0= \"demo\";\n", 2, "is a no-break space; expected a blank"));
+    CU_ASSERT_TRUE(refused("# m\u00fcde\ncluster\u00a0= \"demo\";\n", 2, "is a no-break space; expected a space"));
     CU_ASSERT_TRUE(refused("cluster = \u201cdemo\u201d;\n", 1, "is a typographic quote; expected \""));
     struct config c;
     CU_ASSERT_EQUAL(load("\xff\xfe"
@@ -684,10 +684,10 @@ static void missing_keys_are_refused(void)
 
 static void wrong_types_are_refused(void)
 {
-    CU_ASSERT_TRUE(refused("cluster = 5;\n", 1, "cluster is not a text"));
+    CU_ASSERT_TRUE(refused("cluster = 5;\n", 1, "cluster is not a string"));
     CU_ASSERT_TRUE(refused(HEAD "members = 3;\n", 6, "members is not a list"));
     CU_ASSERT_TRUE(refused(HEAD "members = {\n};\n", 6, "members is not a list"));
-    CU_ASSERT_TRUE(refused(HEAD "members = (\n 1,\n \"b\" );\n", 7, "members.name is not a text"));
+    CU_ASSERT_TRUE(refused(HEAD "members = (\n 1,\n \"b\" );\n", 7, "members.name is not a string"));
     CU_ASSERT_TRUE(refused(HEAD "members = ( );\n", 6, "members has 0"));
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "\nraft = 5;\n", 11, "raft is not a group"));
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "raft = { heartbeat_ms = \"100\"; };\n", 10, "not a whole number"));
@@ -695,7 +695,7 @@ static void wrong_types_are_refused(void)
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "raft = { heartbeat_ms = 1e3; };\n", 10, "not a whole number"));
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "raft = { heartbeat_ms = true; };\n", 10, "not a whole number"));
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "raft = { heartbeat_ms = { }; };\n", 10, "not a whole number"));
-    CU_ASSERT_TRUE(refused(HEAD MEMBERS "log = { level = 3; };\n", 10, "log.level is no level"));
+    CU_ASSERT_TRUE(refused(HEAD MEMBERS "log = { level = 3; };\n", 10, "log.level is not a level"));
     CU_ASSERT_TRUE(refused(HEAD MEMBERS "log = { level = \"loud\"; };\n", 10, "\"warning\""));
 }
 
@@ -907,7 +907,7 @@ static void partitions_with_mistakes_are_refused(void)
         {HEAD MEMBERS "partitions = (\"x\");", 10, "a partition is not a group"},
         {PARTITIONS("{ from = \"m\"; }"), 12, "partitions.name is missing"},
         {PARTITIONS("{ name = \"y\"; form = \"m\"; }"), 12, "unknown key \"partitions.form\""},
-        {PARTITIONS("{ name = \"y\"; from = 7; }"), 12, "partitions.from is not a text"},
+        {PARTITIONS("{ name = \"y\"; from = 7; }"), 12, "partitions.from is not a string"},
         {PARTITIONS("{ name = \"y\"; from_hex = \"6\"; }"), 12, "expected two hexadecimal digits for each byte"},
         {PARTITIONS("{ name = \"y\"; from_hex = \"m/\"; }"), 12, "expected two hexadecimal digits for each byte"},
         {PARTITIONS("{ name = \"y\"; from = \"m\"; from_hex = \"6d\"; }"), 12,
@@ -921,7 +921,7 @@ static void partitions_with_mistakes_are_refused(void)
         {PARTITIONS("{ name = \"y\"; from = \"m\"; to = \"z\"; }"), 12, "no partition has the keys from \"z\" on"},
         {PARTITIONS("{ name = \"x\"; from = \"m\"; }"), 12, "partition name \"x\" is there twice"},
         {PARTITIONS("{ name = \"a b\"; from = \"m\"; }"), 12, "partitions.name \"a b\" is malformed"},
-        {PARTITIONS("{ name = \"y\"; from = \"m\"; voters = 4; }"), 12, "partitions.voters is no number of voters"},
+        {PARTITIONS("{ name = \"y\"; from = \"m\"; voters = 4; }"), 12, "partitions.voters is not a number of voters"},
         {PARTITIONS("{ name = \"y\"; from = \"m\"; nodes = \"a\"; }"), 12, "partitions.nodes is not a list"},
         {PARTITIONS("{ name = \"y\"; from = \"m\"; nodes = (\"a\", 3); }"), 12, "partitions.nodes has \"\""},
         {PARTITIONS("{ name = \"y\"; from = \"m\"; nodes = (\"a\", \"c\"); }"), 12,
@@ -930,7 +930,8 @@ static void partitions_with_mistakes_are_refused(void)
          "partition \"y\" has node \"a\" twice"},
         {PARTITIONS("{ name = \"y\"; from = \"m\"; voters = 3; nodes = (\"a\", \"b\"); }"), 12,
          "partition \"y\" has 3 voters on 2 nodes"},
-        {PARTITIONS("{ name = \"y\"; from = \"m\"; replicas = 2; }"), 12, "partitions.replicas is no number of voters"},
+        {PARTITIONS("{ name = \"y\"; from = \"m\"; replicas = 2; }"), 12,
+         "partitions.replicas is not a number of voters"},
         {PARTITIONS("{ name = \"y\"; from = \"m\"; replicas = \"auto\"; }"), 12, "has replicas = \"auto\""},
         {PARTITIONS("{ name = \"y\"; from = \"m\"; replicas = 3; voters = 3; }"), 12, "has both replicas and voters"},
         {PARTITIONS("{ name = \"y\"; from = \"m\"; replicas = 1; nodes = (\"a\"); }"), 12,
@@ -948,7 +949,7 @@ static void bounds_that_would_become_other_keys_are_refused(void)
 {
     CU_ASSERT_TRUE(refused("partitions = ( { to = \"ab\\x00c\"; } );", 1, "zero byte \\x00; expected from_hex"));
     CU_ASSERT_TRUE(refused("\ndata_dir = \"a\\X00\";", 2, "zero byte"));
-    CU_ASSERT_TRUE(refused("partitions = ( { from = \"a\" \"m\xfcller\"; } );", 1, "byte 0xfc is no UTF-8"));
+    CU_ASSERT_TRUE(refused("partitions = ( { from = \"a\" \"m\xfcller\"; } );", 1, "byte 0xfc is not UTF-8"));
     CU_ASSERT_TRUE(refused("partitions = ( { to = \"m\\u00fc\"; } );", 1, "unknown escape"));
     CU_ASSERT_TRUE(refused("partitions = ( { to = \"a\\0\"; } );", 1, "unknown escape"));
     CU_ASSERT_TRUE(refused("partitions = ( { to = \"a\r\nb\"; } );", 1, "next line"));

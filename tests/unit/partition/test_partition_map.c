@@ -172,7 +172,7 @@ static void names_groups_and_voters_are_checked(void)
     m.items[0].node_count = 2;
     (void)strcpy(m.items[0].nodes[0], "n1");
     (void)strcpy(m.items[0].nodes[1], "n2");
-    expect_problem(&m, "partition \"p0\" has 3 voters on 2 nodes; expected as many nodes at least");
+    expect_problem(&m, "partition \"p0\" has 3 voters on 2 nodes; expected at least as many nodes");
     m.items[0].node_count = 2;
     (void)strcpy(m.items[0].nodes[0], "n1");
     (void)strcpy(m.items[0].nodes[1], "n1");

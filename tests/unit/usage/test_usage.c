@@ -146,7 +146,7 @@ static void environment_counts_if_nothing_is_given(void)
     setenv("USAGE_TEST_LIMIT", "", 1);
     CU_ASSERT_EQUAL(parse("put a"), USAGE_GO_ON);
     setenv("USAGE_TEST_LIMIT", "x", 1);
-    assert_refused("put a", "USAGE_TEST_LIMIT: \"x\" is no whole number");
+    assert_refused("put a", "USAGE_TEST_LIMIT: \"x\" is not a whole number");
     CU_ASSERT_EQUAL(parse("set file a"), USAGE_GO_ON);
     unsetenv("USAGE_TEST_LIMIT");
 }
@@ -173,12 +173,11 @@ static void times(void)
 
 static void bad_values_name_their_option(void)
 {
-    assert_refused("put a --timeout 5sec", "tool: put: --timeout: \"5sec\" is no time; expected 500ms, 5s, 2m\n");
+    assert_refused("put a --timeout 5sec", "tool: put: --timeout: \"5sec\" is not a time; expected 500ms, 5s, 2m\n");
     assert_refused("put a --timeout 2h", "--timeout: \"2h\" is out of range; expected 1ms to 1h");
-    assert_refused("put a --limit 1,000", "--limit: \"1,000\" is no whole number; expected digits only, 0 or more");
+    assert_refused("put a --limit 1,000", "--limit: \"1,000\" is not a whole number; expected digits only, 0 or more");
     assert_refused("put a --count 11", "--count: \"11\" is out of range; expected 1 to 10");
-    assert_refused("put a --order sideways",
-                   "--order: \"sideways\" is not one of its words; expected none, up or down");
+    assert_refused("put a --order sideways", "--order: \"sideways\" is not a valid choice; expected none, up or down");
     assert_refused("put a --path=", "--path: \"\" is empty; expected FILE");
     assert_refused("put a --limit", "--limit: a value is missing; expected N");
     assert_refused("put a --flag=1", "--flag takes no value");
@@ -190,7 +189,7 @@ static void unknown_words_get_a_suggestion(void)
 {
     assert_refused("put a --limt 5", "there is no option --limt; did you mean --limit?");
     assert_refused("pit a", "unknown command \"pit\"; did you mean put?");
-    assert_refused("set", "set: a word is missing; expected mode, file");
+    assert_refused("set", "set: a subcommand is missing; expected mode, file");
     assert_refused("set nothing", "set: \"nothing\" is not known; expected mode, file");
     assert_refused("", "a command is missing");
 }
@@ -198,11 +197,11 @@ static void unknown_words_get_a_suggestion(void)
 static void words_are_those_of_the_arguments(void)
 {
     assert_refused("put", "put: KEY is missing\n  usage: tool put KEY [VALUE] [OPTION...]\n  help: tool put --help");
-    assert_refused("put a b c", "\"c\" is one word too many; write a word with blanks in quotes");
+    assert_refused("put a b c", "\"c\" is one argument too many; quote arguments that contain spaces");
     assert_refused("set mode medium", "\"medium\" is not one of fast|slow");
     CU_ASSERT_EQUAL(parse("set mode slow"), USAGE_GO_ON);
     CU_ASSERT_PTR_EQUAL(line.command, &commands[2]);
-    assert_refused("put a b c d e f g h i", "too many words from \"h\" on");
+    assert_refused("put a b c d e f g h i", "too many arguments, starting at \"h\"");
 }
 
 static void words_behind_dashes(void)

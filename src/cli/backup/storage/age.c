@@ -314,7 +314,7 @@ static enum err take_identities(struct secret_file *file, struct identities *out
 static enum err read_identities(const char *path, struct identities *out, struct problem *problem)
 {
     if (path[0] == '\0') {
-        problem_set(problem, "it is encrypted; give the private key with --identity-file, or set backup.identity_file");
+        problem_set(problem, "it is encrypted; pass the private key with --identity-file, or set backup.identity_file");
         return ERR_CONFIG;
     }
     struct secret_file file;

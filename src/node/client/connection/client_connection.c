@@ -452,7 +452,7 @@ static enum err read_input(struct client_connection *c, size_t *done, uint64_t n
     }
     if (wants_tls) {
         log_refusal(c, "a client uses TLS, which this port does not support",
-                    "client_tls is off at this address; set it up, or write http:// in the client's endpoints", now_us);
+                    "client_tls is off at this address; enable it, or use http:// in the client's endpoints", now_us);
     }
     c->plain = true;
     shared->tls_counts.plain_connections++;

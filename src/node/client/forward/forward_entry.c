@@ -221,6 +221,7 @@ static struct rpc_error read_answer(const struct forwarded_call *m, enum method_
                                     char text[FORWARD_TEXT_MAX + 1], struct view *response)
 {
     if (m->obstacle != NULL) {
+        /* The console (src/web/data/cluster.js) matches the prefix "holdfast: the member". */
         (void)snprintf(text, FORWARD_TEXT_MAX + 1, "holdfast: the member %s", m->obstacle);
         return (struct rpc_error){GRPC_UNAVAILABLE, text};
     }

@@ -19,7 +19,8 @@ struct carrier {
 
 static const struct rpc_error not_serving = {GRPC_UNAVAILABLE, "holdfast: the member serves no clients now"};
 static const struct rpc_error too_large = {GRPC_RESOURCE_EXHAUSTED,
-                                           "holdfast: the answer is too large to be forwarded; ask the member itself"};
+                                           "holdfast: the answer is too large to be forwarded; query the "
+                                           "member directly"};
 
 static void send_answer(const struct client_actor *a, struct carrier *carrier)
 {

@@ -88,7 +88,7 @@ static bool is_turned_away(const struct client_actor *a, const struct web_reques
         }
     }
     if (is_grpc(request)) { /* before the check of the host, because gRPC clients may send any :authority */
-        answer = web_text(415, "415 unsupported media type: gRPC is spoken over HTTP/2 with application/grpc\n");
+        answer = web_text(415, "415 unsupported media type: gRPC requires HTTP/2 with application/grpc\n");
         web_answer_request(request, &answer);
         return true;
     }

@@ -222,7 +222,7 @@ const struct call_ops client_get_cluster_ops = {.message = get_cluster_message, 
 
 static const struct rpc_error no_such_policy = {GRPC_INVALID_ARGUMENT,
                                                 "holdfast: voters must be 1, 3, 5 or 7, or 0 for as many as possible"};
-static const struct rpc_error no_member_named = {GRPC_INVALID_ARGUMENT, "holdfast: say which member, by id or name"};
+static const struct rpc_error no_member_named = {GRPC_INVALID_ARGUMENT, "holdfast: specify a member by ID or name"};
 
 static void set_wish_message(struct client_actor *a, struct client_call *call, struct view message)
 {

@@ -45,6 +45,7 @@ void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGE
             unnamed++;
             continue;
         }
+        /* doctor splits this list at "; partition ", also across versions. */
         used += (size_t)snprintf(out + used, PARTITION_OUTAGES_TEXT_MAX - used, "%s%s", used > 0 ? "; " : "",
                                  partition_outage_text(map, outage->group, outage->cause, text));
     }
@@ -464,10 +465,9 @@ static enum err next_map(const struct configuration *cluster, const struct parti
         return error;
     }
     if (map->transfer.spare.group >= GROUP_NUMBERS) {
-        (void)snprintf(
-            problem, PARTITION_PROBLEM_MAX,
-            "the cluster has used all %d group numbers; a cluster that is restored from a backup has them again",
-            GROUP_NUMBERS);
+        (void)snprintf(problem, PARTITION_PROBLEM_MAX,
+                       "the cluster has used all %d group numbers; restoring from a backup makes them available again",
+                       GROUP_NUMBERS);
         return ERR_INVALID;
     }
     placement_found(&map->transfer.spare, cluster, NULL);

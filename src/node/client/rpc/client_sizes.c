@@ -9,7 +9,8 @@
 #define OUTAGE_CHECK_US 500000 /* a call whose read waits looks for an outage this often */
 
 static const struct rpc_error bad_resume = {GRPC_INVALID_ARGUMENT,
-                                            "holdfast: resume must be empty, or that of the answer before"};
+                                            "holdfast: resume must be empty, or the value from the previous "
+                                            "response"};
 static const struct rpc_error old_replica = {
     GRPC_FAILED_PRECONDITION,
     "holdfast: some of these keys are on a member that runs holdfast 0.2, which cannot count sizes"};

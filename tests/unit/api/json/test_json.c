@@ -481,7 +481,7 @@ static void characters_that_only_look_right_are_named(void)
         {{(const uint8_t *)"{\n\u201ckey\u201d: 1}", 15},
          "line 2: \u201c (U+201C) is a typographic quote; expected \""},
         {{(const uint8_t *)"{\"key\":\u00a0\"\"}", 12},
-         "line 1: \u00a0 (U+00A0) is a no-break space; expected a blank"},
+         "line 1: \u00a0 (U+00A0) is a no-break space; expected a space"},
     };
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
         char problem[JSON_PROBLEM_MAX] = "";

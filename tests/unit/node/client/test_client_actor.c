@@ -147,7 +147,7 @@ static void staleness_goes_with_a_range(void)
         const struct http2_client_header headers[] = {{"max-staleness-ms", bad[i]}, {NULL, NULL}};
         id = http2_client_unary(l.client, PATH_RANGE, RANGE_K, headers);
         link_send(&l);
-        expect_error(&l, id, "3", "holdfast: max-staleness-ms is no number of milliseconds");
+        expect_error(&l, id, "3", "holdfast: max-staleness-ms is not a number of milliseconds");
     }
     link_close(&l);
     fixture_end(&f);
