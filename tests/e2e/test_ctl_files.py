@@ -122,8 +122,8 @@ class Lines(Base):
         of_etcd = {"key": web.b64("p/a"), "value": web.b64("1"), "mod_revision": 2}
         for content, text in [([{"key": "p/a", "value": web.b64("5432")}, {"key": "p/", "value": ""}], "all values look like base64"),
                               ([{"key": "p/a", "value": web.b64("abc")}], "all values look like base64"),
-                              ([{"key": "p/a", "flags": 0, "value": "eu-west1"}], '"value" is no base64'),
-                              ([{"key": "p/a", "flags": 0, "value": "yes"}], '"value" is no base64'),
+                              ([{"key": "p/a", "flags": 0, "value": "eu-west1"}], '"value" is not base64'),
+                              ([{"key": "p/a", "flags": 0, "value": "yes"}], '"value" is not base64'),
                               *((form, "all keys and values look like base64") for form in (of_etcd, [of_etcd], {"kvs": [of_etcd]})),
                               ({"header": {}, "prev_kvs": [of_etcd]}, 'unknown field "prev_kvs"'),
                               ({"header": {}, "count": 3}, "without --count-only"),

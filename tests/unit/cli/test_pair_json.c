@@ -107,7 +107,8 @@ static void mistakes_name_their_line(void)
     expect("\n{\"key\":\"p/a\",\"vaule\":\"1\"}", "f:2: unknown field \"vaule\"");
     expect("\n{\"key\":\"p/a\",\"value\":1}", "f:2: \"value\" is not a string");
     expect("\n{\"key\":\"p/a\",\"value_base64\":\"*\"}", "f:2: \"value_base64\" is not base64");
-    expect("\n{\"key\":\"p/a\",\"value\":\"\",\"value_base64\":\"\"}", "f:2: \"value\" and \"value_base64\" exclude");
+    expect("\n{\"key\":\"p/a\",\"value\":\"\",\"value_base64\":\"\"}",
+           "f:2: \"value\" and \"value_base64\" are mutually exclusive");
     expect("\n{\"key\":\"p/a\",\"value\":\"\",\"value\":\"\"}", "f:2: duplicate object key");
     expect("\n{\"key\":\"p/a\",\"value\":\"1\"\n" B_2,
            "f:3: '}' expected near '{', in the object that begins in line 2");
