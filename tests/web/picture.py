@@ -12,7 +12,7 @@ from browser import Browser
 import cluster as e2e
 
 PICTURE = pathlib.Path(e2e.ROOT, "docs", "images", "console.png")
-SIZE = (1200, 774)
+SIZE = (1200, 834)
 GRAPH_S = 19  # the graphs begin with a width of 20 s
 LOADS = ("watch --watchers 200 --rate 60", "get --rate 180")
 
