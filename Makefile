@@ -78,22 +78,22 @@ all: $(OUT)/holdfastd $(OUT)/holdfastctl $(OUT)/holdfast-etcd texts
 
 define HELP
 make               build holdfastd, holdfastctl and holdfast-etcd in $(OUT)
-make demo          show a cluster of real processes at work
-make install       install the programs, units and manual pages below PREFIX=$(PREFIX)
-make deb           build Debian packages that use the libraries of this machine
-make dist          build a release for amd64 and arm64: tar files, packages, images
-make deps          install what the build, the tests and the linters need
+make demo          run a three-node demo cluster
+make install       install binaries, systemd units and man pages under PREFIX=$(PREFIX)
+make deb           build Debian packages against the system libraries
+make dist          build a release for amd64 and arm64: tarballs, packages, images
+make deps          install build, test and lint dependencies
 
 make quick         unit tests, for the edit loop
 make test          unit tests, simulator and real processes; run it before a commit
 make test-long     long searches and mutants; PART="1 2" after a large change
 make soak HOURS=8  fresh seeds, fuzzers and a cluster under faults; run it before a release
 make sim SEED=17   one seed of the simulator; SEEDS=1-1000 for many
-make lint          linters and the rules of this project; make format mends the layout
-make instructions  compare the instructions for each request with the baseline
-make bench         measure beside etcd; NAME=list shows all benchmarks
+make lint          linters and project rules; make format fixes formatting
+make instructions  compare instruction counts per request with the baseline
+make bench         benchmark against etcd; NAME=list shows all benchmarks
 
-docs/testing.md has the other targets of the tests.
+docs/testing.md lists the other test targets.
 endef
 .PHONY: help
 help:

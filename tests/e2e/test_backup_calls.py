@@ -11,6 +11,7 @@ import unittest
 import cluster as e2e
 import ctl
 import groups
+import metrics_reference
 import rpc
 import test_times
 import users
@@ -37,7 +38,7 @@ def backup_of(node, condition=lambda backup: True):
 
 
 def metrics(node):
-    text = e2e.http_get(node.client_address, "/metrics")[1]
+    text = metrics_reference.checked(e2e.http_get(node.client_address, "/metrics")[1])
     return {name: float(value) for name, value in re.findall(r"^holdfast_backup_(\w+) (.*)$", text, re.M)}
 
 

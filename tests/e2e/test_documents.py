@@ -49,7 +49,7 @@ class Readme(Shell):
         The first commands of a new user start a node, write a key, and read it in three ways. The last one reads kv.db, which
         gets the key a moment later: it is repeated until then.
         """
-        (_, lines), = document.shell_blocks(os.path.join(e2e.ROOT, "README.md"), "Without a compiler")
+        (_, lines), = document.shell_blocks(os.path.join(e2e.ROOT, "README.md"), "Install and try")
         self.assertTrue(lines[-1].startswith("sqlite3 "))
         text = "\n".join(lines[:-1]) + f"\nuntil {lines[-1].partition('  #')[0]} | grep hello; do :; done"
         text = text.replace("/tmp/", f"{self.folder}/")
@@ -121,11 +121,11 @@ class OneNode(Shell):
     def test_conditions(self):
         """The key is at revision 41, as the document says; the second command changes it."""
         self.write_at_named_revision("config")
-        self.assertEqual(self.statuses("http.md", "Conditions: compare and set"), [200, 200, 412, 412])
+        self.assertEqual(self.statuses("http.md", "Compare-and-swap"), [200, 200, 412, 412])
 
     def test_waiting(self):
         self.write_at_named_revision("job")
-        self.assertEqual(self.statuses("http.md", "Waiting: `?wait`"), [200] * 3)
+        self.assertEqual(self.statuses("http.md", "Long polling: `?wait`"), [200] * 3)
 
     def test_gateway(self):
         self.assertEqual(set(self.statuses("http.md", "etcd's JSON gateway: `/v3/...`")), {200})

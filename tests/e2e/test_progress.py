@@ -9,6 +9,7 @@ import archive
 import cluster as e2e
 import ctl
 import groups
+import metrics_reference
 import web
 
 
@@ -53,7 +54,8 @@ class CatchUp(conditions.Examined):
 
     def check_metrics(self, at, receiver, group):
         sample = f'holdfast_catch_up_info{{group="{group}",member="{receiver.name}",phase="snapshot",cause=""}} 1'
-        e2e.wait_until(lambda: sample in e2e.http_get(at.client_address, "/metrics")[1], f"{at.name} exports the progress", every_s=0.2)
+        e2e.wait_until(lambda: sample in metrics_reference.checked(e2e.http_get(at.client_address, "/metrics")[1]),
+                       f"{at.name} exports the progress", every_s=0.2)
 
     def finish(self):
         conditions.lift_snapshot_limit(self.cluster)

@@ -18,6 +18,7 @@ import threading
 import unittest
 
 import cluster as e2e
+import metrics_reference
 import rpc
 import web
 from web import ask, b64, post, unb64
@@ -491,12 +492,9 @@ class Health(HttpTest):
         cluster.stop()
 
     def test_metrics_are_documented(self):
-        """docs/monitoring.md lists every name that a node exports, and no other; and names of etcd's that it does not."""
-        with open(os.path.join(e2e.ROOT, "docs", "monitoring.md"), encoding="utf-8") as file:
-            section = file.read().split("\n## Metrics\n")[1].split("\n## ")[0]
-        etcds, absent = (set(block.split()) for block in re.findall(r"```\n(.*?)```", section, re.S))
-        of_every_node = section.partition("Some nodes also have these")[0]
-        ours = {name for cell in re.findall(r"^\| (`.*?) \|", of_every_node, re.M) for name in re.findall(r"\w+", cell)}
+        """docs/metrics.md lists every name that a node exports, and no other; and names of etcd's that it does not."""
+        absent = set(metrics_reference.PAGE.split("```")[1].split())
+        of_every_node = metrics_reference.rows(metrics_reference.PAGE.partition("## Conditional metrics")[0])
         for address in self.addresses():
             with rpc.Client(address) as client:
                 client.status()
@@ -508,7 +506,8 @@ class Health(HttpTest):
             # Only the leader has the first one, and the others come with the first measurement. Some file systems have no inode limit.
             some = {"holdfast_member_silent_seconds", "holdfast_disk_write_seconds", "holdfast_link_round_trip_seconds",
                     "holdfast_link_delayed_ratio", "holdfast_disk_free_inodes"}
-            self.assertEqual(set(names) - some, etcds | ours)
+            self.assertEqual(set(names) - some, set(of_every_node))
+            metrics_reference.checked(ask(address, "GET", "/metrics").text)
             self.assertFalse(absent & set(names))
             for name, count in (("etcd_network_known_peers", 3), ("etcd_network_active_peers", 2),
                                 ("etcd_network_disconnected_peers_total", 2)):
