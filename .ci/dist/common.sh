@@ -51,9 +51,3 @@ stage() {
     make --silent -C "$tree" --old-file=all install OUT="$1" PREFIX="$2" DESTDIR="$3" >/dev/null
     install -D -m 644 -t "$3$2/share/doc/holdfast/licences" "$1"/licences/*
 }
-
-# copy_manual FOLDER: installs the documents that debian/holdfast.docs lists for the debs.
-copy_manual() {
-    install -m 644 "$tree"/{README.md,CHANGELOG.md} "$1/"
-    install -D -m 644 -t "$1/docs" "$tree"/docs/{*.md,schema.sql}
-}

@@ -10,7 +10,7 @@ Conflicts: glibc < %{holdfast_glibc}
 Recommends: holdfast-client
 
 %description
-holdfast keeps keys on one, three or five machines and agrees on every write
+holdfast replicates keys across one, three or five machines
 with Raft. Unmodified etcd v3 clients talk to any node. This package has the
 daemon, and holdfast-etcd, which starts it with the flags of etcd.
 
@@ -21,7 +21,7 @@ Conflicts: glibc < %{holdfast_glibc}
 Recommends: ca-certificates
 
 %description client
-holdfastctl reads, writes and watches keys, saves backups, and looks after the
+holdfastctl reads, writes and watches keys, saves backups, and manages the
 members of a holdfast cluster.
 
 %install

@@ -19,7 +19,7 @@ refuse() {
 check_machine() {
     [ $# = 0 ] || refuse "install takes no arguments, but got: $*"
     [ "$(id -u)" = 0 ] || refuse "run this as root. The programs in $PWD/bin also work where they are"
-    [ -s $list ] || refuse "$PWD/$list is missing; unpack the whole tar file"
+    [ -s $list ] || refuse "$PWD/$list is missing; unpack the whole tarball"
     for program in /usr/bin/holdfastd /usr/bin/holdfastctl; do
         [ ! -e $program ] || refuse "a package or make install has put $program here, and these files would hide it." \
             "Upgrade it in the same way, or remove it: with apt remove, rpm -e or make uninstall"
@@ -48,7 +48,7 @@ copy_files() {
         install -D -m $mode "$file" "$prefix/$file.new" || refuse "$file cannot be copied"
     done <$list
     said=$($prefix/bin/holdfastd.new --version 2>&1) ||
-        refuse "holdfastd does not run on this $(uname -m) machine. It needs glibc 2.31, and the tar file for this processor: $said"
+        refuse "holdfastd does not run on this $(uname -m) machine. It needs glibc 2.31, and the tarball for this architecture: $said"
 }
 
 add_user() {

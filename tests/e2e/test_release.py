@@ -6,6 +6,7 @@ holdfast before, and no systemd. tests/e2e/service/release.sh does the same with
 import gzip
 import os
 import pathlib
+import re
 import platform
 import shutil
 import subprocess
@@ -77,6 +78,13 @@ class Release(unittest.TestCase):
     def unpack(self, architecture):
         subprocess.run(["tar", "-xf", TARS[architecture], "-C", self.folder], check=True)
         return self.folder / f"holdfast-{VERSION}-linux-{architecture}"
+
+    def test_links_of_the_installed_manual_work(self):
+        manual = self.unpack(OWN) / "share/doc/holdfast"
+        targets = {(page.parent / link).resolve() for page in manual.rglob("*.md")
+                   for link in re.findall(r"\]\(([\w./-]+)[#)]", page.read_text())}
+        self.assertIn((manual / "docs/images/threads.svg").resolve(), targets)
+        self.assertEqual([target for target in targets if not target.exists()], [])
 
     def test_install_upgrade_and_remove(self):
         machine, release = self.add("a"), self.unpack(OWN)
