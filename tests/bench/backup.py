@@ -10,7 +10,6 @@ from __future__ import annotations
 import argparse
 import contextlib
 import dataclasses
-import datetime
 import json
 import os
 import pathlib
@@ -24,7 +23,8 @@ from typing import Any
 import bench
 import drive
 import tail
-from comparison import number, positive, table
+from comparison import positive
+from results import Table, number
 
 e2e = bench.e2e
 LOOK_S = 0.2
@@ -32,7 +32,7 @@ RATIO_MOST = 1.5
 UNDO_S_MOST, UNDO_MIB_MOST = 120, 200
 PREFIX = drive.STORED.decode()
 CONTROL_RATIO_MOST = 1.2  # if the clusters differ more without any service, the run shows nothing
-WARM_UP, CONTROL, CHANGES, COPY, VERIFY, RESTORE = "warm-up", "no service", "only changes", "full copy", "verification", "restore"
+WARM_UP, CONTROL, CHANGES, COPY, VERIFY, RESTORE = "warm-up", "no service", "changes only", "full backup", "verification", "restore"
 
 
 def children(pid: int) -> list[int]:
@@ -65,9 +65,10 @@ class Row:
     def cells(self) -> list[str]:
         cells = [self.what, f"{self.seconds:.0f}" if self.what in (COPY, VERIFY, RESTORE) else "", f"{self.mib:.0f}" if self.mib else ""]
         if not self.took_ms:
-            return cells + [""] * 4
+            return cells + [""] * 5
         ours, twin, ratio = self.p99()
-        return [*cells, *map(number, (ours, twin, ratio)), "" if self.what == CONTROL else "met" if ratio <= RATIO_MOST else "missed"]
+        goal = ["", ""] if self.what == CONTROL else [f"{RATIO_MOST} or less", "met" if ratio <= RATIO_MOST else "missed"]
+        return [*cells, *map(number, (ours, twin, ratio)), *goal]
 
 
 class Run:
@@ -147,12 +148,7 @@ class Run:
 
 
 def options_text(options: argparse.Namespace, *names: str) -> str:
-    return "Options: `" + " ".join(f"--{name} {getattr(options, name.replace('-', '_'))}" for name in names) + "`"
-
-
-def heading(version: str, share: float) -> str:
-    return (f"holdfast {version}, {datetime.date.today()}. Nodes, service and load share {os.cpu_count()} processors. "
-            f"Other work took {share * 100:.0f} % of them.")
+    return " ".join(f"--{name} {getattr(options, name.replace('-', '_'))}" for name in names)
 
 
 def undo_row(system: bench.Holdfast, source: str, revision: int, keys: int) -> list[str]:
@@ -176,11 +172,12 @@ def undo_row(system: bench.Holdfast, source: str, revision: int, keys: int) -> l
     count = leader.client.prefix(PREFIX, timeout_s=drive.LIMIT_S, count_only=True).count
     drive.expect((done["source"], done["written"], count) == (source, keys, keys), f"{count} keys are back: {done}")
     figures = (f"{figure:.0f}" for figure in (seconds, mib, own_s, nodes_s))
-    return [source, *figures, "met" if seconds < UNDO_S_MOST and mib < UNDO_MIB_MOST else "missed"]
+    return [source, *figures, f"under {UNDO_S_MOST} s and {UNDO_MIB_MOST} MiB",
+            "met" if seconds < UNDO_S_MOST and mib < UNDO_MIB_MOST else "missed"]
 
 
 def measure_undo(options: argparse.Namespace) -> None:
-    work, version = bench.ForeignWork(), bench.our_version()
+    record = bench.Record("backup undo", options_text(options, "undo-keys", "undo-value-bytes"))
     with contextlib.ExitStack() as stack:
         archive = stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))
         system = bench.Holdfast()
@@ -195,16 +192,11 @@ def measure_undo(options: argparse.Namespace) -> None:
         run.watch(copy, lambda: run.is_done(copy))
         run.stop()
         rows = [undo_row(system, source, revision, options.undo_keys) for source in ("history", "archive")]
-    share = work.share()
-    titles = ("undo from the", "takes s", "MiB", "processor s", "nodes' processor s", f"under {UNDO_S_MOST} s and {UNDO_MIB_MOST} MiB")
-    text = "\n\n".join([heading(version, share), options_text(options, "undo-keys", "undo-value-bytes"), table(titles, rows)])
-    e2e.say("\n" + text)
-    if options.write:
-        bench.write("undo of backup", text, share)
+    record.report([Table(("undo", "duration (s)", "MiB", "CPU s", "nodes' CPU s", "target", "verdict"), rows)], options.write)
 
 
 def measure_service(options: argparse.Namespace) -> None:
-    work, version = bench.ForeignWork(), bench.our_version()
+    record = bench.Record("backup", options_text(options, "keys", "value-bytes", "rate", "seconds", "turn"))
     with contextlib.ExitStack() as stack:
         archive = stack.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm"))
         systems = []
@@ -217,16 +209,12 @@ def measure_service(options: argparse.Namespace) -> None:
         run = Run(systems[0], systems[1], options)
         stack.callback(run.stop)
         rows = run.rows(archive)
-    share, control = work.share(), rows[0].p99()[2]
-    text = "\n\n".join([
-        heading(version, share),
-        options_text(options, "keys", "value-bytes", "rate", "seconds", "turn"),
-        table(("work", "takes s", "MiB", "p99 ms", "twin's p99 ms", "ratio", f"{RATIO_MOST} or less"), map(Row.cells, rows))])
-    e2e.say("\n" + text)
-    if max(control, 1 / control) > CONTROL_RATIO_MOST:
+    control = rows[0].p99()[2]
+    is_comparable = max(control, 1 / control) <= CONTROL_RATIO_MOST
+    head = ("backup service", "duration (s)", "MiB", "p99 (ms)", "control p99 (ms)", "ratio", "target", "verdict")
+    record.report([Table(head, map(Row.cells, rows))], options.write and is_comparable)
+    if not is_comparable:
         raise SystemExit("bench: the ratios do not count: the two clusters differ even without a service; repeat on a quiet machine")
-    if options.write:
-        bench.write("backup", text, share)
 
 
 def main() -> None:
@@ -235,7 +223,7 @@ def main() -> None:
     for name, default in defaults.items():
         parser.add_argument(f"--{name}", type=positive, default=default)
     parser.add_argument("--only", choices=("undo", "service"), help="one of the two tables")
-    parser.add_argument("--write", action="store_true", help="replace the tables in docs/benchmarks.md")
+    parser.add_argument("--write", action="store_true", help="replace the results in docs/benchmarks.json")
     options = parser.parse_args()
     if options.only != "service":
         measure_undo(options)

@@ -4,32 +4,33 @@
 define BENCHMARKS
 make bench [NAME=requests] [ETCD=PROGRAM] [BENCH="OPTION..."]
 
-ETCD compares with another etcd than Debian's. BENCH passes options to the benchmark. NAME is one of these:
+ETCD names the etcd binary to compare with (default: Debian's). BENCH passes options to the benchmark. NAME is one of:
 
   requests    transactions, keepalives, lists, partitions and TLS handshakes
-  rented      round trips, capped disks, values of all sizes, small reads and more machines; needs root
-  tail        the slowest puts, also during a snapshot, a large deletion and a compaction
-  start       the start of a node with many keys, and the cost of an idle one
+  rented      simulated cloud disks and links, value sizes, small reads and nine machines; needs root
+  tail        tail latency of puts, also during a snapshot, a large delete and a compaction
+  start       restart time with many keys, and the cost of an idle node
   growth      reads and puts in a large store
-  curves      rates as connections, versions and watchers grow
-  scale       many watchers, many leases, and the pause after a crash of the leader
-  sick        what clients get while one node has a bad disk or link; needs root
-  pages       processor time and memory of pages, counts and very large lists
-  reads       what linearizable reads cost the leader
-  tls         handshakes, calls and memory with TLS
-  http        counters, keys with a TTL, Idempotency-Key, folders and imports
-  rights      what users and the audit log add
-  partitions  what Raft groups cost
-  capacity    what more machines gain; needs root
-  replace     a node of a large store loses its disk under load; needs root
+  curves      throughput by number of connections, versions and watchers
+  scale       many watchers, many leases, and failover time
+  sick        latency while one node has a degraded disk or link; needs root
+  timeline    latency, second by second, as the leader's disk degrades; needs root
+  pages       CPU time and memory of pagination, counts and very large lists
+  reads       the leader's cost of linearizable reads
+  tls         handshakes, requests and memory with TLS
+  http        counters, keys with a TTL, Idempotency-Key, directory listings and imports
+  rights      overhead of RBAC and the audit log
+  partitions  overhead of Raft groups
+  capacity    throughput by number of machines; needs root
+  replace     replacing a node of a large store under load; needs root
   snapshot    put latency, memory and CPU time while a node joins
-  scan        puts while all nodes scan for damage
-  backup      full copies, trial restores, restores and undo
-  etcd-files  a million keys from etcd and back
-  all         all that have tables in docs/benchmarks.md, which they replace; about two hours
+  scan        puts while all nodes scrub their files
+  backup      full backups, verification, restore and undo
+  etcd-files  migrating a million keys from etcd and back
+  all         all that are stored in docs/benchmarks.json, which they update; about two hours
 endef
-BENCH_BESIDE_ETCD := requests rented tail start growth curves scale sick pages tls replace
-BENCH_ON_PAGE     := capacity partitions backup requests rented tail start growth scale sick http replace
+BENCH_BESIDE_ETCD := requests rented tail start growth curves scale sick timeline pages tls replace
+BENCH_ON_PAGE     := capacity partitions backup requests rented tail start growth scale sick timeline http replace
 BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)

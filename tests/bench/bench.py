@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-bench.py: what all benchmarks share: three nodes of holdfast or of etcd, their costs, the machine, and the page of figures.
+bench.py: what all benchmarks share: three nodes of holdfast or of etcd, their costs, the machine, and the report.
 docs/benchmarks.md has the method.
 """
 from __future__ import annotations
 
 import atexit
 import contextlib
+import datetime
 import json
 import mmap
 import os
@@ -21,11 +22,13 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
+import publish
+import results
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "e2e"))
 
 import cluster as e2e  # noqa: E402
-import document  # noqa: E402
 import groups  # noqa: E402
 import rpc  # noqa: E402
 
@@ -33,8 +36,6 @@ KEY = b"bench/one"
 VALUE = bytes(ord("a") + i % 26 for i in range(256))
 PUT = "/etcdserverpb.KV/Put"
 RANGE = "/etcdserverpb.KV/Range"
-PAGE = os.path.join(e2e.ROOT, "docs", "benchmarks.md")
-VERDICTS = ("met", "missed", "not measured", "")
 FOREIGN_SHARE_MAX = 0.10  # with more of other work going on, the figures are not worth keeping
 START_S = 900  # limit for a start with many keys
 TOUCHED_BYTES = 2 << 30  # more than the files of three nodes grow under one load
@@ -349,32 +350,38 @@ def our_version() -> str:
     return f"{version} (commit {done.stdout.strip()})" if done.returncode == 0 else version
 
 
-# ---- the page ------------------------------------------------------------------------------------
+def cpu_model() -> str | None:
+    listing = subprocess.check_output(["lscpu"], text=True, env={**os.environ, "LC_ALL": "C"})
+    model = re.search(r"^Model name: +(.+)", listing, re.M)
+    return re.sub(r"\((R|TM)\)| Processor| CPU", "", model[1]) if model else None
 
 
-def table_without_targets(table: str) -> str:
-    """Leaves out the column of targets and that of their verdicts, and the padding of the cells."""
-    head, _, *rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines())
-    if head[0].endswith("beside etcd"):
-        head = ["etcd" if title == "beside" else title for title in head]
-    kept = [i for i, title in enumerate(head) if title != "target" and not all(row[i] in VERDICTS for row in rows)]
-    lines = ["| " + " | ".join(row[i] for i in kept) + " |\n" for row in (head, *rows)]
-    lines.insert(1, "|---|" + "--:|" * (len(kept) - 1) + "\n")
-    return "".join(lines)
+# ---- the report ----------------------------------------------------------------------------------
 
 
-def for_page(text: str) -> str:
-    """A script's output as the page has it. Targets guard the work on holdfast, and mean nothing to a user."""
-    return re.sub(r"(?:^\|.*\n)+", lambda table: table_without_targets(table.group()), text.strip() + "\n", flags=re.M)
+class Record:
+    """The conditions of one run. Create it before measuring, so that it records the commit that was measured."""
 
+    def __init__(self, name: str, options: str = "", rounds: int = 1, etcd: str | None = None) -> None:
+        self.name, self.options, self.rounds, self.etcd = name, options, rounds, etcd
+        self.foreign, self.version = ForeignWork(), our_version()
 
-def has_block(script: str) -> bool:
-    return f"<!-- {script}.py begins -->" in pathlib.Path(PAGE).read_text(encoding="utf-8")
+    def is_busy(self) -> bool:
+        return self.foreign.share() > FOREIGN_SHARE_MAX
 
-
-def write(script: str, text: str, foreign_share: float, page: str = PAGE) -> None:
-    """Replaces the block of this script in the page. SystemExit: the machine was busy."""
-    if foreign_share > FOREIGN_SHARE_MAX:
-        raise SystemExit(f"bench: not written: other work took {foreign_share * 100:.0f} % of the processors; repeat on a quiet machine")
-    document.replace_section(page, f"<!-- {script}.py begins -->", f"<!-- {script}.py ends -->", "\n" + for_page(text))
-    print(f"written: {os.path.relpath(page)}", flush=True)
+    def report(self, tables: Sequence[results.Table], write: bool) -> None:
+        """Prints the tables. write: also stores them, and regenerates the documents. SystemExit: the machine was too busy for that."""
+        folder, is_busy = os.path.realpath(tempfile.gettempdir()), self.is_busy()
+        conditions = results.Conditions(
+            holdfast=self.version, etcd=self.etcd, date=str(datetime.date.today()), other_work_percent=round(self.foreign.share() * 100),
+            cores=os.cpu_count(), cpu=cpu_model(), file_system=file_system(folder), fdatasync_us=round(sync_p50_us(folder)),
+            rounds=self.rounds, options=self.options)
+        print(f"\n{conditions}", *tables, sep="\n\n", flush=True)
+        if is_busy:
+            print("\nThe machine was busy, so figures and verdicts are unreliable.", flush=True)
+        if write and is_busy:
+            raise SystemExit("bench: not written; repeat on a quiet machine")
+        if write:
+            results.store(self.name, conditions, tables)
+            print(f"written: {os.path.relpath(results.FILE)}", flush=True)
+            publish.write()

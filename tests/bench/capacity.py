@@ -6,7 +6,6 @@ docs/benchmarks.md has the method. rented.py calls rates() for nine machines.
 """
 from __future__ import annotations
 
-import datetime
 import json
 import os
 import pathlib
@@ -22,6 +21,7 @@ from typing import NamedTuple
 
 import bench
 from bench import e2e
+from results import Table
 
 import groups
 import growing
@@ -31,8 +31,7 @@ STREAMS = 400  # puts at a time for each node; with 100 the nodes do not use up 
 PERIOD_US, QUOTA_US = 20000, 2000
 CHANGE_LOAD_SHARE = 0.5  # of the highest rate of three machines; offered while machines join or leave
 TURNS, TURN_S = (1, 1) if "--quick" in sys.argv else (3, 8)
-NO_PARTITIONS, ONE_PARTITION = (3, 0), (3, 1)  # machines and partitions; the bases of the ratios
-LARGER = ((3, 3), (6, 2))
+CLUSTERS = ((3, 0), (3, 1), (3, 3), (6, 2))  # machines and partitions
 
 
 class Rates(NamedTuple):
@@ -122,20 +121,16 @@ def rates(machines: int, partitions: int, rounds: int = TURNS, seconds: int = TU
     return Rates(*(statistics.median(one[kind][0] for one in measured) for kind in (0, -1)))
 
 
-def curve() -> list[str]:
-    """The lines of the first table."""
-    rows = {cluster: rates(*cluster) for cluster in (NO_PARTITIONS, ONE_PARTITION, *LARGER)}
-    none, one = rows[NO_PARTITIONS].at_any_node, rows[ONE_PARTITION].at_any_node
-    return ["| machines | partitions | puts/s at replicas | to one partition | puts/s at any node | to one partition | to none |",
-            "|---|--:|--:|--:|--:|--:|--:|",
-            *(f"| {machines} | {partitions or 'none'} | {near:,.0f} | {near / one:.2f} | {far:,.0f} | {far / one:.2f} | {far / none:.2f} |"
-              for (machines, partitions), (near, far) in rows.items())]
+def curve() -> Table:
+    rows = [[f"{machines} machines, partitions: {partitions}", *(f"{rate:,.0f}" for rate in rates(machines, partitions))]
+            for machines, partitions in CLUSTERS]
+    return Table(("puts per second", "at replicas", "at any node"), rows)
 
 
-def growth() -> list[str]:
+def growth() -> Table:
     fleet = Fleet(9, 3, "compaction = { keep_s = 10; };")
     serving = list(fleet.first)
-    lines = ["| phase | takes s | puts/s | in its slowest turn | failed puts |", "|---|--:|--:|--:|--:|"]
+    rows = []
 
     def grow() -> None:
         fleet.wait_healthy()
@@ -167,29 +162,23 @@ def growth() -> list[str]:
                 work.result()
                 rates = [rate for rate, _ in turns]
                 offered = offered or CHANGE_LOAD_SHARE * statistics.median(rates)
-                lines.append(f"| {name} | {f'{time.monotonic() - began:.0f}' if change else ''} | {statistics.median(rates):,.0f} | "
-                             f"{min(rates):,.0f} | {sum(failed for _, failed in turns)} |")
-                e2e.say(lines[-1])
+                rows.append([name, f"{time.monotonic() - began:.0f}" if change else "", f"{statistics.median(rates):,.0f}",
+                             f"{min(rates):,.0f}", str(sum(failed for _, failed in turns))])
+                e2e.say(" | ".join(rows[-1]))
     finally:
         fleet.close()
-    return lines
+    return Table(("phase", "duration (s)", "puts/s", "puts/s in the slowest sample", "failed puts"), rows)
 
 
-def report(block: str, measure: Callable[[], list[str]]) -> None:
-    work = bench.ForeignWork()
-    lines = measure()
-    share = work.share()
-    text = "\n".join([f"holdfast {bench.our_version()}, {datetime.date.today()}. Nodes and load share {os.cpu_count()} processors. "
-                      f"Other work took {share * 100:.0f} % of them.", "", *lines])
-    e2e.say("\n" + text)
-    if "--write" in sys.argv:
-        bench.write(block, text, share)
+def report(name: str, measure: Callable[[], Table]) -> None:
+    record = bench.Record(name)
+    record.report([measure()], "--write" in sys.argv)
 
 
 def main() -> None:
     if not set(sys.argv[1:]) - {"--only-changes"} < {"--write", "--quick"} or os.geteuid() != 0:
         sys.exit(__doc__)
-    report("changes of capacity", growth)
+    report("capacity changes", growth)
     if "--only-changes" not in sys.argv:
         report("capacity", curve)
 

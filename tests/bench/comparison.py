@@ -4,45 +4,33 @@ from __future__ import annotations
 
 import argparse
 import collections
-import datetime
 import math
 import os
-import re
 import resource
 import signal
 import statistics
 import subprocess
 import sys
-import tempfile
-import textwrap
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import bench
 import drive
+import results
+from results import Table, number
 
 Figures = Iterator[tuple[str, float]]
 SYSTEMS: Sequence[type[bench.System]] = (bench.Holdfast, bench.Etcd)
 PAGE_ETCD = "3.7"
-TARGET_COLUMNS = ("holdfast", "beside", "ratio", "target", "")
+TARGET_COLUMNS = ("holdfast", "etcd", "ratio", "target", "verdict")
+BASELINE_COLUMNS = ("holdfast", "baseline", *TARGET_COLUMNS[2:])
 
 
 def positive(text: str) -> int:
     if not text.isdecimal() or int(text) == 0:
         raise argparse.ArgumentTypeError(f"{text!r} is no whole number above 0")
     return int(text)
-
-
-def number(value: float) -> str:
-    return "none" if math.isnan(value) else f"{value:,.{2 if value < 10 else 1 if value < 100 else 0}f}"
-
-
-def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    cells = [list(head), *rows]
-    widths = [max(3, *(len(row[i]) for row in cells)) for i in range(len(head))]
-    cells.insert(1, ["-" * widths[0]] + ["-" * (width - 1) + ":" for width in widths[1:]])
-    return "\n".join("| " + " | ".join([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:])]) + " |" for row in cells)
 
 
 def target(what: str, ours: float, beside: float, least: float = 0, most: float = math.inf) -> list[str]:
@@ -54,19 +42,6 @@ def target(what: str, ours: float, beside: float, least: float = 0, most: float 
     return [what, number(ours), number(beside), number(ratio), f"{least:g} or more" if least else f"{most:.2g} or less", verdict]
 
 
-def write_losses() -> None:
-    """Lists the rows of the page's tables "beside etcd" in which etcd is better. More is better only for figures "per second"."""
-    losses = []
-    with open(bench.PAGE, encoding="utf-8") as page:
-        for title, rows in re.findall(r"^\| ([^|]*)beside etcd +\| +holdfast .*\n((?:\|.*\n)+)", page.read(), re.M):
-            for what, *shown in re.findall(r"^\| (.+?) +\| +([\d,.]+) \| +([\d,.]+) \|", rows, re.M):
-                ours, etcd = (float(figure.replace(",", "")) for figure in shown)
-                if ours < etcd if "per second" in title + what else ours > etcd:
-                    losses.append(f"* {title}{what}: {shown[0]} against etcd's {shown[1]}.")
-    text = "\n".join(losses) or "In no row of the tables that are headed *beside etcd*."
-    bench.document.replace_section(bench.PAGE, "<!-- losses begin -->", "<!-- losses end -->", f"\n{text}\n")
-
-
 class Comparison:
     def __init__(self, name: str, description: str, parts: Sequence[str],
                  add_options: Callable[[argparse.ArgumentParser], None] = lambda _: None, /, **sizes: tuple[int, int, str]) -> None:
@@ -76,7 +51,7 @@ class Comparison:
         parser.add_argument("--quick", action="store_true", help="small sizes and one round")
         parser.add_argument("--only", action="append", choices=parts, help="run this part; may be repeated")
         parser.add_argument("--alone", action="store_true", help="without etcd")
-        parser.add_argument("--write", action="store_true", help=f"into docs/benchmarks.md; needs etcd {PAGE_ETCD} and a quiet machine")
+        parser.add_argument("--write", action="store_true", help=f"into docs/benchmarks.json; needs etcd {PAGE_ETCD} and a quiet machine")
         sizes = {"rounds": (1, 1, "figures are medians over the rounds"), **sizes}
         for option, (usual, quick, text) in sizes.items():
             parser.add_argument(f"--{option}", type=positive, metavar="N", help=f"{text} ({usual:,}; quick {quick:,})")
@@ -85,7 +60,7 @@ class Comparison:
         for option, (usual, quick, _) in sizes.items():
             setattr(self.options, option, getattr(self.options, option) or (quick if self.options.quick else usual))
         self.is_full = all(getattr(self.options, option) >= usual for option, (usual, _, _) in sizes.items())
-        self.name, self.parts = name, self.options.only or parts
+        self.parts = self.options.only or parts
         self.sizes = " ".join(f"--{option} {getattr(self.options, option)}" for option in sizes)
         self.values: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
         self.failures: list[str] = []
@@ -93,7 +68,7 @@ class Comparison:
             bench.Etcd.use(self.options.etcd)
         self.etcd = "(not run)" if self.options.alone else bench.Etcd.version()
         is_quick = self.options.quick or any(getattr(self.options, option) <= quick < usual for option, (usual, quick, _) in sizes.items())
-        self.unfit = ("the page has no tables of this benchmark" if not bench.has_block(name) else
+        self.unfit = ("this benchmark is not published" if name not in results.load() else
                       "--only and --alone leave figures out" if self.options.only or self.options.alone else
                       "the sizes are those of --quick" if is_quick else
                       "" if self.etcd.startswith(PAGE_ETCD + ".") else
@@ -104,7 +79,8 @@ class Comparison:
         _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
-        self.foreign, self.began, self.version = bench.ForeignWork(), time.monotonic(), bench.our_version()
+        self.record = bench.Record(name, self.sizes, self.options.rounds, self.etcd)
+        self.began = time.monotonic()
 
     def run(self, part: str, measure: Callable[[bench.System, argparse.Namespace], Figures],
             kinds: Sequence[type[bench.System]] = SYSTEMS, **settings: Any) -> None:
@@ -139,28 +115,17 @@ class Comparison:
     def both(self, what: str) -> tuple[float, float]:
         return self.median("holdfast", what), self.median("etcd", what)
 
-    def report(self, *sections: str, notes: Sequence[str] = (), unasked: bool = False) -> bool:
-        """
-        Prints the tables, and returns whether it wrote them to the page. notes are only printed.
-        unasked: a run that is fit for the page is written also without --write.
-        """
-        foreign, folder = self.foreign.share(), os.path.realpath(tempfile.gettempdir())
-        head = (f"Three nodes of holdfast {self.version} and three of etcd {self.etcd} in turn, {datetime.date.today()}. "
-                f"Nodes and load share {os.cpu_count()} processors ({bench.file_system(folder)}, fdatasync of 4 KiB: median "
-                f"{bench.sync_p50_us(folder):,.0f} us). The run took {time.monotonic() - self.began:,.0f} s. "
-                f"Other work took {foreign * 100:.0f} % of the processors" +
-                ("." if foreign <= bench.FOREIGN_SHARE_MAX else ": **the machine was busy, so rates, times and verdicts are rough**."))
+    def report(self, *tables: Table, notes: Sequence[Table] = (), unasked: bool = False) -> None:
+        """Prints the tables, and stores them with --write. notes are only printed. unasked: a full run is stored without --write, too."""
+        unfit = self.unfit or ("parts ended early" if self.failures else "the sizes are below the defaults" if not self.is_full else
+                               "the machine was busy" if self.record.is_busy() else "")
+        write = not self.failures and (self.options.write or (unasked and not unfit))
+        for note in notes:
+            print(f"\n{note}")
+        self.record.report(tables, write)
         if self.failures:
-            head += " **Some parts ended early; the medians lack those rounds.**"
-        failures = ["Parts that ended early:", "\n".join(self.failures)] if self.failures else []
-        text = "\n\n".join([textwrap.fill(head, 140), f"Options: `{self.sizes}`", *sections, *failures])
-        print("\n" + text, *notes, sep="\n\n", flush=True)
-        unfit = self.unfit or ("the sizes are below the defaults" if not self.is_full else "parts ended early" if self.failures else
-                               "the machine was busy" if foreign > bench.FOREIGN_SHARE_MAX else "")
-        if self.options.write or (unasked and not unfit):
-            bench.write(self.name, text, foreign)
-            write_losses()
-            return True
-        if unasked:
-            print(f"\n{os.path.relpath(bench.PAGE)} is not written: {unfit}", flush=True)
-        return False
+            print("\nThese parts ended early, so the medians lack their rounds:", *self.failures, sep="\n", flush=True)
+        if self.options.write and not write:
+            raise SystemExit(f"bench: not written: {unfit}")
+        if unasked and not write:
+            print(f"\n{os.path.relpath(results.FILE)} is not written: {unfit}", flush=True)

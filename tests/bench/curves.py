@@ -9,7 +9,8 @@ import os
 import bench
 import drive
 import plot
-from comparison import SYSTEMS, Comparison, Figures, number, table
+from comparison import SYSTEMS, Comparison, Figures
+from results import Table, number
 
 
 def points(curve: str, options: argparse.Namespace) -> list[int]:
@@ -62,7 +63,7 @@ def main() -> None:
         xs = points(name, run.options)
         series = {f"{kind.name}, {what}": [run.median(kind.name, f"{name} {x}, {what}") for x in xs] for what in whats for kind in SYSTEMS}
         plots[f"growth-{name}.svg"] = plot.lines(label, "per second", xs, series)
-        sections.append(table((label, *series), [[f"{x:,}", *map(number, row)] for x, *row in zip(xs, *series.values())]))
+        sections.append(Table((label, *series), [[f"{x:,}", *map(number, row)] for x, *row in zip(xs, *series.values())]))
     run.report(*sections)
     for name, picture in plots.items():
         with open(os.path.join(bench.e2e.BIN, name), "w", encoding="utf-8") as file:

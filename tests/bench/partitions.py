@@ -4,14 +4,13 @@ partitions.py: what Raft groups cost, on three nodes on loopback. docs/benchmark
 
 usage: partitions.py [--write | [--quick] [idle] [calls] [sequencer] [pauses]]
 
-The default is all parts. --quick only tries the script. --write puts the tables into docs/benchmarks.md.
+The default is all parts. --quick only tries the script. --write puts the tables into docs/benchmarks.json.
 
 Clusters that are compared run at the same time and take turns. Processor time is that of all three nodes.
 """
 from __future__ import annotations
 
 import contextlib
-import datetime
 import json
 import os
 import pathlib
@@ -28,9 +27,10 @@ import ctl
 import drive
 import groups
 import rpc
+from results import Table
 
 KEYS = 6400
-PRINTED: list[str] = []
+TABLES: list[Table] = []
 QUICK = "--quick" in sys.argv
 TURNS, IDLE_S, SINGLE_REQUESTS = (1, 1, 20) if QUICK else (5, 4, 200)
 
@@ -80,17 +80,14 @@ def median(runs: list[dict[str, float]], field: str) -> float:
     return statistics.median(run[field] for run in runs)
 
 
-def say(text: str) -> None:
-    PRINTED.append(text)
-    e2e.say(text)
+def head(*titles: str) -> None:
+    TABLES.append(Table(titles, []))
 
 
 def row(*cells: object) -> None:
-    say("| " + " | ".join(f"{cell:,.0f}" if isinstance(cell, float) else str(cell) for cell in cells) + " |")
-
-
-def head(*titles: str) -> None:
-    say("\n| " + " | ".join(titles) + " |\n|---" + "|--:" * (len(titles) - 1) + "|")
+    texts = [f"{cell:,.0f}" if isinstance(cell, float) else str(cell) for cell in cells]
+    TABLES[-1].rows.append(texts)
+    e2e.say(" | ".join(texts))
 
 
 def sent(cluster: e2e.Cluster) -> tuple[float, float]:
@@ -103,7 +100,7 @@ def sent(cluster: e2e.Cluster) -> tuple[float, float]:
 
 
 def idle() -> None:
-    head("groups", "MiB of a node", "threads", "open files", "messages/s, all nodes", "KiB/s, all nodes", "processor ms/s of a node")
+    head("idle groups", "MiB per node", "threads", "open files", "messages/s, all nodes", "KiB/s, all nodes", "CPU ms/s per node")
     for count in (1, 10) if QUICK else (1, 10, 100, 512):
         with running(even_bounds(count)) as cluster:
             def counters(of: e2e.Cluster = cluster) -> tuple[float, ...]:
@@ -118,7 +115,7 @@ def idle() -> None:
 
 
 def sequencer() -> None:
-    head("groups that ask", "answers/s", "µs from question to answer")
+    head("groups using the sequencer", "responses/s", "latency (µs)")
     for count in (1, 10, 100, 511):
         with contextlib.closing(e2e.Cluster(1, extra=groups.listed(even_bounds(count + 1)))) as cluster:
             os.mkdir(cluster["n1"].data_dir)
@@ -134,7 +131,7 @@ def lead_group_0(cluster: e2e.Cluster, node: e2e.Node) -> None:
 
 
 def calls() -> None:
-    head("one call at a time", "median µs", "µs of one sync", "processor µs", "of which the sequencer")
+    head("one request at a time", "median µs", "fsync µs", "CPU µs", "sequencer CPU µs")
     with running(["b", key(KEYS // 2)]) as cluster, running([]) as plain:
         command(cluster.endpoints, "cluster", "pause")  # leaders stay where they are
         leader = cluster[groups.partitions(cluster["n1"])["p1"].leader]
@@ -166,7 +163,7 @@ def calls() -> None:
 
 
 def pauses() -> None:
-    head(f"change of {KEYS // 2:,} keys", "takes ms", "longest pause of a writer, ms", "failed writes")
+    head(f"change of {KEYS // 2:,} keys", "duration (ms)", "longest write pause (ms)", "failed writes")
     with running(["b"]) as cluster:
         load(cluster, cluster.endpoints, "put", 3 * KEYS, "--key-count", KEYS, "--connections", 6, "--streams", 50)
         for words in (("split", key(KEYS // 2), "--name", "new"), ("move", "new", "--to", "n1"), ("move", "new", "--to", "n2,n3"),
@@ -191,15 +188,10 @@ def main() -> None:
     chosen = [] if writes else [word for word in sys.argv[1:] if word != "--quick"]
     if not set(chosen) <= set(parts):
         sys.exit(__doc__)
-    work = bench.ForeignWork()
+    record = bench.Record("partitions")
     for name in chosen or parts:
         parts[name]()
-    share = work.share()
-    title = (f"Three nodes of holdfast {bench.our_version()}, {datetime.date.today()}. Nodes and load share {os.cpu_count()} processors. "
-             f"Other work took {share * 100:.0f} % of them.")
-    e2e.say("\n" + title)
-    if writes:
-        bench.write("partitions", "\n".join([title, *PRINTED]), share)
+    record.report(TABLES, writes)
 
 
 if __name__ == "__main__":

@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import argparse
-import datetime
 import json
 import os
 import statistics
@@ -16,14 +15,14 @@ from collections.abc import Sequence
 import bench
 import drive
 import web
-from comparison import number, table
+from results import Table, number
 
 LOAD = os.path.join(bench.e2e.ROOT, "build", "web_load")
 VALUE = "v" * 100
 # The name of each load, its request, and whether it has an Idempotency-Key.
 LOADS = (("put", "PUT /kv/put/#", False), ("put with a TTL", "PUT /kv/ttl/#?ttl=5", False),
          ("put with an Idempotency-Key", "PUT /kv/once/#", True), ("add to one counter", "POST /kv/sum?add=1", False),
-         ("... with an Idempotency-Key", "POST /kv/sum?add=1", True), ("... with a TTL", "POST /kv/rate?add=1&ttl=5", False))
+         ("add with an Idempotency-Key", "POST /kv/sum?add=1", True), ("add with a TTL", "POST /kv/rate?add=1&ttl=5", False))
 PROBE_TTL_S = 5
 
 
@@ -34,7 +33,7 @@ def load(system: bench.System, request: str, count: int, once: bool = False) -> 
     return float(subprocess.run(words, stdout=subprocess.PIPE, text=True, check=True, timeout=drive.LIMIT_S).stdout)
 
 
-def rates(options: argparse.Namespace) -> str:
+def rates(options: argparse.Namespace) -> Table:
     found: dict[tuple[str, bool], list[float]] = {}
     for turn in range(options.rounds):
         for partitioned in (False, True):
@@ -48,7 +47,7 @@ def rates(options: argparse.Namespace) -> str:
     def cells(name: str, partitioned: bool) -> list[str]:
         rate, puts = (statistics.median(found[one, partitioned]) for one in (name, "put"))
         return [number(rate), number(rate / puts)]
-    return table(("100 clients", "per second", "of puts", "in a partition", "of puts"),
+    return Table(("100 clients", "per second", "relative to puts", "in a partition", "relative to its puts"),
                  [[name, *cells(name, False), *cells(name, True)] for name, _, _ in LOADS])
 
 
@@ -128,22 +127,16 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3, help="the rates are medians over the rounds")
     parser.add_argument("--requests", type=int, default=40000, help="of each kind in a round")
     parser.add_argument("--keys", type=int, default=1000000, help="that expire, and that are imported; also a quarter as many")
-    parser.add_argument("--write", action="store_true", help="into docs/benchmarks.md; needs a quiet machine")
+    parser.add_argument("--write", action="store_true", help="into docs/benchmarks.json; needs a quiet machine")
     options = parser.parse_args()
-    foreign = bench.ForeignWork()
+    record = bench.Record("http", f"--rounds {options.rounds} --requests {options.requests} --keys {options.keys}", options.rounds)
     sizes = (options.keys // 4, options.keys)
     tables = [rates(options),
-              table(("keys with a TTL", "put, s", "nodes' processor s", "a node's MiB", "leases", "late, median s", "late, most s"),
+              Table(("keys with a TTL", "put, s", "nodes' CPU s", "MiB per node", "leases", "median expiry lag, s", "max expiry lag, s"),
                     [expiring(keys, 10 + keys // 4500) for keys in sizes]),
-              table(("keys in a file", "import, s", "MiB", "the same again, s", "export, s", "list of the folders, ms"),
+              Table(("keys in a file", "import, s", "MiB", "unchanged import, s", "export, s", "directory listing, ms"),
                     [importing(keys) for keys in sizes])]
-    share = foreign.share()
-    text = "\n\n".join([f"holdfast {bench.our_version()}, {datetime.date.today()}. Nodes and load share {os.cpu_count()} processors. "
-                        f"Other work took {share * 100:.0f} % of them.",
-                        f"Options: `--rounds {options.rounds} --requests {options.requests} --keys {options.keys}`", *tables])
-    print(text, flush=True)
-    if options.write:
-        bench.write("plain_http", text, share)
+    record.report(tables, options.write)
 
 
 if __name__ == "__main__":

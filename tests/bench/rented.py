@@ -1,9 +1,8 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """
-rented.py: holdfast on the machines that people rent: round trips, slow syncs, capped disks and large values. It needs root.
-A full run beside etcd 3.7 on a quiet machine writes its tables into docs/benchmarks.md, which also has the method, and the
-table of sizes into docs/install.md.
+rented.py: holdfast with simulated cloud disks and links: round trips, slow fsyncs, IOPS limits and large values. It needs root.
+A full run beside etcd 3.7 on a quiet machine updates docs/benchmarks.json. docs/benchmarks.md has the method.
 """
 from __future__ import annotations
 
@@ -31,7 +30,8 @@ import drive
 import sick
 import tail
 import targets
-from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
+from comparison import BASELINE_COLUMNS, TARGET_COLUMNS, Comparison, Figures, target
+from results import DISK, NETWORK, Table, number
 from scan import NO_SCANS
 
 import disks
@@ -49,7 +49,7 @@ WARM_UP_S = 1
 class Tables(NamedTuple):
     """What a part reports."""
 
-    page: Sequence[str] = ()
+    page: Sequence[Table] = ()
     targets: Sequence[list[str]] = ()  # rows for TARGET_COLUMNS that only repeat figures of the page, so they are not written
 
 
@@ -61,7 +61,7 @@ class Weather(NamedTuple):
     sync_ms: int
 
     def __str__(self) -> str:
-        return f"round trip {self.round_trip_ms} ms, syncs {self.sync_ms} ms"
+        return f"RTT {self.round_trip_ms} ms, fsync {self.sync_ms} ms"
 
 
 ZONES, REGIONS, SLOW_SYNCS = WEATHERS = Weather(1, 1), Weather(30, 1), Weather(1, 10)
@@ -90,11 +90,10 @@ def link_tables(run: Comparison) -> Tables:
     def label(kind: type[bench.System]) -> str:
         return "one group" if kind is sick.OneGroup else kind.name
 
-    def cell(kind: type[bench.System], what: str) -> str:
-        return " / ".join(number(run.median(kind.name, f"{what} {share}")) for share in ("p50", "p90"))
-
-    return Tables([table(("ms, median / p90", *(f"{label(kind)}: {call}" for kind in LINKED for call in CALLS)),
-                         [[str(case), *(cell(kind, f"{case}, {call}") for kind in LINKED for call in CALLS)] for case in WEATHERS])],
+    columns = [f"{call} {share}" for call in CALLS for share in ("p50", "p90")]
+    rows = [[f"{case}: {kind.name}", *(number(run.median(kind.name, f"{case}, {column}")) for column in columns)]
+            for case in WEATHERS for kind in LINKED]
+    return Tables([Table(("latency (ms) by RTT and fsync", *columns), rows, (DISK, NETWORK))],
                   [target(f"{case}, median {call}: {label(ours)} beside {label(other)}",
                           run.median(ours.name, f"{case}, {call} p50"), run.median(other.name, f"{case}, {call} p50"), most=most)
                    for case, call, ours, other, most in LINK_TARGETS])
@@ -195,8 +194,8 @@ def capped_tables(run: Comparison) -> Tables:
                     least=1 if size.value_bytes <= AHEAD_UP_TO_BYTES else 0) for size in sizes]
     costs = [[size.name, *(number(n) for what in ("operations", "bytes") for n in run.both(f"capped, {size.name}, {what}"))]
              for size in sizes]
-    return Tables([table((f"puts per second with p99 under {P99_MOST_MS} ms, beside etcd", *TARGET_COLUMNS), rates),
-                   table(("one put at that rate, on each disk", "operations", "etcd", "bytes", "etcd"), costs)])
+    return Tables([Table((f"puts per second with p99 under {P99_MOST_MS} ms vs. etcd", *TARGET_COLUMNS), rates, [DISK]),
+                   Table(("I/O per put and disk", "operations", "etcd operations", "bytes", "etcd bytes"), costs, [DISK])])
 
 
 # ---- other work on a capped disk -----------------------------------------------------------------
@@ -204,7 +203,7 @@ def capped_tables(run: Comparison) -> Tables:
 CHORE_RATE = 500
 STORED_VALUE_BYTES = 2000
 COPY_BEGUN_OPERATIONS = 500  # on the average disk; the start of the service takes far fewer
-ALONE, SNAPSHOT, SCAN, CHECK, BACKUP = CHORES = "puts alone", "snapshot", "scan", "`holdfastctl check`", "full copy of a backup"
+ALONE, SNAPSHOT, SCAN, CHECK, BACKUP = CHORES = "puts alone", "snapshot", "scan", "`holdfastctl check`", "full backup"
 
 
 def drop_pages(nodes: Capped) -> None:
@@ -283,16 +282,14 @@ def chore_tables(run: Comparison) -> Tables:
         return [name, number(ours), "" if math.isnan(etcd) else number(etcd), *seconds, f"under {P99_MOST_MS} ms",
                 "met" if ours < P99_MOST_MS else "missed"]
 
-    head = (f"capped disk, {CHORE_RATE} puts a second", "p99 ms", "etcd", "takes s", "etcd", "target", "")
-    return Tables([table(head, map(row, CHORES))])
+    head = (f"capped disk, {CHORE_RATE} puts/s", "p99 (ms)", "etcd p99 (ms)", "duration (s)", "etcd duration (s)", "target", "verdict")
+    return Tables([Table(head, map(row, CHORES), [DISK])])
 
 
 # ---- the table of sizes --------------------------------------------------------------------------
 
-INSTALL = os.path.join(e2e.ROOT, "docs", "install.md")
 CLUSTER_RATES = {"small": 100, "medium": 1000, "large": 5000}
 OBJECT = CAPPED_SIZES["capped-2k"]
-RESERVE = 2
 HISTORY_S = 3600  # the default of compaction.keep_s
 GIB, MEGABIT_BYTES = 1 << 30, 10**6 / 8
 
@@ -314,38 +311,19 @@ def sizing(kind: type[bench.System], options: argparse.Namespace) -> Figures:
             spent_s, sent, stored = bench.processor_s(leader), loopback_bytes(), client.status().dbSizeInUse
             with nodes.counting() as so_far:
                 said = nodes.puts(OBJECT, options.seconds, "--streams", 100, "--rate", rate)
-                yield f"{name}, MiB", bench.resident_mib(system.pids)
+                yield f"{name}, memory MiB", bench.resident_mib(system.pids)
                 drive.drain(system)
                 yield f"{name}, disk MiB/s", so_far().bytes / MIB / options.seconds
-            yield f"{name}, p99", said["p99_us"] / 1000
-            yield f"{name}, processors", (bench.processor_s(leader) - spent_s) / options.seconds
-            yield f"{name}, Mbit/s", (loopback_bytes() - sent) / MEGABIT_BYTES / options.seconds
+            yield f"{name}, p99 ms", said["p99_us"] / 1000
+            yield f"{name}, cores", (bench.processor_s(leader) - spent_s) / options.seconds
+            yield f"{name}, network Mbit/s", (loopback_bytes() - sent) / MEGABIT_BYTES / options.seconds
             yield f"{name}, history GiB", (client.status().dbSizeInUse - stored) / GIB / options.seconds * HISTORY_S
 
 
-def sizing_text(run: Comparison) -> str:
-    def row(title: str, what: str, show: Callable[[float], str] = number) -> list[str]:
-        figures = (run.median("holdfast", f"{name}, {what}") for name in CLUSTER_RATES)
-        return [title, *(number(n) if math.isnan(n) else show(n) for n in figures)]
-
-    def with_reserve(step: int) -> Callable[[float], str]:
-        return lambda n: f"**{math.ceil(n * RESERVE / step) * step:,}**"
-
-    def medians(kind: type[bench.System], case: Weather) -> list[str]:
-        return [number(run.median(kind.name, f"{case}, {call} p50")) for call in CALLS]
-
-    sizes = table(("for each of three nodes", *CLUSTER_RATES), [
-        [f"puts of {OBJECT.name} a second", *(f"{rate:,}" for rate in CLUSTER_RATES.values())],
-        row("p99 of a put, ms", "p99"),
-        row("busy processors", "processors"), row("**processors to rent**", "processors", with_reserve(2)),
-        row("memory of the process, MiB", "MiB"),
-        row("written to the disk, MiB/s", "disk MiB/s"), row("**disk to rent, MiB/s**", "disk MiB/s", with_reserve(CAP.bytes // MIB)),
-        row("an hour of history, GiB", "history GiB"), row("**disk to rent for that, GiB**", "history GiB", with_reserve(10)),
-        row("network, in and out, Mbit/s", "Mbit/s"), row("**network to rent, Mbit/s**", "Mbit/s", with_reserve(100))])
-    regions = table(("median ms", "put", "linearizable read", "put with a partition", "read with a partition"),
-                    [[f"{where}, {case.round_trip_ms} ms apart", *medians(sick.OneGroup, case), *medians(sick.Partition, case)]
-                     for where, case in (("three zones", ZONES), ("three regions", REGIONS))])
-    return f"{sizes}\n\n{regions}"
+def sizing_tables(run: Comparison) -> Tables:
+    rows = [[what, *(number(run.median("holdfast", f"{name}, {what}")) for name in CLUSTER_RATES)]
+            for what in ("p99 ms", "cores", "memory MiB", "disk MiB/s", "history GiB", "network Mbit/s")]
+    return Tables([Table(("sizing", *CLUSTER_RATES), [["puts/s", *(f"{rate:,}" for rate in CLUSTER_RATES.values())], *rows], [DISK])])
 
 
 # ---- beside earlier releases, on loopback --------------------------------------------------------
@@ -378,7 +356,7 @@ SMALLEST, LARGEST = VALUES["put-256"], VALUES["put-512k"]
 READS = {"one key, linearizable read, 10x10": False, "one key, serializable read, 10x10": True}
 READ_ROUNDS, READ_SHAPE, READ_RATE_LEAST = 3, (10, 10), 3.7
 STOP_S, SLOWEST_RATIO_MOST = 0.6, 2
-CALM, STOPPED = "calm", f"a follower stops for {STOP_S} s"
+CALM, STOPPED = "no fault", f"a follower stops for {STOP_S} s"
 
 
 def reads(_: type[bench.System], options: argparse.Namespace) -> Figures:
@@ -420,7 +398,7 @@ def loopback_tables(run: Comparison) -> Tables:
                             *(row(name, targets.PROCESSOR) for name in gets)],
         targets.BYTES: [row(one.name, targets.BYTES, most=one.bytes_most) for one in puts],
         targets.P99: [row(one.name, targets.P99, most=1 if one is LARGEST else math.inf) for one in puts]}
-    return Tables([table((f"{title}, beside etcd", *TARGET_COLUMNS, *(kind.name for kind in RELEASES)), rows)
+    return Tables([Table((f"{title} vs. etcd", *TARGET_COLUMNS, *(kind.name for kind in RELEASES)), rows)
                    for title, rows in sections.items() if rows],
                   [*(beside(Release03, one.name, targets.PROCESSOR, most=1) for one in puts if one is SMALLEST),
                    *(beside(Release02, name, targets.RATE, least=1) for name in gets)])
@@ -450,7 +428,7 @@ def stopped_tables(run: Comparison) -> Tables:
     rows = [[*target(f"{LARGEST.name}, {name}, {title}", *run.both(f"{name}, {what}")),
              number(run.median(Release03.name, f"{name}, {what}"))]
             for name in (CALM, STOPPED) for what, title in (("p99", "p99"), ("max", "slowest"))]
-    return Tables([table(("ms, beside etcd", *TARGET_COLUMNS, Release03.name), rows)],
+    return Tables([Table(("latency (ms) vs. etcd", *TARGET_COLUMNS, Release03.name), rows)],
                   [target(f"{STOPPED}, slowest put less that time: beside calm", run.median("holdfast", f"{STOPPED}, max") - 1000 * STOP_S,
                           run.median("holdfast", f"{CALM}, max"), most=SLOWEST_RATIO_MOST)])
 
@@ -470,17 +448,17 @@ def machines(_: type[bench.System], options: argparse.Namespace) -> Figures:
 def machine_tables(run: Comparison) -> Tables:
     rows = [target(name, run.median("holdfast", name), run.median("holdfast", THREE), least=least)
             for name, least in ((AT_ANY_NODE, MACHINES_RATIO_LEAST), (AT_REPLICAS, 0))]
-    return Tables([table(("puts per second", "with 3 partitions", f"{THREE} without", *TARGET_COLUMNS[2:]), rows)])
+    return Tables([Table(("puts per second on 9 machines", "with 3 partitions", f"{THREE} without", *TARGET_COLUMNS[2:]), rows)])
 
 
 # The functions that report, each with its parts.
 REPORTS: dict[Callable[[Comparison], Tables], Sequence[str]] = {
     link_tables: ["links"], capped_tables: list(CAPPED_SIZES), chore_tables: ["chores"], loopback_tables: [*VALUES, "reads"],
-    stopped_tables: ["stopped"], machine_tables: ["machines"]}
+    stopped_tables: ["stopped"], machine_tables: ["machines"], sizing_tables: ["sizes"]}
 
 
 def main() -> None:
-    run = Comparison("rented", __doc__, [*(part for parts in REPORTS.values() for part in parts), "sizes"],
+    run = Comparison("rented", __doc__, [part for parts in REPORTS.values() for part in parts],
                      seconds=(4, 1, "of each load"),
                      mib=(200, 20, "of values in the store of the part chores"))
     if problem := weather.why_not():
@@ -490,7 +468,7 @@ def main() -> None:
     wire = weather.wire()
     run.run("links", links, LINKED)
     wire.close()  # only then does its processor time count as ours
-    with run.foreign.paused():  # threads of the kernel do the work of these disks, and would count as other work
+    with run.record.foreign.paused():  # threads of the kernel do the work of these disks, and would count as other work
         for part, size in CAPPED_SIZES.items():
             run.take_turns(part, functools.partial(highest_rate, size))
         run.take_turns("chores", chores)
@@ -502,10 +480,8 @@ def main() -> None:
     run.take_turns("machines", machines, [bench.Holdfast])
     reports = [report(run) for report, parts in REPORTS.items() if set(parts) & set(run.parts)]
     more = [row for report in reports for row in report.targets]
-    notes = [table(("more targets", *TARGET_COLUMNS), more)] if more else []
-    notes += [sizing_text(run)] if "sizes" in run.parts else []
-    if run.report(*(text for report in reports for text in report.page), notes=notes, unasked=True):
-        bench.write(run.name, sizing_text(run), 0, INSTALL)
+    notes = [Table(("more targets", *BASELINE_COLUMNS), more)] if more else []
+    run.report(*(table for report in reports for table in report.page), notes=notes, unasked=True)
 
 
 if __name__ == "__main__":

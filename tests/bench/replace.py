@@ -2,14 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 replace.py: a node of a large store loses its disk under load, and is replaced. It needs root, for the control groups.
-docs/benchmarks.md has the method. Each case is a column of its table, and --write replaces only the measured columns.
+docs/benchmarks.md has the method. --write replaces only the results of the measured cases.
 """
 from __future__ import annotations
 
 import argparse
 import collections
 import contextlib
-import datetime
 import json
 import math
 import os
@@ -28,7 +27,8 @@ import bench
 import drive
 import growth
 from bench import e2e, rpc
-from comparison import PAGE_ETCD, number, positive, table
+from comparison import PAGE_ETCD, positive
+from results import DISK, Table, number
 
 MB = 10**6
 VALUE_BYTES = 8192
@@ -53,7 +53,6 @@ class Case(NamedTuple):
 
 CASES = {"cached": Case("2 GB, 6 GiB", 2000, 6144, beside_etcd=True), "small": Case("2 GB, 512 MiB", 2000, 512),
          "full-load": Case("2 GB, 6 GiB, full load", 2000, 6144, full_load=True), "large": Case("10 GB, 1 GiB", 10000, 1024)}
-TITLES = [title for case in CASES.values() for title in (case.title, f"etcd: {case.title}")]
 
 
 def say(text: str) -> None:
@@ -274,7 +273,7 @@ def measure(name: str, keys: int, template: Template, is_last_use: bool, options
         copy_s = plain_copy_s(system, case, called[0], Puts(system, called, keys, rate))
         say(f"plain copy in {copy_s:.1f} s")
         column = replacement(system, keys, rate, rate or highest.per_second, options.patience)
-    yield case.title, {**column, "plain copy, s": f"{copy_s:.1f}", "version": bench.our_version()}
+    yield "holdfast", {**column, "plain copy, s": f"{copy_s:.1f}"}
     if case.beside_etcd and not options.alone:
         # holdfast's store has grown by the puts before its replacement, so etcd gets as many more keys.
         grown = round(highest.per_second * (WARM_UP_S + RATE_S) + rate * (WARM_UP_S + copy_s))
@@ -283,22 +282,15 @@ def measure(name: str, keys: int, template: Template, is_last_use: bool, options
             stack.callback(keep_logs, system, options.logs, name)
             start_cold(system)
             column = replacement(system, keys, rate, rate, options.patience)
-        yield f"etcd: {case.title}", {**column, "version": bench.Etcd.version()}
+        yield "etcd", column
 
 
 # ---- the table -----------------------------------------------------------------------------------
 
 
-def as_table(columns: dict[str, Column]) -> str:
-    titles = [title for title in TITLES if title in columns]
-    figures = dict.fromkeys(figure for title in titles for figure in columns[title])
-    return table(["store, RAM per node", *titles], [[figure, *(columns[title].get(figure, "") for title in titles)] for figure in figures])
-
-
-def columns_on_page() -> dict[str, Column]:
-    block = pathlib.Path(bench.PAGE).read_text(encoding="utf-8").split("<!-- replace.py ")[1]
-    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in block.splitlines() if line.startswith("| ")]
-    return {title: dict(zip((row[0] for row in rows[1:]), cells)) for title, *cells in list(zip(*rows))[1:]}
+def as_table(case: Case, columns: dict[str, Column]) -> Table:
+    rows = [[figure, *(column.get(figure, "") for column in columns.values())] for figure in columns["holdfast"]]
+    return Table([case.title, *columns], rows, [DISK])
 
 
 def read_options() -> argparse.Namespace:
@@ -309,7 +301,7 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--quick", action="store_true", help="a twentieth of the keys")
     parser.add_argument("--patience", type=positive, default=600, metavar="SECONDS", help="give up a replacement after this time (600)")
     parser.add_argument("--logs", metavar="DIRECTORY", help="keep the nodes' logs there")
-    parser.add_argument("--write", action="store_true", help=f"into docs/benchmarks.md; needs etcd {PAGE_ETCD} and a quiet machine")
+    parser.add_argument("--write", action="store_true", help=f"into docs/benchmarks.json; needs etcd {PAGE_ETCD} and a quiet machine")
     options = parser.parse_args()
     options.only = [name for name in CASES if name in (options.only or CASES)]
     if os.geteuid() != 0:
@@ -333,14 +325,15 @@ def main() -> None:
                 say(f"filling {keys:,} keys")
                 template = Template(keys)
             say(f"{name}: starting")
-            work, columns = bench.ForeignWork(), {}
+            case, columns = CASES[name], {}
+            record = bench.Record(f"replace {name}", etcd=bench.Etcd.version() if case.beside_etcd and not options.alone else None)
             try:
-                for title, column in measure(name, keys, template, keys not in sizes[at + 1:], options):
-                    columns[title] = {**column, "date": str(datetime.date.today()), "other work, % of CPU": f"{work.share() * 100:.0f}"}
-                    e2e.say(f"\n{as_table(columns)}\n")
-                if options.write:
-                    drive.expect(work.share() <= bench.FOREIGN_SHARE_MAX, "not written, because the machine was busy")
-                    bench.write("replace", as_table(columns_on_page() | columns), work.share())
+                for system, column in measure(name, keys, template, keys not in sizes[at + 1:], options):
+                    columns[system] = column
+                    say(f"{name}, {system}: {column}")
+                is_busy = record.is_busy()
+                record.report([as_table(case, columns)], options.write and not is_busy)
+                drive.expect(not (options.write and is_busy), "not written, because the machine was busy")
             except drive.Failed as why:
                 problems.append(f"bench: {name}: {why}")
                 say(problems[-1])

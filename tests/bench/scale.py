@@ -10,7 +10,8 @@ import time
 
 import bench
 import drive
-from comparison import Comparison, Figures, number, table
+from comparison import Comparison, Figures
+from results import Table, number
 
 BURST_PUTS = 50
 TRY_S = 0.1
@@ -22,7 +23,7 @@ def watchers(system: bench.System, options: argparse.Namespace) -> Figures:
     said = drive.ctl(address, "watch", "--prefix", "--watchers", options.watchers, "--requests", BURST_PUTS, *SHAPE)
     drive.expect(said["events"] == BURST_PUTS * options.watchers, "events are missing")
     yield "burst, events per second", said["events_per_second"]
-    yield "burst, processor us per event", (bench.processor_s(system.pids) - before) / said["events"] * 1e6
+    yield "burst, CPU µs per event", (bench.processor_s(system.pids) - before) / said["events"] * 1e6
 
 
 def leases(system: bench.System, options: argparse.Namespace) -> Figures:
@@ -43,7 +44,7 @@ def failover(system: bench.System, _: argparse.Namespace) -> Figures:
         began = time.monotonic()
         system.end_node(system.addresses.index(leader), signal.SIGKILL)
         bench.e2e.wait_until(puts, "the follower takes a put again", every_s=0.001)
-        yield "crash of the leader, ms until a put", (time.monotonic() - began) * 1000
+        yield "failover after a leader crash, ms", (time.monotonic() - began) * 1000
 
 
 def main() -> None:
@@ -54,7 +55,8 @@ def main() -> None:
     for name, measure in parts.items():
         run.run(name, measure)
     names = [what for system, what in run.values if system == "holdfast"]
-    run.report(table(("", "holdfast", "etcd"), [[name, *map(number, run.both(name))] for name in names]))
+    run.report(Table(("watches, leases and failover vs. etcd", "holdfast", "etcd"),
+                     [[name, *map(number, run.both(name))] for name in names]))
 
 
 if __name__ == "__main__":

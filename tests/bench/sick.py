@@ -22,7 +22,8 @@ from typing import Any, NamedTuple
 
 import bench
 import drive
-from comparison import Comparison, Figures, number, positive, table
+from comparison import Comparison, Figures, positive
+from results import DISK, NETWORK, Table, number
 
 import disks
 import weather
@@ -35,8 +36,9 @@ P90_RATIO_MOST, P99_MOST_MS, CHANGES_A_MINUTE_MOST = 2, 100, 1
 RATE, LONE_RATE = 200, 100
 LONE = "; a client of only that node"
 KINDS = ("put", "read", "event")
+LATENCIES = [f"{kind} p{percent}" for kind in KINDS for percent in (50, 90, 99)]
 FLAWS = ("failed %", "events missing", "events repeated", "leases lost")
-CHANGES, ASIDE = "changes of leader", "steps aside"
+CHANGES, ASIDE = "leader changes", "steps aside"
 
 
 class Roles(NamedTuple):
@@ -52,16 +54,16 @@ class Case(NamedTuple):
 
 
 CASES = {
-    "calm": Case("calm", lambda _: None, "follower"),
-    "disk-leader": Case(f"the leader's syncs take {SLOW_SYNC_MS} ms", lambda r: r.leader.syncs.take(SLOW_SYNC_MS), "leader"),
-    "disk-follower": Case(f"a follower's syncs take {SLOW_SYNC_MS} ms", lambda r: r.follower.syncs.take(SLOW_SYNC_MS), "follower"),
-    "far-leader": Case(f"the leader is {FAR_MS} ms away", lambda r: r.leader.links(delay_ms=FAR_MS)),
-    "far-follower": Case(f"a follower is {FAR_MS} ms away", lambda r: r.follower.links(delay_ms=FAR_MS)),
-    "loss-leader": Case(f"the leader loses {LOSS_PERCENT} % of packets", lambda r: r.leader.links(loss_percent=LOSS_PERCENT)),
-    "cut-link": Case("a follower is cut from the leader", lambda r: r.follower.cut([r.leader])),
-    "cut-follower": Case("a follower is cut from both nodes", lambda r: r.follower.cut([r.leader, r.third])),
-    "full-leader": Case("the leader's disk is full", lambda r: disks.fill(r.leader.data_dir, 0)),
-    "full-follower": Case("a follower's disk is full", lambda r: disks.fill(r.follower.data_dir, 0)),
+    "calm": Case("no fault", lambda _: None, "follower"),
+    "disk-leader": Case(f"leader's fsync takes {SLOW_SYNC_MS} ms", lambda r: r.leader.syncs.take(SLOW_SYNC_MS), "leader"),
+    "disk-follower": Case(f"follower's fsync takes {SLOW_SYNC_MS} ms", lambda r: r.follower.syncs.take(SLOW_SYNC_MS), "follower"),
+    "far-leader": Case(f"leader's links add {FAR_MS} ms", lambda r: r.leader.links(delay_ms=FAR_MS)),
+    "far-follower": Case(f"follower's links add {FAR_MS} ms", lambda r: r.follower.links(delay_ms=FAR_MS)),
+    "loss-leader": Case(f"leader loses {LOSS_PERCENT} % of packets", lambda r: r.leader.links(loss_percent=LOSS_PERCENT)),
+    "cut-link": Case("follower cut off from the leader", lambda r: r.follower.cut([r.leader])),
+    "cut-follower": Case("follower cut off from both peers", lambda r: r.follower.cut([r.leader, r.third])),
+    "full-leader": Case("leader's disk is full", lambda r: disks.fill(r.leader.data_dir, 0)),
+    "full-follower": Case("follower's disk is full", lambda r: disks.fill(r.follower.data_dir, 0)),
 }
 # The fault of this case comes and goes.
 FLAPS = {"flap-far": "far-leader", "flap-loss": "loss-leader", "flap-cut": "cut-link"}
@@ -168,11 +170,11 @@ def started(words: list[str], **more: Any) -> Iterator[subprocess.Popen[Any]]:
 
 
 @contextlib.contextmanager
-def steady(nodes: list[e2e.Node], rate: int, skip_s: int, count_s: int) -> Iterator[Callable[[], dict[str, float]]]:
+def steady(nodes: list[e2e.Node], rate: int, skip_s: int, count_s: int, *flags: str) -> Iterator[Callable[[], dict[str, float]]]:
     """Starts a client that knows these nodes. Gives a function that waits for its figures."""
     name = f"client-of-{len(nodes)}"
     words = [STEADY, f"-endpoints={','.join(node.client_address for node in nodes)}", f"-prefix={name}/", f"-rate={rate}",
-             f"-skip={skip_s}s", f"-count={count_s}s"]
+             f"-skip={skip_s}s", f"-count={count_s}s", *flags]
     with open(os.path.join(nodes[0].cluster.directory, name + ".log"), "a+", encoding="utf-8") as log, \
             started(words, stdout=subprocess.PIPE, stderr=log) as process:
         def answer() -> dict[str, float]:
@@ -259,39 +261,29 @@ def verdict(run: Comparison, system: str, title: str) -> str:
     return "met" if max(ratios) <= P90_RATIO_MOST else "missed"
 
 
-def sickness_table(run: Comparison, lone: str) -> str:
+def sickness_table(run: Comparison, lone: str) -> Table:
     rows = []
     for case in CASES.values():
         title = case.title + lone
-        for i, system in enumerate(kind.name for kind in SYSTEMS if run.values[kind.name, f"{title}, failed %"]):
+        for system in (kind.name for kind in SYSTEMS if run.values[kind.name, f"{title}, failed %"]):
             ours = functools.partial(run.median, system)
             failed = ours(f"{title}, failed %")
-            rows.append([case.title if i == 0 else "", system, number(failed) if failed else "0",
-                         *(" / ".join(whole(ours(f"{title}, {kind} p{p}")) for p in (50, 90, 99)) for kind in KINDS),
+            rows.append([f"{case.title}: {system}", number(failed) if failed else "0",
+                         *(whole(ours(f"{title}, {latency}")) for latency in LATENCIES),
                          whole(ours(f"{title}, events missing") + ours(f"{title}, events repeated")),
                          whole(ours(f"{title}, leases lost")), whole(ours(f"{case.title}, {CHANGES}")), verdict(run, system, title)])
-    head = "the client knows only that node" if lone else "the client knows all nodes"
-    return table((head, "system", "failed %", *(f"{kind}, ms" for kind in KINDS), "wrong events", "leases lost", CHANGES, ""),
-                 rows) if rows else ""
+    head = "latency (ms), client of the degraded node" if lone else "latency (ms), client of all nodes"
+    return Table((head, "failed %", *LATENCIES, "wrong events", "leases lost", CHANGES, "verdict"), rows, (DISK, NETWORK))
 
 
-def headline_table(run: Comparison) -> str:
-    """The README repeats this row."""
-    figure = f"{CASES['disk-leader'].title}, put p90"
-    if not all(run.values[kind.name, figure] for kind in (OneGroup, Etcd)):
-        return ""
-    return table(("in short, ms", OneGroup.name, Etcd.name),
-                 [[figure, *(number(run.median(kind.name, figure)) for kind in (OneGroup, Etcd))]])
-
-
-def changes_table(run: Comparison, titles: list[str]) -> str:
+def changes_table(run: Comparison, titles: list[str]) -> Table:
     rows = []
     for title in titles:
         for system in (kind.name for kind in SYSTEMS if run.values[kind.name, f"{title}, {CHANGES}"]):
             changes, aside = (run.median(system, f"{title}, {what}") for what in (CHANGES, ASIDE))
             met = changes + aside == 0 if title in LOADS else changes <= CHANGES_A_MINUTE_MOST * run.options.minutes
             rows.append([title, system, whole(changes), whole(aside), "met" if met else "missed"])
-    return table((f"in {run.options.minutes} min", "system", CHANGES, ASIDE, ""), rows) if rows else ""
+    return Table((f"in {run.options.minutes} min", "system", CHANGES, ASIDE, "verdict"), rows)
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -324,8 +316,8 @@ def main() -> None:
             titles.append(f"{part}, every {period_s} s")
             run.run(part, functools.partial(flapping, titles[-1], CASES[name], period_s), chosen(OneGroup, Partition, Priority))
     wire.close()  # only then does its processor time count as ours
-    tables = (headline_table(run), sickness_table(run, ""), sickness_table(run, LONE), changes_table(run, titles))
-    run.report(*filter(None, tables))
+    tables = (sickness_table(run, ""), sickness_table(run, LONE), changes_table(run, titles))
+    run.report(*(table for table in tables if table.rows))
 
 
 if __name__ == "__main__":

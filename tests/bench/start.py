@@ -11,7 +11,8 @@ import time
 
 import bench
 import drive
-from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
+from comparison import TARGET_COLUMNS, Comparison, Figures, target
+from results import Table, number
 
 START_MOST = 1 / 3
 REST_S = 20  # a node empties its caches 10 s after its last work, such as giving free pages back
@@ -55,7 +56,7 @@ def filled(system: bench.System, options: argparse.Namespace) -> Figures:
     system.start_node(index)
     bench.e2e.wait_until(lambda: serves(follower, drive.key(options.keys - 1)), "the node serves again", drive.LIMIT_S, 0.005)
     yield "start, ms", (time.monotonic() - began) * 1000
-    yield "start, processor ms", bench.processor_s([system.pids[index]]) * 1000
+    yield "start, CPU ms", bench.processor_s([system.pids[index]]) * 1000
     drive.settle(system.pids)
     yield from idle(IDLE_STATES[2], [system.pids[index]], options.seconds)
 
@@ -69,9 +70,9 @@ def main() -> None:
         for unit, limit in IDLE_LIMITS.items():
             ours, etcd = run.both(f"{state}, {unit}")
             rows.append([f"{state}, {unit}", number(ours), number(etcd), f"{limit:g} or less", target("", ours, limit, most=1)[-1]])
-    run.report(table((f"{run.options.keys:,} keys, beside etcd", *TARGET_COLUMNS),
-                     [target(name, *run.both(name), most=START_MOST) for name in ("start, ms", "start, processor ms")]),
-               table(("an idle node", "holdfast", "etcd", "target", ""), rows))
+    run.report(Table((f"{run.options.keys:,} keys vs. etcd", *TARGET_COLUMNS),
+                     [target(name, *run.both(name), most=START_MOST) for name in ("start, ms", "start, CPU ms")]),
+               Table(("idle node vs. etcd", "holdfast", "etcd", "target", "verdict"), rows))
 
 
 if __name__ == "__main__":

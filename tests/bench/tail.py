@@ -12,7 +12,8 @@ from collections.abc import Callable
 
 import bench
 import drive
-from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
+from comparison import TARGET_COLUMNS, Comparison, Figures, target
+from results import Table, number
 
 RATES = (2000, 4000)
 EVENTS = ("checkpoints only", "snapshot", "deletion", "compaction")
@@ -105,8 +106,8 @@ def main() -> None:
     for rate in RATES:
         run.run(str(rate), functools.partial(measure, rate))
     names = [f"{rate:,}/s, {event}" for rate in RATES for event in EVENTS]
-    run.report(table(("p99.9 in ms, beside etcd", *TARGET_COLUMNS), [target(n, *run.both(f"{n}, p99.9"), most=RATIO_MOST) for n in names]),
-               table(("ms", "p50", "etcd", "p99", "etcd"),
+    run.report(Table(("put p99.9 (ms) vs. etcd", *TARGET_COLUMNS), [target(n, *run.both(f"{n}, p99.9"), most=RATIO_MOST) for n in names]),
+               Table(("put latency (ms)", "p50", "etcd p50", "p99", "etcd p99"),
                      [[n, *map(number, run.both(f"{n}, p50") + run.both(f"{n}, p99"))] for n in names]))
 
 

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 targets.py: transactions, keepalives, a large store, lists, partitions and TLS handshakes, with a target for each.
-A full run beside etcd 3.7 on a quiet machine writes its tables into docs/benchmarks.md, which also has the method.
+A full run beside etcd 3.7 on a quiet machine updates docs/benchmarks.json. docs/benchmarks.md has the method.
 """
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ import bench
 import drive
 import growth
 import tls
-from comparison import TARGET_COLUMNS, Comparison, Figures, number, table, target
+from comparison import BASELINE_COLUMNS, TARGET_COLUMNS, Comparison, Figures, target
+from results import Table, number
 
 
 class Write(NamedTuple):
@@ -50,7 +51,7 @@ PARTITIONED = {"groups": Partitioned("put", "put", {"keys": FEW_KEYS, "at_once":
                                          [f"/registry/{name}" for name in "deployments events leases minions pods secrets".split()])}
 # (connections, streams on each), and the least ratio of the rates
 ONE_KEY = {(1, 1): 2, (10, 10): 3.6}
-RATE, PROCESSOR, BYTES, MEDIAN, P99, TAIL = "per second", "processor us", "bytes to the disk", "median us", "p99 in ms", "p99.9 in ms"
+RATE, PROCESSOR, BYTES, MEDIAN, P99, TAIL = "per second", "CPU time (µs)", "disk bytes written", "median µs", "p99 (ms)", "p99.9 (ms)"
 KEEPALIVE_RATE, KEEPALIVE_BYTES_MOST = 2000, 1000
 HANDSHAKES = {f"{how} TLS handshake, {name}": (how, curve)
               for name, curve in (("P-256", "prime256v1"), ("P-384", "secp384r1")) for how in ("full", "resumed")}
@@ -121,7 +122,7 @@ def lists(system: bench.System, _: argparse.Namespace) -> Figures:
                 took_s, spent_s = time.monotonic() - began, bench.processor_s(system.pids) - before
                 drive.expect(len(types.RangeResponse.FromString(answer).kvs) == FEW_KEYS, "the list lacks objects")
                 yield f"{name}, ms", took_s * 1000
-                yield f"{name}, processor ms", spent_s * 1000
+                yield f"{name}, CPU ms", spent_s * 1000
 
 
 def handshakes(kind: type[bench.System], options: argparse.Namespace) -> Figures:
@@ -133,7 +134,7 @@ def handshakes(kind: type[bench.System], options: argparse.Namespace) -> Figures
             yield f"{name}, {PROCESSOR}", said[f"{how} handshakes: processor us"]
 
 
-def tables(run: Comparison) -> list[str]:
+def tables(run: Comparison) -> list[Table]:
     def beside_etcd(what: str, unit: str = "", **bound: float) -> list[str]:
         return target(what, *run.both(f"{what}, {unit}" if unit else what), **bound)
 
@@ -142,31 +143,32 @@ def tables(run: Comparison) -> list[str]:
     small = [(one_key_name(shape), least) for shape, least in ONE_KEY.items()]
     renewal = run.both(f"keepalive, {BYTES}")
     sections = {
-        "requests per second, beside etcd": [
+        "requests per second vs. etcd": [
             *(beside_etcd(row.name, RATE, least=row.rate_least) for row in WRITES.values()),
             *(beside_etcd(name, RATE, least=least) for name, least in small)],
-        "processor us, beside etcd": [
+        f"{PROCESSOR} vs. etcd": [
             *(beside_etcd(row.name, PROCESSOR, most=row.processor_most) for row in WRITES.values()),
             *(beside_etcd(name, PROCESSOR) for name, _ in small), beside_etcd("keepalive", PROCESSOR),
             *(beside_etcd(name, PROCESSOR, most=1) for name in HANDSHAKES)],
-        "bytes to the disk, beside etcd": [
+        f"{BYTES} vs. etcd": [
             *(beside_etcd(row.name, BYTES, most=row.bytes_most) for row in WRITES.values()),
             ["keepalive", *map(number, renewal), "", f"under {KEEPALIVE_BYTES_MOST:,} B",
              "met" if renewal[0] < KEEPALIVE_BYTES_MOST else "missed"]],
-        f"{TAIL}, beside etcd": [beside_etcd(row.name, TAIL) for row in WRITES.values()],
-        "beside etcd": [
-            beside_etcd(f"keepalive, {MEDIAN}", most=1.5), beside_etcd("cold list, processor ms", most=0.7),
-            *map(beside_etcd, ("cold list, ms", "list, processor ms", "list, ms", few, many, growth.name_of("puts", run.options.keys)))],
-        "beside itself": [
-            target(f"{many}, beside {FEW_KEYS:,}", ours(many), ours(few), least=0.5),
-            *(target(f"{row.name}, {PROCESSOR}, {len(row.bounds) + 1} groups beside one", ours(f"{row.name} in partitions, {PROCESSOR}"),
+        f"{TAIL} vs. etcd": [beside_etcd(row.name, TAIL) for row in WRITES.values()],
+        "other requests vs. etcd": [
+            beside_etcd(f"keepalive, {MEDIAN}", most=1.5), beside_etcd("cold list, CPU ms", most=0.7),
+            *map(beside_etcd, ("cold list, ms", "list, CPU ms", "list, ms", few, many, growth.name_of("puts", run.options.keys)))],
+        "scaling": [
+            target(f"{many} vs. {FEW_KEYS:,}", ours(many), ours(few), least=0.5),
+            *(target(f"{row.name}, {PROCESSOR}, {len(row.bounds) + 1} groups vs. one", ours(f"{row.name} in partitions, {PROCESSOR}"),
                      ours(f"{row.name}, {PROCESSOR}"), most=1.4) for row in PARTITIONED.values())]}
     measured = {title: [row for row in rows if row[1] != number(math.nan)] for title, rows in sections.items()}
-    return [table((title, *TARGET_COLUMNS), rows) for title, rows in measured.items() if rows]
+    return [Table((title, *(BASELINE_COLUMNS if title == "scaling" else TARGET_COLUMNS)), rows)
+            for title, rows in measured.items() if rows]
 
 
 def main() -> None:
-    run = Comparison("targets", __doc__, (*WRITES, "one-key", "keepalives", "objects", *PARTITIONED, "tls", "keys"),
+    run = Comparison("requests", __doc__, (*WRITES, "one-key", "keepalives", "objects", *PARTITIONED, "tls", "keys"),
                      seconds=(6, 1, "of each load"),
                      keys=(10**6, 10**5, "in the large store"))
     for part, row in WRITES.items():

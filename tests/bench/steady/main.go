@@ -38,6 +38,7 @@ var (
 	rate      = flag.Int("rate", 200, "calls per second; half of them are puts")
 	skip      = flag.Duration("skip", 0, "time at the start whose calls do not count")
 	length    = flag.Duration("count", 10*time.Second, "time after that whose calls count")
+	timeline  = flag.Bool("timeline", false, "also report the put p99 of each second")
 )
 
 type call struct {
@@ -165,6 +166,23 @@ func sendAll(client *clientv3.Client) []call {
 	return calls
 }
 
+func percentileMs(all []time.Duration, percent int) float64 {
+	sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
+	return all[(len(all)-1)*percent/100].Seconds() * 1000
+}
+
+// putsBySecond groups put latencies by the second in which the put was due.
+func putsBySecond(calls []call) map[int][]time.Duration {
+	took := map[int][]time.Duration{}
+	for number, c := range calls {
+		if c.isPut {
+			second := number / *rate
+			took[second] = append(took[second], c.took)
+		}
+	}
+	return took
+}
+
 // figures describes the calls after -skip. Missing and repeated events, and lost leases, count from the start.
 // A missing event has the latency of a call that timed out.
 func figures(calls []call, watchers []*watcher) map[string]float64 {
@@ -202,9 +220,13 @@ func figures(calls []call, watchers []*watcher) map[string]float64 {
 	out := map[string]float64{"failed %": 100 * float64(failed) / float64(len(calls)-first),
 		"events missing": float64(missing), "events repeated": float64(repeated), "leases lost": float64(leasesLost)}
 	for kind, all := range took {
-		sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
 		for _, percent := range []int{50, 90, 99} {
-			out[fmt.Sprintf("%s p%d", kind, percent)] = all[(len(all)-1)*percent/100].Seconds() * 1000
+			out[fmt.Sprintf("%s p%d", kind, percent)] = percentileMs(all, percent)
+		}
+	}
+	if *timeline {
+		for second, all := range putsBySecond(calls) {
+			out[fmt.Sprintf("put p99 in second %d", second)] = percentileMs(all, 99)
 		}
 	}
 	return out

@@ -1,0 +1,254 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""
+publish.py [--check]: generates the tables and plots of the manual and the README from docs/benchmarks.json.
+Each function in PAGES fills the block between <!-- NAME begins --> and <!-- NAME ends -->.
+--check changes nothing, and fails if a file is out of date.
+"""
+from __future__ import annotations
+
+import math
+import os
+import pathlib
+import sys
+import textwrap
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+import plot
+import results
+from results import DISK, NETWORK, ROOT, Rows
+
+sys.path.insert(0, str(ROOT / "tests" / "e2e"))
+
+import document  # noqa: E402
+
+SYSTEMS = ("holdfast", "etcd")
+COMPARED = " vs. etcd"  # ends the title of each table whose rows compare the two systems
+HEADROOM = 2  # recommended capacity over measured use
+
+
+class Block:
+    """Notes which results a block reads, so that its caption states their conditions."""
+
+    def __init__(self, runs: dict[str, Any], page: pathlib.Path) -> None:
+        self.runs, self.page = runs, page
+        self.conditions: list[results.Conditions] = []
+        self.simulated: set[frozenset[str]] = set()
+        self.images: dict[pathlib.Path, str] = {}
+
+    def rows(self, run: str, title: str) -> Rows:
+        table = self.runs[run]["tables"][title]
+        self.conditions.append(results.Conditions(**self.runs[run]["conditions"]))
+        self.simulated.add(frozenset(table["simulated"]))
+        return table["rows"]
+
+    def both(self, run: str, title: str, row: str) -> list[Any]:
+        return pick(self.rows(run, title + COMPARED)[row], *SYSTEMS)
+
+    def image(self, name: str, description: str, svg: str) -> str:
+        path = ROOT / "docs" / "images" / name
+        self.images[path] = svg
+        return f"![{description}]({os.path.relpath(path, self.page.parent)})"
+
+    def caption(self, body: str) -> str:
+        def distinct(field: Callable[[results.Conditions], object]) -> str:
+            return " or ".join(sorted({str(field(run)) for run in self.conditions if field(run)}))
+
+        def kind_of(part: str, real: str) -> str:
+            return " or ".join(sorted({"simulated" if part in parts else real for parts in self.simulated})) + " " + part
+
+        etcd, rounds = distinct(lambda run: run.etcd), distinct(lambda run: run.rounds)
+        versions = "holdfast " + distinct(lambda run: run.holdfast.split()[0]) + (f", etcd {etcd}" if "etcd" in body else "")
+        machine = distinct(lambda run: f"{run.cores}-core machine ({run.cpu or 'CPU model not recorded'})")
+        return textwrap.fill(f"*{versions}. Nodes and load on one {machine}; {kind_of(DISK, 'real')}, {kind_of(NETWORK, 'loopback')}; "
+                             f"{rounds} round{'' if rounds == '1' else 's'}.*", 120)
+
+
+def pick(row: dict[str, Any], *columns: str) -> list[Any]:
+    return [row[column] for column in columns]
+
+
+def table(head: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:
+    lines = ["| " + " | ".join(cell if isinstance(cell, str) else f"{cell:,}" for cell in row) + " |" for row in (head, *rows)]
+    lines.insert(1, "|---|" + "--:|" * (len(head) - 1))
+    return "\n".join(lines)
+
+
+def with_rounds(block: Block, figures: dict[str, tuple[str, str, str]]) -> str:
+    """A table of figures from different runs, each given as (run, title, row)."""
+    return table(("", *SYSTEMS, "Rounds"),
+                 [[label, *block.both(*place), block.runs[place[0]]["conditions"]["rounds"]] for label, place in figures.items()])
+
+
+# ---- the blocks ----------------------------------------------------------------------------------
+
+FAILOVER = {"Failover time after `kill -9` of the leader (ms)":
+            ("scale", "watches, leases and failover", "failover after a leader crash, ms")}
+RESTART = {"Restart time with a million keys (ms)": ("start", "1,000,000 keys", "start, ms")}
+PUTS = ("rented", "requests per second", "put, 256 B")
+READS = ("requests", "other requests", "reads per second among 1,000,000 keys")
+
+
+def headline(block: Block) -> str:
+    return with_rounds(block, {
+        "Puts per second (256 B, 100 concurrent)": PUTS, "Linearizable reads per second, a million keys": READS, **FAILOVER, **RESTART,
+        "Uncached list of 10,000 keys of 1 KiB (ms)": ("requests", "other requests", "cold list, ms")})
+
+
+def timeline(block: Block) -> str:
+    rows = block.rows("timeline", "put p99 (ms) by second since the fault")
+    series = {name: [pick(row, f"{name} min", f"{name} median", f"{name} max") for row in rows.values()] for name in SYSTEMS}
+    svg = plot.timeline("Put latency, p99 per second (ms, log scale). Line: median of the rounds; band: their range",
+                        "fsync takes 300 ms on the node that was the leader", [int(second) for second in rows], series)
+    return block.image("degraded-leader.svg", "Put latency of holdfast and etcd before and after the leader's disk becomes slow", svg)
+
+
+def throughput(block: Block) -> str:
+    places = {**{f"Put, {size}": ("rented", "requests per second", f"put, {size}") for size in ("256 B", "8 KiB", "64 KiB", "512 KiB")},
+              "Compare-and-put, 2 KiB": ("requests", "requests per second", "compare and put, 2 KiB"),
+              "Put, 1 million keys": ("requests", "other requests", "puts per second among 1,000,000 keys"),
+              "Put, 10 million keys": ("growth", "large store", "puts per second among 10,000,000 keys"),
+              "Linearizable read, 10,000 keys": ("requests", "other requests", "reads per second among 10,000 keys"),
+              "Linearizable read, 1 million keys": READS,
+              "Linearizable read, 10 million keys": ("growth", "large store", "reads per second among 10,000,000 keys")}
+    svg = plot.pairs("Requests per second (log scale; higher is better)", SYSTEMS, {name: block.both(*at) for name, at in places.items()})
+    return block.image("throughput.svg", "Throughput of holdfast and etcd by value size and number of keys", svg)
+
+
+def losses(block: Block) -> str:
+    """Higher is better only for figures "per second"."""
+    rows = []
+    for run, stored in block.runs.items():
+        for title in (title.removesuffix(COMPARED) for title in stored["tables"] if title.endswith(COMPARED)):
+            for name, row in stored["tables"][title + COMPARED]["rows"].items():
+                ours, etcd = pick(row, *SYSTEMS)
+                if ours < etcd if "per second" in title + name else ours > etcd:
+                    rows.append([f"{title[0].upper()}{title[1:]}: {name}", *block.both(run, title, name)])
+    return table(("", *SYSTEMS), sorted(rows, key=lambda row: row[0].partition(":")[0]))
+
+
+def round_trips(block: Block) -> str:
+    rows = block.rows("rented", "latency (ms) by RTT and fsync")
+    cases = dict.fromkeys(name.partition(":")[0] for name in rows)
+    return table(("Median latency (ms)", "Put", "With a partition", "etcd", "Linearizable read", "With a partition", "etcd"),
+                 [[case, *(rows[f"{case}: {system}"][f"{call} p50"] for call in ("put", "read")
+                           for system in ("holdfast", "partition", "etcd"))] for case in cases])
+
+
+def capped_disk(block: Block) -> str:
+    return table(("Value size", "Puts/s at p99 < 50 ms", "etcd", "Disk operations per put", "etcd"),
+                 [[size, *block.both("rented", "puts per second with p99 under 50 ms", f"capped disk, {size}"),
+                   *pick(row, "operations", "etcd operations")] for size, row in block.rows("rented", "I/O per put and disk").items()])
+
+
+def tail(block: Block) -> str:
+    rows = {name.replace("/s", " puts/s"): pick(row, *SYSTEMS) for name, row in block.rows("tail", "put p99.9 (ms)" + COMPARED).items()}
+    return block.image("tail-latency.svg", "Tail latency of holdfast and etcd during a snapshot, a large delete and a compaction",
+                       plot.pairs("Put latency, p99.9 (ms, log scale; lower is better)", SYSTEMS, rows))
+
+
+def faults(block: Block) -> str:
+    rows = block.rows("sick", "latency (ms), client of all nodes")
+    cases = dict.fromkeys(name.partition(":")[0] for name in rows)
+    return table(("From 10 s after the fault", "Put p99 (ms)", "etcd", "Failed requests (%)", "etcd"),
+                 [[case.capitalize(), *(rows[f"{case}: {system}"][column] for column in ("put p99", "failed %") for system in SYSTEMS)]
+                  for case in cases])
+
+
+def footprint(block: Block) -> str:
+    return with_rounds(block, {
+        **FAILOVER, **RESTART, "Idle memory, empty store (MB)": ("start", "idle node", "empty, MB"),
+        "Idle memory after writing a million keys (MB)": ("start", "idle node", "after the writes, MB"),
+        "Idle CPU, empty store (% of a core)": ("start", "idle node", "empty, % of a core"),
+        "Watch events per second, 10,000 watchers": ("scale", "watches, leases and failover", "burst, events per second"),
+        "Lease grants per second": ("scale", "watches, leases and failover", "grants per second")})
+
+
+def replacement(block: Block) -> str:
+    figures = {"Load (puts/s)": "load, puts/s", "Votes after (s)": "votes after, s", "Throughput kept (%)": "throughput kept, %",
+               "Put p99 (ms)": "put p99, ms", "Failed puts": "failed puts", "Extra disk (MB)": "sender's peak extra disk space, MB"}
+    rows = []
+    for run in (run for run in block.runs if run.startswith("replace ")):
+        title, = block.runs[run]["tables"]
+        measured = pick(block.rows(run, title), *figures.values())
+        rows += [[f"{title}: {system}", *(row[system] for row in measured)] for system in measured[0]]
+    return table(("Store size, RAM per node", *figures), rows)
+
+
+def scale_out(block: Block) -> str:
+    small = block.rows("capacity", "puts per second")
+    nine = block.rows("rented", "puts per second on 9 machines")
+    baseline = small["3 machines, partitions: 0"]["at any node"]
+    ratios = {name: [rate / baseline for rate in pick(row, "at any node", "at replicas")] for name, row in small.items()}
+    ratios["9 machines, partitions: 3"] = [nine[f"9 machines, a client calls {nodes}"]["ratio"] for nodes in ("any node", "the replicas")]
+    return table(("Relative put throughput", "Clients use any node", "Clients use the replicas"),
+                 [[name, *(f"{ratio:.2f}" for ratio in both)] for name, both in ratios.items()])
+
+
+def backups(block: Block) -> str:
+    undo = {f"undo from the {source}": row for source, row in block.rows("backup undo", "undo").items()}
+    return table(("", "Duration (s)", "Peak memory (MiB)", "Put p99 (ms)", "Control cluster"),
+                 [[name.capitalize(), *(row.get(column, "") for column in ("duration (s)", "MiB", "p99 (ms)", "control p99 (ms)"))]
+                  for name, row in (block.rows("backup", "backup service") | undo).items()])
+
+
+def sizing(block: Block) -> str:
+    rows = block.rows("rented", "sizing")
+
+    def measured(label: str, name: str) -> list[Any]:
+        return [label, *rows[name].values()]
+
+    def recommended(label: str, name: str, step: int) -> list[str]:
+        return [f"**{label}**", *(f"**{math.ceil(used * HEADROOM / step) * step:,}**" for used in rows[name].values())]
+
+    return table(("Per node, in a cluster of three", *(size.capitalize() for size in rows["puts/s"])), [
+        measured("Cluster load (2 KiB puts/s)", "puts/s"), measured("Put p99 (ms)", "p99 ms"),
+        measured("Process memory (MiB)", "memory MiB"),
+        measured("CPU used (cores)", "cores"), recommended("CPU cores", "cores", 2),
+        measured("Disk writes (MiB/s)", "disk MiB/s"), recommended("Disk throughput (MiB/s)", "disk MiB/s", 125),
+        measured("One hour of history (GiB)", "history GiB"), recommended("Disk space for history (GiB)", "history GiB", 10),
+        measured("Network traffic, in and out (Mbit/s)", "network Mbit/s"), recommended("Bandwidth (Mbit/s)", "network Mbit/s", 100)])
+
+
+PAGES: dict[str, Sequence[Callable[[Block], str]]] = {
+    "README.md": (timeline, headline),
+    "docs/benchmarks.md": (throughput, losses, round_trips, capped_disk, tail, timeline, faults, footprint, replacement, scale_out,
+                           backups),
+    "docs/install.md": (sizing,)}
+
+
+# ---- the files -----------------------------------------------------------------------------------
+
+
+def outdated() -> dict[pathlib.Path, str]:
+    """The files that differ from what the results give, with their new contents."""
+    runs, files = results.load(), {}
+    for name, generators in PAGES.items():
+        page = ROOT / name
+        files[page] = page.read_text(encoding="utf-8")
+        for generate in generators:
+            block = Block(runs, page)
+            body = generate(block)
+            files[page] = document.with_section(files[page], f"<!-- {generate.__name__} begins -->", f"<!-- {generate.__name__} ends -->",
+                                                f"\n{body}\n\n{block.caption(body)}\n")
+            files |= block.images
+    return {path: text for path, text in files.items() if not path.exists() or path.read_text(encoding="utf-8") != text}
+
+
+def write() -> None:
+    for path, text in outdated().items():
+        path.write_text(text, encoding="utf-8")
+        print(f"written: {os.path.relpath(path)}", flush=True)
+
+
+def main() -> None:
+    if sys.argv[1:] == ["--check"]:
+        sys.exit("\n".join(f"{os.path.relpath(path)} is out of date; run tests/bench/publish.py" for path in outdated()) or None)
+    if sys.argv[1:]:
+        sys.exit(__doc__)
+    write()
+
+
+if __name__ == "__main__":
+    main()
