@@ -836,7 +836,7 @@ static enum err load_token_keys(struct daemon *d, bool strict, struct problem *p
         return ERR_CONFIG;
     }
     log_event(LOG_WARNING, "all users of this machine have access to a key",
-              "file=%s consequence=\"they can forge tokens for any user\" next=\"chmod o-rw\"", path);
+              "file=%s consequence=\"they can make tokens for any user\" next=\"chmod o-rw\"", path);
     return OK;
 }
 

@@ -120,8 +120,7 @@ static const char *put_body(struct view body, struct bytes *out)
         return "has an encrypted key; expected PEM without a passphrase";
     }
     if (has(body, "\\n")) {
-        return "has \\n"
-               " instead of newlines, as in JSON; expected real newlines";
+        return "has \\n instead of newlines, as in JSON; expected real newlines";
     }
     for (size_t i = 0; i < body.size; i++) {
         if (is_base64(body.data[i])) {

@@ -9,8 +9,8 @@
 static void print_compacted(int64_t next_revision, int64_t compact_revision)
 {
     fprintf(stderr,
-            "holdfastctl: the history before revision %" PRId64 " has been compacted: the events of %" PRId64 " to "
-            "%" PRId64 " are no longer available\n"
+            "holdfastctl: the history before revision %" PRId64 " has been compacted: the events of %" PRId64
+            " to %" PRId64 " are no longer available\n"
             "  read the keys again and resume with --rev set to that response's revision + 1, or replay the "
             "remaining history with --rev %" PRId64 "\n",
             compact_revision, next_revision, compact_revision - 1, compact_revision);

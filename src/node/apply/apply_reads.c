@@ -374,8 +374,8 @@ static void bound_hold(struct apply_reads *r, const struct kv *kv, uint64_t now_
             parked->held_since_us = now_us;
         } else if (now_us - parked->held_since_us >= r->hold_max_us) {
             log_event(LOG_WARNING, "answer broken off",
-                      "reason=\"compaction has waited for its reader\" revision=%" PRId64 " waited_s=%" PRIu64 " "
-                      "next=\"make the client read faster or paginate, or raise kv.read_hold_s\"",
+                      "reason=\"compaction has waited for its reader\" revision=%" PRId64 " waited_s=%" PRIu64
+                      " next=\"make the client read faster or paginate, or raise kv.read_hold_s\"",
                       kv_read_revision(parked->read), (now_us - parked->held_since_us) / 1000000);
             parked_end(parked, ERR_COMPACTED);
         }

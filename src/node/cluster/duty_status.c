@@ -80,8 +80,8 @@ void duty_status_changed(struct raft_actor *a, const struct raft_status *status)
     if (before->id != 0 && status->feature_level > before->feature_level) {
         const char *release = feature_level_release(status->feature_level);
         log_event(LOG_NOTICE, "cluster version raised",
-                  "to=%s reason=\"every member runs holdfast %s or later\" consequence=\"no member can be downgraded "
-                  "to an older version\"",
+                  "to=%s reason=\"every member runs holdfast %s or later\" consequence=\"no member can go back to "
+                  "an older version\"",
                   release, release);
     }
     log_disk(before, status);

@@ -23,8 +23,8 @@ static void log_changes(struct space_actor *a, const struct disk_usage *now)
 {
     if (now->low && !a->seen.low) {
         log_event(LOG_WARNING, "disk is short of space",
-                  "free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64 " consequence=\"writes that need space are "
-                  "rejected unless a quorum has free space\" next=\"free disk space\"",
+                  "free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64 " consequence=\"writes that need room are "
+                  "refused if no majority has it\" next=\"free disk space\"",
                   now->free_bytes, now->reserve_bytes);
     } else if (!now->low && a->seen.low) {
         log_event(LOG_NOTICE, "disk has space again", "free_bytes=%" PRIu64 " reserve_bytes=%" PRIu64, now->free_bytes,
