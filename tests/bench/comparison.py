@@ -59,7 +59,6 @@ class Comparison:
         self.options = parser.parse_args()
         for option, (usual, quick, _) in sizes.items():
             setattr(self.options, option, getattr(self.options, option) or (quick if self.options.quick else usual))
-        self.is_full = all(getattr(self.options, option) >= usual for option, (usual, _, _) in sizes.items())
         self.parts = self.options.only or parts
         self.sizes = " ".join(f"--{option} {getattr(self.options, option)}" for option in sizes)
         self.values: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
@@ -67,10 +66,10 @@ class Comparison:
         if not self.options.alone:
             bench.Etcd.use(self.options.etcd)
         self.etcd = "(not run)" if self.options.alone else bench.Etcd.version()
-        is_quick = self.options.quick or any(getattr(self.options, option) <= quick < usual for option, (usual, quick, _) in sizes.items())
+        is_full = not self.options.quick and all(getattr(self.options, option) >= usual for option, (usual, _, _) in sizes.items())
         self.unfit = ("this benchmark is not published" if name not in results.load() else
                       "--only and --alone leave figures out" if self.options.only or self.options.alone else
-                      "the sizes are those of --quick" if is_quick else
+                      "the sizes are below the defaults" if not is_full else
                       "" if self.etcd.startswith(PAGE_ETCD + ".") else
                       f"the page needs etcd {PAGE_ETCD}, and {bench.Etcd.program} is {self.etcd}; use ETCD=PROGRAM")
         if self.options.write and self.unfit:
@@ -117,8 +116,7 @@ class Comparison:
 
     def report(self, *tables: Table, notes: Sequence[Table] = (), unasked: bool = False) -> None:
         """Prints the tables, and stores them with --write. notes are only printed. unasked: a full run is stored without --write, too."""
-        unfit = self.unfit or ("parts ended early" if self.failures else "the sizes are below the defaults" if not self.is_full else
-                               "the machine was busy" if self.record.is_busy() else "")
+        unfit = self.unfit or ("parts ended early" if self.failures else "the machine was busy" if self.record.is_busy() else "")
         write = not self.failures and (self.options.write or (unasked and not unfit))
         for note in notes:
             print(f"\n{note}")

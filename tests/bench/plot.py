@@ -21,7 +21,9 @@ class LogAxis:
         self.start, self.end = start, end
 
     def at(self, value: float) -> int:
-        return round(self.start + (self.end - self.start) * math.log10(value / self.ticks[0]) / (len(self.ticks) - 1))
+        """Zero is drawn at the start."""
+        decades = math.log10(max(1, value / self.ticks[0]))
+        return round(self.start + (self.end - self.start) * decades / (len(self.ticks) - 1))
 
 
 def text(x: float, y: float, words: str, anchor: str = "middle", color: str = "#222") -> str:

@@ -123,6 +123,8 @@ def losses(block: Block) -> str:
         for title in (title.removesuffix(COMPARED) for title in stored["tables"] if title.endswith(COMPARED)):
             for name, row in stored["tables"][title + COMPARED]["rows"].items():
                 ours, etcd = pick(row, *SYSTEMS)
+                if isinstance(ours, str) or isinstance(etcd, str):
+                    continue  # not measured
                 if ours < etcd if "per second" in title + name else ours > etcd:
                     rows.append([f"{title[0].upper()}{title[1:]}: {name}", *block.both(run, title, name)])
     return table(("", *SYSTEMS), sorted(rows, key=lambda row: row[0].partition(":")[0]))
@@ -131,13 +133,13 @@ def losses(block: Block) -> str:
 def round_trips(block: Block) -> str:
     rows = block.rows("rented", "latency (ms) by RTT and fsync")
     cases = dict.fromkeys(name.partition(":")[0] for name in rows)
-    return table(("Median latency (ms)", "Put", "With a partition", "etcd", "Linearizable read", "With a partition", "etcd"),
+    return table(("Median latency (ms)", "Put", "Put, partitioned", "Put, etcd", "Linearizable read", "Read, partitioned", "Read, etcd"),
                  [[case, *(rows[f"{case}: {system}"][f"{call} p50"] for call in ("put", "read")
                            for system in ("holdfast", "partition", "etcd"))] for case in cases])
 
 
 def capped_disk(block: Block) -> str:
-    return table(("Value size", "Puts/s at p99 < 50 ms", "etcd", "Disk operations per put", "etcd"),
+    return table(("Value size", "Puts/s at p99 < 50 ms", "Puts/s, etcd", "Disk operations per put", "Operations, etcd"),
                  [[size, *block.both("rented", "puts per second with p99 under 50 ms", f"capped disk, {size}"),
                    *pick(row, "operations", "etcd operations")] for size, row in block.rows("rented", "I/O per put and disk").items()])
 
@@ -151,7 +153,7 @@ def tail(block: Block) -> str:
 def faults(block: Block) -> str:
     rows = block.rows("sick", "latency (ms), client of all nodes")
     cases = dict.fromkeys(name.partition(":")[0] for name in rows)
-    return table(("From 10 s after the fault", "Put p99 (ms)", "etcd", "Failed requests (%)", "etcd"),
+    return table(("From 10 s after the fault", "Put p99 (ms)", "Put p99, etcd", "Failed requests (%)", "Failed, etcd"),
                  [[case.capitalize(), *(rows[f"{case}: {system}"][column] for column in ("put p99", "failed %") for system in SYSTEMS)]
                   for case in cases])
 
@@ -188,7 +190,7 @@ def scale_out(block: Block) -> str:
 
 def backups(block: Block) -> str:
     undo = {f"undo from the {source}": row for source, row in block.rows("backup undo", "undo").items()}
-    return table(("", "Duration (s)", "Peak memory (MiB)", "Put p99 (ms)", "Control cluster"),
+    return table(("", "Duration (s)", "Peak memory (MiB)", "Put p99 (ms)", "Put p99, control cluster"),
                  [[name.capitalize(), *(row.get(column, "") for column in ("duration (s)", "MiB", "p99 (ms)", "control p99 (ms)"))]
                   for name, row in (block.rows("backup", "backup service") | undo).items()])
 

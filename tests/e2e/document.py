@@ -94,11 +94,3 @@ def with_section(document: str, begin: str, end: str, text: str) -> str:
     if not first or not last:
         raise SystemExit(f"there is no {(end if first else begin).strip()} in the document")
     return head + begin + text + end + tail
-
-
-def replace_section(path: str, begin: str, end: str, text: str) -> None:
-    with open(path, encoding="utf-8") as file:
-        document = file.read()
-    wanted = with_section(document, begin, end, text)
-    with open(path, "w", encoding="utf-8") as file:
-        file.write(wanted)
