@@ -70,7 +70,7 @@ static const struct usage_exit exits[] = {
 static const struct usage_term files[] = {
     {"/etc/holdfast/holdfast.conf", "The configuration file; see holdfast.conf(5)"},
     {"DATA_DIR/raft.db", "The replicated log (an SQLite database)"},
-    {"DATA_DIR/kv.db", "The keys and their history (an SQLite database)"},
+    {"DATA_DIR/group-0/kv.db", "The keys and their history (an SQLite database)"},
     {0},
 };
 

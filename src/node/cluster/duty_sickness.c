@@ -216,8 +216,8 @@ static void log_standing(const struct raft_actor *a, enum standing before)
         char text[SICKNESS_TEXT_MAX];
         sickness_text(&state->sickness, raft_configuration(a->core), text);
         log_event(LOG_WARNING, "node steps aside",
-                  "sickness=%s reason=\"%s\" consequence=\"it does not lead%s\" next=\"fix the disk or the network; "
-                  "the node returns to service automatically\"",
+                  "sickness=%s reason=\"%s\" consequence=\"it does not lead%s\" next=\"fix the disk or the network, "
+                  "or start the voters that are down; the node returns to service automatically\"",
                   sickness_name(state->sickness.kind), text,
                   state->standing == STANDING_SENDS_AWAY ? ", and sends clients to other nodes" : "");
     } else if (standing_is_aside(before)) {
