@@ -564,8 +564,8 @@ static const struct usage_command commands[] = {
      .run = command_undo,
      .text = "Roll back the keys under PREFIX to an earlier time or revision",
      .options = {"at", "rev", "plan=Dry run: show what would change", "seen-rev",
-                 "ttl=TTL for expired or revoked leases that are recreated (default 10s), unless the keys come from "
-                 "the archive",
+                 ("ttl=TTL for expired or revoked leases that are recreated (default 10s), unless the keys come from "
+                  "the archive"),
                  ("file=Configuration file that specifies the archive (default: " CLI_CONFIG_DEFAULT ")"), "cluster-id",
                  "identity-file", "s3-credentials-file", "s3-ca-file"},
      .details = "The rollback uses ordinary puts and deletes. Old values come from the cluster's history, or from "
