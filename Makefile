@@ -13,8 +13,11 @@ VERSION := $(shell sed -n '1p' VERSION 2>/dev/null || echo 0.0.0)
 
 PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libxxhash libssl libcrypto libxcrypt libjwt zlib yaml-0.1
 PKG_CONFIG ?= pkg-config
-PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
-PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lhttp_parser
+# Where llhttp is missing, as on Debian 12, http-parser replaces it (src/net/http1_parser.h).
+LLHTTP     := $(shell $(PKG_CONFIG) --exists 'libllhttp >= 9.2' 2>/dev/null && echo libllhttp)
+PKGS       += $(LLHTTP)
+PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null) $(if $(LLHTTP),-DHOLDFAST_LLHTTP)
+PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(if $(LLHTTP),,-lhttp_parser)
 # Only holdfastctl has these. It loads a shared libcurl when it needs it (src/cli/backup/storage/s3_http.c), so only a static one is linked.
 CTL_PKGS     := libzstd expat libedit
 PKG_CFLAGS   += $(shell $(PKG_CONFIG) --cflags $(CTL_PKGS) libcurl 2>/dev/null)
@@ -81,7 +84,7 @@ make               build holdfastd, holdfastctl and holdfast-etcd in $(OUT)
 make demo          run a three-node demo cluster
 make install       install binaries, systemd units and man pages under PREFIX=$(PREFIX)
 make deb           build Debian packages against the system libraries
-make dist          build a release for amd64 and arm64: tarballs, packages, images
+make dist          build a release: tarballs, packages, images; ARCH=amd64 or arm64 for only one
 make deps          install build, test and lint dependencies
 
 make quick         unit tests, for the edit loop
@@ -197,6 +200,12 @@ $(OUT)/gen/web_files.o: src/web/embed.sh src/api/web/web_console.h $(WEB_FILES) 
 	$(Q)src/web/embed.sh $(WEB_FILES) >$(@:.o=.c)
 	$(Q)$(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -c -o $@ $(@:.o=.c)
 
+# Installing or removing llhttp rebuilds the file that uses it.
+PARSER_STAMP := $(OUT)/gen/parser-$(or $(LLHTTP),http-parser)
+$(OUT)/src/net/http1.o: $(PARSER_STAMP)
+$(PARSER_STAMP):
+	@mkdir -p $(@D) && rm -f $(@D)/parser-* && touch $@
+
 $(OUT)/src/%.o: src/%.c | $(PROTO_H)
 	@mkdir -p $(@D)
 	$(call say,CC,$<)
@@ -272,11 +281,11 @@ deb:
 	@.ci/deps build deb
 	@COMMIT=$(COMMIT) .ci/deb "$(BUILD)/deb"
 
-# A release, in $(BUILD)/dist (docs/releasing.md). INPUTS=FOLDER has the packages of an earlier build.
+# A release, in $(BUILD)/dist (docs/releasing.md). INPUTS=FOLDER has the packages of an earlier build, and ARCH= selects one
+# architecture. The script calls .ci/deps.
 .PHONY: dist
 dist:
-	@.ci/deps dist
-	@.ci/dist/run "$(BUILD)/dist" $(INPUTS)
+	@ARCH="$(ARCH)" .ci/dist/run "$(BUILD)/dist" $(INPUTS)
 
 clean:
 	rm -rf $(BUILD)

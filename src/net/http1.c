@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * http1.c: see http1.h. http_parser parses RFC 9112.
+ * http1.c: see http1.h. A library parses RFC 9112 (http1_parser.h).
  *
- * The parser is paused after every request, so one run of it sees at most one request. `request` and `data` are called
- * inside a run, `ended` after it.
+ * http1_strict stops at the end of every request, so one run of the parser sees at most one. `request` and `data` are
+ * called inside a run, `ended` after it.
  */
 #include "http1.h"
 
+#include "http1_parser.h"
 #include "http1_strict.h"
 #include "text.h"
 
-#include <http_parser.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -28,7 +28,7 @@ enum output {
 };
 
 struct http1 {
-    http_parser parser;
+    http1_parser parser;
     struct http1_strict strict; /* checks each byte before the parser gets it */
     const struct http1_callbacks *callbacks;
     void *context;
@@ -51,16 +51,19 @@ struct http1 {
     bool over;
 };
 
-static struct http1 *self_of(http_parser *parser)
+static struct http1 *self_of(http1_parser *parser)
 {
     return parser->data;
 }
 
 /* ---- what the parser finds -------------------------------------------------------------------------- */
 
-static int on_message_begin(http_parser *parser)
+static int on_message_begin(http1_parser *parser)
 {
     struct http1 *h = self_of(parser);
+    if (h->input != INPUT_IDLE) {
+        return -1; /* the parser and http1_strict disagree about where the previous request ended */
+    }
     h->target.size = 0;
     http_fields_clear(&h->fields);
     h->in_value = true; /* the next byte of a name starts a new field */
@@ -73,18 +76,18 @@ static int on_message_begin(http_parser *parser)
     return 0;
 }
 
-static int on_url(http_parser *parser, const char *at, size_t size)
+static int on_url(http1_parser *parser, const char *at, size_t size)
 {
     struct http1 *h = self_of(parser);
     if (h->target.size + size > HTTP1_TARGET_MAX) {
         h->refusal = HTTP_STATUS_URI_TOO_LONG;
-        return 1;
+        return -1;
     }
     buffer_append(&h->target, at, size);
     return 0;
 }
 
-static int on_header_field(http_parser *parser, const char *at, size_t size)
+static int on_header_field(http1_parser *parser, const char *at, size_t size)
 {
     struct http1 *h = self_of(parser);
     if (h->input != INPUT_HEADER) {
@@ -92,14 +95,14 @@ static int on_header_field(http_parser *parser, const char *at, size_t size)
     }
     if (h->in_value && !http_fields_begin(&h->fields)) {
         h->refusal = HTTP_STATUS_REQUEST_HEADER_FIELDS_TOO_LARGE;
-        return 1;
+        return -1;
     }
     h->in_value = false;
     http_fields_name(&h->fields, view_of(at, size));
     return 0;
 }
 
-static int on_header_value(http_parser *parser, const char *at, size_t size)
+static int on_header_value(http1_parser *parser, const char *at, size_t size)
 {
     struct http1 *h = self_of(parser);
     if (h->input == INPUT_HEADER) {
@@ -110,12 +113,12 @@ static int on_header_value(http_parser *parser, const char *at, size_t size)
 }
 
 /* Bytes of body that the header announces. */
-static uint64_t body_size(const http_parser *parser)
+static uint64_t body_size(const http1_parser *parser)
 {
     if ((parser->flags & F_CHUNKED) != 0) {
         return HTTP1_LENGTH_UNKNOWN;
     }
-    return (parser->flags & F_CONTENTLENGTH) != 0 ? parser->content_length : 0;
+    return (parser->flags & HTTP1_PARSER_HAS_LENGTH) != 0 ? parser->content_length : 0;
 }
 
 /* The status of the answer if the header does not say clearly where the request ends; else 0. */
@@ -134,9 +137,12 @@ static int look_at_framing(const struct http1 *h)
     if (coded && !text_equal_ignoring_case(coding, "chunked")) {
         return HTTP_STATUS_NOT_IMPLEMENTED;
     }
+    if ((h->parser.flags & HTTP1_PARSER_HAS_LENGTH) != 0 && h->parser.content_length > INT64_MAX) {
+        return HTTP_STATUS_BAD_REQUEST; /* llhttp accepts even UINT64_MAX, which stands for a chunked body here */
+    }
     /* Other programs may read a bare line feed as part of the line and see different fields. That is harmless only if
      * the request has no body. */
-    if (h->strict.bare_line_feed && (coded || (h->parser.flags & F_CONTENTLENGTH) != 0)) {
+    if (h->strict.bare_line_feed && (coded || (h->parser.flags & HTTP1_PARSER_HAS_LENGTH) != 0)) {
         return HTTP_STATUS_BAD_REQUEST;
     }
     return 0;
@@ -147,6 +153,9 @@ static int look_at_header(struct http1 *h)
 {
     struct view value;
     size_t at = 0;
+    if (h->parser.method > HTTP_SOURCE) {
+        return HTTP_STATUS_BAD_REQUEST; /* only llhttp knows the later methods */
+    }
     if (h->parser.http_major != 1) {
         return HTTP_STATUS_HTTP_VERSION_NOT_SUPPORTED;
     }
@@ -170,7 +179,7 @@ static int look_at_header(struct http1 *h)
     return 0;
 }
 
-static int on_headers_complete(http_parser *parser)
+static int on_headers_complete(http1_parser *parser)
 {
     static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
     struct http1 *h = self_of(parser);
@@ -182,10 +191,10 @@ static int on_headers_complete(http_parser *parser)
     }
     h->input = INPUT_BODY;
     /* HTTP/1.0 keeps a connection only if both sides ask for it; this server does not */
-    h->keep_alive = parser->http_minor > 0 && http_should_keep_alive(parser) != 0 && !h->strict.bare_line_feed;
+    h->keep_alive = parser->http_minor > 0 && (parser->flags & F_CONNECTION_CLOSE) == 0 && !h->strict.bare_line_feed;
     h->head = parser->method == HTTP_HEAD;
     struct http1_request request = {
-        .method = http_method_str((enum http_method)parser->method),
+        .method = http1_parser_method(parser),
         .target = view_of(h->target.data, h->target.size),
         .fields = &h->fields,
         .body_size = body_size(parser),
@@ -202,24 +211,23 @@ static int on_headers_complete(http_parser *parser)
     return 0;
 }
 
-static int on_body(http_parser *parser, const char *at, size_t size)
+static int on_body(http1_parser *parser, const char *at, size_t size)
 {
     struct http1 *h = self_of(parser);
-    if (h->output != OUTPUT_FINISHED) {
+    if (size > 0 && h->output != OUTPUT_FINISHED) {
         h->callbacks->data(h->context, view_of(at, size));
     }
-    return h->over ? 1 : 0;
+    return h->over ? -1 : 0;
 }
 
-static int on_message_complete(http_parser *parser)
+static int on_message_complete(http1_parser *parser)
 {
     struct http1 *h = self_of(parser);
     h->input = INPUT_ENDED;
-    http_parser_pause(parser, 1); /* one request at a time */
     return 0;
 }
 
-static const http_parser_settings parser_settings = {
+static const http1_parser_settings parser_settings = {
     .on_message_begin = on_message_begin,
     .on_url = on_url,
     .on_header_field = on_header_field,
@@ -231,11 +239,18 @@ static const http_parser_settings parser_settings = {
 
 /* ---- life ------------------------------------------------------------------------------------------- */
 
+static void next_request(struct http1 *h)
+{
+    h->input = INPUT_IDLE;
+    h->header_bytes = 0;
+    http1_parser_init(&h->parser, &parser_settings);
+    h->parser.data = h;
+}
+
 struct http1 *http1_create(const struct http1_callbacks *callbacks, void *context, struct buffer *out)
 {
     struct http1 *h = mem_zalloc(sizeof *h);
-    http_parser_init(&h->parser, HTTP_REQUEST);
-    h->parser.data = h;
+    next_request(h);
     h->callbacks = callbacks;
     h->context = context;
     h->out = out;
@@ -257,17 +272,46 @@ void http1_destroy(struct http1 **h)
 
 static const char *reason(int status)
 {
-    switch (status) {
-    case 499:
-        return "Client Closed Request"; /* the usual status for gRPC's CANCELED */
-#define REASON(number, name, text) \
-    case number:                   \
-        return #text;
-        HTTP_STATUS_MAP(REASON)
-#undef REASON
-    default:
-        return "Unknown";
+    static const struct {
+        int status;
+        const char *text;
+    } reasons[] = {
+        {200, "OK"},
+        {201, "Created"},
+        {204, "No Content"},
+        {302, "Found"},
+        {304, "Not Modified"},
+        {400, "Bad Request"},
+        {401, "Unauthorized"},
+        {403, "Forbidden"},
+        {404, "Not Found"},
+        {405, "Method Not Allowed"},
+        {408, "Request Timeout"},
+        {409, "Conflict"},
+        {410, "Gone"},
+        {412, "Precondition Failed"},
+        {413, "Payload Too Large"},
+        {414, "URI Too Long"},
+        {415, "Unsupported Media Type"},
+        {417, "Expectation Failed"},
+        {421, "Misdirected Request"},
+        {422, "Unprocessable Entity"},
+        {429, "Too Many Requests"},
+        {431, "Request Header Fields Too Large"},
+        {499, "Client Closed Request"}, /* the usual status for gRPC's CANCELED */
+        {500, "Internal Server Error"},
+        {501, "Not Implemented"},
+        {503, "Service Unavailable"},
+        {504, "Gateway Timeout"},
+        {505, "HTTP Version Not Supported"},
+        {507, "Insufficient Storage"},
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(reasons); i++) {
+        if (reasons[i].status == status) {
+            return reasons[i].text;
+        }
     }
+    return "Unknown";
 }
 
 static void put(struct http1 *h, const char *text)
@@ -307,13 +351,6 @@ static void put_header(struct http1 *h, const struct http1_answer *answer, bool 
     for (size_t i = 0; i < answer->header_count; i++) {
         put_field(h, answer->headers[i].name, answer->headers[i].value);
     }
-}
-
-static void next_request(struct http1 *h)
-{
-    h->input = INPUT_IDLE;
-    h->header_bytes = 0;
-    http_parser_pause(&h->parser, 0);
 }
 
 static void answered(struct http1 *h)
@@ -427,6 +464,23 @@ static bool in_header(const struct http1 *h)
     return h->input == INPUT_IDLE || h->input == INPUT_HEADER;
 }
 
+/* Parse bytes that http1_strict has accepted. False: the request is rejected. */
+static bool parse(struct http1 *h, struct view bytes, enum http1_bytes kind)
+{
+    switch (kind) {
+    case HTTP1_BYTES_PLAIN:
+        break;
+    case HTTP1_BYTES_LINE_FEED:
+        bytes = view_of_text("\r\n");
+        break;
+    case HTTP1_BYTES_RAW_TARGET: /* the parser reported the preceding part at the end of its last run */
+        return h->target.size > 0 && on_url(&h->parser, (const char *)bytes.data, bytes.size) == 0;
+    case HTTP1_BYTES_EXTENSION:
+        return true;
+    }
+    return http1_parser_run(&h->parser, &parser_settings, bytes);
+}
+
 void http1_feed(struct http1 *h, struct view *in)
 {
     ASSERT(!h->feeding);
@@ -440,32 +494,28 @@ void http1_feed(struct http1 *h, struct view *in)
                 size = room;
             }
         }
-        size = http1_strict_take(&h->strict, view_of(in->data, size));
+        enum http1_bytes kind;
+        size = http1_strict_take(&h->strict, view_of(in->data, size), &kind);
         if (size == 0) {
             refuse(h, HTTP_STATUS_BAD_REQUEST);
             break;
         }
-        size_t used = http_parser_execute(&h->parser, &parser_settings, (const char *)in->data, size);
-        in->data += used;
-        in->size -= used;
-        enum http_errno problem = HTTP_PARSER_ERRNO(&h->parser);
+        bool parsed = parse(h, view_of(in->data, size), kind);
+        in->data += size;
+        in->size -= size;
         if (h->over) {
             break;
         }
-        if (problem == HPE_PAUSED && h->input == INPUT_ENDED) {
+        if (!parsed) {
+            refuse(h, h->refusal != 0 ? h->refusal : HTTP_STATUS_BAD_REQUEST);
+        } else if (h->input == INPUT_ENDED) {
             if (h->output == OUTPUT_FINISHED) {
                 next_request(h);
             } else {
                 h->callbacks->ended(h->context);
             }
-        } else if (problem != HPE_OK && h->refusal != 0) {
-            refuse(h, h->refusal);
-        } else if (problem == HPE_HEADER_OVERFLOW) {
-            refuse(h, HTTP_STATUS_REQUEST_HEADER_FIELDS_TOO_LARGE);
-        } else if (problem != HPE_OK) {
-            refuse(h, HTTP_STATUS_BAD_REQUEST);
         } else if (in_header(h)) {
-            h->header_bytes += used;
+            h->header_bytes += size;
             if (h->header_bytes >= HTTP1_HEADER_BYTES_MAX) {
                 refuse(h, HTTP_STATUS_REQUEST_HEADER_FIELDS_TOO_LARGE);
             }

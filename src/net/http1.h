@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * http1.h: the server side of HTTP/1.1 without a socket. Bytes from the client go in. The owner gets one request at a
- * time through callbacks, and its answers are appended to an output buffer. http_parser parses the grammar. This file
+ * time through callbacks, and its answers are appended to an output buffer. A library parses the grammar. This file
  * adds the limits, the order of answers, keep-alive, and answers in pieces.
  *
  * Not here: sockets, routes, the meaning of a target, and how much of a body is kept (the owner limits that).

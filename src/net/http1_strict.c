@@ -89,6 +89,7 @@ static bool take_chunk_size(struct http1_strict *s, uint8_t byte)
 /* A byte that does not end a line. */
 static bool take_text(struct http1_strict *s, uint8_t byte)
 {
+    static const uint8_t protocol[] = "HTTP/";
     if (!is_text(byte)) {
         return false;
     }
@@ -97,6 +98,9 @@ static bool take_text(struct http1_strict *s, uint8_t byte)
         s->place = HTTP1_AT_REQUEST_LINE;
         return !is_blank(byte);
     case HTTP1_AT_REQUEST_LINE:
+        if (s->spaces == 2 && s->line_size < sizeof protocol - 1) {
+            return byte == protocol[s->line_size++]; /* llhttp also knows RTSP, and http-parser checks only the H */
+        }
         s->spaces = (uint8_t)(s->spaces + (byte == ' '));
         return byte != '\t' && s->spaces <= 2;
     case HTTP1_AT_FIELD: /* a blank here would continue the line before (§5.2) */
@@ -167,11 +171,32 @@ static size_t take_data(struct http1_strict *s, size_t size)
     return now;
 }
 
-size_t http1_strict_take(struct http1_strict *s, struct view in)
+static enum http1_bytes kind_of_next(const struct http1_strict *s, uint8_t byte)
 {
+    if (byte == '\n' && !s->carriage_return && !in_body(s)) {
+        return HTTP1_BYTES_LINE_FEED;
+    }
+    if (byte >= 0x80 && s->place == HTTP1_AT_REQUEST_LINE && s->spaces == 1) {
+        return HTTP1_BYTES_RAW_TARGET;
+    }
+    bool ends_size = s->place == HTTP1_AT_CHUNK_SIZE && (byte == ';' || is_blank(byte));
+    bool after_size = s->place == HTTP1_AT_CHUNK_BLANK || s->place == HTTP1_AT_CHUNK_EXTENSION;
+    return ends_size || (after_size && is_text(byte)) ? HTTP1_BYTES_EXTENSION : HTTP1_BYTES_PLAIN;
+}
+
+size_t http1_strict_take(struct http1_strict *s, struct view in, enum http1_bytes *kind)
+{
+    ASSERT(in.size > 0);
+    *kind = kind_of_next(s, in.data[0]);
+    if (*kind == HTTP1_BYTES_LINE_FEED) {
+        in.size = 1;
+    }
     size_t used = 0;
     bool begun = s->place != HTTP1_AT_START;
     while (used < in.size && s->place != HTTP1_AT_HEADER_END && !s->broken) {
+        if (kind_of_next(s, in.data[used]) != *kind) {
+            break;
+        }
         if (s->place == HTTP1_AT_BODY || s->place == HTTP1_AT_CHUNK_DATA) {
             used += take_data(s, in.size - used);
         } else if (take_line_byte(s, in.data[used])) {

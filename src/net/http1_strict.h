@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * http1_strict.h: checks that a request's lines and framing follow RFC 9112 before http_parser sees them.
+ * http1_strict.h: checks that a request's lines and framing follow RFC 9112 before the parser sees them.
  *
- * http_parser accepts some malformed requests. A proxy in front of the node may read them differently, and then the two
+ * Both parsers accept some malformed requests. A proxy in front of the node may read them differently, and then the two
  * disagree about where a request ends ("request smuggling"). After this check there is only one way to read a request.
  *
  * In: the bytes that a client sent, and the size of the body that the header announces. Out: how many of the bytes the
  * parser may have.
  *
- * Not here: what the fields mean (http1.c), and which characters a field name may have (http_parser).
+ * Not here: what the fields mean (http1.c), and which characters a field name may have (the parser).
  */
 #ifndef HOLDFAST_HTTP1_STRICT_H
 #define HOLDFAST_HTTP1_STRICT_H
@@ -34,6 +34,14 @@ enum http1_place {
     HTTP1_AT_HEADER_END,
 };
 
+/* The two parsers treat all but plain bytes differently, so http1.c handles the others itself. */
+enum http1_bytes {
+    HTTP1_BYTES_PLAIN,
+    HTTP1_BYTES_LINE_FEED,  /* one, without a carriage return */
+    HTTP1_BYTES_RAW_TARGET, /* non-ASCII bytes in the target, which curl sends in a query */
+    HTTP1_BYTES_EXTENSION,  /* between a chunk's size and the end of that line */
+};
+
 /* Zero-initialised: before a request. */
 struct http1_strict {
     enum http1_place place;
@@ -42,15 +50,16 @@ struct http1_strict {
     bool broken;          /* the next byte violates the grammar, so nothing more is read */
     bool in_trailers;
     uint8_t spaces;     /* in the request line */
-    uint32_t line_size; /* of a chunk's line, or of the trailers */
+    uint32_t line_size; /* of the version, a chunk's line, or the trailers */
     uint64_t left;      /* remaining bytes of the body or the chunk */
 };
 
 /*
  * How many bytes at the front of `in` the parser may have now. The count ends after the header (http1_strict_body must
  * follow) and after the request. 0: the first byte violates the grammar.
+ * All of these bytes are of the same `kind`.
  */
-size_t http1_strict_take(struct http1_strict *s, struct view in);
+size_t http1_strict_take(struct http1_strict *s, struct view in, enum http1_bytes *kind);
 
 /* The parser has read the header. size: of the body; HTTP1_BODY_CHUNKED: it is sent in chunks. */
 void http1_strict_body(struct http1_strict *s, uint64_t size);

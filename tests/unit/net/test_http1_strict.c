@@ -16,12 +16,13 @@ struct owner {
     struct http1 *h;
     size_t requests, ended;
     struct buffer body;
+    char target[64];
 };
 
 static void on_request(void *context, const struct http1_request *request)
 {
     struct owner *o = context;
-    UNUSED(request);
+    (void)snprintf(o->target, sizeof o->target, "%.*s", (int)request->target.size, (const char *)request->target.data);
     o->requests++;
 }
 
@@ -46,6 +47,7 @@ struct sent {
     int status; /* of the last answer */
     bool over;
     char body[64];
+    char target[64];
 };
 
 /* Feed the bytes to an engine in pieces of this size, and return what it did. */
@@ -61,6 +63,7 @@ static struct sent send_pieces(struct view bytes, size_t piece)
         bytes = view_of(bytes.data + before - in.size, bytes.size - (before - in.size));
     }
     struct sent sent = {.requests = owner.requests, .ended = owner.ended, .over = http1_is_over(owner.h)};
+    memcpy(sent.target, owner.target, sizeof sent.target);
     if (owner.body.size > 0) {
         (void)snprintf(sent.body, sizeof sent.body, "%.*s", (int)owner.body.size, (const char *)owner.body.data);
     }
@@ -117,6 +120,7 @@ static void refuses_an_unclear_length(void)
         EXAMPLE(400, POST "Content-Length: 3 3\r\n\r\nabc"),
         EXAMPLE(400, POST "Content-Length: 0x3\r\n\r\nabc"),
         EXAMPLE(400, POST "Content-Length: \r\n\r\n"),
+        EXAMPLE(400, POST "Content-Length: 18446744073709551615\r\n\r\n0\r\n\r\n"),
         EXAMPLE(400, POST "Content-Length: 18446744073709551619\r\n\r\nabc"),
         EXAMPLE(400, POST "Content-Length: 3\r\nContent-Length: 3\r\n\r\nabc"),
         EXAMPLE(400, POST "Content-Length: 3\r\nContent-Length: 4\r\n\r\nabcd"),
@@ -164,6 +168,11 @@ static void refuses_unclear_lines(void)
         EXAMPLE(400, " GET /v HTTP/1.1\r\n" HOST "\r\n"),
         EXAMPLE(400, "\rGET /v HTTP/1.1\r\n" HOST "\r\n"),
         EXAMPLE(400, "GET /v\r\n\r\n"),
+        EXAMPLE(400, "GET /v RTSP/1.0\r\n\r\n"),
+        EXAMPLE(400, "GET /v HXXX/1.1\r\n\r\n"),
+        EXAMPLE(400, "GET \xc3\xa4/v HTTP/1.1\r\n\r\n"),
+        EXAMPLE(400, "QUERY /v HTTP/1.1\r\n\r\n"),
+        EXAMPLE(400, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
         EXAMPLE(505, "GET /v HTTP/9.9\r\n" HOST "\r\n"),
     };
     refuses(examples, ARRAY_COUNT(examples));
@@ -256,6 +265,17 @@ static void answers_bare_line_feeds_once(void)
     buffer_free(&twice);
 }
 
+/* curl does not percent-encode a query, and llhttp alone would reject it. */
+static void keeps_utf8_in_the_target(void)
+{
+    struct view request = view_of_text("GET /\xc3\xa4/v?k=\xc3\xb6 HTTP/1.1\r\n" HOST "\r\n");
+    for (size_t piece = 1; piece <= request.size; piece++) {
+        struct sent sent = send_pieces(request, piece);
+        CU_ASSERT_EQUAL(sent.status, 204);
+        CU_ASSERT_STRING_EQUAL(sent.target, "/\xc3\xa4/v?k=\xc3\xb6");
+    }
+}
+
 SUITE("net http1 strict", TEST(refuses_an_unclear_length), TEST(refuses_an_unclear_transfer_encoding),
       TEST(refuses_unclear_lines), TEST(refuses_unclear_chunks), TEST(bounds_what_is_read_past),
-      TEST(takes_what_is_well_formed), TEST(answers_bare_line_feeds_once))
+      TEST(takes_what_is_well_formed), TEST(answers_bare_line_feeds_once), TEST(keeps_utf8_in_the_target))
