@@ -238,6 +238,10 @@ static void set_options(SSL_CTX *ssl, enum tls_use use, const struct config_tls 
     ASSERT(set);
     (void)SSL_CTX_set_options(ssl,
                               SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
+#ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
+    /* Since OpenSSL 3.2, an unauthenticated client could otherwise make a node run zlib and zstd on its input. */
+    (void)SSL_CTX_set_options(ssl, SSL_OP_NO_RX_CERTIFICATE_COMPRESSION | SSL_OP_NO_TX_CERTIFICATE_COMPRESSION);
+#endif
     (void)SSL_CTX_set_mode(ssl, SSL_MODE_NO_AUTO_CHAIN | (use == TLS_FOR_CLIENT_PORT ? SSL_MODE_RELEASE_BUFFERS : 0));
     (void)SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
     if (use == TLS_FOR_CLIENT_PORT) {
