@@ -6,17 +6,23 @@
  */
 #include "resolve.h"
 
+#include "resolv_conf.h"
+
 #define CARES_NO_DEPRECATED /* Debian 12 lacks the interface for records that c-ares 1.28 prefers */
 #include <ares.h>
 #include <netdb.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/time.h>
+#include <sys/uio.h>
+#include <unistd.h>
 
 #define US_PER_S          1000000
-#define DNS_CLASS_IN      1    /* RFC 1035 §3.2.4 */
-#define DNS_TYPE_SRV      33   /* RFC 2782 */
-#define EDNS_ANSWER_BYTES 1232 /* RFC 6891; such a datagram needs no fragments on any path */
+#define DNS_CLASS_IN      1        /* RFC 1035 §3.2.4 */
+#define DNS_TYPE_SRV      33       /* RFC 2782 */
+#define EDNS_ANSWER_BYTES 1232     /* RFC 6891; such a datagram needs no fragments on any path */
+#define SCOPE_IDS_VERSION 0x011800 /* c-ares 1.24 added link-local name servers */
 
 struct resolver {
     struct resolve_settings settings;
@@ -31,7 +37,12 @@ struct resolver {
     /* Descriptors that the hook watches. They are all taken back at the end, even those that c-ares does not report. */
     size_t socket_count;
     int sockets[RESOLVE_SOCKETS_MAX];
+    /* The channel's link-local name servers, if c-ares is too old to store their scope ids. */
+    size_t scoped_count;
+    struct sockaddr_in6 scoped[RESOLV_CONF_SERVERS_MAX];
 };
+
+_Static_assert(2 * RESOLV_CONF_SERVERS_MAX <= RESOLVE_SOCKETS_MAX, "each server may need a UDP and a TCP socket");
 
 static void fail(struct resolver *r, int status)
 {
@@ -291,40 +302,118 @@ void resolve_destroy(struct resolver **r)
     }
 }
 
+/* Restores the scope id of a link-local name server. As in c-ares 1.34, the first entry for an address wins. */
+static int scoped_connect(ares_socket_t fd, const struct sockaddr *address, ares_socklen_t size, void *context)
+{
+    struct resolver *r = context;
+    struct socket_address to;
+    ASSERT(r->scoped_count > 0 && size <= sizeof(to.v6));
+    memcpy(&to.v6, address, size);
+    for (size_t i = 0; address->sa_family == AF_INET6 && i < r->scoped_count; i++) {
+        const struct sockaddr_in6 *server = &r->scoped[i];
+        if (IN6_ARE_ADDR_EQUAL(&server->sin6_addr, &to.v6.sin6_addr)) {
+            to.v6.sin6_scope_id = server->sin6_scope_id;
+            break;
+        }
+    }
+    return connect(fd, &to.any, size);
+}
+
+/* c-ares can only replace its socket functions as a set, so the next four just make the system call. */
+static ares_socket_t plain_socket(int family, int type, int protocol, void *context)
+{
+    UNUSED(context);
+    return socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, protocol);
+}
+
+static int plain_close(ares_socket_t fd, void *context)
+{
+    UNUSED(context);
+    return close(fd);
+}
+
+static ares_ssize_t plain_receive(ares_socket_t fd, void *data, size_t size, int flags, struct sockaddr *from,
+                                  ares_socklen_t *from_size, void *context)
+{
+    UNUSED(context);
+    return recvfrom(fd, data, size, flags, from, from_size);
+}
+
+static ares_ssize_t plain_send(ares_socket_t fd, const struct iovec *parts, int count, void *context)
+{
+    UNUSED(context);
+    return writev(fd, parts, count);
+}
+
+/* Returns a c-ares status. The version is checked at run time, since the shared library may have been upgraded. */
+static int set_servers(struct resolver *r, const struct resolv_conf *conf)
+{
+    static const struct ares_socket_functions functions = {plain_socket, plain_close, scoped_connect, plain_receive,
+                                                           plain_send};
+    char list[RESOLV_CONF_SERVERS_MAX * (SOCKET_ADDRESS_TEXT_MAX + sizeof(",%4294967295"))];
+    size_t size = 0;
+    int version = 0;
+    (void)ares_version(&version);
+    ASSERT(conf->server_count > 0);
+    r->scoped_count = 0;
+    for (size_t i = 0; i < conf->server_count; i++) {
+        const struct socket_address *server = &conf->servers[i];
+        char text[SOCKET_ADDRESS_TEXT_MAX + 1];
+        socket_address_text(server, text, sizeof(text));
+        size += (size_t)snprintf(list + size, sizeof(list) - size, "%s%s", i > 0 ? "," : "", text);
+        bool has_scope = server->any.sa_family == AF_INET6 && server->v6.sin6_scope_id != 0;
+        if (has_scope && version >= SCOPE_IDS_VERSION) {
+            size += (size_t)snprintf(list + size, sizeof(list) - size, "%%%u", server->v6.sin6_scope_id);
+        } else if (has_scope) {
+            r->scoped[r->scoped_count++] = server->v6;
+            ares_set_socket_functions(r->channel, &functions, r);
+        }
+        ASSERT(size < sizeof(list));
+    }
+    return ares_set_servers_ports_csv(r->channel, list);
+}
+
 /* False: there is no channel, and the answer says why. */
 static bool open_channel(struct resolver *r)
 {
-    /* a copy, because c-ares takes a pointer that is not const */
-    static const char lookups_hosts_then_dns[] = "fb";
-    char lookups[sizeof(lookups_hosts_then_dns)];
-    memcpy(lookups, lookups_hosts_then_dns, sizeof(lookups));
+    struct resolv_conf conf;
+    resolv_conf_read(&conf);
+    char *domains[RESOLV_CONF_DOMAINS_MAX];
+    for (size_t i = 0; i < conf.domain_count; i++) {
+        domains[i] = conf.domains[i];
+    }
+    char hosts_then_dns[] = "fb", no_file[] = "/dev/null"; /* c-ares takes pointers that are not const */
     struct ares_options options = {
+        /* Without EDNS, Consul names only three machines. */
+        .flags = ARES_FLAG_EDNS | (conf.tcp_only ? ARES_FLAG_USEVC : 0),
+        .ednspsz = EDNS_ANSWER_BYTES,
         .timeout = (int)r->settings.timeout_ms,
         .tries = (int)r->settings.tries,
-        .lookups = lookups,
+        .ndots = conf.ndots,
+        .domains = domains,
+        .ndomains = (int)conf.domain_count,
+        .lookups = hosts_then_dns,
+        .resolvconf_path = no_file,
         .sock_state_cb = on_socket,
         .sock_state_cb_data = r,
     };
-    int given = ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB;
-#if ARES_VERSION < 0x011600
-    /* Without EDNS, Consul names only three machines. From 1.22 on c-ares uses it by default. */
-    options.flags = ARES_FLAG_EDNS;
-    options.ednspsz = EDNS_ANSWER_BYTES;
-    given |= ARES_OPT_FLAGS | ARES_OPT_EDNSPSZ;
-#endif
+    int given = ARES_OPT_FLAGS | ARES_OPT_EDNSPSZ | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_NDOTS |
+                ARES_OPT_LOOKUPS | ARES_OPT_RESOLVCONF | ARES_OPT_SOCK_STATE_CB;
+    if (conf.domain_count > 0) {
+        given |= ARES_OPT_DOMAINS; /* otherwise c-ares searches the host name's domain, like glibc */
+    }
     int status = ares_init_options(&r->channel, &options, given);
     if (status != ARES_SUCCESS) {
         r->channel = NULL;
         fail(r, status);
         return false;
     }
-    if (r->settings.servers != NULL) {
-        status = ares_set_servers_ports_csv(r->channel, r->settings.servers);
-        if (status != ARES_SUCCESS) {
-            fail(r, status);
-            settle(r);
-            return false;
-        }
+    const char *servers = r->settings.servers;
+    status = servers != NULL ? ares_set_servers_ports_csv(r->channel, servers) : set_servers(r, &conf);
+    if (status != ARES_SUCCESS) {
+        fail(r, status);
+        settle(r);
+        return false;
     }
     return true;
 }
