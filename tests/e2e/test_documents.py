@@ -7,6 +7,8 @@ Addresses and folders of the documents are replaced by those of the test. Where 
 at that revision before. While a command waits for a change, the test changes the keys.
 """
 import os
+import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -41,6 +43,14 @@ class Shell(unittest.TestCase):
                               capture_output=True, text=True, timeout=e2e.LIMIT_S, check=False)
         self.assertEqual(done.returncode, 0, f"{text}\n{done.stdout}{done.stderr}")
         return done.stdout, done.stderr
+
+
+class Portability(unittest.TestCase):
+    def test_install_never_reads_a_pipe(self):
+        """uutils' install, the default on Ubuntu 26.04, fails if the source is a pipe and the target exists."""
+        top = pathlib.Path(__file__).resolve().parents[2]
+        for page in (top / "README.md", *top.glob("docs/*.md")):
+            self.assertEqual(re.findall(r"\binstall .*(?:/dev/stdin|/dev/fd/|<\().*", page.read_text(encoding="utf-8")), [], page)
 
 
 class Readme(Shell):

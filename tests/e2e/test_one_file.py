@@ -10,6 +10,8 @@ import cluster as e2e
 import machines
 import netns
 
+# uutils' install, the default on Ubuntu 26.04, cannot replace a file from a pipe.
+UUTILS_INSTALL = '#!/bin/sh\nfor word; do [ ! -p "$word" ] || exit 1; done\nexec /usr/bin/install "$@"\n'
 LEAST = 'cluster = "prod"; members = ("a", "b", "c");\n'
 
 
@@ -71,7 +73,10 @@ class OnMachines(unittest.TestCase):
     def test_bundles_with_tls(self):
         self.c.name_itself_as_debian_does()
         pathlib.Path(self.a.config_path).write_text("# edited\n")
+        (self.a.root / "bin/install").write_text(UUTILS_INSTALL)
+        (self.a.root / "bin/install").chmod(0o755)
         self.install("--tls")
+        self.assertEqual([key.stat().st_mode & 0o777 for key in self.a.root.glob("etc/holdfast/*/*.key")], [0o600])
         self.read_everywhere()
         socket.create_connection((self.add_public_address(self.a), 2379), e2e.LIMIT_S).close()
         self.assertEqual(pathlib.Path(self.a.config_path + ".~1~").read_text(), "# edited\n")

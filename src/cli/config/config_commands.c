@@ -181,7 +181,7 @@ static const char *plan(struct setup *s, const struct cli_arguments *a, struct p
 
 /*
  * Begins a bundle with its shell functions. `put MODE FILE` writes its input to a file, and keeps an existing file
- * under a name that ends in ~.
+ * under a name that ends in ~. It uses cat because uutils' install cannot replace a file from a pipe.
  *
  * bash reads a script from a pipe one byte at a time, which takes many seconds for a release. So it lets cat read the
  * rest. Other shells read ahead, so cat would get only a part.
@@ -193,7 +193,7 @@ static FILE *begin_bundle(struct setup *s, const char *usage)
     fprintf(out,
             "#!/bin/sh\n# Made by holdfastctl config new, for the cluster %s.%s\n# Usage: %s\nset -eu\n"
             "case ${BASH_VERSION:+$-} in *s*) eval \"$(cat)\"; exit ;; esac\n"
-            "put() { install --backup=numbered -m \"$1\" /dev/stdin \"$2\"; }\n"
+            "put() { install --backup=numbered -m \"$1\" /dev/null \"$2\" && cat >\"$2\"; }\n"
             "refuse() { echo \"nothing was changed: $*\" >&2; exit 1; }\nmain() {\n",
             s->config.cluster, has_tls(s) ? " It has a private key." : "", usage);
     return out;
