@@ -1,6 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 # The suites that CI leaves out, because they need large programs or programs from outside Debian. docs/testing.md describes them.
 
+# Runs all of them, or those in EXTERNAL="s3 apps". Downloads and third-party builds stay in $(BUILD) for the next run.
+BOOTED   := $(addprefix booted-,systemd manual cloud-init package backup nfs)
+EXTERNAL ?= s3 apps clients openapi kubernetes etcd-files $(BOOTED) dockerfile
+.PHONY: test-external
+test-external:
+	@MAKE=$(MAKE) tests/external.sh $(BUILD)/external $(EXTERNAL)
+
+# Prerequisites that .ci/deps cannot provide: $(call need,PROGRAM,DESCRIPTION), $(need_root), $(call from_conda,DIRECTORY,PACKAGES).
+need       = { command -v $(1) >/dev/null || { echo "$@ needs $(2): $(1) is not in PATH" >&2; exit 1; }; }
+need_root  = [ "$$(id -u)" = 0 ] || { echo "$@ needs root" >&2; exit 1; }
+from_conda = { $(call need,micromamba,micromamba to install $(2)) && echo "  GET  $(2)" && \
+    micromamba create -y -q -p $(abspath $(BUILD))/$(1) --override-channels -c conda-forge $(2); }
+
 # Applications that use etcd, on three nodes of holdfast: PostgreSQL under Patroni, and Prometheus.
 .PHONY: test-apps
 test-apps:
@@ -12,6 +25,8 @@ test-apps:
 CLIENT_LIBRARIES ?= $(abspath $(BUILD))/clients
 .PHONY: test-clients
 test-clients:
+	@$(need_root)
+	@$(call need,go,Go) && $(call need,npm,Node.js with npm) && $(call need,javac,a JDK) && $(call need,mvn,Maven)
 	@.ci/deps clients
 	@tests/clients/install.sh $(CLIENT_LIBRARIES)
 	@$(MAKE) -j$(CORES) all
@@ -33,10 +48,9 @@ test-openapi:
 KUBERNETES ?= $(BUILD)/kubernetes/bin
 .PHONY: test-kubernetes
 test-kubernetes:
-	@.ci/deps build test
-	@test -x $(KUBERNETES)/kubeadm || micromamba create -y -q -p $(abspath $(BUILD))/kubernetes --override-channels -c conda-forge \
-	    kubernetes-server=1.34 kubernetes-client=1.34
-	@tests/etcd_files/build.sh $(GO_PROGRAMS)
+	@.ci/deps e2e
+	@test -x $(KUBERNETES)/kubeadm || $(call from_conda,kubernetes,kubernetes-server=1.34 kubernetes-client=1.34)
+	@tests/etcd_files/build.sh $(GO_PROGRAMS) etcd-3.6
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,$(wildcard tests/kubernetes/test_*.py),PROGRAMS=$(abspath $(KUBERNETES)):$(GO_PROGRAMS)/etcd-3.6)
 
@@ -44,30 +58,63 @@ test-kubernetes:
 # conda-forge.
 WEED  ?= $(BUILD)/seaweedfs/bin/weed
 MINIO ?= $(abspath $(BUILD))/minio/bin
-.PHONY: minio test-s3 test-booted
+.PHONY: minio test-s3
 minio:
-	@test -x $(MINIO)/mc || micromamba create -y -q -p $(abspath $(BUILD))/minio --override-channels -c conda-forge minio-server minio-client
+	@test -x $(MINIO)/mc || $(call from_conda,minio,minio-server minio-client)
 
 test-s3: minio
 	@.ci/deps s3
-	@command -v $(WEED) >/dev/null || micromamba create -y -q -p $(abspath $(BUILD))/seaweedfs --override-channels -c conda-forge seaweedfs
+	@command -v $(WEED) >/dev/null || $(call from_conda,seaweedfs,seaweedfs)
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,tests/s3/test_seaweedfs.py,WEED=$(WEED)) $(call script_items,tests/s3/test_minio.py,MINIO=$(MINIO))
 
-# docs/backups.md on booted machines with the Debian packages (tests/e2e/service/README.md). It needs root.
-test-booted: minio
-	@.ci/deps booted
-	@test -n "$$HOLDFAST_DEBS" || $(MAKE) deb
-	@export HOLDFAST_DEBS=$${HOLDFAST_DEBS:-$(abspath $(BUILD))/deb} MINIO=$(MINIO) && \
-	    tests/e2e/service/machines.sh backup && tests/e2e/service/nfs.sh
+# The installed product on booted machines and in containers (tests/e2e/service/README.md). They need root.
+SERVICE_DEBS = $(or $(HOLDFAST_DEBS),$(abspath $(BUILD))/deb)
+SERVICE      = HOLDFAST_BASE=$(or $(HOLDFAST_BASE),$(abspath $(BUILD))/base-$(or $(HOLDFAST_SUITE),bookworm).tar) \
+    HOLDFAST_DEBS=$(SERVICE_DEBS) MINIO=$(MINIO) tests/e2e/service
+.PHONY: test-booted $(BOOTED:%=test-%) test-dockerfile booted-machines booted-binaries booted-packages
+test-booted:
+	@MAKE=$(MAKE) tests/external.sh $(BUILD)/external $(BOOTED)
+
+booted-machines:
+	@$(need_root)
+	@.ci/deps build booted
+
+booted-binaries: booted-machines
+	@$(MAKE) -j$(CORES) all
+
+# `make deb` always starts from scratch, so it is skipped unless a file is newer than the stamp $(1).
+debs_are_current = [ -e $(1) ] && [ -z "$$(find $(filter-out build% tests,$(wildcard *)) .ci -newer $(1) -print -quit)" ]
+booted-packages: booted-machines
+	@mkdir -p $(BUILD)
+	@stamp=$(BUILD)/deb/stamp; [ -n "$(HOLDFAST_DEBS)" ] || { $(call debs_are_current,$$stamp); } || { $(MAKE) deb && touch $$stamp; }
+
+test-booted-systemd: booted-binaries
+	@$(SERVICE)/systemd.sh
+
+test-booted-manual test-booted-cloud-init: test-booted-%: booted-binaries
+	@$(SERVICE)/machines.sh $*
+
+test-booted-package test-booted-nfs: test-booted-%: booted-packages
+	@$(SERVICE)/$*.sh
+
+test-booted-backup: booted-packages minio
+	@$(SERVICE)/machines.sh backup
+
+test-dockerfile:
+	@$(need_root)
+	@.ci/deps image
+	@mkdir -p $(BUILD)
+	@$(SERVICE)/image.sh
 
 # Files of etcd 3.5 to 3.7 and of kine. It needs Go, which builds these programs in GO_PROGRAMS.
 GO_PROGRAMS ?= $(abspath $(BUILD))/go
+GO_ETCDS    := etcd-3.5 etcd-3.6 etcd-3.7
 .PHONY: test-etcd-files
 test-etcd-files:
-	@.ci/deps build test
-	@tests/etcd_files/build.sh $(GO_PROGRAMS)
+	@.ci/deps e2e
+	@tests/etcd_files/build.sh $(GO_PROGRAMS) $(GO_ETCDS) kine
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,tests/etcd_files/test_kine.py,KINE=$(GO_PROGRAMS)/kine) \
-	    $(foreach etcd,etcd-3.5 etcd-3.6 etcd-3.7,$(foreach t,test_etcd_files test_foreign_files,\
+	    $(foreach etcd,$(GO_ETCDS),$(foreach t,test_etcd_files test_foreign_files,\
 	        "$(etcd)/$(t)=ETCD_PROGRAMS=$(GO_PROGRAMS)/$(etcd) /usr/bin/python3 tests/e2e/$(t).py"))
