@@ -17,8 +17,8 @@ from_conda = { $(call need,micromamba,micromamba to install $(2)) && echo "  GET
 # Applications that use etcd, on three nodes of holdfast: PostgreSQL under Patroni, and Prometheus.
 .PHONY: test-apps
 test-apps:
-	@.ci/deps apps
-	@$(MAKE) -j$(CORES) all
+	@.ci/deps apps e2e
+	@$(MAKE) -j$(CORES) all released-programs
 	@tests/run $(call script_items,$(wildcard tests/apps/test_*.py))
 
 # The programs of docs/clients.md. It needs Go, Node.js with npm, and Java with Maven, which fetch the libraries.
