@@ -12,7 +12,7 @@ tree=$(cd "$here/../.." && pwd)
 # shellcheck disable=SC2034  # for the scripts
 {
     version=$(cat "$tree/VERSION")
-    architectures=(amd64 arm64)
+    read -ra architectures <<<"${ARCH:-amd64 arm64}"
     programs=(holdfastd holdfastctl holdfast-etcd)
     glibc=2.31
 }
@@ -30,15 +30,26 @@ quietly() {
     }
 }
 
-# packages_of KIND: from the file components.
-packages_of() { awk -v kind="$1" '$1 == kind { print $2 }' "$here/components"; }
+# in_parallel FUNCTION...: waits for all of them, and fails if any did.
+in_parallel() {
+    local job started=() status=0
+    for job in "$@"; do
+        "$job" &
+        started+=($!)
+    done
+    for job in "${started[@]}"; do wait "$job" || status=$?; done
+    return $status
+}
+
+# packages_of KIND [DEBIAN]: from the file components.
+packages_of() { awk -v kind="$1" -v debian="${2:-}" '$1 == kind && (debian == "" || $2 == debian) { print $3 }' "$here/components"; }
 
 # machine_of ARCHITECTURE: the name that uname, gcc and rpm have for Debian's.
 machine_of() {
     case $1 in
     amd64) echo x86_64 ;;
     arm64) echo aarch64 ;;
-    *) fail "there is no architecture $1; expected ${architectures[*]}" ;;
+    *) fail "there is no architecture $1; expected amd64 or arm64" ;;
     esac
 }
 
