@@ -38,3 +38,69 @@ test-dist-e2e: unpack-dist
 	@$(MAKE) -j$(CORES) all released-programs
 	@HOLDFAST_BIN=$(UNPACKED)/amd64/bin HOLDFAST_PARTITIONS_BIN=$(UNPACKED)/amd64/bin \
 	    tests/run --jobs $(TEST_JOBS) $(E2E_ITEMS)
+
+# ---- make test-release, which CI runs ----
+# Builds the amd64 release, installs it, and repeats the tests that depend on SQLite or the HTTP parser with the release's versions.
+# The C tests are the objects of `make test` and `make fuzz`, linked again.
+TRIAL      := $(abspath $(BUILD))/test-release
+TRIAL_ROOT := $(TRIAL)/dist-work/sysroot-amd64
+TRIAL_LIB  := $(TRIAL_ROOT)/usr/lib/x86_64-linux-gnu
+TRIAL_OUT  := $(TRIAL)/$(MODE)
+TRIAL_LLHTTP := $(TRIAL_ROOT)/usr/src/llhttp
+
+TRIAL_UNITS := $(foreach folder,store node/log node/client/http,$(call tests_in,tests/unit/$(folder))) \
+    $(addprefix tests/unit/,node/test_data_dir node/client/test_client_limits net/test_http1 net/test_http1_strict)
+TRIAL_SCENARIOS := trap_30_all_lose_power receipts_outlive_power_cuts power_cuts_behind_a_disk failed_sync_then_power_cut \
+    members_after_a_power_cut
+TRIAL_SCRIPTS := $(patsubst %,tests/e2e/test_%.py,crash web curl tls sql)
+
+# These links omit the system's SQLite and parser, so they cannot fall back to them.
+TRIAL_O    := $(TRIAL_OUT)/http1.o $(TRIAL_OUT)/sqlite_version.o
+TRIAL_LIBS := $(TRIAL_LIB)/libsqlite3.a $(TRIAL_LIB)/libllhttp.a -lm $(filter-out -lsqlite3 -lhttp_parser -lllhttp,$(PKG_LIBS))
+
+$(TRIAL_OUT)/http1.o: src/net/http1.c
+	@mkdir -p $(@D)
+	$(Q)$(CC) -DHOLDFAST_LLHTTP -isystem $(TRIAL_LLHTTP)/include $(CPPFLAGS_ALL) $(CFLAGS_ALL) -c -o $@ $<
+
+$(TRIAL_OUT)/sqlite_version.o: tests/dist/sqlite_version.c
+	@mkdir -p $(@D)
+	$(Q)$(CC) -iquote $(TRIAL_ROOT)/usr/include $(CFLAGS_ALL) -c -o $@ $<
+
+$(TRIAL_UNITS:%=$(TRIAL_OUT)/%): $(TRIAL_OUT)/%: $(OUT)/%.o $(TRIAL_O) $(TEST_LIB_O) $(LIBRARY_FILES)
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(LDFLAGS_ALL) $(TEST_LINKER) -o $@ $^ $(TRIAL_LIBS) -lcunit
+
+# llhttp is compiled again, because the fuzzer needs its coverage. It calls its callbacks through another pointer type.
+$(TRIAL_OUT)/fuzz_http1: $(OUT)/tests/fuzz/fuzz_http1.o $(TRIAL_O) $(OUT)/libnet.a $(OUT)/libbase.a
+	$(Q)$(CC) $(LDFLAGS_ALL) -fsanitize=fuzzer -fno-sanitize=function -I$(TRIAL_LLHTTP)/include -o $@ $(TRIAL_LLHTTP)/src/*.c $^ $(TRIAL_LIBS)
+
+.PHONY: test-release test-release-built trial-units trial-sim trial-fuzzer
+trial-units:
+	@$(MAKE) -s MODE=asan $(TRIAL_UNITS:%=$(TRIAL)/asan/%)
+trial-fuzzer:
+	@$(MAKE) -s CC=clang MODE=fuzz $(TRIAL)/fuzz/fuzz_http1
+# The simulator's own rule links it under another name.
+trial-sim: $(TRIAL_O)
+	@$(MAKE) -s SIM=$(TRIAL)/sim LDFLAGS="$(LDFLAGS) $(TRIAL_O)" PKG_LIBS="$(TRIAL_LIBS)" $(TRIAL)/sim
+
+test-release:
+	@.ci/deps e2e fuzz
+	@ARCH=amd64 .ci/dist/run $(TRIAL)/dist $(INPUTS)
+	@$(MAKE) test-release-built
+
+# Only the tests, on the release that test-release has built.
+test-release-built: SIM := $(TRIAL)/sim
+test-release-built:
+	@rm -rf $(addprefix $(TRIAL)/,$(MODE) asan fuzz sim unpacked corpus)
+	@mkdir $(TRIAL)/unpacked $(TRIAL)/corpus
+	@tar -xf $(TRIAL)/dist/holdfast-*-linux-amd64.tar.gz -C $(TRIAL)/unpacked --strip-components 1
+	@$(TRIAL)/unpacked/bin/holdfastd --version
+	@HOLDFAST_BIN=$(TRIAL)/unpacked/bin HOLDFAST_PARTITIONS_BIN=$(TRIAL)/unpacked/bin \
+	    tests/run --jobs $(TEST_JOBS) --build "$(MAKE_COMMAND) -j$(CORES) trial-units trial-sim trial-fuzzer" \
+	    "e2e/test_promises power cuts=/usr/bin/python3 tests/e2e/test_promises.py -k power_cut" \
+	    $(call script_items,$(TRIAL_SCRIPTS)) "dist/install=tests/dist/install.sh $(TRIAL)/dist" \
+	    --built $(foreach name,$(TRIAL_SCENARIOS),$(call sim_item,--scenario $(name))) \
+	    $(call sim_item,--seeds 1-8) $(call sim_item,--seeds 1-2 --damage) \
+	    "fuzz/fuzz_http1=$(TRIAL)/fuzz/fuzz_http1 -runs=$(FUZZ_INPUTS) -seed=$(FUZZ_SEED) -timeout=60 \
+	        -artifact_prefix=$(TRIAL)/ $(TRIAL)/corpus tests/fuzz/corpus/fuzz_http1" \
+	    $(foreach t,$(TRIAL_UNITS),"asan/$(t:tests/%=%)=$(UNIT_ENV) $(TRIAL)/asan/$(t)")
