@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * http1_parser.h: the seam between http1.c and its parser library. That is llhttp if the Makefile finds it, and otherwise
- * its predecessor http-parser. Both have the same callbacks, status constants and struct members. The rest of
- * their APIs is wrapped here.
+ * http1_parser.h: the seam between http1.c and its parser library, which is llhttp if the Makefile finds it, and
+ * otherwise its predecessor http-parser. Both have the same callbacks, status constants and struct members. The rest
+ * of their APIs is wrapped here.
  */
 #ifndef HOLDFAST_HTTP1_PARSER_H
 #define HOLDFAST_HTTP1_PARSER_H
