@@ -15,6 +15,7 @@ tree=$(cd "$here/../.." && pwd)
     read -ra architectures <<<"${ARCH:-amd64 arm64}"
     programs=(holdfastd holdfastctl holdfast-etcd)
     glibc=2.31
+    xz_level=${HOLDFAST_XZ_LEVEL:-6} # of debs and rpms; `make test-release` lowers it to save time
 }
 
 fail() {

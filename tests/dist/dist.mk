@@ -52,7 +52,7 @@ TRIAL_UNITS := $(foreach folder,store node/log node/client/http,$(call tests_in,
     $(addprefix tests/unit/,node/test_data_dir node/client/test_client_limits net/test_http1 net/test_http1_strict)
 TRIAL_SCENARIOS := trap_30_all_lose_power receipts_outlive_power_cuts power_cuts_behind_a_disk failed_sync_then_power_cut \
     members_after_a_power_cut
-TRIAL_SCRIPTS := $(patsubst %,tests/e2e/test_%.py,crash web curl tls sql)
+TRIAL_SCRIPTS := $(patsubst %,tests/e2e/test_%.py,crash web curl tls sql names)
 
 # These links omit the system's SQLite and parser, so they cannot fall back to them.
 TRIAL_O    := $(TRIAL_OUT)/http1.o $(TRIAL_OUT)/sqlite_version.o
@@ -85,7 +85,7 @@ trial-sim: $(TRIAL_O)
 
 test-release:
 	@.ci/deps e2e fuzz
-	@ARCH=amd64 .ci/dist/run $(TRIAL)/dist $(INPUTS)
+	@ARCH=amd64 HOLDFAST_XZ_LEVEL=0 .ci/dist/run $(TRIAL)/dist $(INPUTS)
 	@$(MAKE) test-release-built
 
 # Only the tests, on the release that test-release has built.
@@ -95,11 +95,12 @@ test-release-built:
 	@mkdir $(TRIAL)/unpacked $(TRIAL)/corpus
 	@tar -xf $(TRIAL)/dist/holdfast-*-linux-amd64.tar.gz -C $(TRIAL)/unpacked --strip-components 1
 	@$(TRIAL)/unpacked/bin/holdfastd --version
+	@$(MAKE) -j$(CORES) trial-units trial-sim trial-fuzzer
 	@HOLDFAST_BIN=$(TRIAL)/unpacked/bin HOLDFAST_PARTITIONS_BIN=$(TRIAL)/unpacked/bin \
-	    tests/run --jobs $(TEST_JOBS) --build "$(MAKE_COMMAND) -j$(CORES) trial-units trial-sim trial-fuzzer" \
+	    tests/run --jobs $(TEST_JOBS) \
 	    "e2e/test_promises power cuts=/usr/bin/python3 tests/e2e/test_promises.py -k power_cut" \
 	    $(call script_items,$(TRIAL_SCRIPTS)) "dist/install=tests/dist/install.sh $(TRIAL)/dist" \
-	    --built $(foreach name,$(TRIAL_SCENARIOS),$(call sim_item,--scenario $(name))) \
+	    $(foreach name,$(TRIAL_SCENARIOS),$(call sim_item,--scenario $(name))) \
 	    $(call sim_item,--seeds 1-8) $(call sim_item,--seeds 1-2 --damage) \
 	    "fuzz/fuzz_http1=$(TRIAL)/fuzz/fuzz_http1 -runs=$(FUZZ_INPUTS) -seed=$(FUZZ_SEED) -timeout=60 \
 	        -artifact_prefix=$(TRIAL)/ $(TRIAL)/corpus tests/fuzz/corpus/fuzz_http1" \

@@ -57,7 +57,7 @@ eval "$(holdfastctl certs client root)"
 ctl() { holdfastctl --timeout 120s -e "https://n$1.test:2379" "${@:2}"; }
 
 for n in 1 2 3; do
-    until ctl $n get greeting >ctl.log 2>&1; do
+    until ctl $n get "" --prefix >ctl.log 2>&1; do
         if [ $SECONDS -ge 300 ] || ! kill -0 "${nodes[n - 1]}"; then fail "n$n does not serve reads"; fi
         sleep 0.2
     done
