@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # An image with holdfastd, holdfastctl, a shell and tools, which can also stand in for that of etcd. Configuration at /etc/holdfast/holdfast.conf, data in
 # the volume /var/lib/holdfast. Build: docker build -t holdfast .   or: podman build -t holdfast .
-FROM debian:bookworm-slim AS build
+FROM debian:trixie-slim AS build
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
-    build-essential pkg-config libsqlite3-dev libconfig-dev libnghttp2-dev libhttp-parser-dev \
+    build-essential pkg-config libsqlite3-dev libconfig-dev libnghttp2-dev libllhttp-dev \
     libprotobuf-c-dev protobuf-c-compiler protobuf-compiler libjansson-dev libc-ares-dev \
     libxxhash-dev libssl-dev libcrypt-dev libjwt-dev zlib1g-dev \
     libzstd-dev libcurl4-openssl-dev libexpat1-dev libedit-dev libyaml-dev && rm -rf /var/lib/apt/lists/*
@@ -14,11 +14,11 @@ RUN make -C /source -j2 COMMIT="$COMMIT" BUILD=/tmp/build install DESTDIR=/image
     strip /image/usr/bin/*
 
 # etcd's image runs as root. So kubeadm's keys, and most directories that are mounted for etcd, need --target as-root.
-FROM debian:bookworm-slim AS as-root
+FROM debian:trixie-slim AS as-root
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
-    libsqlite3-0 sqlite3 libconfig9 libnghttp2-14 libhttp-parser2.9 libprotobuf-c1 libjansson4 \
-    libc-ares2 libxxhash0 libssl3 libjwt0 zlib1g \
-    libzstd1 libcurl4 libexpat1 libedit2 libyaml-0-2 etcd-client ca-certificates && rm -rf /var/lib/apt/lists/* && \
+    libsqlite3-0 sqlite3 libconfig11 libnghttp2-14 libllhttp9.2 libprotobuf-c1 libjansson4 \
+    libcares2 libxxhash0 libssl3t64 libjwt2 zlib1g \
+    libzstd1 libcurl4t64 libexpat1 libedit2 libyaml-0-2 etcd-client ca-certificates && rm -rf /var/lib/apt/lists/* && \
     useradd --system --home-dir /var/lib/holdfast --shell /usr/sbin/nologin holdfast && \
     install -d -o holdfast -g holdfast -m 0750 /var/lib/holdfast /var/log/holdfast /etcd /etcd-data /var/lib/etcd && \
     ln -s /usr/bin/holdfast-etcd /usr/local/bin/etcd && ln -s /usr/bin/etcdctl /usr/local/bin/etcdctl

@@ -101,6 +101,7 @@ test-booted-package test-booted-nfs: test-booted-%: booted-packages
 test-booted-backup: booted-packages minio
 	@$(SERVICE)/machines.sh backup
 
+test-dockerfile: HOLDFAST_SUITE := trixie
 test-dockerfile:
 	@$(need_root)
 	@.ci/deps image

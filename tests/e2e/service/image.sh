@@ -7,6 +7,7 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 source_tree=$(cd "$here/../../.." && pwd)
+HOLDFAST_SUITE=trixie # the Dockerfile's base
 # shellcheck source=tests/e2e/service/base.sh
 . "$here/base.sh"
 need debootstrap podman runc git tar iptables openssl
@@ -47,7 +48,7 @@ trap finish EXIT
 
 build_image() {
     make_base "$WORK/base"
-    tar -C "$WORK/base" -c . | podman import -q - localhost/debian:bookworm-slim >/dev/null
+    tar -C "$WORK/base" -c . | podman import -q - localhost/debian:trixie-slim >/dev/null
     rm -rf "$WORK/base"
 
     say "building the image"
