@@ -89,26 +89,45 @@ void db_count_commit(struct db *db, uint64_t took_us)
     }
 }
 
+static int sync_slice(struct vfs_shim *shim)
+{
+    int rc = write_gather_flush(&shim->gather);
+    return rc != SQLITE_OK ? rc : shim->database->pMethods->xSync(shim->database, SQLITE_SYNC_NORMAL);
+}
+
+static int copy_wal_once(struct db *db, int mode, uint64_t pages_max, int *frames, int *copied)
+{
+    struct vfs_shim *shim = db->shim;
+    errno = 0;
+    writeback_suspend(db->settings.urgent);
+    write_gather_checkpoint_begin(&shim->gather, shim->database);
+    read_ahead_begin(&shim->ahead, shim->wal);
+    checkpoint_slices_begin(&shim->slices, shim->wal, pages_max);
+    int rc = sqlite3_wal_checkpoint_v2(db->handle, NULL, mode, frames, copied);
+    checkpoint_slices_end(&shim->slices);
+    read_ahead_end(&shim->ahead);
+    if (rc == CHECKPOINT_SLICE_ENDED) {
+        int synced = sync_slice(shim); /* or else the last slice would wait for the pages of all */
+        rc = synced == SQLITE_OK ? rc : synced;
+    }
+    if (rc != CHECKPOINT_SLICE_ENDED) {
+        checkpoint_slices_forget(&shim->slices);
+    }
+    write_gather_checkpoint_end(&shim->gather, rc);
+    writeback_suspend(false);
+    return rc;
+}
+
 /* Returns SQLite's result, and leaves errno as db_error needs it. */
 static int copy_wal(struct db *db, int mode, uint64_t pages_max, int *frames, int *copied)
 {
-    errno = 0;
-    writeback_suspend(db->settings.urgent);
-    write_gather_checkpoint_begin(&db->gather, db->handle);
-    read_ahead_begin(&db->ahead, db_wal(db));
-    checkpoint_slices_begin(&db->slices, db_wal(db), &db->gather, pages_max);
-    int rc = sqlite3_wal_checkpoint_v2(db->handle, NULL, mode, frames, copied);
-    checkpoint_slices_end(&db->slices);
-    read_ahead_end(&db->ahead);
-    if (rc == CHECKPOINT_SLICE_FULL) {
-        int synced = write_gather_sync(&db->gather); /* or else the last slice would wait for the pages of all */
-        rc = synced == SQLITE_OK ? rc : synced;
+    int rc = copy_wal_once(db, mode, pages_max, frames, copied);
+    if (rc == CHECKPOINT_SLICE_ENDED && db->shim->slices.disabled) {
+        log_event(LOG_NOTICE, "incremental checkpoints disabled",
+                  "file=%s reason=\"SQLite %s copies pages in an unexpected order\"", db->settings.name,
+                  sqlite3_libversion());
+        rc = copy_wal_once(db, mode, pages_max, frames, copied);
     }
-    if (rc != CHECKPOINT_SLICE_FULL) {
-        checkpoint_slices_forget(&db->slices);
-    }
-    write_gather_checkpoint_end(&db->gather, rc);
-    writeback_suspend(false);
     return rc;
 }
 
@@ -121,7 +140,7 @@ static enum err checkpoint(struct db *db, uint64_t pages_max)
     (void)sqlite3_busy_timeout(db->handle, 0);
     int rc = copy_wal(db, SQLITE_CHECKPOINT_FULL, pages_max, &frames, &copied);
     (void)sqlite3_busy_timeout(db->handle, db->settings.busy_timeout_ms);
-    if (rc == CHECKPOINT_SLICE_FULL) {
+    if (rc == CHECKPOINT_SLICE_ENDED) {
         return OK;
     }
     db->checkpoint_frames = frames;
@@ -186,7 +205,7 @@ enum err db_maintain(struct db *db, bool idle)
         return db_failure(db);
     }
     db->postponed_bytes_max = MAX(db->postponed_bytes_max, db->postponed_bytes);
-    if (checkpoint_slices_begun(&db->slices)) {
+    if (checkpoint_slices_begun(&db->shim->slices)) {
         return checkpoint_slice(db);
     }
     uint64_t limit_bytes = MAX(idle ? db->settings.idle_bytes : db->settings.limit_bytes, db->postponed_bytes);
@@ -235,7 +254,7 @@ static enum err vacuum_slice(struct db *db)
 /* After a restart of the WAL, SQLite keeps the file at up to journal_size_limit bytes. */
 enum err db_shorten_wal(struct db *db)
 {
-    sqlite3_file *wal = db_wal(db);
+    sqlite3_file *wal = db->shim->wal;
     sqlite3_int64 size = 0;
     if (wal == NULL || wal->pMethods->xFileSize(wal, &size) != SQLITE_OK || size <= DB_WAL_SCARCE_BYTES) {
         return OK;
@@ -289,7 +308,7 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
  */
 static int sync_emptied_wal(struct db *db)
 {
-    sqlite3_file *wal = db_wal(db);
+    sqlite3_file *wal = db->shim->wal;
     return wal != NULL ? wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL) : SQLITE_OK;
 }
 

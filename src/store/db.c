@@ -421,18 +421,15 @@ static int on_commit(void *context, sqlite3 *handle, const char *name, int frame
 
 static int open_handle(struct db *db)
 {
-    if (db->settings.serve_reads == NULL) {
+    db->shim = vfs_shim_create((struct vfs_image){0});
+    if (db->settings.image.read == NULL) {
         int flags = db->settings.schema != NULL ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY;
-        return sqlite3_open_v2(db->path, &db->handle, flags | SQLITE_OPEN_NOMUTEX, NULL);
+        return sqlite3_open_v2(db->path, &db->handle, flags | SQLITE_OPEN_NOMUTEX, db->shim->name);
     }
-    sqlite3_file *file = NULL;
-    int rc = db_open_immutable(db->path, &db->handle);
-    if (rc == SQLITE_OK) {
-        rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_FILE_POINTER, &file);
-    }
-    if (rc == SQLITE_OK) {
-        db->settings.serve_reads(db->settings.context, file);
-    }
+    char parameters[64];
+    (void)snprintf(parameters, sizeof(parameters), "immutable=1&vfs=%s", db->shim->name);
+    int rc = db_open_read_only(db->path, parameters, &db->handle);
+    db->shim->image = db->settings.image;
     return rc;
 }
 
@@ -534,18 +531,11 @@ enum err db_set_cache(struct db *db, uint64_t kib)
     return db_execute(db, pragma);
 }
 
-sqlite3_file *db_wal(struct db *db)
-{
-    sqlite3_file *wal = NULL;
-    int rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal);
-    return rc == SQLITE_OK && wal != NULL && wal->pMethods != NULL ? wal : NULL;
-}
-
 void db_release_idle(struct db *db)
 {
     (void)sqlite3_db_release_memory(db->handle);
-    read_ahead_free(&db->ahead);
-    write_gather_free(&db->gather);
+    read_ahead_free(&db->shim->ahead);
+    write_gather_free(&db->shim->gather);
 }
 
 void db_keep_wal(struct db *db)
@@ -555,7 +545,6 @@ void db_keep_wal(struct db *db)
 
 void db_close(struct db *db)
 {
-    read_ahead_end(&db->ahead);
     for (size_t i = 0; i < db->statement_count; i++) {
         (void)sqlite3_finalize(db->statements[i]);
     }
@@ -570,9 +559,7 @@ void db_close(struct db *db)
         int rc = sqlite3_close(db->handle);
         ASSERT(rc != SQLITE_BUSY); /* a statement was not finalized */
     }
-    checkpoint_slices_forget(&db->slices);
-    read_ahead_free(&db->ahead);
-    write_gather_free(&db->gather);
+    vfs_shim_free(db->shim);
     mem_free(db->path);
     char damage[sizeof(db->damage)];
     memcpy(damage, db->damage, sizeof(damage));
@@ -604,7 +591,7 @@ enum err db_begin(struct db *db)
     db->in_transaction = true;
     db->format_before = db->format;
     db->cache_version = cache_version(db);
-    read_ahead_begin(&db->ahead, db_wal(db));
+    read_ahead_begin(&db->shim->ahead, db->shim->wal);
 
     bool row = false;
     error = db_step(db, db->version, &row);
@@ -631,12 +618,12 @@ enum err db_commit(struct db *db)
         return db_failure(db);
     }
     uint64_t start_us = stopwatch_us();
-    read_ahead_end(&db->ahead);
-    write_gather_commit_begin(&db->gather, db->handle, db->settings.urgent);
+    read_ahead_end(&db->shim->ahead);
+    write_gather_commit_begin(&db->shim->gather, db->shim->wal, db->settings.urgent);
     writeback_suspend(db->settings.urgent);
     enum err error = db_run(db, db->commit);
     writeback_suspend(false);
-    write_gather_commit_end(&db->gather, error == OK);
+    write_gather_commit_end(&db->shim->gather, error == OK);
     if (error != OK) {
         /* SQLITE_BUSY is impossible here because the write lock is held. Every other error but a full disk is final. */
         db->failed = db->failed || error != ERR_DISK_FULL;
@@ -680,7 +667,7 @@ void db_rollback(struct db *db)
     if (!db->in_transaction) {
         return;
     }
-    read_ahead_end(&db->ahead);
+    read_ahead_end(&db->shim->ahead);
     (void)sqlite3_step(db->rollback);
     (void)sqlite3_reset(db->rollback);
     db->in_transaction = false;

@@ -27,10 +27,8 @@
 #define HOLDFAST_STORE_DB_H
 
 #include "base.h"
-#include "checkpoint_slices.h"
-#include "read_ahead.h"
 #include "store.h"
-#include "write_gather.h"
+#include "vfs_shim.h"
 
 #include <sqlite3.h>
 
@@ -73,9 +71,8 @@ struct db_settings {
     int keep_bytes;       /* a WAL file that grew longer is truncated when it restarts */
     uint64_t warn_bytes;  /* log a reader that pins the WAL once it is this long */
     bool urgent;          /* clients wait for commits and checkpoints (writeback.h, and the zeros of write_gather.h) */
-    /* Not NULL: the file is opened as immutable, and this function replaces its methods before any page is read. */
-    void (*serve_reads)(void *context, sqlite3_file *file);
-    void *context;
+
+    struct vfs_image image; /* with an image, the file is opened as immutable */
 };
 
 /*
@@ -107,9 +104,7 @@ struct db {
     size_t statement_count;
     sqlite3_stmt *begin, *commit, *rollback, *version, *page_count, *free_count;
 
-    struct write_gather gather;
-    struct read_ahead ahead;
-    struct checkpoint_slices slices;
+    struct vfs_shim *shim; /* NULL unless db_open has opened the handle */
     uint64_t commit_pages; /* written by the newest commit */
     uint64_t wal_frames;
     uint64_t wal_frames_before; /* at the last checkpoint */
@@ -145,8 +140,6 @@ void db_keep_wal(struct db *db);
 void db_close(struct db *db);
 /* Sets the limit of the cache, and frees the unchanged pages beyond it. ERR_IO, ERR_CORRUPT. */
 MUST_USE enum err db_set_cache(struct db *db, uint64_t kib);
-/* The file of the WAL. NULL: SQLite has not opened it. */
-sqlite3_file *db_wal(struct db *db);
 /* Frees cached pages. */
 void db_release_idle(struct db *db);
 

@@ -6,15 +6,6 @@
 
 #define GAP_BYTES_MAX (20 << 10) /* within a series: the headers of frames, and a few frames of other tables */
 
-static struct read_ahead *ahead_of(const sqlite3_file *file)
-{
-    union {
-        const sqlite3_io_methods *methods;
-        struct read_ahead *ahead;
-    } pointer = {.methods = file->pMethods};
-    return pointer.ahead;
-}
-
 static bool holds(const struct read_ahead *r, int size, sqlite3_int64 offset)
 {
     return offset >= r->offset && offset + size <= r->offset + (sqlite3_int64)r->held.size;
@@ -25,15 +16,14 @@ static void fetch(struct read_ahead *r, size_t size, sqlite3_int64 offset)
 {
     r->held.size = 0;
     r->offset = offset;
-    if (r->original->xRead(r->file, buffer_extend(&r->held, size), (int)size, offset) != SQLITE_OK) {
+    if (r->file->pMethods->xRead(r->file, buffer_extend(&r->held, size), (int)size, offset) != SQLITE_OK) {
         r->held.size = 0;
         r->series_start = offset;
     }
 }
 
-static int read_in_series(sqlite3_file *file, void *out, int size, sqlite3_int64 offset)
+int read_ahead_read(struct read_ahead *r, void *out, int size, sqlite3_int64 offset)
 {
-    struct read_ahead *r = ahead_of(file);
     if (r->series_end == 0 || offset < r->series_end || offset > r->series_end + GAP_BYTES_MAX) {
         r->series_start = offset;
     }
@@ -43,7 +33,7 @@ static int read_in_series(sqlite3_file *file, void *out, int size, sqlite3_int64
         fetch(r, MIN(series_bytes, READ_AHEAD_BYTES_MAX), offset);
     }
     if (!holds(r, size, offset)) {
-        return r->original->xRead(file, out, size, offset);
+        return r->file->pMethods->xRead(r->file, out, size, offset);
     }
     memcpy(out, r->held.data + (offset - r->offset), (size_t)size);
     return SQLITE_OK;
@@ -53,23 +43,13 @@ void read_ahead_begin(struct read_ahead *r, sqlite3_file *wal)
 {
     ASSERT(r->file == NULL);
     ASSERT(r->held.size == 0); /* invariant 1 */
-    if (wal == NULL) {
-        return;
-    }
     r->file = wal;
     r->series_end = 0;
-    r->original = wal->pMethods;
-    r->methods = *r->original;
-    r->methods.xRead = read_in_series;
-    wal->pMethods = &r->methods;
 }
 
 void read_ahead_end(struct read_ahead *r)
 {
-    if (r->file != NULL) {
-        r->file->pMethods = r->original;
-        r->file = NULL;
-    }
+    r->file = NULL;
     r->held.size = 0;
 }
 

@@ -3,9 +3,8 @@
  * read_ahead.h: joins the reads of adjacent pages from the write-ahead log (WAL).
  *
  * SQLite reads each page with a call of its own. A checkpoint reads long series of adjacent frames. So does a
- * transaction that overwrites the blocks of the log. For the time of either, this module replaces the methods of the
- * WAL. A read that continues a series also fetches the following bytes, at most as many as the series has had so far.
- * It works with any VFS.
+ * transaction that overwrites the blocks of the log. During either, a read that continues a series also fetches the
+ * following bytes, at most as many as the series has had so far.
  *
  * Invariants
  *  1. The held bytes are never older than the call of read_ahead_begin. The frames that SQLite reads in a transaction
@@ -25,17 +24,16 @@
 
 /* A zeroed struct is ready for use. */
 struct read_ahead {
-    sqlite3_io_methods methods; /* first member: the file's pointer to it also leads to this struct */
-    const sqlite3_io_methods *original;
     sqlite3_file *file; /* NULL: reads go to the file directly */
     struct buffer held;
     sqlite3_int64 offset;                   /* of the bytes of `held` in the file */
     sqlite3_int64 series_start, series_end; /* offsets of the latest series of adjacent reads */
 };
 
-/* Call after BEGIN IMMEDIATE, or before a checkpoint. The struct must stay in its place until read_ahead_end. Does
- * nothing if `wal` is NULL. */
+/* Call after BEGIN IMMEDIATE, or before a checkpoint. Does nothing if `wal` is NULL. */
 void read_ahead_begin(struct read_ahead *r, sqlite3_file *wal);
+/* The xRead of r->file. */
+int read_ahead_read(struct read_ahead *r, void *out, int size, sqlite3_int64 offset);
 /* Call before COMMIT or ROLLBACK, or after the checkpoint. Does nothing without read_ahead_begin. */
 void read_ahead_end(struct read_ahead *r);
 

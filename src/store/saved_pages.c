@@ -174,7 +174,7 @@ static enum err freeze(struct saved_pages *s, struct db *db, const char *path)
         return error;
     }
     if (db->checkpoint_copied < db->checkpoint_frames) {
-        error = save_frames(s, db_wal(db), (uint64_t)db->checkpoint_copied, (uint64_t)db->checkpoint_frames);
+        error = save_frames(s, db->shim->wal, (uint64_t)db->checkpoint_copied, (uint64_t)db->checkpoint_frames);
     } else {
         error = save_free_list(s);
     }
@@ -189,8 +189,7 @@ enum err saved_pages_begin(struct db *db, const char *path, struct saved_pages *
     }
     struct saved_pages *s = mem_zalloc(sizeof(*s));
     s->bytes_max = UINT64_MAX;
-    int rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_FILE_POINTER, &s->database);
-    ASSERT(rc == SQLITE_OK);
+    s->database = db->shim->database;
     enum err error = freeze(s, db, path);
     if (error != OK) {
         saved_pages_end(&s);

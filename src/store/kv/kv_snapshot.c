@@ -44,9 +44,6 @@ struct block {
 };
 
 struct kv_snapshot {
-    sqlite3_io_methods methods; /* first member: the file's pointer to it also leads to this struct */
-    const sqlite3_io_methods *original;
-    sqlite3_file *file;
     struct db db;
     struct saved_pages_reader *saved;
     struct kv_snapshot_facts facts;
@@ -137,7 +134,8 @@ static enum err read_pages(struct kv_snapshot *s, uint64_t offset, uint64_t size
     if (s->read_error != OK) {
         return s->read_error;
     }
-    int rc = s->original->xRead(s->file, out, (int)size, (sqlite3_int64)offset);
+    sqlite3_file *file = s->db.shim->database;
+    int rc = file->pMethods->xRead(file, out, (int)size, (sqlite3_int64)offset);
     if (rc != SQLITE_OK && rc != SQLITE_IOERR_SHORT_READ) { /* the last pages may have been only in the WAL */
         s->read_error = rc == SQLITE_IOERR_CORRUPTFS ? ERR_CORRUPT : ERR_IO;
         return s->read_error;
@@ -185,18 +183,9 @@ enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, siz
 
 /* ---- the connection of the scan -------------------------------------------------------------------- */
 
-static struct kv_snapshot *snapshot_of(const sqlite3_file *file)
+static int image_read(void *context, void *out, int size, sqlite3_int64 offset)
 {
-    union {
-        const sqlite3_io_methods *methods;
-        struct kv_snapshot *snapshot;
-    } pointer = {.methods = file->pMethods};
-    return pointer.snapshot;
-}
-
-static int image_read(sqlite3_file *file, void *out, int size, sqlite3_int64 offset)
-{
-    struct kv_snapshot *s = snapshot_of(file);
+    struct kv_snapshot *s = context;
     uint64_t at = (uint64_t)offset, within = at % DB_PAGE_BYTES;
     if (at >= s->facts.bytes || within + (uint64_t)size > DB_PAGE_BYTES) {
         return SQLITE_CORRUPT; /* the header has a wrong page size or page count */
@@ -212,23 +201,6 @@ static int image_read(sqlite3_file *file, void *out, int size, sqlite3_int64 off
     }
     memcpy(out, page + within, (size_t)size);
     return SQLITE_OK;
-}
-
-static int image_size(sqlite3_file *file, sqlite3_int64 *out)
-{
-    *out = (sqlite3_int64)snapshot_of(file)->facts.bytes;
-    return SQLITE_OK;
-}
-
-static void serve_reads(void *context, sqlite3_file *file)
-{
-    struct kv_snapshot *s = context;
-    s->file = file;
-    s->original = file->pMethods;
-    s->methods = *s->original;
-    s->methods.xRead = image_read;
-    s->methods.xFileSize = image_size;
-    file->pMethods = &s->methods;
 }
 
 static enum err read_facts(struct kv_snapshot *s)
@@ -272,8 +244,7 @@ static enum err open_files(struct kv_snapshot *s, const char *data_dir, const st
                                          .format = KV_DB_FORMAT,
                                          .first_format = DB_FORMAT_0_1,
                                          .cache_kib = SCAN_CACHE_KIB,
-                                         .serve_reads = serve_reads,
-                                         .context = s};
+                                         .image = {.read = image_read, .context = s, .bytes = s->facts.bytes}};
     struct problem problem;
     bool created = false;
     error = db_open(&s->db, &settings, &created, &problem);

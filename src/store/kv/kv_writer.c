@@ -252,7 +252,7 @@ void kv_writer_close(struct kv_writer **w)
     *w = NULL;
     if (writer != NULL) {
         for (uint32_t slot = 0; slot < KV_SNAPSHOT_SLOTS; slot++) {
-            kv_writer_thaw(writer, slot);
+            saved_pages_end(&writer->frozen[slot]);
         }
         kv_compact_free(&writer->compact);
         kv_backfill_free(&writer->backfill);
@@ -292,8 +292,8 @@ enum err kv_writer_freeze(struct kv_writer *w, const char *data_dir, uint32_t sl
         error = saved_pages_begin(&w->db, path, &w->frozen[slot], &out->page_count);
     }
     mem_free(path);
-    w->db.gather.on_frame = is_frozen(w) ? save_old_page : NULL;
-    w->db.gather.context = w;
+    w->db.shim->gather.on_frame = is_frozen(w) ? save_old_page : NULL;
+    w->db.shim->gather.context = w;
     return error;
 }
 
@@ -301,7 +301,7 @@ void kv_writer_thaw(struct kv_writer *w, uint32_t slot)
 {
     ASSERT(slot < KV_SNAPSHOT_SLOTS);
     saved_pages_end(&w->frozen[slot]);
-    w->db.gather.on_frame = is_frozen(w) ? save_old_page : NULL;
+    w->db.shim->gather.on_frame = is_frozen(w) ? save_old_page : NULL;
 }
 
 void kv_writer_set_scarce(struct kv_writer *w, bool scarce)

@@ -4,6 +4,7 @@
 #include "store_test.h"
 
 #include "store/db.h"
+#include "store/read_hook.h"
 
 #include <errno.h>
 
@@ -169,6 +170,75 @@ static void a_reader_may_come_between_two_slices(void)
     check_and_tear_down(&db);
 }
 
+static sqlite3_file *file_of(struct db *db, int which)
+{
+    sqlite3_file *file = NULL;
+    CU_ASSERT_EQUAL_FATAL(sqlite3_file_control(db->handle, "main", which, &file), SQLITE_OK);
+    return file;
+}
+
+/* Reads the page of a frame that the first slice has copied, as SQLite would. */
+static int read_copied_frame(struct db *db, uint8_t *page)
+{
+    sqlite3_file *wal = file_of(db, SQLITE_FCNTL_JOURNAL_POINTER);
+    return wal->pMethods->xRead(wal, page, DB_PAGE_BYTES,
+                                DB_WAL_HEADER_BYTES + SLICE_PAGES / 2 * DB_WAL_FRAME_BYTES - DB_PAGE_BYTES);
+}
+
+/* The test plays a future SQLite. A skipped read leaves garbage in its buffer, which must never reach the database. */
+static void another_order_of_calls_writes_nothing(void)
+{
+    enum { TWO_READS, TWO_WRITES, OTHER_BUFFER, HALF_A_PAGE, FAILED_LOCK, ORDERS };
+    for (int order = 0; order < ORDERS; order++) {
+        struct db db;
+        uint8_t page[DB_PAGE_BYTES] = {0xee}, other[DB_PAGE_BYTES] = {0xee};
+        set_up(&db);
+        sqlite3_file *file = file_of(&db, SQLITE_FCNTL_FILE_POINTER);
+        fault_vfs_arm(FAULT_WRITE, "t.db", 0, SQLITE_OK, FAULT_ONCE);
+        checkpoint_slices_begin(&db.shim->slices, db.shim->wal, SLICE_PAGES);
+        CU_ASSERT_EQUAL(read_copied_frame(&db, page), SQLITE_OK);
+        CU_ASSERT_EQUAL(page[0], 0xee);
+        if (order == TWO_READS) {
+            CU_ASSERT_EQUAL(read_copied_frame(&db, other), CHECKPOINT_SLICE_ENDED);
+        } else if (order == TWO_WRITES) {
+            CU_ASSERT_EQUAL(file->pMethods->xWrite(file, page, DB_PAGE_BYTES, 0), SQLITE_OK);
+        } else if (order == FAILED_LOCK) {
+            checkpoint_slices_on_failed_lock(&db.shim->slices);
+        }
+        int size = order == HALF_A_PAGE ? DB_PAGE_BYTES / 2 : DB_PAGE_BYTES;
+        int written = file->pMethods->xWrite(file, order == OTHER_BUFFER ? other : page, size, 0);
+        CU_ASSERT_EQUAL(written, CHECKPOINT_SLICE_ENDED);
+        CU_ASSERT_EQUAL(fault_vfs_matched(), 0);
+        checkpoint_slices_end(&db.shim->slices);
+        check_and_tear_down(&db);
+    }
+}
+
+static void add_a_read(void *db, uint64_t bytes)
+{
+    uint8_t page[DB_PAGE_BYTES];
+    if (bytes >= DB_PAGE_BYTES) {
+        read_hook_set(NULL, NULL);
+        CU_ASSERT_EQUAL(read_copied_frame(db, page), CHECKPOINT_SLICE_ENDED);
+    }
+}
+
+static void another_order_of_calls_falls_back_to_whole_checkpoints(void)
+{
+    struct db db;
+    set_up(&db);
+    read_hook_set(add_a_read, &db);
+    for (int round = 0; round < 2; round++) {
+        CU_ASSERT_EQUAL(db_maintain(&db, false), OK);
+        CU_ASSERT_TRUE(db.wal_copied);
+        CU_ASSERT_EQUAL(rows_copied(), ROWS);
+        change_rows(&db, 0, ROWS);
+        change_rows(&db, 0, 1);
+    }
+    check_and_tear_down(&db);
+}
+
 SUITE("store: checkpoints in slices", TEST(a_slice_is_bounded_and_gains_on_the_commits),
       TEST(a_slice_that_finds_the_disk_full_is_copied_again), TEST(a_failed_sync_of_a_slice_is_final),
-      TEST(the_wal_may_restart_between_two_slices), TEST(a_reader_may_come_between_two_slices))
+      TEST(the_wal_may_restart_between_two_slices), TEST(a_reader_may_come_between_two_slices),
+      TEST(another_order_of_calls_writes_nothing), TEST(another_order_of_calls_falls_back_to_whole_checkpoints))
