@@ -421,16 +421,14 @@ static int on_commit(void *context, sqlite3 *handle, const char *name, int frame
 
 static int open_handle(struct db *db)
 {
-    db->shim = vfs_shim_create((struct vfs_image){0});
+    db->shim = vfs_shim_create(db->settings.image);
     if (db->settings.image.read == NULL) {
         int flags = db->settings.schema != NULL ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY;
         return sqlite3_open_v2(db->path, &db->handle, flags | SQLITE_OPEN_NOMUTEX, db->shim->name);
     }
     char parameters[64];
     (void)snprintf(parameters, sizeof(parameters), "immutable=1&vfs=%s", db->shim->name);
-    int rc = db_open_read_only(db->path, parameters, &db->handle);
-    db->shim->image = db->settings.image;
-    return rc;
+    return db_open_read_only(db->path, parameters, &db->handle);
 }
 
 static enum err open_connection(struct db *db, bool *created, struct problem *problem)

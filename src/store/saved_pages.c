@@ -129,18 +129,6 @@ static enum err save_free_list(struct saved_pages *s)
     return error;
 }
 
-/* The last pages of the image may be only in the WAL. But SQLite takes the size of an immutable file when it opens it,
- * before the reader can intercept that, and would call a shorter file corrupt. */
-static enum err extend_database(struct saved_pages *s)
-{
-    sqlite3_int64 size = 0, image_size = (sqlite3_int64)s->page_count * DB_PAGE_BYTES;
-    int rc = s->database->pMethods->xFileSize(s->database, &size);
-    if (rc == SQLITE_OK && size < image_size) {
-        rc = s->database->pMethods->xTruncate(s->database, image_size);
-    }
-    return rc == SQLITE_OK ? OK : ERR_IO;
-}
-
 static enum err freeze(struct saved_pages *s, struct db *db, const char *path)
 {
     int64_t page_count = 0;
@@ -156,10 +144,6 @@ static enum err freeze(struct saved_pages *s, struct db *db, const char *path)
     }
     if (db->checkpoint_frames < 0) {
         return ERR_BUSY_FILE;
-    }
-    error = extend_database(s);
-    if (error != OK) {
-        return error;
     }
     error = vfs_file_remove(path);
     if (error != OK) {
