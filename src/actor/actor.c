@@ -185,12 +185,20 @@ void actor_launch_thread(bool *launched, pthread_t *thread, void *(*run)(void *a
     pthread_mutex_unlock(&launch_lock);
 }
 
+#if defined(__SANITIZE_THREAD__) /* gcc */
+#define THREAD_SANITIZER
+#elif defined(__has_feature) /* clang */
+#if __has_feature(thread_sanitizer)
+#define THREAD_SANITIZER
+#endif
+#endif
+
 void actor_begin_thread(const char *name)
 {
     char short_name[ACTOR_THREAD_NAME_MAX + 1];
     snprintf(short_name, sizeof(short_name), "%.*s", ACTOR_THREAD_NAME_MAX, name);
-    pthread_setname_np(pthread_self(), short_name); /* shown by `top -H`; may fail */
-#ifndef HOLDFAST_CHECK_SLOW /* the pool would hide the use of a freed block from the sanitizers */
+    pthread_setname_np(pthread_self(), short_name);            /* shown by `top -H`; may fail */
+#if !defined(HOLDFAST_CHECK_SLOW) || defined(THREAD_SANITIZER) /* the pool hides a use after free from other tools */
     mem_use_pool(&block_pool);
 #endif
 }
