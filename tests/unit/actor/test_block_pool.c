@@ -69,7 +69,7 @@ static void blocks_are_large_enough(void)
     for (size_t size = 0; size < 2 * BLOCK_POOL_SIZES * BLOCK_POOL_STEP_BYTES; size++) {
         mem_free(mem_realloc(NULL, size));
         void *block = mem_alloc(size + 1);
-        CU_ASSERT_TRUE(malloc_usable_size(block) > size);
+        CU_ASSERT_TRUE_FATAL(malloc_usable_size(block) > size);
         memset(block, 0xff, size + 1);
         mem_free(block);
         const uint8_t *zeroed = block = mem_zalloc(size + 1);

@@ -7,6 +7,8 @@
 #include "store/kv/kv_scan.h"
 #include "store/kv/kv_schema.h"
 
+#include <fcntl.h>
+
 #define KEYS         200
 #define PAGE         4096
 #define TABLE        "group-0/kv-0.db"
@@ -357,6 +359,36 @@ static void a_digest_follows_only_from_the_changes(void)
     CU_ASSERT_NOT_EQUAL(digest_after("w", false), digest_after("v", false));
 }
 
+static off_t evicted_bytes; /* from the start of the file, without a gap */
+
+/* Replaces glibc's function in this program. The real one has no effect on tmpfs, where these tests may run. */
+int posix_fadvise(int fd, off_t offset, off_t size, int advice)
+{
+    UNUSED(fd);
+    evicted_bytes += advice == POSIX_FADV_DONTNEED && offset == evicted_bytes ? size : 0;
+    return 0;
+}
+
+/* An intact copy in the page cache would hide corruption on the disk. */
+static void a_scan_evicts_the_file_from_the_page_cache(void)
+{
+    struct fixture f;
+    struct stat file;
+    char path[2 * TEST_PATH_MAX];
+    bool had_checksums = false;
+    kv_scan_install();
+    fixture_start(&f);
+    fixture_close(&f);
+    fixture_open(&f);
+    CU_ASSERT_EQUAL(evicted_bytes, 0);
+    CU_ASSERT_EQUAL(scan(f.directory, &had_checksums), OK);
+    (void)snprintf(path, sizeof(path), "%s/" TABLE, f.directory);
+    CU_ASSERT_EQUAL_FATAL(stat(path, &file), 0);
+    CU_ASSERT_EQUAL(evicted_bytes, file.st_size);
+    fixture_end(&f);
+}
+
 SUITE("kv: damage", TEST(each_flip_is_harmless_or_found), TEST(each_table_is_checked), TEST(each_tree_is_scanned),
       TEST(a_wal_that_ends_before_the_file_is_damage), TEST(older_rows_get_checksums_also_across_a_restart),
-      TEST(repairs_are_counted_and_limited), TEST(a_digest_follows_only_from_the_changes))
+      TEST(repairs_are_counted_and_limited), TEST(a_digest_follows_only_from_the_changes),
+      TEST(a_scan_evicts_the_file_from_the_page_cache))
