@@ -708,13 +708,9 @@ enum err db_check_header(struct db *db)
     return OK;
 }
 
-enum err db_check_structure(struct db *db, const char *table)
+static enum err check_structure(struct db *db, const char *sql)
 {
-    char sql[64] = "PRAGMA quick_check(1)";
     char first[sizeof(db->damage)];
-    if (table != NULL) {
-        (void)snprintf(sql, sizeof(sql), "PRAGMA integrity_check(%s)", table);
-    }
     enum err error = check_structure_once(db, sql);
     if (error != ERR_CORRUPT || db->failed) {
         return error;
@@ -723,4 +719,17 @@ enum err db_check_structure(struct db *db, const char *table)
     memcpy(first, db->damage, sizeof(first));
     error = check_structure_once(db, sql);
     return error == ERR_CORRUPT && strcmp(first, db->damage) == 0 ? ERR_CORRUPT : ERR_IO;
+}
+
+enum err db_check_structure(struct db *db, const char *table)
+{
+    if (table != NULL) {
+        char sql[64];
+        (void)snprintf(sql, sizeof(sql), "PRAGMA integrity_check(%s)", table);
+        return check_structure(db, sql);
+    }
+    enum err error = check_structure(db, "PRAGMA quick_check(1)");
+    /* SQLite skips the freelist if a view comes first in its hash table of the schema, whose order varies between
+     * versions. A check of the schema table always includes the freelist. */
+    return error == OK ? check_structure(db, "PRAGMA quick_check(sqlite_master)") : error;
 }
