@@ -26,7 +26,8 @@ CLIENT_LIBRARIES ?= $(abspath $(BUILD))/clients
 .PHONY: test-clients
 test-clients:
 	@$(need_root)
-	@$(call need,go,Go) && $(call need,npm,Node.js with npm) && $(call need,javac,a JDK) && $(call need,mvn,Maven)
+	@go env GOTOOLCHAIN 2>/dev/null | grep -q . || { echo "$@ needs Go 1.21 or later in PATH" >&2; exit 1; }
+	@$(call need,npm,Node.js with npm) && $(call need,javac,a JDK) && $(call need,mvn,Maven)
 	@.ci/deps clients
 	@tests/clients/install.sh $(CLIENT_LIBRARIES)
 	@$(MAKE) -j$(CORES) all
