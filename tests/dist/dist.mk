@@ -34,7 +34,7 @@ test-arm64: unpack-dist
 	    "dist/arm64=tests/dist/arm64.sh $(UNPACKED)/arm64/bin" $(call script_items,tests/dist/test_arm64.py)
 
 test-dist-e2e: unpack-dist
-	@.ci/deps build test
+	@.ci/deps e2e browser
 	@$(MAKE) -j$(CORES) all released-programs
 	@HOLDFAST_BIN=$(UNPACKED)/amd64/bin HOLDFAST_PARTITIONS_BIN=$(UNPACKED)/amd64/bin \
 	    tests/run --jobs $(TEST_JOBS) $(E2E_ITEMS)
@@ -104,4 +104,4 @@ test-release-built:
 	    $(call sim_item,--seeds 1-8) $(call sim_item,--seeds 1-2 --damage) \
 	    "fuzz/fuzz_http1=$(TRIAL)/fuzz/fuzz_http1 -runs=$(FUZZ_INPUTS) -seed=$(FUZZ_SEED) -timeout=60 \
 	        -artifact_prefix=$(TRIAL)/ $(TRIAL)/corpus tests/fuzz/corpus/fuzz_http1" \
-	    $(foreach t,$(TRIAL_UNITS),"asan/$(t:tests/%=%)=$(UNIT_ENV) $(TRIAL)/asan/$(t)")
+	    $(foreach t,$(call first,%_flips %_entries,$(TRIAL_UNITS)),"asan/$(t:tests/%=%)=$(UNIT_ENV) $(TRIAL)/asan/$(t)")
