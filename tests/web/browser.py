@@ -17,6 +17,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import unittest
 from collections.abc import Iterable
 from typing import Any
 
@@ -28,7 +29,7 @@ from selenium.webdriver.remote.file_detector import UselessFileDetector
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
 
-from cluster import LIMIT_S, NOT_YET, free_port, http_get, start_process, wait_until  # noqa: E402
+from cluster import LIMIT_S, NOT_YET, free_port, http_get, run, start_process, wait_until  # noqa: E402
 from secured import Files, must  # noqa: E402
 
 WIDE = (1280, 900)
@@ -58,7 +59,7 @@ FIND_NAMED = """
 def program(name: str) -> str:
     path = shutil.which(name)
     if path is None:
-        raise SystemExit(f"{name} is missing; install it with: make deps")
+        raise SystemExit(f"{name} is missing; install it with: .ci/deps browser")
     return path
 
 
@@ -92,7 +93,13 @@ class Browser(webdriver.Remote):
         self.process = start_process([program("chromedriver"), f"--port={port}"], stdout=subprocess.DEVNULL,
                                      stderr=subprocess.DEVNULL, env={**os.environ, **homes})
         wait_until(lambda: http_get(f"127.0.0.1:{port}", "/status")[0] == 200, "chromedriver answers")
-        super().__init__(ChromiumRemoteConnection(f"http://127.0.0.1:{port}", "goog", "chrome", ignore_proxy=True), options=options)
+        try:
+            super().__init__(ChromiumRemoteConnection(f"http://127.0.0.1:{port}", "goog", "chrome", ignore_proxy=True), options=options)
+        except exceptions.WebDriverException as problem:
+            self._stop_driver()
+            if os.geteuid() != 0 and run(["unshare", "--map-root-user", "--net", "true"])[0] != 0:
+                raise unittest.SkipTest("Chromium's sandbox needs user namespaces, or root") from problem
+            raise
         self.file_detector = UselessFileDetector()  # the browser reads files itself: it runs on this machine
         self.set_script_timeout(LIMIT_S)
         self.look(WIDE)
@@ -101,9 +108,12 @@ class Browser(webdriver.Remote):
         try:
             super().quit()
         finally:
-            self.process.kill()
-            self.process.wait()
-            shutil.rmtree(self.directory, ignore_errors=True)
+            self._stop_driver()
+
+    def _stop_driver(self) -> None:
+        self.process.kill()
+        self.process.wait()
+        shutil.rmtree(self.directory, ignore_errors=True)
 
     def devtools(self, command: str, **parameters: Any) -> Any:
         """A command of the Chrome DevTools Protocol."""
