@@ -615,9 +615,12 @@ static void parse_scenario(const char *name)
     opt.first_scenario = number;
     opt.scenarios = opt.scenario_step = 1;
     name = strcmp(name, "all") == 0 ? "1/1" : name;
-    if (strlen(name) == 3 && name[1] == '/' && name[0] >= '1' && name[0] <= name[2] && name[2] <= '9') {
-        opt.first_scenario = (size_t)(name[0] - '1');
-        opt.scenario_step = (size_t)(name[2] - '0');
+    char *end = NULL;
+    size_t first = strtoul(name, &end, 10);
+    size_t step = *end == '/' ? strtoul(end + 1, &end, 10) : 0;
+    if (*end == '\0' && first >= 1 && first <= step && step <= scenario_count()) {
+        opt.first_scenario = first - 1;
+        opt.scenario_step = step;
         opt.scenarios = (scenario_count() - opt.first_scenario - 1) / opt.scenario_step + 1;
     }
     if (opt.last_seed == 0) {
@@ -635,7 +638,7 @@ static void usage(void)
             "sim [--seeds N|FROM-TO] [--scenario NAME|all|K/N] [--length VIRTUAL_SECONDS] "
             "[--nodes 3|5] [--jobs N]\n"
             "    [--twice] [--keep-going] [--no-fork] [--fixed] [--whole] [--groups] [--users] [--damage] [-v]\n"
-            "--scenario K/N: every Nth scenario, from the Kth; N is at most 9\n"
+            "--scenario K/N: every Nth scenario, from the Kth\n"
             "--every N: only the seeds that are multiples of N; those of 3 depose leaders\n"
             "--whole: whole nodes, with users and with groups that are split and merged\n"
             "--users: whole nodes with users and one group\n"
