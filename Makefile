@@ -50,7 +50,7 @@ LTO ?= $(if $(filter release,$(MODE)),$(if $(findstring Free Software,$(shell $(
 LTO_COMPILE := $(if $(LTO),$(LTO) -ffat-lto-objects -fno-strict-aliasing)
 # A later -flto does not cancel -fno-lto. Objects from a packager's own -flto may lack machine code.
 NO_LTO := $(if $(filter -flto%,$(CFLAGS)),,-fno-lto)
-LDFLAGS_NODE := $(LDFLAGS_ALL) $(or $(LTO),$(NO_LTO))
+LDFLAGS_NODE := $(LDFLAGS_ALL) $(or $(if $(QUICK_LINK),,$(LTO)),$(NO_LTO))
 LDFLAGS_ALL += $(NO_LTO)
 
 # The folders of src/ that become libraries. A library uses only those to its right; the linker checks that (`layers`).
@@ -74,7 +74,21 @@ CORES := $(shell nproc)
 
 # V=1 shows the commands
 Q := $(if $(V),,@)
-say = @printf '  %-4s %s\n' $(1) $(2)
+say = @[ ! -t 1 ] || printf '\033[K'; printf '  %-4s %s\n' $(1) $(2)
+
+# The first line of each recipe that compiles a file. It updates one line on a terminal, and prints every hundredth file elsewhere.
+# The first use counts the files with a dry run of the same goals, in which MAKE=: keeps recursive calls from counting.
+ifdef COUNT_OBJECTS
+progress = @: object to compile
+else ifeq ($(V)$(findstring s,$(filter-out -%,$(firstword $(MAKEFLAGS)))),)
+count_objects = MAKEFLAGS='$(subst ','\'',$(MAKEOVERRIDES))' $(MAKE_COMMAND) -n MAKE=: COUNT_OBJECTS=1 $(MAKECMDGOALS) 2>/dev/null | \
+    grep -cx ': object to compile'
+OBJECTS_DUE = $(eval OBJECTS_DUE := $$(shell $$(count_objects)))$(OBJECTS_DUE)
+progress = @$(eval OBJECTS_BEGUN += x) count=$(words $(OBJECTS_BEGUN)); line="  CC   $(OUT): $$count of $(OBJECTS_DUE) files"; \
+    if [ $$count = $(OBJECTS_DUE) ]; then echo "$$line"; \
+    elif [ -t 1 ]; then printf '%s\r' "$$line"; \
+    elif [ $$((count % 100)) = 1 ]; then echo "$$line"; fi
+endif
 
 .PHONY: all clean
 all: $(OUT)/holdfastd $(OUT)/holdfastctl $(OUT)/holdfast-etcd texts
@@ -85,11 +99,11 @@ make demo          run a three-node demo cluster
 make install       install binaries, systemd units and man pages under PREFIX=$(PREFIX)
 make deb           build Debian packages against the system libraries
 make dist          build a release: tarballs, packages, images; ARCH=amd64 or arm64 for only one
-make deps          install build, test and lint dependencies
+make deps          install the compiler and libraries; test targets install what they need
 
-make quick         unit tests, for the edit loop
+make quick         unit tests under AddressSanitizer; T=NAME runs one test of any kind
 make test          unit tests, simulator and real processes; run it before a commit
-make test-long     long searches and mutants; PART="1 2" after a large change
+make test-long     all other tests, long searches and mutants; PART=1 runs what CI runs
 make soak HOURS=8  fresh seeds, fuzzers and a cluster under faults; run it before a release
 make sim SEED=17   one seed of the simulator; SEEDS=1-1000 for many
 make lint          linters and project rules; make format fixes formatting
@@ -106,7 +120,6 @@ define library_rule
 $(OUT)/lib$(1).a: $(call folder_objects,$(1)) $(if $(filter api,$(1)),$(PROTO_O) $(OUT)/gen/web_files.o) $(call folders_of,src/$(1))
 	@mkdir -p $$(@D)
 	@rm -f $$@
-	$$(call say,AR,$$@)
 	$$(Q)$$(AR) rcs $$@ $$(filter %.o,$$^)
 endef
 $(foreach name,$(LIBRARIES),$(eval $(call library_rule,$(name))))
@@ -141,9 +154,14 @@ $(OUT)/gen/commit.c: always
 $(OUT)/gen/commit.o: $(OUT)/gen/commit.c
 	$(Q)$(CC) $(CFLAGS_ALL) -c -o $@ $<
 
-$(OUT)/holdfastd: $(OUT)/src/main.o $(OUT)/gen/commit.o $(LIBRARY_FILES)
+# Link-time optimization is a third of the build's CPU time. The demo and the short tests omit it with QUICK_LINK=1, and leave
+# a marker so that the next normal build links again.
+LINKED_QUICKLY := $(OUT)/linked-quickly
+$(OUT)/holdfastd: $(OUT)/src/main.o $(OUT)/gen/commit.o $(LIBRARY_FILES) $(if $(QUICK_LINK),,$(if $(wildcard $(LINKED_QUICKLY)),always))
 	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS_NODE) -o $@ $^ $(PKG_LIBS)
+	@$(if $(QUICK_LINK),touch $(LINKED_QUICKLY))
+	$(Q)$(CC) $(LDFLAGS_NODE) -o $@ $(filter %.o %.a,$^) $(PKG_LIBS)
+	@$(if $(QUICK_LINK),,rm -f $(LINKED_QUICKLY))
 
 CTL_LIBS := $(filter-out $(patsubst %,$(OUT)/lib%.a,node pilot kv actor),$(LIBRARY_FILES))
 $(OUT)/holdfastctl: $(call folder_objects,cli) $(OUT)/gen/commit.o $(CTL_LIBS) $(call folders_of,src/cli)
@@ -162,12 +180,10 @@ texts: $(addprefix $(OUT)/man/,$(MAN_PAGES)) $(addprefix $(OUT)/completions/,$(C
 
 MANUAL_O := $(call folder_objects,manual) $(filter-out %/main.o,$(call folder_objects,cli))
 $(OUT)/manual: $(MANUAL_O) $(CTL_LIBS)
-	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(MANUAL_O) $(CTL_LIBS) $(PKG_LIBS) $(CTL_PKG_LIBS)
 
 $(OUT)/man/%: $(OUT)/manual etc/holdfast.conf
 	@mkdir -p $(@D)
-	$(call say,MAN,$@)
 	$(Q)$(OUT)/manual $* etc/holdfast.conf >$@.part && mv $@.part $@
 
 define completion_rule
@@ -185,18 +201,16 @@ library-versions:
 
 $(OUT)/gen/%.pb-c.c $(OUT)/gen/%.pb-c.h: src/api/proto/%.proto | library-versions
 	@mkdir -p $(OUT)/gen
-	$(call say,GEN,$<)
 	$(Q)protoc --proto_path=src/api/proto --c_out=$(OUT)/gen $<
 
 $(OUT)/gen/%.pb-c.o: $(OUT)/gen/%.pb-c.c $(PROTO_H)
-	$(call say,CC,$<)
+	$(progress)
 	$(Q)$(CC) -std=c11 $(MODE_$(MODE)) $(CPPFLAGS_ALL) -c -o $@ $<
 
 # The files of the web console and the OpenAPI file become a table in libapi. Their folders change when a file is removed.
 WEB_FILES := $(sort $(wildcard $(addprefix src/web/,*.html *.css *.svg *.js *.json */*.js)))
 $(OUT)/gen/web_files.o: src/web/embed.sh src/api/web/web_console.h $(WEB_FILES) $(dir $(WEB_FILES))
 	@mkdir -p $(@D)
-	$(call say,GEN,src/web)
 	$(Q)src/web/embed.sh $(WEB_FILES) >$(@:.o=.c)
 	$(Q)$(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -c -o $@ $(@:.o=.c)
 
@@ -208,24 +222,24 @@ $(PARSER_STAMP):
 
 $(OUT)/src/%.o: src/%.c | $(PROTO_H)
 	@mkdir -p $(@D)
-	$(call say,CC,$<)
+	$(progress)
 	$(Q)$(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) $(LTO_COMPILE) -MMD -MP -c -o $@ $<
 
 .PHONY: deps demo lint format install uninstall
 deps:
-	@.ci/deps build demo test lint bench count
+	@.ci/deps build
 
 # The two commands of the README: they install what is missing and say so.
 demo:
 	@.ci/deps demo
-	@$(MAKE) -j$(CORES) all
+	@$(MAKE) -j$(CORES) QUICK_LINK=1 all
 	@tests/e2e/demo
 
 # examples/golinks on five nodes, until Ctrl-C.
 .PHONY: demo-web
 demo-web:
 	@.ci/deps golinks
-	@$(MAKE) -j$(CORES) all
+	@$(MAKE) -j$(CORES) QUICK_LINK=1 all
 	@tests/examples/demo_web.py
 
 -include tests/tests.mk
@@ -233,7 +247,7 @@ demo-web:
 SOURCES := $(wildcard src/*.c src/*/*.c src/*/*/*.c src/*/*/*/*.c)
 LINT     = BUILD=$(BUILD) OUT=$(OUT) WARNINGS="$(WARNINGS)" .ci/lint
 lint:
-	@.ci/deps build lint
+	@.ci/deps lint
 	@$(MAKE) -j$(CORES) all layers build/load build/steady build/web_load
 	@$(LINT)
 
@@ -244,7 +258,7 @@ format:
 
 .PHONY: prove-five
 prove-five:
-	@.ci/deps test
+	@.ci/deps hosts
 	@$(MAKE) -j$(CORES) all
 	@/usr/bin/python3 tests/e2e/five.py
 

@@ -33,11 +33,11 @@ test-arm64: unpack-dist
 	@QEMU_LD_PREFIX=/usr/aarch64-linux-gnu ARM64_BIN=$(UNPACKED)/arm64/bin HOLDFAST_BIN=$(UNPACKED)/amd64/bin tests/run --jobs 1 \
 	    "dist/arm64=tests/dist/arm64.sh $(UNPACKED)/arm64/bin" $(call script_items,tests/dist/test_arm64.py)
 
+test-dist-e2e: E2E_ASAN :=
 test-dist-e2e: unpack-dist
 	@.ci/deps e2e browser
 	@$(MAKE) -j$(CORES) all released-programs
-	@HOLDFAST_BIN=$(UNPACKED)/amd64/bin HOLDFAST_PARTITIONS_BIN=$(UNPACKED)/amd64/bin \
-	    tests/run --jobs $(TEST_JOBS) $(E2E_ITEMS)
+	@HOLDFAST_BIN=$(UNPACKED)/amd64/bin tests/run --jobs $(TEST_JOBS) $(E2E_ITEMS)
 
 # ---- make test-release, which CI runs ----
 # Builds the amd64 release, installs it, and repeats the tests that depend on SQLite or the HTTP parser with the release's versions.
@@ -96,8 +96,7 @@ test-release-built:
 	@tar -xf $(TRIAL)/dist/holdfast-*-linux-amd64.tar.gz -C $(TRIAL)/unpacked --strip-components 1
 	@$(TRIAL)/unpacked/bin/holdfastd --version
 	@$(MAKE) -j$(CORES) trial-units trial-sim trial-fuzzer
-	@HOLDFAST_BIN=$(TRIAL)/unpacked/bin HOLDFAST_PARTITIONS_BIN=$(TRIAL)/unpacked/bin \
-	    tests/run --jobs $(TEST_JOBS) \
+	@HOLDFAST_BIN=$(TRIAL)/unpacked/bin tests/run --jobs $(TEST_JOBS) \
 	    "e2e/test_promises power cuts=/usr/bin/python3 tests/e2e/test_promises.py -k power_cut" \
 	    $(call script_items,$(TRIAL_SCRIPTS)) "dist/install=tests/dist/install.sh $(TRIAL)/dist" \
 	    $(foreach name,$(TRIAL_SCENARIOS),$(call sim_item,--scenario $(name))) \

@@ -47,7 +47,7 @@ def why_not() -> str | None:
         return "network namespaces need root"
     for program in ("ip", "dnsmasq"):
         if shutil.which(program) is None:
-            return f"{program} is not installed (make deps)"
+            return f"{program} is not installed (.ci/deps hosts)"
     name = f"hf{os.getpid()}-probe"
     if not _ip("netns", "add", name, check=False):
         return "this machine does not let us make network namespaces"

@@ -8,7 +8,6 @@ import os
 import sqlite3
 import unittest
 
-import partitioned  # noqa: F401  pylint: disable=unused-import
 import cluster as e2e
 import ctl
 

@@ -106,7 +106,7 @@ class Served(Running):
                 sessions += [(context, self.visit(context)[1]), (context, self.visit(context, first)[1])]
             except OSError:
                 self.assertGreaterEqual(time.time(), end)
-                self.skipTest("the machine was too slow for a certificate of 4 s")
+                self.skipTest("cannot judge a certificate of 4 s: the machine was too slow")
         e2e.wait_until(lambda: time.time() > end + 0.1, "the certificate ends")
         for context, session in sessions:
             with self.assertRaises(OSError):

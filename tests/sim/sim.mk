@@ -37,12 +37,13 @@ SIM_COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff
 
 $(OUT)/small/%.o: src/%.c | $(PROTO_H)
 	@mkdir -p $(@D)
-	$(call say,CC,$<)
+	$(progress)
 	$(Q)$(CC) $(CPPFLAGS_ALL) -DHOLDFAST_CHECK_SLOW -DHOLDFAST_SMALL_BOUNDS $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
 
-# The libraries add the client actor, for ports.c. SQLite is faster as a static library.
+# The libraries add the client actor, for ports.c. SQLite is faster as a static library, which not every distribution has.
+SIM_SQLITE = $(if $(wildcard $(shell $(CC) -print-file-name=libsqlite3.a)),-l:libsqlite3.a -lm,-lsqlite3)
 $(SIM): $(SIM_O) $(OUT)/tests/lib/http2_client.o $(SIM_CORE_O) $(OUT)/libnode.a $(OUT)/libfiles.a $(OUT)/libapi.a $(OUT)/libnet.a
-	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(patsubst -lsqlite3,-l:libsqlite3.a -lm,$(PKG_LIBS))
+	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(patsubst -lsqlite3,$(SIM_SQLITE),$(PKG_LIBS))
 
 # Tables of variables cost a fifth of the compiler's time. For gdb use MODE=debug.
 $(SIM_O) $(SIM_CORE_O): CFLAGS_ALL += $(if $(filter release,$(MODE)),$(if $(filter -g%,$(CFLAGS)),,-g1))
@@ -88,11 +89,13 @@ else
 	$(SIM) --fresh 10 --length $(LENGTH) --jobs $(JOBS)
 endif
 
-# Items of tests/run. `make test` runs the short ones, which have fixed seeds. Both lists together cover all runs of `make sim`.
+# Items of tests/run. `make test` runs the short ones, which have fixed seeds. Together the lists cover all runs of `make sim`.
 sim_item = "sim/$(strip $(1))=GLIBC_TUNABLES=$(SIM_MALLOC) $(SIM) --length $(LENGTH) $(1)"
-SIM_SHORT_ITEMS = $(call sim_item,--scenario 1/9) $(call sim_item,--seeds 1-2 --twice) $(call sim_item,--seeds 3-16) \
-    $(call sim_item,--seeds 1-3 --users) $(call sim_item,--seed 1 --whole) $(call sim_item,--seeds 1-2 --groups) \
-    $(call sim_item,--seed 8 --whole --groups) $(call sim_item,--seeds 1-2 --damage) \
+SIM_SHORT_ITEMS = $(call sim_item,--scenario 1/45) $(call sim_item,--seeds 1-2 --twice) $(call sim_item,--seeds 1-3 --users) \
+    $(call sim_item,--seed 8 --whole --groups) $(call sim_item,--seeds 1-2 --damage)
+# Every part of `make test-long` runs these: the rest of scenarios 1/9, and seeds that have found bugs.
+SIM_FIXED_ITEMS = $(foreach k,10 19 28 37,$(call sim_item,--scenario $(k)/45)) $(call sim_item,--seeds 3-16) \
+    $(call sim_item,--seed 1 --whole) $(call sim_item,--seeds 1-2 --groups) \
     $(call sim_item,--seed 9 --whole) $(call sim_item,--seed 18 --whole --groups) $(call sim_item,--seed 700157) \
     $(call sim_item,--seed 48 --whole --groups) $(call sim_item,--seed 910092 --damage) \
     $(call sim_item,--scenario leader_removes_itself_of_two --seed 52617657) \
@@ -123,11 +126,14 @@ ARCHIVE_SIM   := $(OUT)/tests/sim/archive/sim
 ARCHIVE_SIM_O := $(patsubst tests/%.c,$(OUT)/tests/%.o,$(wildcard tests/sim/archive/*.c)) \
 	$(patsubst src/%.c,$(OUT)/small/%.o,$(wildcard src/cli/backup/*.c src/cli/backup/*/*.c))
 $(ARCHIVE_SIM): $(ARCHIVE_SIM_O) $(filter-out $(OUT)/src/cli/backup/%,$(CLI_TEST_O)) $(filter-out %/libnode.a,$(LIBRARY_FILES))
-	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS_ALL) -fno-lto -Wl,--allow-multiple-definition -o $@ $^ $(PKG_LIBS) $(CTL_PKG_LIBS)
 
+.PHONY: simulators
+simulators: $(SIM) $(ARCHIVE_SIM)
+
 archive_item = "sim/archive $(strip $(1))=$(ARCHIVE_SIM) $(1)"
-SIM_SHORT_ITEMS += $(call archive_item,--seeds 1-8)
+SIM_SHORT_ITEMS += $(call archive_item,--seed 1)
+SIM_FIXED_ITEMS += $(call archive_item,--seeds 2-8)
 SIM_LONG_ITEMS += $(foreach part,$(PART),$(call archive_item,$(call part_seeds,$(part),25)))
 
 .PHONY: sim-archive

@@ -8,11 +8,8 @@ SOAK   = /usr/bin/python3 tests/soak/soak.py --build '$(BUILD)' --hours '$(HOURS
 .PHONY: soak
 soak:
 	@$(SOAK) --check-arguments
-	@.ci/deps build test lint
+	@.ci/deps hosts fuzz
 	@$(MAKE) -j$(CORES) all
 	@$(MAKE) -j$(CORES) MODE=release simulators
 	@$(MAKE) -j$(CORES) CC=clang MODE=fuzz fuzz-programs
 	@$(SOAK)
-
-.PHONY: simulators
-simulators: $(SIM) $(ARCHIVE_SIM)

@@ -5,7 +5,7 @@ released.py: the programs of a released holdfast, built from the repository's hi
 Without the commit (a shallow clone, an unpacked archive) there is nothing to build from: programs() then raises
 unittest.SkipTest with the reason, and the test's last line says "skipped". HOLDFAST_OLD_BIN (0.1.0),
 HOLDFAST_OLD_BIN_0_2, HOLDFAST_OLD_BIN_0_3 and HOLDFAST_OLD_BIN_0_4 name directories that have the programs already. As a
-program, this file builds the releases that `make test` uses.
+program, this file builds the releases that `make test-long` uses.
 """
 from __future__ import annotations
 
