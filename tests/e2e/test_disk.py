@@ -239,7 +239,7 @@ class Btrfs(unittest.TestCase):
         node = cluster["n1"]
         image = os.path.join(cluster.directory, "btrfs")
         with open(image, "wb") as file:
-            file.truncate(256 * MIB)
+            file.truncate(1024 * MIB)  # sparse; a smaller one is below the default minimum of free space
         os.mkdir(node.data_dir)
         for words in (["mkfs.btrfs", "-q", image], ["mount", "-o", "loop", image, node.data_dir]):
             code, out, err = e2e.run(words)
