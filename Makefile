@@ -104,6 +104,7 @@ make deps          install the compiler and libraries; test targets install what
 make quick         unit tests under AddressSanitizer; T=NAME runs one test of any kind
 make test          unit tests, simulator and real processes; run it before a commit
 make test-long     all other tests, long searches and mutants; PART=1 runs what CI runs
+make test-external the suites outside CI: S3, booted machines, Kubernetes, clients and more
 make soak HOURS=8  fresh seeds, fuzzers and a cluster under faults; run it before a release
 make sim SEED=17   one seed of the simulator; SEEDS=1-1000 for many
 make lint          linters and project rules; make format fixes formatting

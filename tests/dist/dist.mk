@@ -52,7 +52,7 @@ TRIAL_UNITS := $(foreach folder,store node/log node/client/http,$(call tests_in,
     $(addprefix tests/unit/,node/test_data_dir node/client/test_client_limits net/test_http1 net/test_http1_strict)
 TRIAL_SCENARIOS := trap_30_all_lose_power receipts_outlive_power_cuts power_cuts_behind_a_disk failed_sync_then_power_cut \
     members_after_a_power_cut
-TRIAL_SCRIPTS := $(patsubst %,tests/e2e/test_%.py,crash web curl tls sql names)
+TRIAL_SCRIPTS := $(patsubst %,tests/e2e/test_%.py,crash web curl tls sql names resolv_conf)
 
 # These links omit the system's SQLite and parser, so they cannot fall back to them.
 TRIAL_O    := $(TRIAL_OUT)/http1.o $(TRIAL_OUT)/sqlite_version.o
@@ -75,12 +75,11 @@ $(TRIAL_OUT)/fuzz_http1: $(OUT)/tests/fuzz/fuzz_http1.o $(TRIAL_O) $(OUT)/libnet
 	$(Q)$(CC) $(LDFLAGS_ALL) -fsanitize=fuzzer -fno-sanitize=function -I$(TRIAL_LLHTTP)/include -o $@ $(TRIAL_LLHTTP)/src/*.c $^ $(TRIAL_LIBS)
 
 .PHONY: test-release test-release-built trial-units trial-sim trial-fuzzer
-trial-units:
-	@$(MAKE) -s MODE=asan $(TRIAL_UNITS:%=$(TRIAL)/asan/%)
+trial-units: $(TRIAL_UNITS:%=$(TRIAL_OUT)/%)
 trial-fuzzer:
 	@$(MAKE) -s CC=clang MODE=fuzz $(TRIAL)/fuzz/fuzz_http1
 # The simulator's own rule links it under another name.
-trial-sim: $(TRIAL_O)
+trial-sim: $(TRIAL_O) $(LIBRARY_FILES) $(TEST_LIB_O)
 	@$(MAKE) -s SIM=$(TRIAL)/sim LDFLAGS="$(LDFLAGS) $(TRIAL_O)" PKG_LIBS="$(TRIAL_LIBS)" $(TRIAL)/sim
 
 test-release:
@@ -91,7 +90,7 @@ test-release:
 # Only the tests, on the release that test-release has built.
 test-release-built: SIM := $(TRIAL)/sim
 test-release-built:
-	@rm -rf $(addprefix $(TRIAL)/,$(MODE) asan fuzz sim unpacked corpus)
+	@rm -rf $(addprefix $(TRIAL)/,$(MODE) fuzz sim unpacked corpus)
 	@mkdir $(TRIAL)/unpacked $(TRIAL)/corpus
 	@tar -xf $(TRIAL)/dist/holdfast-*-linux-amd64.tar.gz -C $(TRIAL)/unpacked --strip-components 1
 	@$(TRIAL)/unpacked/bin/holdfastd --version
@@ -103,4 +102,4 @@ test-release-built:
 	    $(call sim_item,--seeds 1-8) $(call sim_item,--seeds 1-2 --damage) \
 	    "fuzz/fuzz_http1=$(TRIAL)/fuzz/fuzz_http1 -runs=$(FUZZ_INPUTS) -seed=$(FUZZ_SEED) -timeout=60 \
 	        -artifact_prefix=$(TRIAL)/ $(TRIAL)/corpus tests/fuzz/corpus/fuzz_http1" \
-	    $(foreach t,$(call first,%_flips %_entries,$(TRIAL_UNITS)),"asan/$(t:tests/%=%)=$(UNIT_ENV) $(TRIAL)/asan/$(t)")
+	    $(foreach t,$(call first,%_flips %_entries,$(TRIAL_UNITS)),"dist/$(t:tests/%=%)=$(UNIT_ENV) $(TRIAL_OUT)/$(t)")
