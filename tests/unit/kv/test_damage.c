@@ -179,6 +179,26 @@ static void each_flip_is_harmless_or_found(void)
     fixture_end(&f);
 }
 
+/* No query reads the freelist, but the next write would trust it. */
+static void a_corrupt_freelist_is_found(void)
+{
+    const size_t free_page_count_at = 39; /* the low byte, in SQLite's file header */
+    struct fixture f;
+    struct bytes file = {0};
+    bool had_checksums = false;
+    fixture_start(&f);
+    agree_on(&f, FEATURE_LEVEL_0_3);
+    fill(&f, KEYS);
+    fixture_close(&f);
+    CU_ASSERT_EQUAL(scan_with(f.directory, UINT64_MAX, &had_checksums), OK);
+    CU_ASSERT_TRUE_FATAL(test_file_read(f.directory, TABLE, &file));
+    file.data[free_page_count_at] ^= 1;
+    test_file_write(f.directory, TABLE, bytes_view(&file));
+    CU_ASSERT_EQUAL(scan_with(f.directory, UINT64_MAX, &had_checksums), ERR_CORRUPT);
+    bytes_free(&file);
+    fixture_end(&f);
+}
+
 /* ---- changes by SQL ----------------------------------------------------------------------------------- */
 
 static void each_table_is_checked(void)
@@ -391,4 +411,4 @@ static void a_scan_evicts_the_file_from_the_page_cache(void)
 SUITE("kv: damage", TEST(each_flip_is_harmless_or_found), TEST(each_table_is_checked), TEST(each_tree_is_scanned),
       TEST(a_wal_that_ends_before_the_file_is_damage), TEST(older_rows_get_checksums_also_across_a_restart),
       TEST(repairs_are_counted_and_limited), TEST(a_digest_follows_only_from_the_changes),
-      TEST(a_scan_evicts_the_file_from_the_page_cache))
+      TEST(a_scan_evicts_the_file_from_the_page_cache), TEST(a_corrupt_freelist_is_found))
