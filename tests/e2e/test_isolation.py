@@ -66,14 +66,14 @@ class Isolation(unittest.TestCase):
 
     def check(self, user, before=()):
         for by_hand in (False, True):
-            self.assertNotIn("skipped", self.probe(user, by_hand, before))
+            self.assertRegex(self.probe(user, by_hand, before), r"(?m)^(OK|1 passed, 0 failed, 0 skipped)$")
             self.assertFalse(any(map(os.path.exists, FOLDERS)))
         for folder in FOLDERS:
             os.mkdir(folder)
             self.addCleanup(shutil.rmtree, folder)
             pathlib.Path(folder, "file").write_text("the machine's")
         for by_hand in (False, True):
-            self.assertNotIn("skipped", self.probe(user, by_hand, before))
+            self.assertRegex(self.probe(user, by_hand, before), r"(?m)^(OK|1 passed, 0 failed, 0 skipped)$")
             self.assertEqual([pathlib.Path(folder, "file").read_text() for folder in FOLDERS], ["the machine's"] * 2)
 
     def test_this_user(self):
