@@ -270,7 +270,7 @@ void http1_destroy(struct http1 **h)
 
 /* ---- answers ---------------------------------------------------------------------------------------- */
 
-static const char *reason(int status)
+const char *http1_reason(int status)
 {
     static const struct {
         int status;
@@ -342,7 +342,7 @@ static void put_header(struct http1 *h, const struct http1_answer *answer, bool 
 {
     char line[64];
     h->close_after = answer->close || !h->keep_alive || (whole && !rest_is_small(h));
-    int size = snprintf(line, sizeof line, "HTTP/1.1 %d %s\r\n", answer->status, reason(answer->status));
+    int size = snprintf(line, sizeof line, "HTTP/1.1 %d %s\r\n", answer->status, http1_reason(answer->status));
     ASSERT(size > 0 && (size_t)size < sizeof line);
     put(h, line);
     if (answer->content_type != NULL) {
@@ -452,7 +452,7 @@ static void refuse(struct http1 *h, int status)
     h->head = false;
     struct http1_answer answer = {.status = status,
                                   .content_type = "text/plain; charset=utf-8",
-                                  .body = view_of_text(reason(status)),
+                                  .body = view_of_text(http1_reason(status)),
                                   .close = true};
     http1_respond(h, &answer);
 }

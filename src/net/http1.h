@@ -113,4 +113,7 @@ void http1_hang_up(struct http1 *h);
  * incomplete. */
 void http1_break(struct http1 *h);
 
+/* The reason phrase of a status, such as "Not Found". */
+const char *http1_reason(int status);
+
 #endif

@@ -4,6 +4,7 @@
  */
 #include "web_routes.h"
 
+#include "net/http1.h"
 #include "web_target.h"
 
 #include <string.h>
@@ -49,36 +50,6 @@ int web_status_of_code(uint8_t code)
     return code < ARRAY_COUNT(statuses) ? statuses[code] : 500;
 }
 
-const char *web_status_text(int status)
-{
-    switch (status) {
-    case 200:
-        return "OK";
-    case 400:
-        return "Bad Request";
-    case 401:
-        return "Unauthorized";
-    case 403:
-        return "Forbidden";
-    case 404:
-        return "Not Found";
-    case 409:
-        return "Conflict";
-    case 429:
-        return "Too Many Requests";
-    case 499:
-        return "Client Closed Request";
-    case 501:
-        return "Not Implemented";
-    case 503:
-        return "Service Unavailable";
-    case 504:
-        return "Gateway Timeout";
-    default: /* a number, not an enum */
-        return "Internal Server Error";
-    }
-}
-
 static void write_message(const char *message, struct buffer *out)
 {
     json_write_raw(out, "\"message\":");
@@ -106,7 +77,7 @@ void web_stream_error(uint8_t code, const char *message, struct buffer *out)
     json_write_raw(out, ",");
     write_message(message, out);
     json_write_raw(out, ",\"http_status\":\"");
-    json_write_raw(out, web_status_text(status));
+    json_write_raw(out, http1_reason(status));
     json_write_raw(out, "\",\"code\":");
     json_write_u64(out, code);
     json_write_raw(out, "}}\n");

@@ -21,8 +21,6 @@ int web_status_of_code(uint8_t code);
 /* The HTTP status for an error of plain HTTP. It is that of the gRPC code, except for missing or wrong credentials:
  * they get 401, where etcd's gateway answers 400. */
 int web_status_of_error(struct rpc_error error);
-/* The text of a status, as etcd's gateways write it into the errors of streams. */
-const char *web_status_text(int status);
 
 /* Append the body of an error. It has the fields that clients of all etcd versions look for. */
 void web_error_body(uint8_t code, const char *message, struct buffer *out);

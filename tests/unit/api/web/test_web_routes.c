@@ -4,6 +4,7 @@
  * the form of errors.
  */
 #include "base.h"
+#include "net/http1.h"
 #include "suite.h"
 
 #include "api/web/web_routes.h"
@@ -61,9 +62,10 @@ static void errors_please_all_generations(void)
     static const int statuses[] = {200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401};
     for (uint8_t code = 0; code < ARRAY_COUNT(statuses); code++) {
         CU_ASSERT_EQUAL(web_status_of_code(code), statuses[code]);
+        CU_ASSERT_STRING_NOT_EQUAL(http1_reason(statuses[code]), "Unknown");
     }
     CU_ASSERT_EQUAL(web_status_of_code(200), 500);
-    CU_ASSERT_STRING_EQUAL(web_status_text(504), "Gateway Timeout");
+    CU_ASSERT_STRING_EQUAL(http1_reason(504), "Gateway Timeout");
 }
 
 SUITE("api web routes", TEST(every_path_has_its_rpc), TEST(old_names_are_taken), TEST(errors_please_all_generations))
