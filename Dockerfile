@@ -19,7 +19,8 @@ RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
     libsqlite3-0 sqlite3 libconfig11 libnghttp2-14 libllhttp9.2 libprotobuf-c1 libjansson4 \
     libcares2 libxxhash0 libssl3t64 libjwt2 zlib1g \
     libzstd1 libcurl4t64 libexpat1 libedit2 libyaml-0-2 etcd-client ca-certificates && rm -rf /var/lib/apt/lists/* && \
-    useradd --system --home-dir /var/lib/holdfast --shell /usr/sbin/nologin holdfast && \
+    groupadd --system --gid 999 holdfast && \
+    useradd --system --uid 999 --gid 999 --home-dir /var/lib/holdfast --shell /usr/sbin/nologin holdfast && \
     install -d -o holdfast -g holdfast -m 0750 /var/lib/holdfast /var/log/holdfast /etcd /etcd-data /var/lib/etcd && \
     ln -s /usr/bin/holdfast-etcd /usr/local/bin/etcd && ln -s /usr/bin/etcdctl /usr/local/bin/etcdctl
 COPY --from=build /image/usr/bin/ /usr/bin/
