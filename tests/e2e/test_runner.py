@@ -88,7 +88,7 @@ class Dependencies(ScriptTest):
 
     def setUp(self):
         super().setUp()
-        for name in "awk", "env", "grep", "sleep", "sort", "uname":
+        for name in "awk", "env", "grep", "sh", "sleep", "sort", "uname":
             (self.directory / name).symlink_to(shutil.which(name))
         self.env = {"PATH": str(self.directory)}
 
@@ -116,6 +116,7 @@ class Dependencies(ScriptTest):
             os.killpg(process.pid, signal.SIGINT)
         self.assertNotEqual(process.wait(e2e.LIMIT_S), 0)
         self.assertRegex(calls.read_text(), r"\Aapt-get update.*\nenv .* apt-get install .*\n.*\nsystemctl disable --quiet haproxy\n\Z")
+        self.assertNotRegex(calls.read_text(), r"Status-Fd=[12]\b")  # apt would close it for the packages' scripts
 
 
 if __name__ == "__main__":
