@@ -21,7 +21,10 @@ class MakeWay(replacing.Replacing):
         self.node = self.cluster["n3"]
         self.addCleanup(disks.Disk(self.node.data_dir, size=200 * MIB).close)
         self.fill(self.cluster.start(), 40 * MIB)
+        self.cluster.wait_equal_revision()
         self.assertEqual(self.node.terminate(), 0)
+        self.cluster.check_logs()
+        os.remove(self.node.log_path)  # it may have needed a snapshot during the fill
         disks.fill(self.node.data_dir, leave=36 * MIB)
 
     def test_a_stale_file(self):
