@@ -65,6 +65,11 @@ def watchers_at(node):
     return int(re.search(r"\netcd_debugging_mvcc_watcher_total (\d+)", e2e.http_get(node.client_address, "/metrics")[1])[1])
 
 
+def watches_moved_by(node):
+    text = e2e.http_get(node.client_address, "/metrics")[1]
+    return sum(map(int, re.findall(r'\ngrpc_server_handled_total\S*"Watch"\S*"Unavailable"} (\d+)', text)))
+
+
 def sends_away(node, context=None):
     text = e2e.http_get(node.client_address, "/metrics", e2e.LIMIT_S, context)[1]
     return re.search(r"\nholdfast_sends_clients_away\S* 1\n", text)
@@ -115,7 +120,9 @@ class SendAway(unittest.TestCase):
                 secured.must("etcdctl", f"--dial-timeout={e2e.LIMIT_S}s", f"--command-timeout={e2e.LIMIT_S}s",
                              "--endpoints", endpoints, *words)
         self.assertEqual(with_one.next_members(), {sick_id})
-        e2e.wait_until(lambda: watchers_at(sick) == 1, "only the watcher with one endpoint is left")
+        # etcdctl reconnects and reopens its watch concurrently, so the one with all endpoints may choose this node again.
+        e2e.wait_until(lambda: watches_moved_by(sick) == 2, "the node has closed each of its watches once")
+        e2e.wait_until(lambda: sum(map(watchers_at, cluster)) == len(watchers), "all watches are open again")
 
         disks.empty(sick.data_dir)
         e2e.wait_until(lambda: not sends_away(sick), "the node stops shedding clients")
