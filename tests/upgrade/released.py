@@ -16,6 +16,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 from collections.abc import Sequence
@@ -60,7 +61,7 @@ def _build(commit: str, place: pathlib.Path, optimized: bool, names: Sequence[st
         # Newer compilers and libraries warn about old code, and those versions make warnings errors.
         options = ["CFLAGS=-w -pipe", "WARNINGS="] + ([] if optimized else ["LTO=", "MODE_release=-O0"])
         subprocess.run(["make", "-s", "-j2", "BUILD=build", "MODE=release", *options, *(f"build/release/{p}" for p in names)],
-                       cwd=source, env=environment, check=True)
+                       cwd=source, env=environment, stdout=subprocess.DEVNULL, check=True)
         for program in names:
             built = place / f"{program}.new"
             shutil.copy2(pathlib.Path(source) / "build" / "release" / program, built)
@@ -80,6 +81,7 @@ def programs(release: Release = V0_1, optimized: bool = False, names: Sequence[s
             if not _commit_is_here(release.commit):
                 raise unittest.SkipTest(f"commit {release.commit} (holdfast {release.version}) is not in this clone: fetch the "
                                         f"whole history (git fetch --unshallow), or set {release.variable}")
+            print(f"  CC   holdfast {release.version}", file=sys.stderr)
             _build(release.commit, place, optimized, names)
     return place
 
