@@ -57,8 +57,11 @@ class Upgrade(unittest.TestCase):
         damage.flip(damage.stop(three), VALUE)
         three.program = e2e.HOLDFASTD
         three.start()
-        for node in cluster:
+        for node in one, two:
             node.wait_log("all rows have checksums")
+        # n3 may be repaired first, with a snapshot that has its checksums already.
+        damage.wait_metric(three, "replicas_without_checksums", 0)
+        cluster.wait_healthy()
         code, out, err = ctl.ctl(cluster.endpoints, "check")
         self.assertEqual(code, 0, out + err)
         damage.wait_metric(three, "repairs_total", 1)
