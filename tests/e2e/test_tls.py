@@ -172,6 +172,13 @@ class Refused(Running):
         self.assertNotEqual(e2e.run(["openssl", "s_client", "-connect", self.address, "-tls1_1", "-cipher", "ALL:@SECLEVEL=0"], "")[0], 0)
         self.node.wait_log("only older versions of TLS")
 
+    def test_compressed_certificates(self):
+        """A server that accepts them says so in its CertificateRequest (RFC 8879)."""
+        trace = e2e.run(["openssl", "s_client", "-connect", self.address, "-tls1_3", "-trace"], "")[1]
+        request = trace.split("CertificateRequest")[1].split("Record")[0]
+        self.assertIn("signature_algorithms(13)", request)
+        self.assertNotIn("(27)", request)
+
     def test_stalled_handshakes(self):
         stalled = [socket.create_connection(("127.0.0.1", port), e2e.LIMIT_S)
                    for port in [self.node.client_port] * 50 + [self.node.peer_port]]
