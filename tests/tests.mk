@@ -190,7 +190,7 @@ LONG_MUTANTS  = $(call part_and_changed,$(wildcard tests/sim/mutants/*.patch),\
     $(if $(CHANGED),$(filter %.patch,$(CHANGED)) $(shell grep -lF $(CHANGED:%=-e b/%) tests/sim/mutants/*.patch)))
 LONG_SCRIPTS  = $(call in_half,$(E2E_LONG)) $(filter-out $(E2E_QUICK) $(E2E_LONG),$(E2E_SCRIPTS))
 
-# While the end-to-end tests wait, the programs of all other tests are built.
+# While the end-to-end tests wait, the programs of all other tests are built, and then the archive's simulation runs.
 .PHONY: test-long
 test-long:
 	@.ci/deps long
@@ -199,7 +199,7 @@ test-long:
 	    $(call shared_items,$(filter-out $(E2E_LATE),$(LONG_SCRIPTS))) \
 	    $(call script_items,$(call in_half,tests/e2e/test_log_flips.py tests/e2e/test_crash.py),HOLDFAST_LONG=1) \
 	    $(if $(filter 16,$(PART)),$(call script_items,tests/diff/test_diff.py,HOLDFAST_LONG=1)) \
-	    --built $(call shared_items,$(call first,%/test_doctor.py,$(filter $(E2E_LATE),$(LONG_SCRIPTS)))) \
+	    --built $(ARCHIVE_LONG_ITEMS) $(call shared_items,$(call first,%/test_doctor.py,$(filter $(E2E_LATE),$(LONG_SCRIPTS)))) \
 	    $(TSAN_ITEMS) $(SIM_LONG_ITEMS) $(SIM_FIXED_ITEMS) \
 	    $(call unit_items,asan,$(call in_part,$(LONG_UNITS)) $(call in_half,$(MILLION_KEYS)),HOLDFAST_LONG=1) \
 	    $(call unit_items,asan,$(call first,$(UNIT_LONG_ONLY),$(UNIT_TESTS))) \

@@ -66,7 +66,7 @@ SIM_KINDS = $(if $(USERS),--users) $(if $(WHOLE),--whole) $(if $(GROUPS),--group
 
 # malloc keeps more freed memory at hand, and gets new memory in large pages.
 SIM_MALLOC := glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=8388608:glibc.malloc.mmap_threshold=8388608:glibc.malloc.hugetlb=1
-sim sim-partitions sim-mutants: export GLIBC_TUNABLES := $(SIM_MALLOC)
+sim sim-partitions sim-mutants sim-archive: export GLIBC_TUNABLES := $(SIM_MALLOC)
 
 .PHONY: sim
 sim: $(SIM)
@@ -131,10 +131,10 @@ $(ARCHIVE_SIM): $(ARCHIVE_SIM_O) $(filter-out $(OUT)/src/cli/backup/%,$(CLI_TEST
 .PHONY: simulators
 simulators: $(SIM) $(ARCHIVE_SIM)
 
-archive_item = "sim/archive $(strip $(1))=$(ARCHIVE_SIM) $(1)"
+archive_item = "sim/archive $(strip $(1))=GLIBC_TUNABLES=$(SIM_MALLOC) $(ARCHIVE_SIM) $(1)"
 SIM_SHORT_ITEMS += $(call archive_item,--seed 1)
 SIM_FIXED_ITEMS += $(call archive_item,--seeds 2-8)
-SIM_LONG_ITEMS += $(foreach part,$(PART),$(call archive_item,$(call part_seeds,$(part),25)))
+ARCHIVE_LONG_ITEMS = $(foreach part,$(PART),$(call archive_item,$(call part_seeds,$(part),25)))
 
 .PHONY: sim-archive
 sim-archive: $(ARCHIVE_SIM)
