@@ -48,11 +48,12 @@ TRIAL_LIB  := $(TRIAL_ROOT)/usr/lib/x86_64-linux-gnu
 TRIAL_OUT  := $(TRIAL)/$(MODE)
 TRIAL_LLHTTP := $(TRIAL_ROOT)/usr/src/llhttp
 
-TRIAL_UNITS := $(foreach folder,store node/log node/client/http,$(call tests_in,tests/unit/$(folder))) \
-    $(addprefix tests/unit/,node/test_data_dir node/client/test_client_limits net/test_http1 net/test_http1_strict)
+TRIAL_UNITS := $(foreach folder,store files node/log node/table node/client/http,$(call tests_in,tests/unit/$(folder))) \
+    $(addprefix tests/unit/,kv/test_damage node/test_data_dir node/test_install node/test_disk_actors \
+        node/client/test_client_limits node/client/test_client_port net/test_http1 net/test_http1_strict)
 TRIAL_SCENARIOS := trap_30_all_lose_power receipts_outlive_power_cuts power_cuts_behind_a_disk failed_sync_then_power_cut \
     members_after_a_power_cut
-TRIAL_SCRIPTS := $(patsubst %,tests/e2e/test_%.py,crash web curl tls sql names resolv_conf)
+TRIAL_SCRIPTS := $(patsubst %,tests/e2e/test_%.py,backup crash limits web rest curl tls sql names resolv_conf)
 
 # These links omit the system's SQLite and parser, so they cannot fall back to them.
 TRIAL_O    := $(TRIAL_OUT)/http1.o $(TRIAL_OUT)/sqlite_version.o
