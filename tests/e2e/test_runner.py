@@ -21,7 +21,7 @@ class Sample(unittest.TestCase):
         print("skipped 'only the output of a program' and went on")
 
     def test_skips(self):
-        print("output in the middle of the line", flush=True)
+        print("output in the middle of the line", end="", flush=True)
         self.skipTest("it's not root")
 
 class Whole(Sample):
