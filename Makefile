@@ -40,6 +40,7 @@ MODE_debug   := -O1 -g $(TESTED)
 MODE_asan    := -Og -g1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all $(TESTED)
 MODE_fuzz    := -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all
 MODE_tsan    := -Og -g1 -fno-omit-frame-pointer -fsanitize=thread $(TESTED)
+$(if $(MODE_$(MODE)),,$(error MODE is "$(MODE)"; expected release, debug, asan, tsan or fuzz))
 
 CPPFLAGS_ALL := -D_GNU_SOURCE -Iinclude -Isrc -I$(OUT)/gen -DHOLDFAST_VERSION='"$(VERSION)"' $(PKG_CFLAGS) $(CPPFLAGS)
 CFLAGS_ALL   := -std=c11 $(WARNINGS) $(MODE_$(MODE)) -pthread $(CFLAGS)
@@ -101,7 +102,7 @@ make deb           build Debian packages against the system libraries
 make dist          build a release: tarballs, packages, images; ARCH=amd64 or arm64 for only one
 make deps          install the compiler and libraries; test targets install what they need
 
-make quick         unit tests under AddressSanitizer; T=NAME runs one test of any kind
+make quick         unit tests under AddressSanitizer; T=NAME runs one unit or end-to-end test
 make test          unit tests, simulator and real processes; run it before a commit
 make test-long     all other tests, long searches and mutants; PART=1 runs what CI runs
 make test-external the suites outside CI: S3, booted machines, Kubernetes, clients and more
@@ -253,6 +254,7 @@ lint:
 	@$(LINT)
 
 format:
+	@.ci/deps format
 	clang-format -i $$(git ls-files 'src/*.[ch]' 'include/*.h' 'tests/*.[ch]')
 
 -include tests/bench/bench.mk

@@ -6,7 +6,7 @@ BOOTED   := $(addprefix booted-,systemd manual cloud-init package backup nfs)
 EXTERNAL ?= s3 apps clients openapi kubernetes etcd-files $(BOOTED) dockerfile
 .PHONY: test-external
 test-external:
-	@MAKE=$(MAKE) tests/external.sh $(BUILD)/external $(EXTERNAL)
+	@MAKE=$(MAKE_COMMAND) tests/external.sh $(BUILD)/external $(EXTERNAL)
 
 # Prerequisites that .ci/deps cannot provide: $(call need,PROGRAM,DESCRIPTION), $(need_root), $(call from_conda,DIRECTORY,PACKAGES).
 need       = { command -v $(1) >/dev/null || { echo "$@ needs $(2): $(1) is not in PATH" >&2; exit 1; }; }
@@ -75,7 +75,7 @@ SERVICE      = HOLDFAST_BASE=$(or $(HOLDFAST_BASE),$(abspath $(BUILD))/base-$(or
     HOLDFAST_DEBS=$(SERVICE_DEBS) MINIO=$(MINIO) tests/e2e/service
 .PHONY: test-booted $(BOOTED:%=test-%) test-dockerfile booted-machines booted-binaries booted-packages
 test-booted:
-	@MAKE=$(MAKE) tests/external.sh $(BUILD)/external $(BOOTED)
+	@MAKE=$(MAKE_COMMAND) tests/external.sh $(BUILD)/external $(BOOTED)
 
 booted-machines:
 	@$(need_root)
@@ -88,7 +88,7 @@ booted-binaries: booted-machines
 debs_are_current = [ -e $(1) ] && [ -z "$$(find $(filter-out build% tests,$(wildcard *)) .ci -newer $(1) -print -quit)" ]
 booted-packages: booted-machines
 	@mkdir -p $(BUILD)
-	@stamp=$(BUILD)/deb/stamp; [ -n "$(HOLDFAST_DEBS)" ] || { $(call debs_are_current,$$stamp); } || { $(MAKE) deb && touch $$stamp; }
+	@stamp=$(BUILD)/deb/stamp; [ -n "$(HOLDFAST_DEBS)" ] || { $(call debs_are_current,$$stamp); } || { $(MAKE_COMMAND) deb && touch $$stamp; }
 
 test-booted-systemd: booted-binaries
 	@$(SERVICE)/systemd.sh

@@ -60,8 +60,10 @@ $(foreach folder,$(TEST_FOLDERS),$(eval $(call test_folder_rule,$(folder))))
 
 # Writes docs/schema.sql again, after a change of the schema or of src/store/schema_comments.txt.
 .PHONY: schema
-schema: $(OUT)/tests/unit/store/test_schema_doc
-	WRITE_SCHEMA=1 $<
+schema:
+	@.ci/deps unit
+	@$(MAKE) -j$(CORES) $(OUT)/tests/unit/store/test_schema_doc
+	WRITE_SCHEMA=1 $(OUT)/tests/unit/store/test_schema_doc
 
 # ---- items of tests/run ----
 # Unit tests keep their files in memory if it has 2 GiB of room. Their crashes and disk faults are simulated.
@@ -83,9 +85,9 @@ first = $(foreach pattern,$(1),$(filter $(pattern),$(2))) $(filter-out $(1),$(2)
 
 UNIT_FOLDERS := $(filter-out tests/stress,$(TEST_FOLDERS))
 UNIT_TESTS   := $(call first,tests/unit/node/peer/%,$(SINGLE_TESTS) $(foreach folder,$(UNIT_FOLDERS),$(call tests_in,$(folder))))
-# `make test` leaves these out: the most expensive searches, and test_key_counts, which needs the small limits of a test build.
+# `make test` leaves out the most expensive searches.
 UNIT_LONG_ONLY := $(addprefix tests/unit/,store/log/test_log_entries node/log/test_log_flips node/watch/test_watch_actor kv/test_damage \
-    store/log/test_log_damage kv/test_key_counts)
+    store/log/test_log_damage)
 
 # ThreadSanitizer runs the tests that start threads. A test that includes a harness replaces src/actor, and has one thread.
 # Those of src/actor need only the lowest libraries, so `make test` does not build all sources once more for them.

@@ -31,6 +31,7 @@ struct vfs_shim {
     struct write_gather gather;
 };
 
+/* Registers a VFS with SQLite under a unique name. image.context is borrowed until vfs_shim_free. */
 struct vfs_shim *vfs_shim_create(struct vfs_image image);
 /* Call after closing the connection. NULL is fine. */
 void vfs_shim_free(struct vfs_shim *shim);

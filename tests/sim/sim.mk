@@ -118,6 +118,7 @@ sim-partitions: $(SIM)
 MUTANT_SEEDS ?= 1000
 .PHONY: sim-mutants
 sim-mutants:
+	@.ci/deps mutants
 	JOBS=$(JOBS) OBJECTS=$(OUT) tests/sim/mutants.sh $(BUILD)/mutants $(MUTANT_SEEDS) $(MUTANTS)
 
 # ---- the simulation of an archive: `make sim-archive`, with SEED=7 or SEEDS=1-1000 ------------------

@@ -7,7 +7,8 @@
 #include "kv/memory/key_counts.h"
 #include "suite.h"
 
-enum { KEYS = 400 };
+/* Test builds have smaller parts than the release. */
+enum { ROWS = KEY_COUNTS_PART_ROWS, KEYS = 50 * ROWS };
 
 struct world {
     struct key_counts x;
@@ -159,19 +160,20 @@ static void a_part_that_has_grown_is_cut(void)
     bool whole = false;
     world_start(&w);
     learn_all(&w);
-    for (int i = 0; i < 100; i++) {
+    const int half = KEYS / 8;
+    for (int i = 0; i < 2 * half; i++) {
         change(&w, i, true);
     }
     CU_ASSERT_EQUAL(w.x.count, 1);
-    learn(&w, 50, 58);
-    learn(&w, 58, 66);
+    learn(&w, half, half + ROWS);
+    learn(&w, half + ROWS, half + 2 * ROWS);
     CU_ASSERT(w.x.count >= 4);
-    learn(&w, 66, KEYS);
+    learn(&w, half + 2 * ROWS, KEYS);
     struct view reached;
     char text[16];
-    uint64_t sum = key_counts_sum(&w.x, key_of(50, text), view_of(NULL, 0), w.revision, &reached);
+    uint64_t sum = key_counts_sum(&w.x, key_of(half, text), view_of(NULL, 0), w.revision, &reached);
     CU_ASSERT_PTR_NULL(reached.data);
-    CU_ASSERT_EQUAL(sum, 50);
+    CU_ASSERT_EQUAL(sum, (uint64_t)half);
     (void)sum_all(&w, w.revision, &whole);
     key_counts_free(&w.x);
 }
@@ -184,10 +186,10 @@ static void parts_without_keys_are_joined(void)
     for (int i = 0; i < KEYS; i++) {
         change(&w, i, true);
     }
-    for (int i = 0; i < KEYS; i += 8) {
-        learn(&w, i, i + 8);
+    for (int i = 0; i < KEYS; i += ROWS) {
+        learn(&w, i, i + ROWS);
     }
-    CU_ASSERT(w.x.count > KEYS / 16);
+    CU_ASSERT(w.x.count > KEYS / (2 * ROWS));
     for (int i = 0; i < KEYS; i++) {
         change(&w, i, false);
         key_counts_check(&w.x);
