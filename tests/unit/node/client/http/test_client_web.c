@@ -129,7 +129,12 @@ static void gone_client_is_forgotten(void)
     for (;;) { /* when the only credit for requests is free again, another client is served */
         fd = fixture_connect(&f);
         say(fd, "GET /health HTTP/1.1\r\nConnection: close\r\n\r\n");
-        struct msg *m = witness_wait(&f.raft, 20);
+        struct msg *m = NULL;
+        struct pollfd answered = {.fd = fd, .events = POLLIN};
+        for (int waited_ms = 0; m == NULL && poll(&answered, 1, 0) == 0; waited_ms += 20) {
+            CU_ASSERT_FATAL(waited_ms < WITNESS_PATIENCE_MS);
+            m = witness_wait(&f.raft, 20);
+        }
         if (m != NULL) {
             reply_ok(&f, ((struct read_request *)m)->request_id, 1);
             msg_free_base(&m);
