@@ -99,7 +99,7 @@ TSAN_STRESS := $(call tests_in,tests/stress)
 # All but TSAN_ACTOR
 TSAN_ITEMS   = $(call sanitized_script_items,tsan,$(wildcard tests/stress/test_*.py)) $(call unit_items,tsan,$(TSAN_STRESS) $(TSAN_NODE))
 
-# The end-to-end tests of `make test`: the cheapest ones of each feature, with the longest first. They need no etcd server, browser
+# The end-to-end tests of `make test`: the cheapest ones of each feature, with the longest first. They need no browser
 # or released version. Every part of `make test-long` runs all those that are neither here nor in E2E_LONG.
 E2E_QUICK   := tests/upgrade/test_data.py $(patsubst %,tests/e2e/test_%.py,backup lease groups ctl watch users crash member_add \
     no_leader ctl_cluster ctl_maintenance foreign_files documents listen pages inspect etcdctl recover locks ctl_txn tls_names reads \
