@@ -562,7 +562,12 @@ static void gone_clients_are_forgotten(void)
     struct link other = link_open(&f);
     for (;;) {
         id = link_unary(&other, PATH_RANGE, RANGE_K);
-        struct msg *m = witness_wait(&f.raft, 20);
+        struct msg *m = NULL;
+        for (int waited_ms = 0; m == NULL && !http2_client_answer(other.client, id)->closed; waited_ms += 20) {
+            CU_ASSERT_FATAL(waited_ms < WITNESS_PATIENCE_MS);
+            m = witness_wait(&f.raft, 20);
+            (void)link_round(&other, 0);
+        }
         if (m != NULL) {
             reply_ok(&f, ((struct read_request *)m)->request_id, 3);
             msg_free_base(&m);
