@@ -19,6 +19,7 @@
 struct witness {
     struct actor *actor;
     int read_fd, write_fd;
+    bool (*may_remain)(const struct msg *m); /* witness_end does not count these; NULL: it counts all */
 };
 
 static void witness_handle(void *self, struct msg *m, uint64_t now_us)
@@ -42,6 +43,7 @@ static inline void witness_start(struct witness *p, const char *name)
     CU_ASSERT_EQUAL_FATAL(pipe(fds), 0);
     p->read_fd = fds[0];
     p->write_fd = fds[1];
+    p->may_remain = NULL;
     p->actor = actor_create(&ops, p, name);
     actor_start(p->actor);
 }
@@ -72,8 +74,8 @@ static inline size_t witness_end(struct witness *p)
     actor_stop(p->actor);
     actor_join(p->actor);
     for (struct msg *m = witness_wait(p, 0); m != NULL; m = witness_wait(p, 0)) {
+        count += p->may_remain == NULL || !p->may_remain(m);
         msg_free_base(&m);
-        count++;
     }
     actor_destroy(p->actor);
     close(p->read_fd);

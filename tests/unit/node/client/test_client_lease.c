@@ -327,13 +327,10 @@ static void a_lost_batch_is_proposed_again_and_a_refused_one_ends_its_streams(vo
     fixture_end(&f);
 }
 
-/* Drop further proposals of the same batch. Their number depends on the machine. */
-static void drop_repeats(struct fixture *f)
+/* A batch may be proposed again until the actor stops. The number of these retries depends on the machine. */
+static bool is_proposal(const struct msg *m)
 {
-    for (struct msg *m = witness_wait(&f->raft, 0); m != NULL; m = witness_wait(&f->raft, 0)) {
-        CU_ASSERT_EQUAL(m->kind, RAFT_PROPOSE);
-        msg_free_base(&m);
-    }
+    return m->kind == RAFT_PROPOSE;
 }
 
 /* Skips retries of earlier batches, whose number depends on the machine. */
@@ -370,7 +367,7 @@ static void an_overdue_batch_is_proposed_again(void)
         answer_batch(&f, &attempts[1 - winner]);
         answer_batch(&f, &next);
         expect_answers(&l, stream, (const int64_t[]){1, 3}, 2);
-        drop_repeats(&f);
+        f.raft.may_remain = is_proposal;
         link_close(&l);
         fixture_end(&f);
     }
@@ -392,7 +389,7 @@ static void a_rejected_retry_waits_for_the_overdue_attempt(void)
     ask(&l, stream, 3);
     (void)take_batch_of(&f, 3);
     (void)take_batch_of(&f, 3);
-    drop_repeats(&f);
+    f.raft.may_remain = is_proposal;
     link_close(&l);
     fixture_end(&f);
 }
@@ -408,7 +405,7 @@ static void without_a_leader_a_keepalive_ends(void)
     struct batch b = take_batch(&f);
     CU_ASSERT_EQUAL(b.count, 1);
     expect_error(&l, stream, "14", "etcdserver: no leader");
-    drop_repeats(&f);
+    f.raft.may_remain = is_proposal;
     link_close(&l);
     fixture_end(&f);
 }
@@ -514,7 +511,7 @@ static void a_failed_overdue_read_waits_for_its_retry(void)
         reply_result(&f, read_id, r);
         answer_batch(&f, &retry);
         expect_answers(&l, stream, (const int64_t[]){1}, 1);
-        drop_repeats(&f);
+        f.raft.may_remain = is_proposal;
         link_close(&l);
         fixture_end(&f);
     }
