@@ -98,10 +98,10 @@ class Inspect(e2e.ClusterTest):
         super().tearDownClass()
 
     def in_the_table(self):
-        """kv.db is written behind; wait until the keys of setUpClass are in it everywhere."""
+        """kv.db is written behind; wait until it has a key of the writer, which follows all writes of setUpClass."""
         for node in self.cluster:
             e2e.wait_until(lambda n=node: sqlite(n, "group-0/kv.db", "select count(*) from kv_readable "
-                                                 "where key like 'app/%'") >= "2", "kv.db has the keys")
+                                                 "where key like 'load/%'") != "0", "kv.db has the keys")
 
     def test_every_command_of_the_document(self):
         self.in_the_table()
