@@ -10,6 +10,7 @@ Lists come in small pages. All its state is in DIRECTORY:
     BUCKET/KEY            an object. A folder in DIRECTORY is a bucket
     .credentials          the keys that it accepts, in the format of AWS
     .certificate, .key    if they exist, it speaks TLS
+    .locked               if it exists, every DELETE is denied
     .requests             gets the method and the target of each request
     .faults               words, of which each request uses up one:
                           a number  answer with this status, as a proxy would      close  end the connection, and do nothing
@@ -181,6 +182,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             require(file.is_file(), 404, "NoSuchKey")
             return 200, file.read_bytes()
         if self.command == "DELETE":
+            require(not (self.root / ".locked").exists(), 403, "AccessDenied")
             file.unlink(missing_ok=True)
             while (file := file.parent) != bucket and file.is_dir() and not any(file.iterdir()):
                 file.rmdir()

@@ -142,6 +142,20 @@ class Service(unittest.TestCase):
         self.put()
         self.assertEqual([request.split()[0] for request in s3.requests()[asked:][:2]], ["GET", "PUT"])
 
+    def test_failed_pruning_is_retried_while_the_cluster_is_idle(self):
+        s3 = s3_server.S3Server(self.enterContext(tempfile.TemporaryDirectory()))
+        self.addCleanup(s3.start().kill)
+        c = self.begin(1, s3.settings() + " full_every_s = 1; keep_hourly = 0; keep_daily = 0;").start_all()
+        self.wait_verified()  # the first full backup and its pruning are over
+        lock = s3.directory / ".locked"
+        lock.touch()
+        self.put()
+        e2e.wait_until(lambda: "old backups are not removed" in c.report().problem, "pruning has failed")
+        self.assertTrue(list(s3.directory.glob("**/changes/*")))
+        lock.unlink()
+        e2e.wait_until(lambda: not c.report().problem, "the problem is over")
+        self.assertEqual(list(s3.directory.glob("**/changes/*")), [])
+
     def test_a_revision_that_is_too_large_brings_a_full_copy(self):
         c = self.begin(1, extra="watch = { response_bytes_max = 4194304; };").start_all()
         client = c["n1"].client

@@ -177,6 +177,8 @@ static void take_success(struct chores *c)
         end_survey(c, same_chain);
     } else if (c->kind == CHORE_COPY) {
         end_copy(c, same_chain);
+    } else if (c->kind == CHORE_PRUNE) {
+        c->wants_prune = false;
     } else if (c->kind == CHORE_VERIFY) { /* a verification without the private key counts, too */
         chores_note_verification(c, true);
     }
@@ -193,9 +195,6 @@ static void take_failure(struct chores *c, enum err error)
 static void end_job(struct chores *c, enum err error, const struct problem *problem)
 {
     troubles_note(c->troubles, trouble_of[c->kind], error, problem);
-    if (c->kind == CHORE_PRUNE) { /* after a failure, the next full copy tries again */
-        c->wants_prune = false;
-    }
     if (error == OK) {
         take_success(c);
     } else {

@@ -10,6 +10,7 @@
  *   removal       of old files, after each full copy
  *   verification  every backup.verify_every_s
  *
+ * A chore that fails is retried with exponential backoff.
  * All periods are measured by grpc_channel_clock_ms, so a time of day that jumps does not change them.
  */
 #ifndef HOLDFAST_CLI_CHORES_H
