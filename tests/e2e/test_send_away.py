@@ -20,7 +20,9 @@ from rpc import grpc
 MIB = 1 << 20
 EXCEEDED = "etcdserver: mvcc: database space exceeded"
 IN_A_ROW = 30  # so many answers show which nodes a client uses
-WATCHERS_MAX = 40
+# etcdctl reconnects and reopens its watch concurrently, so a single watch may choose the degraded node again.
+MOVABLE_WATCHES = 8
+WATCHERS_MAX = 100
 
 
 class Writer(threading.Thread):
@@ -107,7 +109,7 @@ class SendAway(unittest.TestCase):
         sick_id = sick.client.status().header.member_id
         with_all, with_one = self.write(cluster, "k/all/"), self.write([sick], "k/one/")
         watchers = [self.watch(sick.client_address)]
-        while watchers_at(sick) < 2:  # etcdctl chooses one of its endpoints
+        while watchers_at(sick) < 1 + MOVABLE_WATCHES:  # etcdctl chooses one of its endpoints
             self.assertLess(len(watchers), WATCHERS_MAX)
             watchers.append(self.watch(cluster.endpoints))
         e2e.wait_until(lambda: sick_id in with_all.next_members(), "the client uses all nodes")
@@ -120,9 +122,9 @@ class SendAway(unittest.TestCase):
                 secured.must("etcdctl", f"--dial-timeout={e2e.LIMIT_S}s", f"--command-timeout={e2e.LIMIT_S}s",
                              "--endpoints", endpoints, *words)
         self.assertEqual(with_one.next_members(), {sick_id})
-        # etcdctl reconnects and reopens its watch concurrently, so the one with all endpoints may choose this node again.
-        e2e.wait_until(lambda: watches_moved_by(sick) == 2, "the node has closed each of its watches once")
+        e2e.wait_until(lambda: watches_moved_by(sick) == 1 + MOVABLE_WATCHES, "the node has closed each of its watches once")
         e2e.wait_until(lambda: sum(map(watchers_at, cluster)) == len(watchers), "all watches are open again")
+        self.assertLess(watchers_at(sick), 1 + MOVABLE_WATCHES, "no watch has left the node")
 
         disks.empty(sick.data_dir)
         e2e.wait_until(lambda: not sends_away(sick), "the node stops shedding clients")
