@@ -18,7 +18,8 @@
 
 #include <string.h>
 
-#define REMEMBERED_MAX 1024
+#define REMEMBERED_MAX 4096 /* right passwords; beyond that, a new one replaces a random one */
+#define WRONG_MAX      1024
 #define LANES          4096 /* for each level; addresses or names with the same checksum share a lane */
 
 enum level { BY_ADDRESS, BY_NAME, LEVELS };
@@ -42,8 +43,10 @@ struct password_actor {
     struct lane lanes[LEVELS][LANES];
     uint64_t turns;
     size_t arrived; /* jobs that have come since the last flush */
+    size_t remembered_count;
+    uint64_t owners[REMEMBERED_MAX]; /* the checksum of each remembered password's bcrypt hash */
     uint8_t remembered[REMEMBERED_MAX][SHA256_BYTES];
-    uint8_t wrong[REMEMBERED_MAX][SHA256_BYTES];
+    uint8_t wrong[WRONG_MAX][SHA256_BYTES];
 };
 
 static void digest_of(const struct password_job *job, uint8_t digest[SHA256_BYTES])
@@ -68,6 +71,16 @@ static void answer(const struct password_actor *a, struct password_job *job, enu
     ACTOR_SEND(job->base.from, job);
 }
 
+/* Where the owner's password is remembered, or would be. */
+static size_t place_of(const struct password_actor *a, uint64_t owner)
+{
+    size_t place = 0;
+    while (place < a->remembered_count && a->owners[place] != owner) {
+        place++;
+    }
+    return place < REMEMBERED_MAX ? place : (owner + a->turns) % REMEMBERED_MAX;
+}
+
 static enum err work(struct password_actor *a, struct password_job *job)
 {
     uint8_t digest[SHA256_BYTES];
@@ -76,8 +89,10 @@ static enum err work(struct password_actor *a, struct password_job *job)
         return OK;
     }
     digest_of(job, digest);
-    uint8_t *right = a->remembered[checksum64(view_of_text(job->hash)) % REMEMBERED_MAX];
-    uint8_t *wrong = a->wrong[checksum64(view_of(digest, sizeof(digest))) % REMEMBERED_MAX];
+    uint64_t owner = checksum64(view_of_text(job->hash));
+    size_t place = place_of(a, owner);
+    uint8_t *right = a->remembered[place];
+    uint8_t *wrong = a->wrong[checksum64(view_of(digest, sizeof(digest))) % WRONG_MAX];
     if (memcmp(right, digest, sizeof(digest)) == 0) {
         return OK;
     }
@@ -87,6 +102,10 @@ static enum err work(struct password_actor *a, struct password_job *job)
     bool matches = password_matches(job->password, job->hash);
     if (job->hash[0] == '\0') {
         password_hash(job->password, a->cost, job->hash); /* an unknown user takes as long as a wrong password */
+    }
+    if (matches) {
+        a->owners[place] = owner;
+        a->remembered_count = MAX(a->remembered_count, place + 1);
     }
     memcpy(matches ? right : wrong, digest, sizeof(digest));
     return matches ? OK : ERR_LOGIN_FAILED;

@@ -7,6 +7,11 @@
 #include "node/service/password_actor.h"
 #include "text.h"
 
+/* The real actor, with a count of its expensive checks. */
+static size_t checks;
+#define password_matches(...) (checks++, password_matches(__VA_ARGS__))
+#include "node/service/password_actor.c"
+
 #define DEADLINE_US 1000
 
 static struct actor *actor, *client;
@@ -101,5 +106,23 @@ static void addresses_take_turns_and_so_do_their_names(void)
     end();
 }
 
+static void users_do_not_evict_each_other(void)
+{
+    static char hashes[200][sizeof(hash)];
+    begin();
+    checks = 0;
+    for (size_t i = 0; i < ARRAY_COUNT(hashes); i++) {
+        password_hash("right", 4, hashes[i]);
+    }
+    for (size_t i = 0; i < 3 * ARRAY_COUNT(hashes); i++) {
+        memcpy(hash, hashes[i % ARRAY_COUNT(hashes)], sizeof(hash));
+        ask(i, "right");
+        expect_one(0, i, OK);
+    }
+    CU_ASSERT_EQUAL(checks, ARRAY_COUNT(hashes));
+    end();
+}
+
 SUITE("password actor", TEST(a_remembered_password_counts_only_for_its_hash_and_in_its_turn),
-      TEST(addresses_take_turns_and_so_do_their_names), TEST(surplus_and_late_jobs_are_refused))
+      TEST(addresses_take_turns_and_so_do_their_names), TEST(surplus_and_late_jobs_are_refused),
+      TEST(users_do_not_evict_each_other))
