@@ -13,6 +13,8 @@
 #define HTTP2_POOL_MAX  4096 /* free streams that one thread keeps for reuse */
 #define MICROS          1000000u
 #define RESET_CREDIT_US (MICROS / HTTP2_RESETS_PER_SECOND)
+/* A client that cancels a stream later has timed out. Closing its connection would end its keepalives and watches. */
+#define RESET_RAPID_US UINT64_C(250000)
 
 struct http2_shared {
     const struct http2_callbacks *callbacks;
@@ -106,6 +108,7 @@ static struct http2_stream *stream_create(struct http2 *h, int32_t id)
     s->owner = NULL;
     s->connection = h;
     s->id = id;
+    s->opened_us = h->now_us;
     s->ended = s->cut = s->too_large = s->has_leader = s->background = s->responded = s->finished = s->in_pieces =
         false;
     s->method[0] = s->path[0] = s->content_type[0] = s->grpc_timeout[0] = s->grpc_encoding[0] = 0;
@@ -280,7 +283,7 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         break;
     case NGHTTP2_RST_STREAM:
         s = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
-        if (s != NULL && !s->finished) {
+        if (s != NULL && !s->finished && h->now_us - s->opened_us < RESET_RAPID_US) {
             count_reset(h);
         }
         return 0;

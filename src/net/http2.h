@@ -79,6 +79,7 @@ struct http2_stream {
     struct http_fields *fields;
 
     /* for the engine only */
+    uint64_t opened_us;
     size_t path_size;
     size_t header_bytes;
     struct http2_chunk *first, *last; /* the output queue */

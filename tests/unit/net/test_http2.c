@@ -910,6 +910,28 @@ static void pooled_streams_are_clean(void)
     pair_close(&p);
 }
 
+static void many_timeouts_do_not_end_the_connection(void)
+{
+    struct pair p;
+    int32_t ids[900];
+    pair_open(&p);
+    pump(&p);
+    for (int round = 0; round < 4; round++) {
+        for (size_t i = 0; i < ARRAY_COUNT(ids); i++) {
+            ids[i] = http2_client_request(p.client, "/a.B/C", NULL, false, false);
+        }
+        pump(&p);
+        p.now_us += 300000;
+        for (size_t i = 0; i < ARRAY_COUNT(ids); i++) {
+            http2_client_reset(p.client, ids[i], HTTP2_CANCEL);
+        }
+        pump(&p);
+        CU_ASSERT_EQUAL_FATAL(http2_client_go_away(p.client), -1);
+    }
+    CU_ASSERT_TRUE(p.owner.closed > HTTP2_RESETS_BURST + 2 * HTTP2_RESETS_PER_SECOND);
+    pair_close(&p);
+}
+
 SUITE("net http2", TEST(answers_with_header_data_and_trailers), TEST(reads_byte_by_byte),
       TEST(header_only_answer_before_the_body), TEST(takes_lenient_headers), TEST(large_answer_through_windows),
       TEST(output_is_taken_in_portions), TEST(streams_incrementally), TEST(windows_reopen_as_consumed),
@@ -919,4 +941,4 @@ SUITE("net http2", TEST(answers_with_header_data_and_trailers), TEST(reads_byte_
       TEST(pieces_are_to_be_read), TEST(queues_are_watched), TEST(who_is_told_asks_again), TEST(long_path_is_cut),
       TEST(resets_and_destruction_close_streams), TEST(owner_resets_streams), TEST(go_away_finishes_what_is_open),
       TEST(a_request_before_the_go_away_leaves_is_ignored), TEST(pings_are_answered_and_bounded),
-      TEST(pooled_streams_are_clean))
+      TEST(pooled_streams_are_clean), TEST(many_timeouts_do_not_end_the_connection))
