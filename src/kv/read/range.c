@@ -125,6 +125,21 @@ static bool part_is_full(const struct range_run *run)
                              (run->handed_out == 0 && result->kv_count >= parts->first_pairs_max));
 }
 
+/* Locks and elections ask for one pair of a sorted queue. That needs no sort of the whole queue: the result keeps only
+ * its first pair and the best of the others. False: this pair is not needed. */
+static bool may_be_first(struct range_run *run, const struct key_value *pair)
+{
+    if (!run->all || run->query->limit != 1 || run->result->kv_count < 2) {
+        return true;
+    }
+    ASSERT(run->result->kv_count == 2);
+    if (!range_sort_is_before(run->query, pair, &run->result->kvs[1])) {
+        return false;
+    }
+    run->replaced_bytes += run->result->kvs[--run->result->kv_count].key.size;
+    return true;
+}
+
 /* Counts one key, and adds it to the answer if it belongs there. */
 static enum err visit(void *context, struct kv *kv, struct scan_row *row, bool *go_on)
 {
@@ -153,7 +168,9 @@ static enum err visit(void *context, struct kv *kv, struct scan_row *row, bool *
     if (run->parts != NULL && run->parts->background) {
         row->rows_read *= BACKGROUND_ROW_COST;
     }
-    range_answer_add(result, &row->pair, !wanted);
+    if (wanted || may_be_first(run, &row->pair)) {
+        range_answer_add(result, &row->pair, !wanted);
+    }
     scan_keep(kv, row, wanted);
     run->pairs++;
     *go_on = result->error == OK && run->pairs < run->pairs_max;
@@ -234,6 +251,7 @@ static void cut(struct range_run *run)
 {
     const struct query *q = run->query;
     struct result *result = run->result;
+    result->bytes -= run->replaced_bytes;
     if (q->keys_only && wants_values(q)) {
         drop_values(result);
     }

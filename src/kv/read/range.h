@@ -44,7 +44,8 @@ struct range_run {
     int64_t count;       /* keys seen */
     bool counted;        /* count and `more` were returned */
     struct range_sort sort;
-    struct result *order; /* sorted pairs whose values are read afterwards; NULL: none. Owned. */
+    size_t replaced_bytes; /* keys that have left the result, but still take its memory */
+    struct result *order;  /* sorted pairs whose values are read afterwards; NULL: none. Owned. */
     size_t fetched, sized;
 };
 

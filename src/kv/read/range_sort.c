@@ -38,6 +38,12 @@ static int pair_compare(const struct range_sort *s, const struct key_value *a, c
     return (order < 0) - (order > 0);
 }
 
+bool range_sort_is_before(const struct query *q, const struct key_value *a, const struct key_value *b)
+{
+    const struct range_sort order = {.target = q->sort_target, .descending = q->sort_order == SORT_DESCEND};
+    return pair_compare(&order, a, b) < 0;
+}
+
 static void run_begin(struct range_sort *s, size_t run)
 {
     s->run = run;

@@ -28,4 +28,7 @@ void range_sort_begin(struct range_sort *s, struct key_value *pairs, size_t coun
 bool range_sort_step(struct range_sort *s, uint64_t *budget);
 void range_sort_free(struct range_sort *s);
 
+/* Whether a is strictly before b in the order of the query. */
+bool range_sort_is_before(const struct query *q, const struct key_value *a, const struct key_value *b);
+
 #endif
