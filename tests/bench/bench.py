@@ -39,6 +39,7 @@ RANGE = "/etcdserverpb.KV/Range"
 FOREIGN_SHARE_MAX = 0.10  # with more of other work going on, the figures are not worth keeping
 START_S = 900  # limit for a start with many keys
 TOUCHED_BYTES = 2 << 30  # more than the files of three nodes grow under one load
+SHORT_HISTORY_S = 10  # so that the files stop growing within a benchmark
 CLOCK_TICK = os.sysconf("SC_CLK_TCK")
 
 
@@ -79,10 +80,12 @@ class Holdfast(System):
     database = "group-0/kv.db"
     behind_s = 3.5
     program = e2e.HOLDFASTD
+    settings = ""
 
     def __init__(self, file: str = "", bounds: Sequence[str] = (), launcher: Launcher = lambda _: ()) -> None:
         """file: a database of etcd with the first keys. bounds: the keys between the partitions."""
-        self.cluster = e2e.Cluster(3, "bench", election_timeout_ms=1000, heartbeat_ms=100, extra=groups.listed(bounds) if bounds else "")
+        extra = self.settings + (groups.listed(bounds) if bounds else "")
+        self.cluster = e2e.Cluster(3, "bench", election_timeout_ms=1000, heartbeat_ms=100, extra=extra)
         atexit.register(self.cluster.close)
         for node in self.cluster:
             node.program, node.launcher = self.program, launcher(node.data_dir)
@@ -177,6 +180,12 @@ class Etcd(System):
             process.kill()  # after SIGTERM its leader would wait for a successor
             process.wait()
         shutil.rmtree(self.directory, ignore_errors=True)
+
+
+def keep_history(seconds: int) -> None:
+    """For the nodes of both systems that start from now on."""
+    Holdfast.settings = f"compaction = {{ keep_s = {seconds}; }};"
+    os.environ["ETCD_AUTO_COMPACTION_RETENTION"] = f"{seconds}s"
 
 
 def leader_first(system: System) -> list[str]:

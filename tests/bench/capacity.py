@@ -6,6 +6,7 @@ docs/benchmarks.md has the method. rented.py calls rates() for nine machines.
 """
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import pathlib
@@ -23,13 +24,13 @@ import bench
 from bench import e2e
 from results import Table
 
+import control_groups
 import groups
 import growing
 
 KEYS = 18000
 STREAMS = 400  # puts at a time for each node; with 100 the nodes do not use up their processor time
-PERIOD_US, QUOTA_US = 20000, 2000
-CHANGE_LOAD_SHARE = 0.5  # of the highest rate of three machines; offered while machines join or leave
+CPU_PERCENT = 10
 TURNS, TURN_S = (1, 1) if "--quick" in sys.argv else (3, 8)
 CLUSTERS = ((3, 0), (3, 1), (3, 3), (6, 2))  # machines and partitions
 
@@ -48,22 +49,15 @@ class Fleet(e2e.Cluster):
         bounds = [f"bench/{KEYS * i // partitions:010d}" for i in range(1, partitions)]
         super().__init__(count, "bench", 1000, 100, growing.automatic(bounds) + extra if partitions else "")
         self.count = max(partitions, 1)
-        self.folders: list[pathlib.Path] = []
+        self.limits = contextlib.ExitStack()
         self.first, self.later = list(self)[:3], list(self)[3:]
         for node in self:
             node.write_config(self.first if node in self.first else [node], join=() if node in self.first else self.first)
 
     def launch(self, nodes: Sequence[e2e.Node]) -> None:
-        unified = os.path.exists("/sys/fs/cgroup/cgroup.controllers")
-        limits = {"cpu.max": f"{QUOTA_US} {PERIOD_US}"} if unified else {
-            "cpu.cfs_period_us": str(PERIOD_US), "cpu.cfs_quota_us": str(QUOTA_US)}
         for node in nodes:
             node.start()
-            folder = pathlib.Path("/sys/fs/cgroup", "" if unified else "cpu", f"holdfast-bench-{node.pid}")
-            folder.mkdir()
-            self.folders.append(folder)
-            for name, value in {**limits, "cgroup.procs": str(node.pid)}.items():
-                (folder / name).write_text(value, encoding="ascii")
+            control_groups.Limits(self.limits, cpu_percent=CPU_PERCENT).add(node.pid)
 
     def ctl(self, *words: str) -> str:
         code, out, err = e2e.run([e2e.HOLDFASTCTL, "-e", ",".join(node.client_address for node in self.first), *words], timeout_s=600)
@@ -85,16 +79,15 @@ class Fleet(e2e.Cluster):
                     e2e.say(f"{log.stem} {line}")
             raise
 
-    def rate(self, at_replicas: bool, seconds: int, nodes: Sequence[e2e.Node] = (), offered: float = 0) -> tuple[float, int]:
-        """Puts a second, and failed ones. There is one load for each partition. offered: a fixed rate of all loads together."""
-        pace = ["--rate", str(round(offered / self.count))] if offered else []
+    def rate(self, at_replicas: bool, seconds: int, nodes: Sequence[e2e.Node] = ()) -> tuple[float, int]:
+        """Puts a second, and failed ones. There is one load for each partition."""
         replicas = [p.replicas for p in groups.ask(self.first[0]).partitions] if at_replicas and self.later else []
         loads = []
         for i in range(self.count):
             called = [self[name] for name in replicas[i]] if replicas else nodes or self.running()
             streams = STREAMS if replicas else STREAMS // self.count
             loads.append(e2e.start_process(
-                [e2e.HOLDFASTCTL, "-e", ",".join(node.client_address for node in called), "-o", "json", "bench", "put", *pace,
+                [e2e.HOLDFASTCTL, "-e", ",".join(node.client_address for node in called), "-o", "json", "bench", "put",
                  "--connections", str(len(called)), "--streams", str(streams), "--warm-up", "500ms", "--duration", f"{seconds}s",
                  "--first-key", str(KEYS * i // self.count), "--key-count", str(KEYS // self.count)], stdout=subprocess.PIPE))
         results = [json.loads(load.communicate()[0]) for load in loads]
@@ -102,8 +95,7 @@ class Fleet(e2e.Cluster):
 
     def close(self) -> None:
         super().close()
-        while self.folders:
-            self.folders.pop().rmdir()
+        self.limits.close()
 
 
 def rates(machines: int, partitions: int, rounds: int = TURNS, seconds: int = TURN_S) -> Rates:
@@ -147,7 +139,6 @@ def growth() -> Table:
         fleet.wait_even()
 
     turned = threading.Event()
-    offered = 0.0
     try:
         fleet.launch(fleet.first)
         fleet.wait_even()
@@ -157,11 +148,10 @@ def growth() -> Table:
                 began, work = time.monotonic(), pool.submit(change or (lambda: None))
                 turns: list[tuple[float, int]] = []
                 while not work.done() or len(turns) < (1 if change else TURNS):
-                    turns.append(fleet.rate(False, TURN_S, list(serving), offered if change else 0))
+                    turns.append(fleet.rate(False, TURN_S, list(serving)))
                     turned.set()
                 work.result()
                 rates = [rate for rate, _ in turns]
-                offered = offered or CHANGE_LOAD_SHARE * statistics.median(rates)
                 rows.append([name, f"{time.monotonic() - began:.0f}" if change else "", f"{statistics.median(rates):,.0f}",
                              f"{min(rates):,.0f}", str(sum(failed for _, failed in turns))])
                 e2e.say(" | ".join(rows[-1]))

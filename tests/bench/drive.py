@@ -120,6 +120,11 @@ def key(number: int, prefix: bytes = b"bench/") -> bytes:
     return b"%s%010d" % (prefix, number)
 
 
+def bounds(keys: int, partitions: int) -> list[str]:
+    """The keys between partitions of equal size."""
+    return [key(keys * i // partitions).decode() for i in range(1, partitions)]
+
+
 def fill(address: str, first: int, end: int, prefix: bytes = b"bench/") -> None:
     """Puts each of these keys once. Encoded transactions merge when they are joined, which is faster than building them."""
     types, sample = bench.rpc.proto("rpc"), key(0, prefix)

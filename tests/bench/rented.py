@@ -136,10 +136,10 @@ class Capped:
         self.undo.callback(self.disks[-1].close)
         return [*self.disks[-1].words, *weather.Syncs(data_dir + ".syncs", real=True).words]
 
-    def cap(self) -> None:
+    def cap(self, most: disks.Traffic = CAP) -> None:
         for disk in self.disks:
             subprocess.run(["sync", "--file-system", disk.place], check=True)
-            disk.cap(*CAP)
+            disk.cap(*most)
 
     @contextlib.contextmanager
     def counting(self) -> Iterator[Callable[[], disks.Traffic]]:

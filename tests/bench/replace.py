@@ -30,6 +30,8 @@ from bench import e2e, rpc
 from comparison import PAGE_ETCD, positive
 from results import DISK, Table, number
 
+import control_groups
+
 MB = 10**6
 VALUE_BYTES = 8192
 READ_IOPS = 3000
@@ -38,7 +40,6 @@ SAMPLE_S = 0.2
 FREE_BYTES_LEAST = 2000 * MB  # a case is aborted before it fills the machine's disk
 ETCD_SNAPSHOT_COUNT = 10000  # the default of etcd 3.7; after so many entries it trims its log
 TRANSFER_BEGINS = {"holdfast": "receiving a snapshot", "etcd": "receiving database snapshot"}  # in the new node's log
-CONTROL_GROUPS = pathlib.Path("/sys/fs/cgroup")
 
 Column = dict[str, str]
 
@@ -63,25 +64,7 @@ def say(text: str) -> None:
 
 
 def limited(stack: contextlib.ExitStack, memory_mib: int) -> list[str]:
-    """Creates control groups for one machine. Returns the words before a command that is to run in them."""
-    device = os.stat(tempfile.gettempdir()).st_dev
-    block = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}").resolve()
-    drive.expect(block.exists(), "TMPDIR must be on a block device")
-    disk = ((block.parent if (block / "partition").exists() else block) / "dev").read_text().strip()
-    if (CONTROL_GROUPS / "cgroup.controllers").exists():
-        parents = {CONTROL_GROUPS: {"memory.max": f"{memory_mib}M", "io.max": f"{disk} riops={READ_IOPS}"}}
-    else:
-        own = dict(line.split(":", 2)[1:] for line in pathlib.Path("/proc/self/cgroup").read_text().splitlines())
-        parents = {CONTROL_GROUPS / f"memory{own['memory']}": {"memory.limit_in_bytes": f"{memory_mib}M"},
-                   CONTROL_GROUPS / f"blkio{own['blkio']}": {"blkio.throttle.read_iops_device": f"{disk} {READ_IOPS}"}}
-    script = ""
-    for parent, limits in parents.items():
-        group = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-bench-", dir=parent))
-        stack.callback(group.rmdir)
-        for name, value in limits.items():
-            (group / name).write_text(value)
-        script += f"echo $$ >'{group}/cgroup.procs' && "
-    return ["sh", "-c", script + 'exec "$@"', "sh"]
+    return control_groups.Limits(stack, memory_mib=memory_mib, read_iops=READ_IOPS).words
 
 
 def data_dir(system: bench.System, address: str) -> pathlib.Path:

@@ -30,6 +30,7 @@ var (
 	rate       = flag.Int("rate", 0, "requests per second of all workers; 0: no pauses")
 	revisions  = flag.Int("skip-revisions", 0, "file: so many revisions come before the first key")
 	filled     = flag.Bool("filled", false, "put: the keys exist already")
+	deadlineMs = flag.Int("deadline-ms", 1000, "flood: of each attempt")
 )
 
 type worker struct {
@@ -103,13 +104,17 @@ func main() {
 		writeFile(flag.Arg(1))
 		return
 	}
-	prepare := works[flag.Arg(0)]
-	expect(prepare != nil, "usage: load [OPTIONS] put | swap | keepalive | kubernetes | file PATH")
-	expect(0 < *atOnce && *atOnce <= *keyCount, "each worker needs a key")
 	var connections []*grpc.ClientConn
 	for _, address := range strings.Split(*endpoints, ",") {
 		connections = append(connections, connect(address))
 	}
+	if flag.Arg(0) == "flood" {
+		runFlood(connections)
+		return
+	}
+	prepare := works[flag.Arg(0)]
+	expect(prepare != nil, "usage: load [OPTIONS] put | swap | keepalive | kubernetes | flood | file PATH")
+	expect(0 < *atOnce && *atOnce <= *keyCount, "each worker needs a key")
 	workers := make([]*worker, *atOnce)
 	for n := range workers {
 		workers[n] = &worker{number: n, connection: connections[n%len(connections)],
