@@ -225,6 +225,9 @@ struct credits *credits_create(uint64_t total);
 void credits_destroy(struct credits *c);
 bool credits_take(struct credits *c, uint64_t count); /* false: not enough are left, and nothing was taken */
 void credits_give(struct credits *c, uint64_t count);
+uint64_t credits_taken(const struct credits *c);
+/* Only for a counter whose credits are never given back. */
+void credits_set(struct credits *c, uint64_t left);
 uint64_t credits_left(const struct credits *c);
 
 #endif

@@ -233,8 +233,14 @@ struct mem_pool {
 /* From now on, mem_alloc and mem_free use this pool on the calling thread. NULL: they use malloc and free again. */
 void mem_use_pool(const struct mem_pool *pool);
 
-/* Lets the allocator keep freed memory for reuse until mem_give_back. Call it before threads start. */
-void mem_keep_freed(void);
+/* Lets the allocator keep freed memory for reuse until mem_give_back; less of it by mem_cut. Call it before threads
+ * start. */
+void mem_keep_freed(uint32_t cut_permille);
+/* The size of a cache or buffer on a small machine (config_fit_memory). */
+static inline uint64_t mem_cut(uint64_t full, uint32_t cut_permille)
+{
+    return full - full * cut_permille / 1000;
+}
 /* Returns freed memory to the system, above all that of the calling thread. Takes up to some milliseconds. */
 void mem_give_back(void);
 

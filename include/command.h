@@ -274,8 +274,11 @@ struct result {
         uint64_t newest_receipt; /* steps of a transfer: the number of the group's newest receipt; 0: it has none */
     };
     bool more;
-    bool partial;          /* range in parts (kv.h): another part follows */
-    uint64_t whole_bytes;  /* range in parts: the size of all pairs, as the reader measures them */
+    bool partial; /* range in parts (kv.h): another part follows */
+    union {
+        int64_t earlier_revision; /* QUERY_REVISION: kv_revision_ago of the query's lookback_ms */
+        uint64_t whole_bytes;     /* range in parts: the size of all pairs, as the reader measures them */
+    };
     uint64_t pair_bytes;   /* ... and of the largest one */
     uint64_t whole_pairs;  /* ... and how many there are; only if there is another part */
     bool succeeded;        /* txn: all compares held. backup: the service is the active one. Also QUERY_LEASE_RENEW */

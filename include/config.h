@@ -224,6 +224,13 @@ struct config {
 
     struct config_backup backup;
 
+    /* Not settings: see config_fit_memory. */
+    struct {
+        uint64_t bytes;        /* that the process may use; 0: unknown */
+        uint32_t given;        /* a bit for each memory limit that the file sets */
+        uint32_t cut_permille; /* for mem_cut of a replica's caches that have no setting */
+    } memory;
+
     /* Not a key of the file: the keys whose values at the last reload were not taken, with commas between them. */
     char restart_keys[2 * (CONFIG_WORDS_MAX + 1)];
     /*
@@ -344,5 +351,12 @@ struct listen_address {
 bool config_listen_next(const char **list, struct listen_address *out);
 /* The first address of such a list that has a port. Its text is "" if there is none. */
 struct listen_address config_listen_first(const char *list);
+
+/* Derives the memory limits that the file does not set, for a node with one replica. bytes 0: the memory is unknown. */
+void config_fit_memory(struct config *c, uint64_t bytes);
+/* Divides the memory for replicas among this many. It may be called again with another number. */
+void config_fit_replicas(struct config *c, size_t replicas);
+/* Logs a warning if the limits that the file sets cannot fit that memory. */
+void config_warn_memory(const struct config *c, size_t replicas);
 
 #endif

@@ -40,6 +40,7 @@ struct kv_limits {
     uint64_t overlay_bytes_max;   /* kv_is_full above this: apply no entries until FLUSHED */
     uint64_t cache_bytes_max;     /* newest rows of unchanged keys, kept in memory for point reads and puts */
     uint64_t key_cache_bytes_max; /* keys without their values, packed */
+    uint32_t memory_cut_permille; /* for mem_cut of the limits that have no field here */
     uint64_t lease_revision_keys; /* for tests: keys of leases that one revision deletes; 0: all that it can number */
     uint64_t large_delete_keys;   /* deletions of more keys are collected in slices (kv_work); 0: the default */
 };
@@ -47,6 +48,8 @@ struct kv_limits {
 /* Takes the reader. meta: from kv_writer_open. */
 struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, const struct kv_limits *limits);
 void kv_destroy(struct kv **kv);
+/* Caches shrink at once, and batches from the next one on. */
+void kv_set_limits(struct kv *kv, const struct kv_limits *limits);
 /* The limits given to kv_create; borrowed. */
 const struct kv_limits *kv_limits_of(const struct kv *kv);
 
@@ -145,6 +148,8 @@ void kv_flushed(struct kv *kv, uint64_t number);
 /* Frees a slice of the memory of that batch. True: more is left. kv_seal frees the rest. */
 bool kv_tidy(struct kv *kv);
 bool kv_is_full(const struct kv *kv);
+/* How much more memory the unflushed changes may take. */
+uint64_t kv_free_bytes(const struct kv *kv);
 /* Whether kv_is_full is true only because the next entries must wait until the last one is in kv.db. That is no sign of
  * a slow disk. */
 bool kv_awaits_flush(const struct kv *kv);
@@ -222,6 +227,10 @@ const struct kv_leader *kv_leaders(const struct kv *kv, size_t *count);
 int64_t kv_marked_revision(const struct kv *kv);
 /* The time of day of kv_marked_revision. */
 int64_t kv_marked_ms(const struct kv *kv);
+/* The newest revision that is at least span_ms older than the newest mark; 0: none is known, or span_ms is 0. Clock
+ * jumps do not count. A gap between two marks counts for at most a quarter of the span, because it may be a jump that
+ * happened while all nodes were down. */
+int64_t kv_revision_ago(const struct kv *kv, int64_t span_ms);
 /* Borrowed until the next entry is applied. */
 const struct backup_status *kv_backup_status(const struct kv *kv);
 

@@ -32,6 +32,9 @@ enum kv_hash_form {
 struct kv_hasher;
 MUST_USE enum err kv_hasher_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_hasher **out,
                                  struct problem *problem);
+/* A hasher of a frozen table, which does not pin the WAL. The snapshot is borrowed until kv_hasher_close. */
+struct kv_snapshot;
+struct kv_hasher *kv_hasher_of_snapshot(struct kv_snapshot *snapshot);
 void kv_hasher_close(struct kv_hasher **h);
 /*
  * Starts to hash the committed data, up to a revision (0: all). A read transaction stays open until the last step.
@@ -54,7 +57,9 @@ void kv_hasher_abandon(struct kv_hasher *h);
 
 /* ---- snapshots to send ------------------------------------------------------------------------------ */
 
-#define KV_SNAPSHOT_SLOTS        4
+#define KV_SNAPSHOT_SLOTS        4 /* for clients and members */
+#define KV_HASH_SLOT             KV_SNAPSHOT_SLOTS
+#define KV_FROZEN_SLOTS          (KV_SNAPSHOT_SLOTS + 1)
 #define KV_SNAPSHOT_SHRINK_BYTES (UINT64_C(2) << 20)
 
 /* A table that stays readable as of one commit. Its writer saves the old version of each page that it changes, in
@@ -87,7 +92,6 @@ struct kv_snapshot_facts {
 
 /* Reads a frozen table as the bytes of a file, in any thread. All functions fail with ERR_IO, with ERR_DISK_FULL if
  * the writer could not save a page, or with ERR_CORRUPT. After an error, only close. */
-struct kv_snapshot;
 MUST_USE enum err kv_snapshot_open(const char *data_dir, const struct kv_frozen *frozen, struct kv_snapshot **out);
 /* Borrowed from the snapshot. */
 const struct kv_snapshot_facts *kv_snapshot_facts(const struct kv_snapshot *s);

@@ -97,6 +97,7 @@ struct kv_batch {
     int64_t compact_revision;
     uint64_t cluster_time_us;
     uint64_t digest;
+    uint32_t memory_cut_permille;  /* for mem_cut of the writer's page cache */
     struct configuration *members; /* to write to the members table; NULL: unchanged. Owned. */
     struct buffer *history;        /* encoded rows, in pieces: one large buffer would be copied each time it grows */
     size_t piece_count, piece_capacity;
@@ -157,9 +158,9 @@ void kv_writer_close(struct kv_writer **w);
 void kv_writer_leave(struct kv_writer **w);
 /* Frees cached pages. */
 void kv_writer_release_idle(struct kv_writer *w);
-/* Writes history, current, applied_index and members in one transaction. ERR_IO, ERR_DISK_FULL; ERR_BUSY_FILE: another
- * program has locked the file, and nothing was written: try again; ERR_FOREIGN_WRITE: another program has written to
- * it. */
+/* Writes history, current, applied_index and members in one transaction, with the batch's share of compaction. ERR_IO,
+ * ERR_DISK_FULL; ERR_BUSY_FILE: another program has locked the file, and nothing was written: try again;
+ * ERR_FOREIGN_WRITE: another program has written to it. */
 MUST_USE enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch);
 /* Opens or creates a table, writes one batch, and closes it. Errors are those of kv_writer_open and kv_writer_write. */
 MUST_USE enum err kv_writer_write_once(const char *data_dir, uint32_t group, uint64_t generation,
@@ -188,10 +189,14 @@ struct kv_compact_bounds {
 void kv_writer_set_compact_bounds(struct kv_writer *w, const struct kv_compact_bounds *bounds);
 /* Whether a compaction has rows left to remove. */
 bool kv_writer_compacting(const struct kv_writer *w);
-/* All rows that a compaction at or below this revision removes are gone; 0 until this process has checked it. */
+/* Whether the last batch has left some of its share of compaction to slices. Run them before the next batch. */
+bool kv_writer_owes_compaction(const struct kv_writer *w);
+/* All rows that a compaction at or below this revision removes are gone. */
 int64_t kv_writer_compacted(const struct kv_writer *w);
 /* Call between transactions: runs a checkpoint when the WAL is past its limit, or always if idle. */
 MUST_USE enum err kv_writer_maintain(struct kv_writer *w, bool idle);
+/* Call before a batch or slice. *pinned: the WAL is past its limit, and would grow further because of a reader. */
+MUST_USE enum err kv_writer_prepare_restart(struct kv_writer *w, bool *pinned);
 /* Whether the last commit was a batch whose pages the next batch will probably change again (docs/decisions/0007). Then
  * only an idle kv_writer_maintain runs a checkpoint. So the WAL takes at most KV_WRITER_KEPT_BYTES_MAX of pages besides
  * the next batch. */
@@ -208,6 +213,8 @@ struct kv_reader;
 MUST_USE enum err kv_reader_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_reader **out,
                                  struct problem *problem);
 void kv_reader_close(struct kv_reader **r);
+/* Sizes the page cache by mem_cut. The next read reports any error. */
+void kv_reader_cut_cache(struct kv_reader *r, uint32_t cut_permille);
 /* Frees cached pages, and the row of history that was returned last. */
 void kv_reader_release_idle(struct kv_reader *r);
 /* All reads until this call share one snapshot of the committed data. Call it to see later commits, and as soon as

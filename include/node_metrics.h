@@ -126,6 +126,8 @@ struct node_metrics {
     struct histogram flush_commit_us, flush_changes;
 
     int64_t revision, compact_revision;
+    int64_t compaction_backlog;     /* compacted revisions whose rows are still in kv.db; the most of any replica */
+    uint64_t compaction_backlog_us; /* how long they have waited */
     uint64_t applied_index, lease_count;
     uint64_t puts, delete_ranges, txns, ranges;                              /* applied here; ranges: answered here */
     uint64_t leases_granted, leases_revoked, leases_expired, leases_renewed; /* applied here */

@@ -90,6 +90,7 @@ struct query {
     union {
         int64_t lease;
         int64_t at_ms;         /* times; 0: none */
+        int64_t lookback_ms;   /* revision: for result.earlier_revision */
         uint64_t known_digest; /* backup state */
         uint64_t next_change;  /* sizes */
         int64_t ttl_s;         /* lease shared */

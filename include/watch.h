@@ -118,6 +118,7 @@ void watch_batch_free(struct watch_batch **b);
 #define WATCH_REASON_EMPTY     "mvcc: watcher range is empty"
 #define WATCH_REASON_COMPACTED "etcdserver: mvcc: required revision has been compacted"
 #define WATCH_REASON_TOO_MANY  "holdfast: too many watchers on this node (client.watchers_max)"
+#define WATCH_REASON_NO_MEMORY "holdfast: too many watchers for this node's memory"
 #define WATCH_REASON_TOO_LARGE "holdfast: the events of one revision are too large (watch.response_bytes_max)"
 
 /* Only the multi actor gets it: the group does not serve the keys any more. The response has the revision up to which

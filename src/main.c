@@ -88,7 +88,7 @@ static uint64_t apply_limits(struct config *config, struct limits *limits)
         .peer_slots = MEMBERS_MAX, /* only those in use have descriptors */
         .peer_frame_bytes = PEER_FRAME_BYTES_MAX,
         .connection_bytes = CONNECTION_BYTES + (config->client_tls.mode != TLS_OFF ? TLS_CONNECTION_BYTES : 0),
-        .waiting_output_bytes = CONNECTIONS_WAITING_BYTES,
+        .waiting_output_bytes = mem_cut(CONNECTIONS_WAITING_BYTES, config->memory.cut_permille),
         .databases_descriptors = DATABASES_DESCRIPTORS,
         .replica_descriptors = GROUP_DESCRIPTORS,
         .shared_threads = GROUP_ROLES + 6, /* and those of groups, relay, multi, password, audit and certificates */
@@ -136,6 +136,7 @@ struct daemon {
     uint32_t connections_max; /* as in the file */
     struct token_keys token_keys;
     struct credits *connections, *requests, *streams, *bytes;
+    struct machine_memory memory;
     struct listener_sockets sockets;
     uint64_t boot_id;
     bool accept_damaged_log, as_etcd;
@@ -261,6 +262,10 @@ static void build(struct daemon *d)
     d->bytes = credits_create(d->config.client_bytes_in_flight_max);
 
     d->actors.answer_bytes = d->bytes;
+    if (d->memory.bytes != 0) {
+        d->actors.spare = (struct spare_memory){.credits = credits_create(d->memory.bytes),
+                                                .reserve_bytes = d->memory.bytes / 100 * SPARE_RESERVE_PERCENT};
+    }
     for (size_t i = 0; i < ARRAY_COUNT(d->actors.scan_turns); i++) {
         d->actors.scan_turns[i] = credits_create(1);
     }
@@ -270,7 +275,7 @@ static void build(struct daemon *d)
     create_clients(d);
     create_groups(d);
     d->actors.supervisor = supervisor_actor_create(notify_watchdog_us(), d->as_etcd, &d->actors);
-    d->actors.space = space_actor_create(&d->space, &d->actors);
+    d->actors.space = space_actor_create(&d->space, &d->memory, &d->actors);
     struct discovery_actor_settings discovery = {.config = &d->config, .actors = &d->actors};
     d->actors.discovery = discovery_actor_create(&discovery);
     struct listener_actor_settings listener = {
@@ -437,6 +442,7 @@ static void destroy(struct daemon *d)
     credits_destroy(d->requests);
     credits_destroy(d->streams);
     credits_destroy(d->bytes);
+    credits_destroy(a->spare.credits);
     for (size_t i = 0; i < ARRAY_COUNT(a->scan_turns); i++) {
         credits_destroy(a->scan_turns[i]);
     }
@@ -793,6 +799,7 @@ static enum exit_code run(struct daemon *d)
               d->config.cluster, d->config.node, d->stores.identity.member_id, d->stores.identity.boot_number,
               d->config.listen_client, d->config.listen_peer);
     exposure_warn(&d->config, EXPOSURE_START);
+    config_warn_memory(&d->config, 1);
     d->connections_max = d->config.client_connections_max;
     d->spare_descriptors = apply_limits(&d->config, &d->limits);
     build(d);
@@ -849,6 +856,7 @@ static enum exit_code finish_check(const struct config *config, const char *path
         return EXIT_CODE_CONFIG;
     }
     exposure_warn(config, EXPOSURE_CHECK);
+    config_warn_memory(config, 1);
     if (config->unlisted) {
         printf("%s: ok: node %s at %s of cluster %s\n", path, config->node, config->members[0].peer, config->cluster);
     } else {
@@ -905,6 +913,8 @@ int main(int argc, char **argv)
         /* At boot the addresses and the name servers may come later than this node. systemd then starts it again. */
         return error == ERR_NOT_FOUND && arguments.check_path == NULL ? EXIT_CODE_FAILURE : EXIT_CODE_CONFIG;
     }
+    machine_memory_find("", &daemon.memory);
+    config_fit_memory(&daemon.config, daemon.memory.bytes);
     if (arguments.check_health) {
         bool alive = health_check(&daemon.config, "/livez", &problem);
         fprintf(alive ? stdout : stderr, "holdfastd: %s\n", problem.text);
@@ -933,7 +943,7 @@ int main(int argc, char **argv)
     daemon.config.strict_reconfig = arguments.strict_reconfig;
     daemon.as_etcd = arguments.as_etcd;
     daemon.config_path = arguments.config_path;
-    mem_keep_freed();
+    mem_keep_freed(daemon.config.memory.cut_permille);
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* else all threads share one lock for each allocation */
     writeback_install();
     kv_scan_install();

@@ -108,7 +108,7 @@ E2E_QUICK   := tests/upgrade/test_data.py $(patsubst %,tests/e2e/test_%.py,backu
 # of `make test-long` take a similar time.
 E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot catch_up groups_crash groups_limits \
     groups_long_reads large_delete tls_peers damage_random backup_faults fleet autoscaling_many) web/test_console_cluster examples/test_golinks_browser \
-    upgrade/test_rolling upgrade/test_tls_fallback upgrade/test_export e2e/test_flood)
+    upgrade/test_rolling upgrade/test_tls_fallback upgrade/test_export e2e/test_flood e2e/test_memory)
 E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(patsubst %,tests/e2e/test_%.py,doctor members groups lease repeats crash)
 E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade soak e2e)))
 # Its nodes run under AddressSanitizer.

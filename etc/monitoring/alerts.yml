@@ -241,6 +241,18 @@ groups:
             the disk is full. Stop that process; the node logs its PID once the WAL is large. The alert resolves after
             subsequent writes.
 
+      - alert: HoldfastCompactionBehind
+        expr: |
+          (holdfast_compaction_backlog_seconds > 900)
+          * on (job, instance) group_left (cluster_name, member) holdfast_member_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Compaction is behind at {{ $labels.member }} of {{ $labels.cluster_name }}."
+          description: >-
+            Compacted history has occupied disk space for over 15 minutes. This resolves itself after a very large
+            compaction. Otherwise check the disk, and look for a slow reader with `holdfastctl clients`.
+
       - alert: HoldfastDiskOutOfInodes
         expr: |
           (holdfast_disk_free_inodes < 8)

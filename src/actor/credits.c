@@ -51,6 +51,17 @@ void credits_give(struct credits *c, uint64_t count)
     ASSERT(count <= c->total - before);
 }
 
+uint64_t credits_taken(const struct credits *c)
+{
+    return c->total - credits_left(c);
+}
+
+void credits_set(struct credits *c, uint64_t left)
+{
+    ASSERT(left <= c->total);
+    atomic_store_explicit(&c->left, left, memory_order_relaxed);
+}
+
 uint64_t credits_left(const struct credits *c)
 {
     return atomic_load_explicit(&c->left, memory_order_relaxed);

@@ -46,7 +46,8 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
 {
     uint64_t peers = c->member_count > 0 ? (uint64_t)c->member_count - 1 : 0;
     uint64_t connections = c->client_connections_max;
-    *out = (struct limits){.replica_descriptors = fixed->replica_descriptors};
+    *out = (struct limits){
+        .fixed = *fixed, .memory_bytes = c->memory.bytes, .replica_descriptors = fixed->replica_descriptors};
 
     /* A request is one message at a time: it moves from client to raft to apply and back. A large answer to a read
      * holds two parts of itself. */
@@ -101,13 +102,13 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
     add_for_replica(out, "flush", "batches, open and being written", "kv.flush_bytes_max each", BATCHES_OF_KV,
                     BATCHES_OF_KV * (c->kv.flush_bytes_max + c->request_bytes_max));
     add(out, "flush", "pages kept for the next batch of group 0", "a larger batch keeps none", 0,
-        KV_WRITER_KEPT_BYTES_MAX);
+        mem_cut(KV_WRITER_KEPT_BYTES_MAX, c->memory.cut_permille));
 
     /* The ring keeps at least the changes that kv.db lacks, which the lines for apply count. This is the rest. */
     add_for_replica(out, "watch", "newest changes", "watch.ring_bytes_max, and what kv.db lacks", 0,
                     c->watch.ring_bytes_max + c->kv.overlay_bytes_max);
     add_for_replica(out, "watch", "changes on their way from apply", "then apply stops recording", 0,
-                    fixed->watch_changes_bytes + c->raft.apply_bytes_max);
+                    mem_cut(fixed->watch_changes_bytes, c->memory.cut_permille) + c->raft.apply_bytes_max);
     add_for_replica(out, "watch", "responses on their way to sockets",
                     "watch.bytes_max; a stream without credit lags and is served from history", 0,
                     c->watch.bytes_max + c->watch.response_bytes_max);
@@ -120,6 +121,14 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
         connections + peers * DESCRIPTORS_OF_PEER +
         (THREADS_BESIDE + c->client_threads + fixed->peer_slots + fixed->shared_threads) * DESCRIPTORS_OF_THREAD +
         fixed->databases_descriptors + DESCRIPTORS_OF_PROCESS;
+}
+
+void limits_resize_replicas(struct limits *limits, const struct config *config)
+{
+    struct limits resized;
+    limits_compute(config, &limits->fixed, &resized);
+    limits->bytes = limits->bytes - limits->replica_bytes + resized.replica_bytes;
+    limits->replica_bytes = resized.replica_bytes;
 }
 
 uint64_t limits_connections(const struct limits *limits, uint64_t allowed)
@@ -136,10 +145,10 @@ void limits_log_sum(const struct limits *limits, uint64_t replicas)
 {
     uint64_t data_groups = replicas - 1;
     log_event(LOG_NOTICE, "sum of all limits",
-              "bytes=%" PRIu64 " messages=%" PRIu64 " descriptors=%" PRIu64 " groups=%" PRIu64,
+              "bytes=%" PRIu64 " messages=%" PRIu64 " descriptors=%" PRIu64 " groups=%" PRIu64 " memory_bytes=%" PRIu64,
               limits->bytes + data_groups * limits->replica_bytes,
               limits->messages + data_groups * limits->replica_messages,
-              limits->descriptors + data_groups * limits->replica_descriptors, replicas);
+              limits->descriptors + data_groups * limits->replica_descriptors, replicas, limits->memory_bytes);
 }
 
 void limits_log(const struct limits *limits, uint64_t allowed)

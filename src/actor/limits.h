@@ -2,8 +2,8 @@
 /*
  * limits.h: adds up how much memory each part of the node may use. Sending a message never waits and never fails, so no
  * queue has a limit of its own. Instead, credits, windows and budgets limit the work where it enters the node. This
- * file adds up these limits, one line per holder. The daemon logs the lines at its start, so that the operator can
- * compare the sum with the machine's memory.
+ * file adds up these limits, one line per holder. The daemon logs the lines at its start, with the machine's memory. If
+ * the sum is larger, node/spare_memory.h is the tighter limit.
  *
  * In: the configuration, and the constants of other folders, which this folder must not include. Out: numbers. Nothing
  * is enforced here; each line names the mechanism that enforces its limit.
@@ -48,6 +48,8 @@ struct limit_line {
 };
 
 struct limits {
+    struct limits_fixed fixed;
+    uint64_t memory_bytes; /* of the machine; 0: unknown */
     size_t count;
     struct limit_line lines[LIMITS_LINES_MAX];
     uint64_t messages, bytes;                                      /* sums over the lines */
@@ -59,6 +61,9 @@ struct limits {
 /* Computes all lines. config and fixed are borrowed for the call. Sums stay below UINT64_MAX for every configuration
  * that config_load accepts. */
 void limits_compute(const struct config *config, const struct limits_fixed *fixed, struct limits *out);
+
+/* Updates the bytes after config_fit_replicas. */
+void limits_resize_replicas(struct limits *limits, const struct config *config);
 
 /* How many clients may connect if the process may open `allowed` descriptors. This is client.connections_max, or what
  * is left after all other needs. If that is too little, clients get half of the descriptors. */

@@ -155,6 +155,10 @@ static void write_store(const struct node_metrics *f, const struct metrics_keys 
     if (keys->known) {
         gauge(out, "etcd_debugging_mvcc_keys_total", "Keys.", keys->count);
     }
+    gauge(out, "holdfast_compaction_backlog_revisions", "Compacted revisions whose rows are not deleted yet.",
+          (uint64_t)f->compaction_backlog);
+    gauge(out, "holdfast_compaction_backlog_seconds", "How long an unfinished compaction has been pending.",
+          f->compaction_backlog_us / 1000000);
     gauge(out, "etcd_mvcc_db_open_read_transactions", "Open read transactions on kv.db.", f->open_reads);
     gauge(out, "etcd_debugging_mvcc_pending_events_total", "Watch events not yet delivered to clients.",
           f->clients.pending_events);
@@ -546,7 +550,7 @@ static void write_files(const struct node_metrics *f, struct buffer *out)
     gauge(out, "etcd_mvcc_db_total_size_in_use_in_bytes", "Size of kv.db without free pages.", used_bytes);
     if (f->space.free_bytes != 0) { /* there is no quota, but the free space limits growth just the same */
         gauge(out, "etcd_server_quota_backend_bytes", "Size of kv.db plus the free space on its file system.",
-              f->kv_db.file_bytes + f->space.free_bytes);
+              file_bytes + f->space.free_bytes);
     }
     times(out, "etcd_disk_wal_fsync_duration_seconds", "Latency of raft.db transactions, including the fsync.",
           &f->log_commit_us);

@@ -91,10 +91,13 @@ void mem_free(void *pointer)
     }
 }
 
-void mem_keep_freed(void)
+static int kept_bytes = HEAP_KEPT_BYTES_MAX; /* set before threads start */
+
+void mem_keep_freed(uint32_t cut_permille)
 {
-    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_BYTES_MAX);
-    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT_BYTES_MAX);
+    kept_bytes = (int)mem_cut(HEAP_KEPT_BYTES_MAX, cut_permille);
+    (void)mallopt(M_MMAP_THRESHOLD, (int)mem_cut(HEAP_BLOCK_BYTES_MAX, cut_permille));
+    (void)mallopt(M_TRIM_THRESHOLD, kept_bytes);
 }
 
 /* malloc_trim returns the gaps in all heaps, but the free end only of the main thread's heap. So this function also
@@ -105,5 +108,5 @@ void mem_give_back(void)
     (void)mallopt(M_TRIM_THRESHOLD, 0);
     void *volatile block = mem_alloc(HEAP_SHRINKING_BYTES); /* volatile: the compiler would remove both calls */
     mem_free(block);
-    mem_keep_freed();
+    (void)mallopt(M_TRIM_THRESHOLD, kept_bytes);
 }

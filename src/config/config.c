@@ -91,7 +91,7 @@ static bool may_be_missing(const struct config_key *key)
            key->type == CONFIG_NODES || (is_text(key) && (key->least == 0 || key->fallback != 0));
 }
 
-static void number_store(const struct config_key *key, void *owner, uint64_t value)
+void config_number_store(const struct config_key *key, void *owner, uint64_t value)
 {
     uint8_t *field = (uint8_t *)owner + key->offset;
     if (key->type == CONFIG_U64) {
@@ -109,7 +109,7 @@ static void number_store(const struct config_key *key, void *owner, uint64_t val
     }
 }
 
-static uint64_t number_fetch(const struct config_key *key, const void *owner)
+uint64_t config_number_fetch(const struct config_key *key, const void *owner)
 {
     const uint8_t *field = (const uint8_t *)owner + key->offset;
     uint64_t value = 0;
@@ -155,7 +155,7 @@ static enum err read_number(const struct config_key *key, const config_setting_t
         return config_refuse(at, line, "%s is %lld, out of range; expected %" PRIu64 " to %" PRIu64 " %s",
                              config_key_name(key, name, sizeof(name)), value, key->least, key->most, key->unit);
     }
-    number_store(key, owner, (uint64_t)value);
+    config_number_store(key, owner, (uint64_t)value);
     return OK;
 }
 
@@ -232,7 +232,7 @@ static enum err read_level(const struct config_key *key, const config_setting_t 
     const char *word = config_setting_get_string(setting);
     for (size_t i = 0; word != NULL && i < ARRAY_COUNT(levels); i++) {
         if (strcmp(levels[i].word, word) == 0) {
-            number_store(key, owner, levels[i].level);
+            config_number_store(key, owner, levels[i].level);
             return OK;
         }
     }
@@ -247,7 +247,7 @@ static enum err read_voters(const struct config_key *key, const config_setting_t
     char name[CONFIG_KEY_NAME_SIZE];
     const char *word = config_setting_get_string(setting);
     if (word != NULL && (word[0] == '\0' || strcmp(word, "auto") == 0)) {
-        number_store(key, owner, word[0] == '\0' ? CONFIG_VOTERS_LISTED : POLICY_VOTERS_AUTO);
+        config_number_store(key, owner, word[0] == '\0' ? CONFIG_VOTERS_LISTED : POLICY_VOTERS_AUTO);
         return OK;
     }
     int type = config_setting_type(setting);
@@ -256,7 +256,7 @@ static enum err read_voters(const struct config_key *key, const config_setting_t
         value = config_setting_get_int64(setting);
     }
     if (value >= 1 && (uint64_t)value <= key->most && value % 2 == 1) {
-        number_store(key, owner, (uint64_t)value);
+        config_number_store(key, owner, (uint64_t)value);
         return OK;
     }
     return config_refuse(at, config_setting_source_line(setting),
@@ -273,7 +273,7 @@ static enum err read_flag(const struct config_key *key, const config_setting_t *
                              "%s is neither true nor false; expected one of them",
                              config_key_name(key, name, sizeof(name)));
     }
-    number_store(key, owner, config_setting_get_bool(setting) != 0);
+    config_number_store(key, owner, config_setting_get_bool(setting) != 0);
     return OK;
 }
 
@@ -346,6 +346,16 @@ static const struct config_key *key_find(const char *group, const char *name)
     return NULL;
 }
 
+const struct config_key *config_key_at(size_t offset)
+{
+    const struct config_key *key = config_keys;
+    while (key->offset != offset || config_is_list(key->group)) {
+        key++;
+        ASSERT(key < config_keys + config_key_count);
+    }
+    return key;
+}
+
 #define KEY_LIST_MAX 512
 
 /* The keys of a group; at the top level the groups as well: "a, b, c". */
@@ -406,7 +416,7 @@ static enum err read_group(const char *group, const config_setting_t *holder, vo
                                  "%s is missing; expected the %s", config_key_name(key, text, sizeof(text)), key->text);
         }
         if (setting == NULL) {
-            number_store(key, owner, key->fallback);
+            config_number_store(key, owner, key->fallback);
             continue;
         }
         enum err error = read_value(key, setting, owner, at);
@@ -554,6 +564,7 @@ static enum err read_root(const config_setting_t *root, bool for_node, struct co
         }
     }
     c->remove_after_given = key_lines[key_find("membership", "remove_after_s") - config_keys] != 0;
+    config_memory_note_given(c, &lines);
     error = config_check(c, &lines, at);
     if (error != OK) {
         return error;
@@ -757,7 +768,7 @@ static void print_value(struct buffer *out, const struct config_key *key, const 
         print_text(out, (const char *)owner + key->offset);
         return;
     }
-    uint64_t value = number_fetch(key, owner);
+    uint64_t value = config_number_fetch(key, owner);
     if (key->type == CONFIG_LEVEL) {
         const char *word = config_level_word(value);
         ASSERT(word != NULL);

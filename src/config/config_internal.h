@@ -51,6 +51,11 @@ extern const size_t config_key_count;
 
 /* "key" or "group.key", for messages. Returns `out`. */
 const char *config_key_name(const struct config_key *key, char *out, size_t size);
+/* The setting at this offset of struct config. */
+const struct config_key *config_key_at(size_t offset);
+/* For settings that are numbers. owner: the struct that has the field. */
+uint64_t config_number_fetch(const struct config_key *key, const void *owner);
+void config_number_store(const struct config_key *key, void *owner, uint64_t value);
 /* Is this group of the table `members` or `partitions`? */
 bool config_is_list(const char *group);
 /* Appends the value as it would be in the file. For a key of a list, appends the whole list. */
@@ -139,5 +144,8 @@ MUST_USE enum err config_node_complete(struct config *c, const struct config_lin
  */
 MUST_USE enum err config_partitions_make(struct config *c, const struct config_partition *listed, size_t count,
                                          const struct config_problem *at);
+
+/* Sets c->memory.given. */
+void config_memory_note_given(struct config *c, const struct config_lines *lines);
 
 #endif

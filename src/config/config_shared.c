@@ -57,11 +57,7 @@ size_t config_shared(const struct config *c, struct config_setting out[CONFIG_SH
 {
     _Static_assert(ARRAY_COUNT(shared) <= CONFIG_SHARED_MAX, "each key has a place");
     for (size_t i = 0; i < ARRAY_COUNT(shared); i++) {
-        const struct config_key *key = config_keys;
-        while (key->offset != shared[i] || config_is_list(key->group)) {
-            key++;
-            ASSERT(key < config_keys + config_key_count);
-        }
+        const struct config_key *key = config_key_at(shared[i]);
         const char *word = word_in_force(c, key->offset);
         struct buffer value = {0};
         config_print_value(key, c, &value);

@@ -42,9 +42,8 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     struct kv *kv = mem_zalloc(sizeof(*kv));
     kv->reader = *reader;
     *reader = NULL;
-    kv->limits = *limits;
     overlay_init(&kv->overlay, (size_t)limits->cache_bytes_max);
-    kv->keys.bytes_max = (size_t)limits->key_cache_bytes_max;
+    kv_set_limits(kv, limits);
     key_counts_init(&kv->counts);
     lease_table_init(&kv->leases);
     kv->revision = meta->revision;

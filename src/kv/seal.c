@@ -79,6 +79,17 @@ void kv_set_batch_changes(struct kv *kv, uint64_t changes_max, uint64_t misses_m
     kv->limits.batch_misses_max = misses_max;
 }
 
+void kv_set_limits(struct kv *kv, const struct kv_limits *limits)
+{
+    kv->limits = *limits;
+    kv_reader_cut_cache(kv->reader, limits->memory_cut_permille);
+    overlay_set_cache(&kv->overlay, (size_t)limits->cache_bytes_max);
+    kv->keys.bytes_max = (size_t)limits->key_cache_bytes_max;
+    if (key_cache_bytes(&kv->keys) > kv->keys.bytes_max) {
+        key_cache_clear(&kv->keys);
+    }
+}
+
 struct kv_batch *kv_seal(struct kv *kv)
 {
     if (kv->open_entries == 0 || kv->sealed_number != 0 || kv_has_work(kv)) {
@@ -95,6 +106,7 @@ struct kv_batch *kv_seal(struct kv *kv)
     batch->revision = kv->revision;
     batch->compact_revision = kv->compact_revision;
     batch->cluster_time_us = kv->cluster_time_us;
+    batch->memory_cut_permille = kv->limits.memory_cut_permille;
     batch->digest = kv->digest;
     kv->sealed_beside_overlay =
         batch->current_count > 0 || batch->dropped.through != 0 || large_deletes_open_count(kv) > 0;
@@ -195,6 +207,12 @@ bool kv_awaits_flush(const struct kv *kv)
 bool kv_is_full(const struct kv *kv)
 {
     return kv_awaits_flush(kv) || waiting_bytes(kv) > kv->limits.overlay_bytes_max;
+}
+
+uint64_t kv_free_bytes(const struct kv *kv)
+{
+    uint64_t waiting = waiting_bytes(kv);
+    return kv->limits.overlay_bytes_max - MIN(waiting, kv->limits.overlay_bytes_max);
 }
 
 bool kv_is_reading(const struct kv *kv)

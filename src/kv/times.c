@@ -11,6 +11,7 @@
 #define TIME_MS_MAX       (INT64_C(1) << 62)
 #define TIME_NAME_MAX     32
 #define TIMES_TRIMMED_MAX 4096 /* marks that one entry removes at most; that takes a few milliseconds */
+#define GAP_PARTS         4    /* see kv_revision_ago */
 #define JUMP_KEPT_MS      INT64_C(86400000)
 
 static const struct time_mark *mark_at(const struct times *t, size_t at)
@@ -158,6 +159,21 @@ int64_t kv_marked_ms(const struct kv *kv)
 static enum clock_jump jump_before(const struct times *t, size_t at)
 {
     return at == 0 ? JUMP_NONE : stamp_jump(mark_at(t, at - 1)->stamp, mark_at(t, at)->stamp);
+}
+
+int64_t kv_revision_ago(const struct kv *kv, int64_t span_ms)
+{
+    const struct times *t = &kv->times;
+    int64_t left_ms = span_ms;
+    for (size_t at = t->count; span_ms > 0 && at-- > 1;) {
+        if (jump_before(t, at) == JUMP_NONE) {
+            left_ms -= MIN(mark_at(t, at)->stamp - mark_at(t, at - 1)->stamp, span_ms / GAP_PARTS);
+        }
+        if (left_ms <= 0) {
+            return mark_at(t, at - 1)->revision;
+        }
+    }
+    return 0;
 }
 
 static void encode(const struct times *t, size_t at, struct buffer *out)

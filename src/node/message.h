@@ -834,8 +834,9 @@ struct watch_create {
     struct bytes key, range_end;
     int64_t start_revision; /* 0: from now on */
     struct watch_options options;
-    uint64_t held; /* watchers that the client's user or address has already (pool_share.h) */
-    bool resumes;  /* multi -> watch: the watcher has begun earlier, so it may use history that is compacted but kept */
+    uint64_t held;     /* watchers that the client's user or address has already (pool_share.h) */
+    bool lacks_memory; /* it must be refused (spare_memory.h) */
+    bool resumes; /* multi -> watch: the watcher has begun earlier, so it may use history that is compacted but kept */
     bool handed_over; /* watch -> multi, after WATCH_HAND_OVER: the client has this watcher already, with this id */
 };
 

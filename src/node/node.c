@@ -361,6 +361,7 @@ void node_create_group(const struct config *config, const struct peer_hello *hel
         .overlay_bytes_max = config->kv.overlay_bytes_max,
         .cache_bytes_max = config->kv.cache_bytes_max,
         .key_cache_bytes_max = config->kv.key_cache_bytes_max,
+        .memory_cut_permille = config->memory.cut_permille,
     };
     const struct log_recovered *found = &stores->recovered;
     struct raft_actor_settings settings = {.config = *config, .hello = *hello, .actors = actors};

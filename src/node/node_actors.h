@@ -7,6 +7,7 @@
 #define HOLDFAST_NODE_ACTORS_H
 
 #include "message.h"
+#include "spare_memory.h"
 
 /* The actors that each group has for itself, in the order in which they close kv.db. The flush actor, which writes, is
  * last, because only then does SQLite remove the WAL. */
@@ -42,6 +43,7 @@ struct node_actors {
     struct actor *discovery;      /* NULL in the simulator */
     struct actor *certificates;   /* NULL without TLS, and in the simulator */
     struct credits *answer_bytes; /* limits the bytes of answers to reads; NULL in the simulator: no limit */
+    struct spare_memory spare;
     /* A replica needs the one credit of [0] for a slow scan of its kv.db, and that of [1] for a fast scan. So the
      * replicas take turns. NULL: they scan at the same time. */
     struct credits *scan_turns[2];

@@ -220,6 +220,26 @@ enum err db_maintain(struct db *db, bool idle)
     return error == OK ? checkpoint_slice(db) : error;
 }
 
+/* Readers that begin after a complete checkpoint read only the database file, so they do not pin the WAL. */
+enum err db_prepare_restart(struct db *db, bool *pinned)
+{
+    ASSERT(!db->in_transaction);
+    *pinned = false;
+    if (db->failed || wal_bytes(db) <= db->settings.limit_bytes) {
+        return OK;
+    }
+    enum err error = db->wal_copied ? OK : db_checkpoint(db);
+    if (error != OK || !db->wal_copied) {
+        *pinned = error == OK;
+        return error;
+    }
+    (void)sqlite3_busy_timeout(db->handle, 0);
+    int rc = copy_wal(db, SQLITE_CHECKPOINT_RESTART, UINT64_MAX, NULL, NULL);
+    (void)sqlite3_busy_timeout(db->handle, db->settings.busy_timeout_ms);
+    *pinned = (rc & 0xff) == SQLITE_BUSY;
+    return *pinned ? OK : db_error(db, rc, "checkpoint");
+}
+
 /* ---- giving pages back ------------------------------------------------------------------------ */
 
 static enum err count_of(struct db *db, sqlite3_stmt *pragma, uint64_t *out)

@@ -529,6 +529,14 @@ enum err db_set_cache(struct db *db, uint64_t kib)
     return db_execute(db, pragma);
 }
 
+uint64_t db_cache_bytes(struct db *db)
+{
+    int now = 0;
+    int most = 0;
+    (void)sqlite3_db_status(db->handle, SQLITE_DBSTATUS_CACHE_USED, &now, &most, 0);
+    return (uint32_t)now;
+}
+
 void db_release_idle(struct db *db)
 {
     (void)sqlite3_db_release_memory(db->handle);

@@ -140,6 +140,8 @@ void db_keep_wal(struct db *db);
 void db_close(struct db *db);
 /* Sets the limit of the cache, and frees the unchanged pages beyond it. ERR_IO, ERR_CORRUPT. */
 MUST_USE enum err db_set_cache(struct db *db, uint64_t kib);
+/* The memory that cached pages take, changed ones included. */
+uint64_t db_cache_bytes(struct db *db);
 /* Frees cached pages. */
 void db_release_idle(struct db *db);
 
@@ -216,6 +218,9 @@ void db_rollback(struct db *db);
 
 /* Call between transactions: runs at most one checkpoint, or one slice of it (checkpoint.c). */
 MUST_USE enum err db_maintain(struct db *db, bool idle);
+/* Call before a transaction. If the WAL is past its limit, this completes a checkpoint as far as readers allow.
+ * *pinned: a reader keeps the transaction from restarting the WAL. Errors are those of db_maintain. */
+MUST_USE enum err db_prepare_restart(struct db *db, bool *pinned);
 /*
  * Call between transactions: gives a slice of the file's free pages back to the file system, if there are enough.
  *

@@ -401,6 +401,16 @@ class Conditions(Examined):
             self.see("wal_pinned", "open at n1", n1)
         self.see(meanwhile=lambda: put(n1, os.urandom(8), bytes(MIB)))
 
+    def test_compaction_cannot_finish(self) -> None:
+        n1, n2, _ = self.begin()
+        with contextlib.closing(sqlite3.connect(damage.table_of(n1), isolation_level=None, timeout=60)) as db:
+            db.execute("BEGIN IMMEDIATE")
+            put(n2)
+            self.ctl("compact", str(n2.client.status().header.revision))
+            e2e.wait_until(lambda: damage.metric(n1, "compaction_backlog_revisions") > 0, "n1 has a backlog")
+            self.let_pass(901)
+            self.see("compaction_behind", "Compaction at n1 has been pending", n1)
+
     def test_a_client_opens_many_connections(self) -> None:
         n1, _, _ = self.begin()
         resource.prlimit(n1.pid, resource.RLIMIT_NOFILE, (400, 400))

@@ -41,7 +41,8 @@ struct disk_faults {
     uint32_t stall;            /* xSync takes stall_us instead */
     uint64_t sync_us_min, sync_us_max;
     uint64_t stall_us;
-    bool full; /* writes that make a file longer fail with SQLITE_FULL */
+    uint64_t table_byte_ns; /* the time to write a byte of a kv.db or its write-ahead log */
+    bool full;              /* writes that make a file longer fail with SQLITE_FULL */
 };
 
 enum disk_cut {

@@ -163,6 +163,9 @@ static int sim_write(sqlite3_file *file, const void *data, int size, sqlite3_int
     if (part > 0) {
         disk_inode_write(h->inode, (uint64_t)offset, data, part);
     }
+    if (h->unit->faults.table_byte_ns != 0 && strstr(h->name, "/kv-") != NULL) {
+        d->hooks.spend_us(d->hooks.context, part * h->unit->faults.table_byte_ns / 1000);
+    }
     d->figures.writes++;
     d->figures.bytes_written += part;
     return result;

@@ -11,17 +11,17 @@
 #include "node/client/access/access.h"
 #include "node/client/rpc/client_methods.h"
 #include "node/service/password_actor.h"
-#include "rpc.pb-c.h"
 
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define PORT_ACT       9999 /* the kind of a message; no actor uses it */
-#define PORT_CALLS_MAX 16
-#define FUNCTIONS_MAX  8
-#define CREDITS        (UINT64_C(1) << 30)
+#define PORT_ACT        9999 /* the kind of a message; no actor uses it */
+#define PORT_CALLS_MAX  16
+#define FLOOD_CALLS_MAX 32768
+#define FUNCTIONS_MAX   10
+#define CREDITS         (UINT64_C(1) << 30)
 
 struct port_act {
     struct msg base;
@@ -40,8 +40,8 @@ struct port {
     struct client_connection connection;
     struct port_slot slots[PORT_CALLS_MAX];
     struct client_connection flood_connection;
-    struct port_slot *flood_slots; /* they have no client */
-    size_t flood_count;
+    struct port_slot *flood_slots; /* NULL until the first port_flood */
+    size_t flood_next;
     struct grpc_link link;
     struct port_call *link_call;  /* NULL: none */
     uint64_t link_until_us;       /* the deadline of that call at its client, in true time */
@@ -75,7 +75,7 @@ static void answer_commit(struct client_actor *a, struct client_call *call)
 {
     const struct port_slot *slot = call->carrier;
     UNUSED(a);
-    if (slot->client != NULL) {
+    if (slot->client != NULL && slot->client->handlers->message != NULL) {
         slot->client->handlers->message(slot->client, view_of(ports->answer.data, ports->answer.size));
     }
 }
@@ -198,53 +198,43 @@ void port_leave(struct port_call *call)
 
 /* ---- a flood -------------------------------------------------------------------------------------- */
 
-static struct port *port_with(const struct client_actor *a);
-
-static void finish_flood_call(struct client_actor *a, struct client_call *call)
+void port_flood(struct port *port, struct port_call *call, enum method_kind method, uint64_t timeout_us,
+                const ProtobufCMessage *message)
 {
-    port_with(a)->facts.flood_served++;
-    call_close(a, call);
-}
-
-void port_flood(struct port *port, size_t count)
-{
-    static struct call_transport counting;
     struct client_actor *a = port->actor;
-    ASSERT(port->flood_slots == NULL && actor_self() == a->actor);
-    counting = transport;
-    counting.finish = finish_flood_call;
-    struct party *address = party_take(&a->shared.parties, LOAD_ADDRESSES, view_of_text("flood"));
-    port->flood_connection =
-        (struct client_connection){.fd = -1, .shared = &a->shared, .address = address, .party = party_keep(address)};
-    port->flood_slots = mem_zalloc(count * sizeof(*port->flood_slots));
-    port->flood_count = count;
-
-    uint8_t bounds[] = "yz";
-    Etcdserverpb__RangeRequest list = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    list.key = (ProtobufCBinaryData){.len = 1, .data = &bounds[0]};
-    list.range_end = (ProtobufCBinaryData){.len = 1, .data = &bounds[1]};
-    struct bytes bytes = packed(&list.base);
-    struct http_fields fields = {0};
-    const struct call_request request = {.transport = &counting,
-                                         .ops = ops_of_method(METHOD_RANGE),
-                                         .method = method_of_kind(METHOD_RANGE),
-                                         .timeout_us = UINT64_MAX,
-                                         .fields = &fields};
-    for (struct port_slot *slot = port->flood_slots; slot < port->flood_slots + count; slot++) {
-        struct rpc_error error;
-        slot->call = call_admit(a, &port->flood_connection, &request, &error);
-        ASSERT(slot->call != NULL);
-        slot->call->carrier = slot;
-        call_dispatch(a, slot->call, bytes_view(&bytes));
+    ASSERT(actor_self() == a->actor);
+    if (port->flood_slots == NULL) {
+        struct party *address = party_take(&a->shared.parties, LOAD_ADDRESSES, view_of_text("flood"));
+        port->flood_connection = (struct client_connection){
+            .fd = -1, .shared = &a->shared, .address = address, .party = party_keep(address)};
+        port->flood_slots = mem_zalloc(FLOOD_CALLS_MAX * sizeof(*port->flood_slots));
     }
+    struct http_fields fields = {0};
+    struct rpc_error error;
+    const struct call_request request = {.transport = &transport,
+                                         .ops = ops_of_method(method),
+                                         .method = method_of_kind(method),
+                                         .timeout_us = timeout_us,
+                                         .fields = &fields};
+    struct client_call *admitted = call_admit(a, &port->flood_connection, &request, &error);
+    if (admitted == NULL) {
+        call->handlers->ended(call, error_of(error));
+        return;
+    }
+    struct port_slot *slot = &port->flood_slots[port->flood_next++ % FLOOD_CALLS_MAX];
+    ASSERT(slot->call == NULL);
+    *slot = (struct port_slot){.call = admitted, .client = call};
+    admitted->carrier = slot;
+    struct bytes bytes = packed(message);
+    call_dispatch(a, admitted, bytes_view(&bytes));
     bytes_free(&bytes);
 }
 
 static void end_flood(struct port *port)
 {
-    for (size_t i = 0; i < port->flood_count; i++) {
+    for (size_t i = 0; port->flood_slots != NULL && i < FLOOD_CALLS_MAX; i++) {
         if (port->flood_slots[i].call != NULL) {
-            call_close(port->actor, port->flood_slots[i].call);
+            end_call(port->actor, port->flood_slots[i].call, ERR_CLOSED);
         }
     }
     mem_free(port->flood_slots);

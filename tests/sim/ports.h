@@ -24,7 +24,7 @@ struct port_call;
 #define PORT_SEND_AGAIN ERR_PROTOCOL
 
 struct port_handlers {
-    /* One message of the answer; borrowed. */
+    /* One message of the answer; borrowed. May be NULL for port_flood. */
     void (*message)(struct port_call *call, struct view message);
     /* The call is over. ERR_TIMEOUT: its outcome is unknown. ERR_CLOSED: the same, because the node has ended. */
     void (*ended)(struct port_call *call, enum err error);
@@ -50,7 +50,6 @@ struct port_facts {
     bool serves;              /* it accepts calls */
     bool sends_away;          /* a client that knows other nodes uses those */
     bool partitioned;         /* it has a map */
-    size_t flood_served;      /* the lists of port_flood that have succeeded */
     uint64_t leaderless_us;   /* by its own clock, it has known no leader for so long */
     uint64_t rights_revision; /* of its copy of the users and roles */
     uint64_t
@@ -78,8 +77,9 @@ void port_send(struct port_call *call, const ProtobufCMessage *message);
  * the connection. */
 void port_call_by_grpc(struct port *port, struct port_call *call, enum method_kind method, const char *token,
                        uint64_t timeout_us, const ProtobufCMessage *request, uint64_t delay_us);
-/* A client with another address sends so many lists at once. Once in the life of a port. */
-void port_flood(struct port *port, size_t count);
+/* A unary call of a client with another address, which may have thousands of them. It may end before this returns. */
+void port_flood(struct port *port, struct port_call *call, enum method_kind method, uint64_t timeout_us,
+                const ProtobufCMessage *message);
 /* The client leaves. No handler is called any more. */
 void port_leave(struct port_call *call);
 /* GET /health. `answered` is not called if the connection ends without an answer. One question is under way at most. */

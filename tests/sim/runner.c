@@ -820,13 +820,13 @@ void actor_destroy(struct actor *a)
 /* ---- credits ------------------------------------------------------------------------------------------------ */
 
 struct credits {
-    uint64_t left;
+    uint64_t left, total;
 };
 
 struct credits *credits_create(uint64_t total)
 {
     struct credits *c = mem_alloc(sizeof(*c));
-    c->left = total;
+    c->left = c->total = total;
     return c;
 }
 
@@ -847,6 +847,11 @@ bool credits_take(struct credits *c, uint64_t count)
 void credits_give(struct credits *c, uint64_t count)
 {
     c->left += count;
+}
+
+uint64_t credits_taken(const struct credits *c)
+{
+    return c->total - c->left;
 }
 
 uint64_t credits_left(const struct credits *c)

@@ -31,6 +31,7 @@ static const struct {
     {scenarios_sick, &scenarios_sick_count},
     {scenarios_costs, &scenarios_costs_count},
     {scenarios_limits, &scenarios_limits_count},
+    {scenarios_load, &scenarios_load_count},
     {scenarios_clones, &scenarios_clones_count},
     {scenarios_catch_up, &scenarios_catch_up_count},
 };

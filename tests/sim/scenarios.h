@@ -13,6 +13,7 @@
  *     scenarios_whole.c    the traps of partitions that concern data
  *     scenarios_pauses.c   how long clients wait if a node is killed in a split, merge, move or transaction
  *     scenarios_limits.c   the time limits of membership changes, hung disks, frozen leaders and floods
+ *     scenarios_load.c     bounded files at full load, and goodput under overload
  *     scenarios_repeats.c  clients that repeat calls and require a leader, as etcd's Go client does
  *     scenarios_wide.c     leases with more keys than one revision can number
  *     scenarios_revisions.c  late answers about revisions
@@ -59,6 +60,8 @@ extern const struct scenario scenarios_pauses[];
 extern const size_t scenarios_pauses_count;
 extern const struct scenario scenarios_limits[];
 extern const size_t scenarios_limits_count;
+extern const struct scenario scenarios_load[];
+extern const size_t scenarios_load_count;
 extern const struct scenario scenarios_repeats[];
 extern const size_t scenarios_repeats_count;
 extern const struct scenario scenarios_wide[];

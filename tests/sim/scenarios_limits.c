@@ -6,6 +6,8 @@
 #include "scenarios.h"
 #include "whole.h"
 
+#include "rpc.pb-c.h"
+
 #include <string.h>
 
 #define WAIT_MS        60000
@@ -183,14 +185,32 @@ static void charge_reply(struct cluster *c, struct actor *to, const struct msg *
     }
 }
 
-static void flood(struct port *port)
+static size_t lists_served;
+
+static void on_list_ended(struct port_call *call, enum err error)
 {
-    port_flood(port, FLOOD_LISTS);
+    UNUSED(call);
+    lists_served += error == OK;
 }
 
-static bool flood_is_served(const struct cluster *c, size_t node)
+static void flood(struct port *port)
 {
-    return port_facts(port_of(c, node, 0)).flood_served == FLOOD_LISTS;
+    static const struct port_handlers handlers = {.ended = on_list_ended};
+    static struct port_call call = {.handlers = &handlers};
+    uint8_t bounds[] = "yz";
+    Etcdserverpb__RangeRequest list = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    list.key = (ProtobufCBinaryData){.len = 1, .data = &bounds[0]};
+    list.range_end = (ProtobufCBinaryData){.len = 1, .data = &bounds[1]};
+    lists_served = 0;
+    for (size_t i = 0; i < FLOOD_LISTS; i++) {
+        port_flood(port, &call, METHOD_RANGE, UINT64_MAX, &list.base);
+    }
+}
+
+static bool flood_is_served(const struct cluster *c, size_t count)
+{
+    UNUSED(c);
+    return lists_served == count;
 }
 
 static void lease_outlives_a_flood(struct cluster *c)
@@ -202,7 +222,7 @@ static void lease_outlives_a_flood(struct cluster *c)
     c->scenario_state.sent = charge_reply;
     port_later(port_of(c, node, 0), 0, flood);
     keep_alive(c, node, lease, FLOOD_LISTS * REPLY_US / 1000);
-    stage_wait(c, flood_is_served, node, WAIT_MS, "all lists of the flood are served");
+    stage_wait(c, flood_is_served, FLOOD_LISTS, WAIT_MS, "all lists of the flood are served");
     c->scenario_state.sent = NULL;
     (void)expect_no_pause(c, "a flood");
     for (const struct whole_op *op = c->whole->ops + first_op; op < c->whole->ops + c->whole->op_count; op++) {

@@ -16,6 +16,7 @@ import os
 import random
 import shutil
 import signal
+import subprocess
 import threading
 from collections.abc import Callable
 from typing import Any
@@ -48,6 +49,9 @@ FAULT_S = (0.2, 4.0)  # shorter and longer than an election
 PROGRESS = 30  # acknowledged puts between two faults
 CALL_LIMIT_S = 3
 LOG_BYTES_MAX = 4 << 20
+FULL_LOAD = ("--key-count", "2000", "--value-size", "2048", "--connections", "5", "--streams", "50", "--duration", "600s")
+FULL_LOAD_PUTS, FULL_LOAD_COMPACTIONS = 5000, 6  # puts between two compactions, at least
+UNFLUSHED_KIB = 128 << 10
 BAD_EVENTS = ("members differ", "is damaged", "log damaged", "files were put back", "database error", "has lost writes")
 
 
@@ -175,6 +179,8 @@ class Rounds:
     def run(self, planted: bool = False) -> None:
         """planted: in place of all other faults, the cluster loses its data before the checks."""
         self.number += 1
+        if self.number % 2 == 0:
+            self.write_at_full_load()
         self.doing = "the start of the load"
         emptied = self.ask("KV", "DeleteRange", key=ALL_KEYS[0], range_end=ALL_KEYS[1]).header.revision
         with contextlib.ExitStack() as clients:
@@ -202,6 +208,28 @@ class Rounds:
             for name, samples in self.samples.items():
                 samples.append(leaks.measure(self.cluster[name].pid, self.cluster[name].data_dir))
 
+    def write_at_full_load(self) -> None:
+        """Each compaction starts when the last has finished. If they fell behind, each would let the files grow more."""
+        self.doing = "full load"
+        node = self.cluster["n1"]
+        sizes: list[int] = []
+        words = [e2e.HOLDFASTCTL, "-e", self.cluster.endpoints, *self.cluster.root.options, "bench", "put", *FULL_LOAD]
+
+        def revision() -> int:
+            return int(self.ask("KV", "Range", key=b"bench/").header.revision)
+
+        with e2e.start_process(words, stdout=subprocess.DEVNULL) as load:
+            try:
+                while len(sizes) < FULL_LOAD_COMPACTIONS and not self.ended.is_set():
+                    goal = revision() + FULL_LOAD_PUTS
+                    e2e.wait_until(lambda: revision() >= goal, "puts go on at full load", every_s=0.1)
+                    self.compact(goal, physical=True)
+                    sizes.append(leaks.measure(node.pid, node.data_dir)["KiB in files"])
+                    assert sizes[-1] < 2 * max(sizes[:2]) + UNFLUSHED_KIB, f"the files grow at full load, in KiB: {sizes}"
+            finally:
+                load.kill()
+        self.operations["compactions at full load"] += len(sizes)
+
     def begin_load(self, clients: contextlib.ExitStack) -> None:
         """The keys have the number of the round, because a write without an answer may still happen in the next round."""
         self.leases = {}
@@ -221,8 +249,8 @@ class Rounds:
         e2e.wait_until(lambda: all(watcher.begun for stream in self.streams for watcher in stream.watchers), "the watchers are created")
         self.wait_for_progress()
 
-    def compact(self, revision: int) -> None:
-        request = self.root.rpc.CompactionRequest(revision=revision)
+    def compact(self, revision: int, physical: bool = False) -> None:
+        request = self.root.rpc.CompactionRequest(revision=revision, physical=physical)
 
         def compacted() -> bool:
             refusal = users.refusal(self.root.call, "/etcdserverpb.KV/Compact", request, self.root.rpc.CompactionResponse)

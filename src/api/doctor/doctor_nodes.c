@@ -11,6 +11,7 @@
 
 #define SLOW_SYNCS_MIN         10
 #define PINNED_S               60
+#define COMPACTION_BACKLOG_S   900
 #define CLOCK_MS               2000
 #define CERTIFICATE_CRITICAL_S (2 * DAY_S)
 
@@ -76,6 +77,13 @@ static void check_files(struct doctor *d, const struct doctor_member *m)
                       "Stop the process that is reading the node's database files, such as sqlite3.",
                       "A read transaction has been open at %s for %s, so a write-ahead log keeps growing.", m->name,
                       phrase_of_seconds(f->wal_pinned_s).text);
+    }
+    if (f->compaction_backlog_s > COMPACTION_BACKLOG_S) {
+        doctor_report(d, "compaction_behind", WARNING, m,
+                      "This resolves itself after a very large compaction. Otherwise check the disk, "
+                      "and look for a slow reader with `holdfastctl clients`.",
+                      "Compaction at %s has been pending for %s, with a backlog of %" PRId64 " revisions.", m->name,
+                      phrase_of_seconds(f->compaction_backlog_s).text, f->compaction_backlog);
     }
     if (f->open_files < f->open_files_max && f->open_files > f->open_files_max / 5 * 4) {
         doctor_report(d, "many_open_files", WARNING, m, OPEN_FILES_ADVICE,

@@ -132,6 +132,8 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
     out.recent_syncs = metrics->recent_syncs;
     out.recent_slow_syncs = metrics->recent_slow_syncs;
     out.wal_pinned_s = MAX(pinned_s(&metrics->log_db), pinned_s(&metrics->kv_db));
+    out.compaction_backlog = metrics->compaction_backlog;
+    out.compaction_backlog_s = metrics->compaction_backlog_us / 1000000;
     out.open_files = (uint64_t)MAX(process->open_fds, 0);
     out.open_files_max = (uint64_t)MAX(process->max_fds, 0);
     out.restart_keys = memcpy(restart_keys, config->restart_keys, sizeof(restart_keys));

@@ -229,6 +229,12 @@ static void clean_evict(struct overlay *o, const struct overlay_node *keep)
     }
 }
 
+void overlay_set_cache(struct overlay *o, size_t cache_bytes_max)
+{
+    o->cache_bytes_max = cache_bytes_max;
+    clean_evict(o, NULL);
+}
+
 bool overlay_is_full(const struct overlay *o)
 {
     return o->cache_bytes >= o->cache_bytes_max - o->cache_bytes_max / OVERLAY_FULL_MARGIN_SHARE;

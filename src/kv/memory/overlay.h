@@ -121,6 +121,8 @@ struct overlay {
 };
 
 void overlay_init(struct overlay *o, size_t cache_bytes_max);
+/* Changes the limit of the cache, and evicts what exceeds it. */
+void overlay_set_cache(struct overlay *o, size_t cache_bytes_max);
 void overlay_free(struct overlay *o);
 /* Frees the cache, unless its limit is above OVERLAY_IDLE_BYTES_MAX. */
 void overlay_release_idle(struct overlay *o);

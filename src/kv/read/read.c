@@ -226,6 +226,7 @@ static bool run_begin(struct kv *kv, struct kv_read *read)
         result->applied_index = kv->applied_index;
         result->compact_revision = group_transfer_compacted(kv);
         result->hold_revision = kv->backups.status.last.report.hold_revision;
+        result->earlier_revision = kv_revision_ago(kv, q->lookback_ms);
         return false;
     case QUERY_TIMES:
     case QUERY_BACKUP_STATE:

@@ -15,6 +15,7 @@
  */
 #include "apply_actor.h"
 
+#include "apply_pace.h"
 #include "apply_reads.h"
 #include "auth_report.h"
 #include "auto_compact.h"
@@ -60,6 +61,8 @@ struct apply_actor {
     struct apply_entries **blocks; /* waiting to be applied, in order */
     size_t block_first, block_count, block_capacity;
     size_t entry_at; /* next entry of the first block */
+    struct apply_pace pace;
+    bool is_flush_behind; /* entries have waited for the last batch, so the next one is due at once */
 
     struct apply_reads reads;
 
@@ -77,7 +80,8 @@ struct apply_actor {
 
     struct waiting_compaction *compactions; /* in the order of their revisions */
     size_t compaction_count, compaction_capacity;
-    int64_t compacted_revision; /* rows that compaction up to this revision removes are deleted from kv.db */
+    int64_t compacted_revision;         /* rows that compaction up to this revision removes are deleted from kv.db */
+    struct auto_compact_sample backlog; /* an unfinished compaction, unless compacted_revision has reached it */
 
     struct auto_compact auto_compact;
     int64_t compaction_told; /* the compacted revision that the multi actor was told last */
@@ -153,7 +157,8 @@ static void hold_rows(struct apply_actor *a)
 static void adapt_batches(struct apply_actor *a, uint64_t took_us, uint64_t changes, uint64_t pages)
 {
     if (a->adapts_changes) {
-        kv_set_batch_changes(a->kv, batch_changes(changes, pages), BATCH_PAGES);
+        uint32_t cut = kv_limits_of(a->kv)->memory_cut_permille;
+        kv_set_batch_changes(a->kv, mem_cut(batch_changes(changes, pages), cut), mem_cut(BATCH_PAGES, cut));
     }
     if (a->adapts_age) {
         kv_set_batch_age(a->kv, batch_age_us(took_us));
@@ -187,7 +192,7 @@ static void take_logged(struct apply_actor *a, uint64_t sequence)
 static void seal_if_due(struct apply_actor *a, uint64_t now_us)
 {
     bool watchers_wait = kv_committed_revision(a->kv) < a->watchers.seal_through;
-    bool due = kv_should_seal(a->kv, now_us) || snapshot_waits(a) || watchers_wait || a->stopping;
+    bool due = kv_should_seal(a->kv, now_us) || snapshot_waits(a) || watchers_wait || a->is_flush_behind || a->stopping;
     if (a->installing || !due) {
         return;
     }
@@ -196,6 +201,7 @@ static void seal_if_due(struct apply_actor *a, uint64_t now_us)
     if (batch != NULL) {
         a->sealed_index = batch->applied_index;
         a->sealed_us = now_us;
+        a->is_flush_behind = false;
         struct flush_batch *flush = MSG_NEW(struct flush_batch, FLUSH_BATCH, release_flush_batch);
         flush->group = a->links->group;
         flush->batch = batch;
@@ -216,6 +222,14 @@ static void answer_compactions(struct apply_actor *a, int64_t revision)
     a->compaction_count -= done;
     for (size_t i = 0; done > 0 && i < a->compaction_count; i++) {
         a->compactions[i] = a->compactions[done + i];
+    }
+}
+
+/* Follows one unfinished compaction at a time, to tell the age of the backlog. */
+static void track_backlog(struct apply_actor *a, uint64_t now_us)
+{
+    if (a->backlog.revision <= a->compacted_revision) {
+        a->backlog = (struct auto_compact_sample){.at_us = now_us, .revision = kv_compact_revision(a->kv)};
     }
 }
 
@@ -301,13 +315,29 @@ static void tell_times(struct apply_actor *a)
     }
 }
 
-/* Apply entries until none is left or the overlay is full. */
+/* A backlog of entries must not fill the overlay with one batch, which would leave nothing to pace. Pacing would not
+ * help while another process has locked kv.db or the disk is full. */
+static void keep_pace(struct apply_actor *a, uint64_t now_us)
+{
+    if (a->flushed_index == a->sealed_index) {
+        a->pace.unpaid_bytes = 0;
+        seal_if_due(a, now_us);
+    } else if (!a->flush_stalled) {
+        apply_pace_step(&a->pace, kv_free_bytes(a->kv), a->sealed_us, now_us);
+    }
+}
+
+/* Apply entries until none is left, the overlay is full, or the pace calls for a pause. */
 static void apply_waiting(struct apply_actor *a, uint64_t now_us)
 {
     uint64_t begun_us = actor_stopwatch_us();
     while (a->block_count > 0 && !a->installing) {
         struct apply_entries *block = a->blocks[a->block_first];
         while (a->entry_at < block->entries->count) {
+            if (now_us < a->pace.next_us) {
+                watch_sender_flush(&a->watchers, a->kv);
+                return;
+            }
             if (!make_room(a)) {
                 seal_if_due(a, now_us);
                 if (!a->overlay_full_logged && !kv_awaits_flush(a->kv)) {
@@ -358,6 +388,9 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             }
             if (a->taken.count > 0 && kv_prepared(a->kv) == 0) {
                 refused_writes_next(&a->taken, a->links);
+            }
+            if (apply_pace_count(&a->pace, e->data.size)) {
+                keep_pace(a, now_us);
             }
             if (a->watchers.held_count >= APPLY_REPLIES_HELD_MAX) {
                 watch_sender_flush(&a->watchers, a->kv);
@@ -542,7 +575,7 @@ static void take_status(struct apply_actor *a, struct node_status *status)
 }
 
 /* The numbers of all groups are added up, but the applied index belongs to the log of group 0. */
-static void add_metrics(struct apply_actor *a, struct node_metrics *metrics)
+static void add_metrics(struct apply_actor *a, struct node_metrics *metrics, uint64_t now_us)
 {
     struct metrics_group *group = node_metrics_group(metrics, a->links->group);
     uint64_t overlay_bytes = 0;
@@ -555,6 +588,9 @@ static void add_metrics(struct apply_actor *a, struct node_metrics *metrics)
         metrics->compact_revision = kv_compact_revision(a->kv);
     }
     metrics->revision = MAX(group->revision, metrics->revision);
+    track_backlog(a, now_us);
+    metrics->compaction_backlog = MAX(metrics->compaction_backlog, kv_compact_revision(a->kv) - a->compacted_revision);
+    metrics->compaction_backlog_us = MAX(metrics->compaction_backlog_us, now_us - a->backlog.at_us);
     metrics->overlay_bytes += overlay_bytes;
     metrics->key_cache_bytes += kv_key_cache_bytes(a->kv);
     metrics->lease_count += kv_lease_count(a->kv);
@@ -581,6 +617,8 @@ static void take_flushed(struct apply_actor *a, const struct apply_flushed *m, u
     a->flushed_index = a->sealed_index;
     forward_snapshots(a);
     kv_flushed(a->kv, m->batch_number);
+    a->is_flush_behind = a->block_count > 0;
+    apply_pace_on_flushed(&a->pace, now_us - a->sealed_us);
     adapt_batches(a, now_us - a->sealed_us, m->changes, m->pages);
     if (a->overlay_full_logged && !kv_is_full(a->kv)) {
         log_event(LOG_NOTICE, "apply continues", "applied=%" PRIu64, kv_applied_index(a->kv));
@@ -599,6 +637,21 @@ static void condemn(const struct apply_actor *a, const struct apply_condemn *m)
         enum err marked = kv_mark_damaged(a->kv, &reason);
         table_is_damaged(a->links->group, marked, reason);
     }
+}
+
+static void on_reload(struct apply_actor *a, const struct config *config)
+{
+    auto_compact_set(&a->auto_compact, config->compaction.keep_s, config->compaction.keep_revisions);
+    struct kv_limits limits = *kv_limits_of(a->kv);
+    if (limits.memory_cut_permille == config->memory.cut_permille) {
+        return;
+    }
+    limits.memory_cut_permille = config->memory.cut_permille;
+    limits.batch_bytes_max = config->kv.flush_bytes_max;
+    limits.overlay_bytes_max = config->kv.overlay_bytes_max;
+    limits.cache_bytes_max = config->kv.cache_bytes_max;
+    limits.key_cache_bytes_max = config->kv.key_cache_bytes_max;
+    kv_set_limits(a->kv, &limits);
 }
 
 static void handle(void *self, struct msg *m, uint64_t now_us)
@@ -620,7 +673,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         take_status(a, (struct node_status *)m);
         return;
     case APPLY_METRICS:
-        add_metrics(a, (struct node_metrics *)m);
+        add_metrics(a, (struct node_metrics *)m, now_us);
         return;
     case APPLY_SNAPSHOT:
         take_snapshot(a, (struct snapshot_request *)m);
@@ -669,11 +722,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case APPLY_CONDEMN:
         condemn(a, (const struct apply_condemn *)m);
         break;
-    case APPLY_RELOAD: {
-        const struct config *config = &((const struct reloaded *)m)->config;
-        auto_compact_set(&a->auto_compact, config->compaction.keep_s, config->compaction.keep_revisions);
+    case APPLY_RELOAD:
+        on_reload(a, &((const struct reloaded *)m)->config);
         break;
-    }
     case APPLY_WATCH:
         watch_sender_take(&a->watchers, a->kv, (const struct apply_watch *)m);
         break;
@@ -693,6 +744,9 @@ static uint64_t next_deadline_us(const struct apply_actor *a, uint64_t now_us)
     if (a->watchers.grace.next_us != 0 && a->watchers.grace.next_us < at_us) {
         at_us = a->watchers.grace.next_us;
     }
+    if (a->block_count > 0 && !a->installing && !kv_is_full(a->kv)) {
+        at_us = MIN(a->pace.next_us, at_us);
+    }
     uint64_t read_us = reads_deadline_us(&a->reads, now_us);
     return MIN(read_us, at_us);
 }
@@ -700,6 +754,10 @@ static uint64_t next_deadline_us(const struct apply_actor *a, uint64_t now_us)
 /* Propose a compaction if history is old enough and this node leads. */
 static void propose_compaction(struct apply_actor *a, uint64_t now_us)
 {
+    if (now_us < a->auto_compact.next_us) {
+        return;
+    }
+    a->auto_compact.marked_revision = kv_revision_ago(a->kv, auto_compact_lookback_ms(&a->auto_compact, now_us));
     a->auto_compact.hold_revision = kv_backup_status(a->kv)->last.report.hold_revision;
     int64_t revision =
         auto_compact_step(&a->auto_compact, now_us, kv_revision(a->kv), kv_compact_revision(a->kv), a->leases.leads);
@@ -770,6 +828,7 @@ static void flush(void *self, uint64_t now_us)
     }
     map_report_look(&a->map, a->kv, a->links);
     tell_compaction(a);
+    track_backlog(a, now_us);
     compaction_grace_step(&a->watchers.grace, a->kv, now_us, a->compaction_count > 0, a->watchers.epoch != 0);
     watch_sender_update(&a->watchers, a->kv); /* a flush or a compaction may be new */
     seal_if_due(a, now_us);
@@ -787,6 +846,7 @@ static void flush(void *self, uint64_t now_us)
 static void expired(void *self, uint64_t now_us)
 {
     struct apply_actor *a = self;
+    apply_waiting(a, now_us);
     reads_wake(&a->reads, a->kv, now_us);
 }
 

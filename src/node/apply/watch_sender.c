@@ -4,6 +4,11 @@
 
 #include "apply_reads.h"
 
+static uint64_t bytes_max(const struct kv *kv)
+{
+    return mem_cut(WATCH_CHANGES_BYTES_MAX, kv_limits_of(kv)->memory_cut_permille);
+}
+
 void watch_sender_init(struct watch_sender *s, const struct kv *kv, const struct node_actors *links, uint64_t grace_us)
 {
     *s = (struct watch_sender){.links = links, .grace.wait_us = grace_us};
@@ -39,7 +44,7 @@ static void send_changes(struct watch_sender *s, struct kv *kv, int64_t revision
     m->bytes = sizeof(*m) + event_block_bytes(&m->events);
     s->bytes += m->bytes;
     compaction_grace_tell(&s->grace, s->bytes);
-    s->paused = s->bytes > WATCH_CHANGES_BYTES_MAX;
+    s->paused = s->bytes > bytes_max(kv);
     m->paused = s->paused;
     if (s->paused) {
         kv_events_want(kv, false);
@@ -143,7 +148,7 @@ void watch_sender_take(struct watch_sender *s, struct kv *kv, const struct apply
     ASSERT(m->taken_bytes <= s->bytes);
     s->bytes -= m->taken_bytes;
     compaction_grace_heard(&s->grace, m->taken_bytes);
-    if (s->paused && s->bytes < WATCH_CHANGES_BYTES_MAX / 2) {
+    if (s->paused && s->bytes < bytes_max(kv) / 2) {
         start_recording(s, kv);
     }
 }

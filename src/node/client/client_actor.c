@@ -46,6 +46,7 @@ static void started(void *self, uint64_t now_us)
     routes_init(&a->routes, a->links, a->links->multi, a->config.partitions != NULL || a->links->starts_with_map);
     a->watch = routes_find(&a->routes, ROUTE_MULTI)->watch;
     a->shared.actor = a->actor;
+    a->shared.spare = a->links->spare;
     if (a->index >= a->links->checking_count) { /* no CLIENT_AUTH will come */
         a->auth = auth_create();
     }
@@ -124,7 +125,9 @@ static void open_connection(struct client_actor *a, struct client_socket *socket
     /* The listener has taken the credit already. */
     uint64_t reserve = a->config.client_connections_max / POOL_RESERVE_CONNECTIONS;
     if (!c->metrics_port && !pool_allows(credits_left(a->connections), reserve, c->address->connections - 1, 0)) {
-        connection_turn_away(c, now_us);
+        connection_turn_away(c, "few are left, and this address has more than that", now_us);
+    } else if (!c->metrics_port && !connection_fits_memory(c)) {
+        connection_turn_away(c, "memory is low", now_us);
     }
 }
 
@@ -439,12 +442,13 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
         .expired = connection_is_due,
         .bytes = a->bytes,
         .bytes_max = settings->config.client_bytes_in_flight_max,
+        .waiting_bytes_max = mem_cut(CONNECTIONS_WAITING_BYTES, settings->config.memory.cut_permille),
         .input = mem_alloc(CONNECTION_INPUT_BYTES),
         .probes_only = settings->state.port != PORT_SERVES,
         .name_is_user = settings->config.client_tls.name_is_user,
     };
     take_config(a, &settings->config);
-    turns_init(&a->turns, &a->config, &a->shared.parties, &a->deadlines);
+    turns_init(&a->turns, &a->config, &a->shared.parties, &a->deadlines, &a->now_us);
     certificates_copy(&a->shared.certificates, &settings->certificates);
     char name[32];
     (void)snprintf(name, sizeof name, "client-%zu", a->index);

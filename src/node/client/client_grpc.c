@@ -420,6 +420,8 @@ static void take_data(struct client_actor *a, struct client_call *call, struct v
             }
             if (call->method->client_streams) {
                 call_refund(a, call, charged); /* the next message is charged separately */
+            } else {
+                grpc_reader_free(&call->reader); /* the step has its own copy, and may wait long */
             }
         } else if (got == GRPC_READ_SIZE && call->reader.size <= a->message_max) {
             if (call_charge(a, call, call->reader.size)) {

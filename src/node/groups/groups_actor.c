@@ -143,6 +143,22 @@ static void tell_all(struct groups_actor *a, const struct group_actors *group)
     }
 }
 
+static void tell_memory(const struct groups_actor *a, size_t at)
+{
+    reload_tell(a->running->items[at].apply, APPLY_RELOAD, &a->config);
+    reload_tell(a->running->items[at].watch, WATCH_RELOAD, &a->config);
+}
+
+/* The replicas' caches shrink as their number grows. */
+static void share_memory(struct groups_actor *a, size_t replicas)
+{
+    uint32_t before = a->config.memory.cut_permille;
+    config_fit_replicas(&a->config, replicas);
+    for (size_t i = 0; a->config.memory.cut_permille != before && i < a->running->count; i++) {
+        tell_memory(a, i);
+    }
+}
+
 static void follow_map(struct groups_actor *a, size_t at, uint64_t now_us)
 {
     const struct partition *p = partition_map_running(&a->map, a->running->items[at].group);
@@ -355,6 +371,7 @@ static void take_opened(struct groups_actor *a, struct group_open *m, uint64_t n
     struct node_actors *actors = mem_dup(a->links, sizeof(*actors));
     actors->group = m->group;
     actors->first_raft = a->links->raft;
+    share_memory(a, a->running->count + 1);
     node_create_group(&a->config, &a->own, &a->stores, random_next(&a->random_state), actors);
     node_stores_close(&a->stores);
     struct group_actors created = group_actors_of(actors);
@@ -421,6 +438,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case GROUPS_RELOAD:
         a->config = ((const struct reloaded *)m)->config;
+        config_fit_replicas(&a->config, a->running->count);
+        tell_memory(a, 0);
         for (size_t i = 1; i < a->running->count; i++) {
             reload_tell_group(&a->running->items[i], &a->config);
         }
@@ -477,6 +496,9 @@ static void settle_limits(struct groups_actor *a)
         return;
     }
     a->logged_count = a->running->count;
+    share_memory(a, a->logged_count);
+    config_warn_memory(&a->config, a->logged_count);
+    limits_resize_replicas(&a->limits, &a->config);
     limits_log_sum(&a->limits, a->logged_count);
     if (a->files.taken > 0) {
         log_event(LOG_NOTICE, "fewer clients can connect than client.connections_max",

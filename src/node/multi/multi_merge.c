@@ -119,7 +119,11 @@ static size_t place_in(struct multi_output *out, const struct chunk *chunk)
 static void send_events(struct multi_actor *a, struct multi_watcher *w, size_t first, size_t end)
 {
     const struct watch_batch *events = &w->chunk->events;
-    size_t place = place_in(multi_output(a, w->base.stream->client), w->chunk);
+    struct multi_output *out = &a->outputs[w->base.stream->client];
+    if (out->batch == NULL || out->chunk_number != w->chunk->number) { /* a full batch may still share its last chunk */
+        out = multi_output(a, w->base.stream->client);
+    }
+    size_t place = place_in(out, w->chunk);
     w->through = w->told = revision_at(events, end - 1);
     w->quiet = false;
     struct watch_response *r = multi_respond(a, stream_of(w), WATCH_RESPONSE_EVENTS, w->base.id, w->told);

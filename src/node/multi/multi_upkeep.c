@@ -170,6 +170,7 @@ static void take_revisions(struct multi_actor *a, void *job, enum err error)
     }
     u->compacted = MAX(result->compact_revision, u->compacted);
     a->auto_compact.hold_revision = result->hold_revision;
+    a->auto_compact.marked_revision = result->earlier_revision;
     int64_t old =
         u->present ? auto_compact_step(&a->auto_compact, a->now_us, result->revision, u->compacted, multi_leads(a)) : 0;
     const struct command compact = {.op = COMMAND_COMPACT, .revision = MAX(old, u->compacted)};
@@ -192,7 +193,9 @@ static void begin_round(struct multi_actor *a, void *job, enum err error)
     struct upkeep *u = job;
     UNUSED(error);
     u->present = a->auto_compact.next_us <= a->now_us;
-    const struct query q = {.kind = QUERY_REVISION, .serializable = !u->present};
+    const struct query q = {.kind = QUERY_REVISION,
+                            .serializable = !u->present,
+                            .lookback_ms = auto_compact_lookback_ms(&a->auto_compact, a->now_us)};
     multi_job_read(&u->job, GROUP_DEFAULT, &q, multi_timeout_us(a), take_revisions);
 }
 

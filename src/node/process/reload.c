@@ -14,9 +14,9 @@ static void tell_all(const struct node_actors *actors, const struct config *conf
         reload_tell(actors->clients[i], CLIENT_RELOAD, config);
     }
     reload_tell(actors->multi, CLIENT_RELOAD, config);
-    reload_tell(actors->groups, GROUPS_RELOAD, config);
     reload_tell(actors->supervisor, SUPERVISOR_RELOAD, config);
     reload_tell_group(&first, config);
+    reload_tell(actors->groups, GROUPS_RELOAD, config); /* last, because it tells group 0 its share of the memory */
 }
 
 /* Reads the file into *next, and lets the audit actor change its file. After an error nothing has changed. stored_keys
@@ -30,6 +30,7 @@ static enum err prepare(const char *path, const struct config *running, uint32_t
     if (error != OK) {
         return error;
     }
+    config_fit_memory(&file, running->memory.bytes);
     if (file.client_connections_max == connections_max) {
         file.client_connections_max = running->client_connections_max;
     }

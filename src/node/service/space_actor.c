@@ -10,6 +10,12 @@
 #define SPACE_LOOK_US     UINT64_C(1000000) /* in this time uncommitted_bytes_max may be written */
 #define SPACE_LOW_LOOK_US UINT64_C(200000)  /* while there is little room */
 
+/* Memory is measured again before clients could have used up the spare credits at this rate. */
+#define MEMORY_BYTES_PER_US 2000
+#define MEMORY_LOOK_MIN_US  UINT64_C(10000)
+#define MEMORY_TRIM_US      UINT64_C(200000) /* between two attempts to return freed memory to the kernel */
+#define MEMORY_WARN_US      UINT64_C(60000000)
+
 struct space_actor {
     struct space *space;
     const struct node_actors *links;
@@ -17,6 +23,10 @@ struct space_actor {
     struct group_links groups;
     struct disk_usage seen;
     bool failure_logged;
+    uint64_t look_at_us;
+
+    struct machine_memory memory;
+    uint64_t trim_at_us, warn_at_us;
 };
 
 static void log_changes(struct space_actor *a, const struct disk_usage *now)
@@ -66,7 +76,44 @@ static void look(struct space_actor *a, uint64_t now_us)
         log_changes(a, &now);
     }
     a->failure_logged = error != OK;
-    actor_set_deadline(actor_self(), now_us + (a->seen.low ? SPACE_LOW_LOOK_US : SPACE_LOOK_US));
+    a->look_at_us = now_us + (a->seen.low ? SPACE_LOW_LOOK_US : SPACE_LOOK_US);
+}
+
+/* Returns when to measure again. */
+static uint64_t measure_memory(struct space_actor *a, uint64_t now_us)
+{
+    const struct spare_memory *spare = &a->links->spare;
+    if (spare->credits == NULL) {
+        return UINT64_MAX;
+    }
+    uint64_t ceiling = a->memory.bytes / 100 * SPARE_CEILING_PERCENT;
+    uint64_t used = machine_memory_used(&a->memory);
+    if (used + 2 * spare->reserve_bytes > ceiling && now_us >= a->trim_at_us) {
+        a->trim_at_us = now_us + MEMORY_TRIM_US;
+        mem_give_back();
+        used = machine_memory_used(&a->memory);
+    }
+    /* Requests in flight may not have arrived completely, and their copies and responses are still to come. */
+    uint64_t left = ceiling - MIN(used + credits_taken(a->links->answer_bytes), ceiling);
+    credits_set(spare->credits, left);
+    if (spare_memory_is_low(spare) && now_us >= a->warn_at_us) {
+        a->warn_at_us = now_us + MEMORY_WARN_US;
+        log_event(LOG_WARNING, "memory is low",
+                  "used_bytes=%" PRIu64 " memory_bytes=%" PRIu64 " consequence=\"the heaviest clients may be rejected\""
+                  " next=\"find them with holdfastctl clients, or add memory\"",
+                  used, a->memory.bytes);
+    }
+    return now_us + MAX((left - MIN(left, spare->reserve_bytes)) / MEMORY_BYTES_PER_US, MEMORY_LOOK_MIN_US);
+}
+
+static void expired(void *self, uint64_t now_us)
+{
+    struct space_actor *a = self;
+    uint64_t measure_at_us = measure_memory(a, now_us);
+    if (now_us >= a->look_at_us) {
+        look(a, now_us);
+    }
+    actor_set_deadline(actor_self(), MIN(measure_at_us, a->look_at_us));
 }
 
 static void started(void *self, uint64_t now_us)
@@ -74,7 +121,7 @@ static void started(void *self, uint64_t now_us)
     struct space_actor *a = self;
     a->log = a->links->log;
     group_links_init(&a->groups, a->links);
-    look(a, now_us);
+    expired(a, now_us);
 }
 
 static void handle(void *self, struct msg *m, uint64_t now_us)
@@ -94,11 +141,6 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     msg_free_base(&m);
 }
 
-static void expired(void *self, uint64_t now_us)
-{
-    look(self, now_us);
-}
-
 static void destroy(void *self)
 {
     struct space_actor *a = self;
@@ -115,11 +157,13 @@ static const struct actor_ops space_actor_ops = {
     .destroy = destroy,
 };
 
-struct actor *space_actor_create(struct space **space, const struct node_actors *actors)
+struct actor *space_actor_create(struct space **space, const struct machine_memory *memory,
+                                 const struct node_actors *actors)
 {
     struct space_actor *a = mem_zalloc(sizeof(*a));
     a->space = *space;
     *space = NULL;
     a->links = actors;
+    a->memory = *memory;
     return actor_create(&space_actor_ops, a, "space");
 }

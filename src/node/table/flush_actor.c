@@ -5,10 +5,12 @@
  * Each batch from apply is one transaction. A committed batch is on disk (synchronous=FULL, trap 59), so
  * RAFT_KV_DURABLE follows every commit, and the log may be trimmed up to it. Checkpoints run between the transactions.
  *
- * While no batch waits, the actor does three kinds of background work in slices of a few milliseconds. The pauses
+ * Between batches, the actor does three kinds of background work in slices of a few milliseconds. The pauses
  * between slices are longer than the slices, so that other users of the disk and the processor do not notice them.
  *
  *  - Compaction deletes the rows of compacted revisions. SQLite uses the pages that become free for new rows.
+ *    Under load most of this work is part of the batches (store/kv/kv_compact.h), and the slices they owe have no
+ *    pauses.
  *  - Rows that were written before the file had checksums get theirs.
  *  - When more pages are free than in use, they are returned to the file system. When the disk is short of space, all
  *    free pages are returned, at once.
@@ -19,6 +21,7 @@
  *  3. An I/O error ends the process. At the next start the log is replayed from the last committed batch.
  *  4. A write lock of another process and a full disk are stalls: the batch is tried again, and one line is logged.
  *  5. A write to kv.db by another process is found by SQLite's data_version and ends the process.
+ *  6. Readers whose transactions last less than FLUSH_READERS_WAIT_US never make the WAL grow (wal_allows_write).
  */
 #include "flush_actor.h"
 
@@ -40,6 +43,10 @@
 #define FLUSH_SLICE_PAUSE_US UINT64_C(1000)
 #define FLUSH_SLICE_SHARE    4
 
+#define FLUSH_READERS_POLL_US   UINT64_C(2000) /* SQLite has no event for the end of a read transaction */
+#define FLUSH_READERS_WAIT_US   UINT64_C(1000000)
+#define FLUSH_READERS_IGNORE_US UINT64_C(10000000) /* after waiting in vain */
+
 struct flush_actor {
     struct kv_writer *writer;
     char data_dir[PATH_TEXT_MAX + 1];
@@ -50,12 +57,15 @@ struct flush_actor {
     struct flush_batch **waiting; /* apply hands over one batch at a time */
     size_t waiting_count, waiting_capacity;
     bool stall_reported, wal_dirty;
-    uint64_t retry_at_us, quiet_at_us;
+    uint64_t retry_at_us; /* nothing is written before this time */
+    uint64_t quiet_at_us;
+    uint64_t readers_until_us; /* the end of the current or last futile wait for readers; 0: they are not in the way */
     struct histogram commit_us, changes;
 
-    uint64_t slice_at_us;       /* when the next slice of background work may run */
-    bool scarce;                /* the disk is short of space */
-    bool may_give_back;         /* pages may have become free since the last look */
+    uint64_t slice_at_us; /* when the next slice of background work may run */
+    bool scarce;          /* the disk is short of space */
+    bool may_give_back;   /* pages may have become free since the last look */
+    bool last_slice_compacted;
     bool has_checksums;         /* as raft knows it */
     int64_t compacted_reported; /* revision of the last APPLY_COMPACTED */
 };
@@ -93,6 +103,34 @@ static void maintain(struct flush_actor *a, bool idle)
     if (error != OK && !is_stall(error)) {
         fail(a, error, "checkpoint");
     }
+}
+
+/*
+ * SQLite restarts the WAL only if no reader uses it when a transaction begins. Under nonstop reads and writes that
+ * moment never comes by itself, so once the WAL is past its limit, writes wait for the open read transactions. A reader
+ * that stays, such as an operator's sqlite3, must not stop the node and is ignored for a while.
+ */
+static bool wal_allows_write(struct flush_actor *a, uint64_t now_us)
+{
+    bool gave_up = a->readers_until_us != 0 && now_us >= a->readers_until_us;
+    if (gave_up && now_us < a->readers_until_us + FLUSH_READERS_IGNORE_US) {
+        return true;
+    }
+    bool pinned = false;
+    enum err error = kv_writer_prepare_restart(a->writer, &pinned);
+    if (error != OK && !is_stall(error)) {
+        fail(a, error, "checkpoint");
+    }
+    if (!pinned) {
+        a->readers_until_us = 0;
+        return true;
+    }
+    if (a->readers_until_us == 0 || gave_up) {
+        uint64_t after_checkpoint_us = actor_stopwatch_us();
+        a->readers_until_us = MAX(now_us, after_checkpoint_us) + FLUSH_READERS_WAIT_US;
+    }
+    a->retry_at_us = now_us + FLUSH_READERS_POLL_US;
+    return false;
 }
 
 static void freeze(struct flush_actor *a, struct snapshot_frozen *m)
@@ -175,6 +213,20 @@ static void report_stall(struct flush_actor *a, enum err error)
     actor_send_base(a->apply, &stalled);
 }
 
+/* Checksums make rows longer, so they wait while the disk is short of space. */
+static bool adds_checksums(const struct flush_actor *a)
+{
+    return kv_writer_lacks_checksums(a->writer) && !a->scarce;
+}
+
+/* A batch counts as a slice of compaction. So a busy node leaves that work to the batches, where it is cheaper. */
+static void postpone_slices(struct flush_actor *a, uint64_t took_us, uint64_t now_us)
+{
+    if (kv_writer_compacting(a->writer) && !adds_checksums(a)) {
+        a->slice_at_us = now_us + MIN(took_us * FLUSH_SLICE_SHARE, FLUSH_NEXT_BATCH_US);
+    }
+}
+
 static void write_waiting(struct flush_actor *a, uint64_t now_us)
 {
     size_t written = 0;
@@ -202,6 +254,7 @@ static void write_waiting(struct flush_actor *a, uint64_t now_us)
         MSG_FREE(a->waiting[written]);
         written++;
         maintain(a, false);
+        postpone_slices(a, actor_stopwatch_us() - begun_us, now_us);
         a->wal_dirty = true;
         a->may_give_back = true;
         a->quiet_at_us = now_us + (kv_writer_postpones_checkpoint(a->writer) ? FLUSH_NEXT_BATCH_US : FLUSH_QUIET_US);
@@ -236,21 +289,22 @@ static void report_checksums(struct flush_actor *a)
     }
 }
 
-/* Checksums make rows longer, so they wait while the disk is short of space. */
-static bool has_slices(const struct flush_actor *a)
+/* When to do the next slice of compaction or of checksums. */
+static uint64_t work_at_us(const struct flush_actor *a)
 {
-    return a->waiting_count == 0 &&
-           (kv_writer_compacting(a->writer) || (kv_writer_lacks_checksums(a->writer) && !a->scarce));
+    if (kv_writer_owes_compaction(a->writer)) {
+        return 0;
+    }
+    bool has_work = kv_writer_compacting(a->writer) || adds_checksums(a);
+    return has_work && a->waiting_count == 0 ? a->slice_at_us : UINT64_MAX;
 }
 
-/* Do one slice of compaction or of checksums, if the pause after the last slice is over. */
+/* The two kinds of slices alternate, because under sustained writes compaction never ends. */
 static void work_some(struct flush_actor *a, uint64_t now_us)
 {
-    if (now_us < a->slice_at_us || !has_slices(a)) {
-        return;
-    }
     uint64_t start_us = actor_stopwatch_us();
-    bool compacts = kv_writer_compacting(a->writer);
+    bool compacts = kv_writer_compacting(a->writer) && !(adds_checksums(a) && a->last_slice_compacted);
+    a->last_slice_compacted = compacts;
     enum err error = compacts ? kv_writer_compact_slice(a->writer) : kv_writer_backfill_slice(a->writer);
     if (is_stall(error)) {
         a->slice_at_us = now_us + FLUSH_RETRY_US;
@@ -264,11 +318,10 @@ static void work_some(struct flush_actor *a, uint64_t now_us)
         log_event(LOG_NOTICE, "all rows have checksums", "group=%" PRIu32, a->links->group);
     }
     uint64_t took_us = actor_stopwatch_us() - start_us;
-    a->slice_at_us = now_us + FLUSH_SLICE_PAUSE_US + took_us * FLUSH_SLICE_SHARE;
+    a->slice_at_us = MAX(a->slice_at_us, now_us + FLUSH_SLICE_PAUSE_US + took_us * FLUSH_SLICE_SHARE);
     a->wal_dirty = true;
     a->may_give_back = true;
     a->quiet_at_us = a->slice_at_us + FLUSH_QUIET_US;
-    report_compacted(a);
 }
 
 /* ---- free pages ------------------------------------------------------------------------------------ */
@@ -285,9 +338,6 @@ static uint64_t give_back_at_us(const struct flush_actor *a)
 static void give_back_some(struct flush_actor *a, uint64_t now_us)
 {
     bool more = false;
-    if (now_us < give_back_at_us(a)) {
-        return;
-    }
     uint64_t start_us = actor_stopwatch_us();
     enum err error = kv_writer_give_back(a->writer, a->scarce, &more);
     if (is_stall(error)) {
@@ -345,31 +395,41 @@ static void install(struct flush_actor *a)
     ACTOR_SEND(a->apply, m);
 }
 
+static uint64_t batch_at_us(const struct flush_actor *a)
+{
+    return a->waiting_count > 0 && !kv_writer_owes_compaction(a->writer) ? 0 : UINT64_MAX;
+}
+
+static bool may_write(struct flush_actor *a, uint64_t at_us, uint64_t now_us)
+{
+    return now_us >= MAX(at_us, a->retry_at_us) && wal_allows_write(a, now_us);
+}
+
 static void flush(void *self, uint64_t now_us)
 {
     struct flush_actor *a = self;
-    if (a->waiting_count > 0 && (a->retry_at_us == UINT64_MAX || a->retry_at_us <= now_us)) {
-        a->retry_at_us = UINT64_MAX;
+    if (may_write(a, batch_at_us(a), now_us)) {
         write_waiting(a, now_us);
     }
     if (a->install != NULL && a->waiting_count == 0) {
         install(a);
     }
-    work_some(a, now_us);
-    give_back_some(a, now_us);
+    if (may_write(a, work_at_us(a), now_us)) {
+        work_some(a, now_us);
+    }
+    if (may_write(a, give_back_at_us(a), now_us)) {
+        give_back_some(a, now_us);
+    }
+    report_compacted(a);
     report_checksums(a);
-    uint64_t at_us = a->retry_at_us;
-    if (has_slices(a) && a->slice_at_us < at_us) {
-        at_us = a->slice_at_us;
-    }
+    uint64_t at_us = MIN(batch_at_us(a), work_at_us(a));
+    at_us = MIN(at_us, give_back_at_us(a));
+    at_us = MAX(at_us, a->retry_at_us);
     /* While batches wait for another process's lock, a quiet_at_us in the past would make the actor spin. */
-    if (a->wal_dirty && a->waiting_count == 0 && a->quiet_at_us < at_us) {
-        at_us = a->quiet_at_us;
+    if (a->wal_dirty && a->waiting_count == 0) {
+        at_us = MIN(at_us, a->quiet_at_us);
     }
-    if (give_back_at_us(a) < at_us) {
-        at_us = give_back_at_us(a);
-    }
-    actor_set_deadline(actor_self(), at_us);
+    actor_set_deadline(actor_self(), MAX(at_us, now_us));
 }
 
 static void expired(void *self, uint64_t now_us)
@@ -390,8 +450,7 @@ static void rest(void *self)
 static void stop(void *self, uint64_t now_us)
 {
     struct flush_actor *a = self;
-    a->retry_at_us = UINT64_MAX;
-    flush(a, now_us); /* a batch that is still stalled is replayed from the log at the next start */
+    write_waiting(a, now_us); /* a batch that is still stalled is replayed from the log at the next start */
     actor_stopped(actor_self());
 }
 
@@ -425,8 +484,6 @@ struct actor *flush_actor_create(struct kv_writer *writer, const char *data_dir,
     a->writer = writer;
     a->has_checksums = kv_writer_has_checksums(writer);
     a->links = actors;
-    a->retry_at_us = UINT64_MAX;
     a->quiet_at_us = UINT64_MAX;
-    a->compacted_reported = kv_writer_compacted(writer);
     return group_actor_create(actors, GROUP_FLUSH, &flush_actor_ops, a, "flush");
 }

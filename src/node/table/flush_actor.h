@@ -3,7 +3,7 @@
  *
  * In    from apply: FLUSH_BATCH, changes to write in one transaction; FLUSH_HOLD, the revision that reads still need;
  *       FLUSH_INSTALL, a received snapshot that replaces the table (node/table/install.h)
- *       from snapshot: FLUSH_FREEZE and FLUSH_THAW, around the time in which it sends kv.db
+ *       from snapshot: FLUSH_FREEZE and FLUSH_THAW, around the time in which it sends or hashes kv.db
  *       from space: whether the disk is short of space
  * Out   to apply: APPLY_FLUSHED, APPLY_FLUSH_STALLED, APPLY_COMPACTED, APPLY_INSTALLED
  *       to snapshot: SNAPSHOT_FROZEN

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * snapshot_actor.h: the snapshot actor reads kv.db as a whole: it computes its hash, and it sends a copy of the file to
- * a client or to a member that lacks entries which the log no longer holds (Raft §7, snapshot_outgoing.h). It also
- * writes the snapshot that this node receives (snapshot_incoming.h), and scans kv.db for damage (table_scan.h).
+ * snapshot_actor.h: the snapshot actor reads kv.db as a whole: it computes its hash (table_hash.h), and it sends a copy
+ * of the file to a client or to a member that lacks entries which the log no longer holds (Raft §7,
+ * snapshot_outgoing.h). It also writes the snapshot that this node receives (snapshot_incoming.h), and scans kv.db for
+ * damage (table_scan.h).
  *
  * In    from apply: SNAPSHOT_BEGIN, once kv.db holds all that was applied when the request came; SNAPSHOT_CANCEL;
  *       SNAPSHOT_INSTALL, a received snapshot is in use now

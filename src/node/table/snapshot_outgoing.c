@@ -152,7 +152,7 @@ static bool slot_work(struct snapshot_outgoing *o, struct snapshot_slot *slot, u
         snapshot_slot_end(slot);
     }
     if (is_wanted && slot->state == SLOT_REMOVING) {
-        snapshot_slot_remove(slot); /* at once, because the next snapshot may need the space */
+        snapshot_slot_remove_unused(slot); /* at once, because the next snapshot may need the space */
     }
     if (is_wanted && slot->state == SLOT_FREE) {
         slot_begin(o, slot, now_us);
@@ -440,9 +440,7 @@ void snapshot_outgoing_set_rate(struct snapshot_outgoing *o, uint64_t bytes_per_
 void snapshot_outgoing_remove_unused(struct snapshot_outgoing *o)
 {
     for (struct snapshot_slot *s = o->slots; s < o->slots + KV_SNAPSHOT_SLOTS; s++) {
-        if (s->state == SLOT_FREE || s->state == SLOT_REMOVING) {
-            snapshot_slot_remove(s);
-        }
+        snapshot_slot_remove_unused(s);
     }
 }
 

@@ -87,9 +87,7 @@ enum err snapshot_slot_work(struct snapshot_slot *s, bool hurry, uint64_t now_us
     case SLOT_READY:
         return verify_slices(s, hurry, now_us, more);
     case SLOT_REMOVING:
-        if (!kv_snapshot_shrink(s->data_dir, s->links->group, s->number)) {
-            snapshot_slot_remove(s);
-        }
+        snapshot_slot_shrink(s);
         break;
     case SLOT_FREE:
     case SLOT_FREEZING:
@@ -129,9 +127,19 @@ void snapshot_slot_end(struct snapshot_slot *s)
     s->state = SLOT_REMOVING;
 }
 
-void snapshot_slot_remove(struct snapshot_slot *s)
+void snapshot_slot_shrink(struct snapshot_slot *s)
 {
-    ASSERT(s->state == SLOT_FREE || s->state == SLOT_REMOVING);
+    ASSERT(s->state == SLOT_REMOVING);
+    if (!kv_snapshot_shrink(s->data_dir, s->links->group, s->number)) {
+        snapshot_slot_remove_unused(s);
+    }
+}
+
+void snapshot_slot_remove_unused(struct snapshot_slot *s)
+{
+    if (s->state != SLOT_FREE && s->state != SLOT_REMOVING) {
+        return;
+    }
     s->state = SLOT_FREE;
     enum err error = kv_snapshot_remove(s->data_dir, s->links->group, s->number);
     if (error != OK) {

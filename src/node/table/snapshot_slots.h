@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * snapshot_slots.h: the life of one snapshot in the snapshot actor, from the freeze of kv.db to the removal of its
- * files. snapshot_outgoing.h sends it.
+ * files. snapshot_outgoing.h sends it, or table_hash.h hashes it.
  *
  *   FREE -> FREEZING -------------------------> READY -> REMOVING -> FREE
  *                    \-> COPYING -> FILLING -/
@@ -45,8 +45,10 @@ MUST_USE enum err snapshot_slot_read(struct snapshot_slot *s, uint64_t offset, s
 
 /* Begins to remove the files, which snapshot_slot_work does in slices. */
 void snapshot_slot_end(struct snapshot_slot *s);
-/* Removes the files at once, also those of an earlier process. */
-void snapshot_slot_remove(struct snapshot_slot *s);
+/* One such slice. */
+void snapshot_slot_shrink(struct snapshot_slot *s);
+/* Removes the files at once, also those of an earlier process, unless the slot is in use. */
+void snapshot_slot_remove_unused(struct snapshot_slot *s);
 /* Frees the memory, and leaves the files. */
 void snapshot_slot_close(struct snapshot_slot *s);
 

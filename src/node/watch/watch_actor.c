@@ -296,6 +296,8 @@ static void take_limits(struct watch_actor *a, const struct config *config)
     a->table.watchers_max = config->watchers_max;
     a->progress_interval_us = (uint64_t)config->watch.progress_interval_ms * 1000;
     a->response_bytes_max = config->watch.response_bytes_max;
+    a->ring.bytes_max = config->watch.ring_bytes_max;
+    a->memory_cut_permille = config->memory.cut_permille;
 }
 
 static void handle(void *self, struct msg *m, uint64_t now_us)
@@ -345,6 +347,7 @@ static void flush(void *self, uint64_t now_us)
     }
     bool more = catch_up_work(a, now_us);
     kv_reader_release(a->reader);
+    kv_reader_cut_cache(a->reader, a->memory_cut_permille);
     deliver_flush(a);
     if (a->table.watchers.count > 0 || a->deferred_count > 0 || a->source != SOURCE_ON) {
         a->off_at_us = UINT64_MAX;
@@ -413,7 +416,6 @@ struct actor *watch_actor_create(struct kv_reader **reader, const struct config 
     TAILQ_INIT(&a->waiting);
     TAILQ_INIT(&a->resumable);
     take_limits(a, config);
-    a->ring.bytes_max = config->watch.ring_bytes_max;
     a->slice_events = WATCH_SLICE_EVENTS;
     a->slice_bytes = WATCH_SLICE_BYTES;
     a->scan_join = WATCH_SCAN_JOIN;

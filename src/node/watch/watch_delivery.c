@@ -53,11 +53,15 @@ void deliver_flush(struct watch_actor *a)
     }
 }
 
+static size_t batch_bytes(const struct watch_batch *b)
+{
+    return b->events.bytes.size + b->previous.bytes.size;
+}
+
 static void send_if_full(struct watch_actor *a, size_t client)
 {
     const struct watch_batch *b = a->outputs[client].batch;
-    if (b != NULL && (b->events.bytes.size + b->previous.bytes.size >= WATCH_BATCH_BYTES ||
-                      b->response_count >= WATCH_BATCH_COUNT)) {
+    if (b != NULL && (batch_bytes(b) >= WATCH_BATCH_BYTES || b->response_count >= WATCH_BATCH_COUNT)) {
         output_send(a, client);
     }
 }
@@ -367,6 +371,8 @@ static void deliver_gathered(struct watch_actor *a, struct watcher *w, const str
             watcher_park(a, w);
             return;
         }
+        const struct watch_batch *b = batch_of(a, s->base.client);
+        size_t bytes_before = batch_bytes(b);
         enum err error = respond(a, w, block, revision, &at);
         if (error == ERR_BUSY_FILE) {
             put_off(a, w, block, at);
@@ -377,7 +383,11 @@ static void deliver_gathered(struct watch_actor *a, struct watcher *w, const str
             deliver_cancel(a, w, WATCH_REASON_TOO_LARGE);
             return;
         }
-        send_if_full(a, s->base.client);
+        /* A full batch stays open while watchers share its events. Otherwise each would get a copy of a large value. */
+        if ((bytes_before >= WATCH_BATCH_BYTES && batch_bytes(b) > bytes_before) ||
+            b->response_count >= WATCH_BATCH_COUNT) {
+            send_if_full(a, s->base.client);
+        }
     }
 }
 

@@ -126,6 +126,7 @@ enum watch_source { SOURCE_OFF, SOURCE_ASKED, SOURCE_ON };
 
 struct watch_actor {
     struct kv_reader *reader;
+    uint32_t memory_cut_permille;
     const struct node_actors *links;
     struct actor *apply;
     size_t client_count;

@@ -135,7 +135,7 @@ const char *watch_table_refusal(const struct watch_table *t, const struct stream
         t->range_bytes + request->key.size + request->range_end.size > t->bytes_max) {
         return WATCH_REASON_TOO_MANY;
     }
-    return NULL;
+    return request->lacks_memory ? WATCH_REASON_NO_MEMORY : NULL;
 }
 
 static int64_t choose_id(const struct watch_table *t, struct stream_base *s)

@@ -46,7 +46,7 @@ enum err kv_group_remove(const char *data_dir, uint32_t group)
     if (error != OK) {
         return error;
     }
-    for (uint32_t slot = 0; slot < KV_SNAPSHOT_SLOTS; slot++) {
+    for (uint32_t slot = 0; slot < KV_FROZEN_SLOTS; slot++) {
         error = kv_snapshot_remove(data_dir, group, slot);
         if (error != OK) {
             return error;

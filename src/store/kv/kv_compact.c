@@ -17,6 +17,11 @@
 #define COMPACT_SLICE_US   3000              /* a slice deletes no more rows after this time */
 #define COMPACT_LOOK_TIME  16                /* rows between two looks at the stopwatch */
 
+#define COMPACT_ROW_WEIGHT    512 /* a row causes about as much work as this many bytes of a value */
+#define COMPACT_SHARE_PERCENT 150 /* a batch's debt, relative to its weight */
+#define COMPACT_LOOK_PARTS    8   /* reading a row pays one part of its weight, and deleting one pays the others */
+#define COMPACT_PAGES_BYTES   (UINT64_C(4) << 20) /* deletions may add this much to the cache, plus the batch's size */
+
 static uint64_t before_revision(int64_t revision)
 {
     return change_id(revision, 0) - 1;
@@ -31,6 +36,7 @@ enum err kv_compact_open(struct kv_compact *c, struct kv_meta_row *meta)
         .durable = meta->state.compact_revision,
         .held = INT64_MAX,
         .wanted = meta->state.compact_revision,
+        .done = MAX(change_revision(meta->state.compact_progress + 1) - 1, 0),
         .rows = {.db = db, .table = TABLE_HISTORY},
         .history_delete = {.db = db, .condition = "change = ?1"},
     };
@@ -143,6 +149,29 @@ void kv_compact_hold(struct kv_compact *c, int64_t revision)
 
 /* ---- collecting the rows of a window ------------------------------------------------------------------ */
 
+static void credit(struct kv_compact *c, uint64_t weight)
+{
+    c->debt -= MIN(weight, c->debt);
+}
+
+static void begin_window(struct kv_compact *c)
+{
+    if (c->phase == COMPACT_IDLE || c->target < c->wanted) { /* read the remaining rows once, for both targets */
+        c->target = c->wanted;
+        c->looked = c->meta->state.compact_progress;
+    }
+    c->phase = COMPACT_LOOK;
+    c->window_rows = 0;
+    c->window_weight = 0;
+}
+
+static void become_idle(struct kv_compact *c)
+{
+    c->phase = COMPACT_IDLE;
+    list_clear(&c->superseded);
+    list_clear(&c->deletions);
+}
+
 /*
  * Collects the next rows to delete. It reads whole rows to verify their checksums, because a damaged previous_change
  * would delete the value of another key.
@@ -172,6 +201,10 @@ static enum err look(struct kv_compact *c)
         }
         c->looked = row.change;
         bytes += row.value.size;
+        uint64_t weight = COMPACT_ROW_WEIGHT + row.key.size + row.value.size;
+        c->window_rows++;
+        c->window_weight += weight;
+        credit(c, weight / COMPACT_LOOK_PARTS);
     }
     kv_cursor_end(&c->rows);
     bool end = error == ERR_NOT_FOUND;
@@ -217,67 +250,98 @@ static enum err delete_deletion(struct kv_compact *c, uint64_t change)
     return delete_change(c, change);
 }
 
-/*
- * Call it when all rows of the window are deleted. It records the progress, which the next synced commit makes durable.
- */
-static enum err finish_window(struct kv_compact *c)
+/* Call it when all rows of the window are deleted. The next synced commit makes the progress durable. */
+static enum err record_progress(struct kv_compact *c)
 {
-    uint64_t most = before_revision(c->target);
-    uint64_t progress = MIN(c->looked, most);
-    if (progress > c->meta->state.compact_progress) {
-        c->meta->state.compact_progress = progress;
-        enum err error = kv_meta_write(c->meta);
-        if (error != OK) {
-            return error;
+    uint64_t progress = MIN(c->looked, before_revision(c->target));
+    c->phase = COMPACT_COMMIT;
+    if (progress <= c->meta->state.compact_progress) {
+        return OK;
+    }
+    c->meta->state.compact_progress = progress;
+    return kv_meta_write(c->meta);
+}
+
+static bool is_deleting(const struct kv_compact *c)
+{
+    return c->phase == COMPACT_SUPERSEDED || c->phase == COMPACT_DELETIONS;
+}
+
+/* The size of a superseded row is unknown, so it counts as a mean row of the window. */
+static enum err delete_next(struct kv_compact *c)
+{
+    ASSERT(is_deleting(c));
+    uint64_t change = 0;
+    uint64_t weight = c->window_weight / MAX(c->window_rows, UINT64_C(1));
+    credit(c, weight - weight / COMPACT_LOOK_PARTS);
+    if (c->phase == COMPACT_SUPERSEDED && list_take(&c->superseded, &change)) {
+        return delete_change(c, change);
+    }
+    c->phase = COMPACT_DELETIONS;
+    return list_take(&c->deletions, &change) ? delete_deletion(c, change) : record_progress(c);
+}
+
+void kv_compact_settle(struct kv_compact *c, enum err error)
+{
+    if (error == ERR_DISK_FULL) {
+        /* The deletions are undone, but their changes are no longer in the lists. Start again after the last finished
+         * window. */
+        become_idle(c);
+    } else if (error == OK && c->phase == COMPACT_COMMIT) {
+        c->done = MAX(c->done, change_revision(c->looked + 1) - 1);
+        if (c->done == c->target) {
+            become_idle(c);
+        } else {
+            begin_window(c);
         }
     }
-    c->phase = COMPACT_LOOK;
-    if (c->looked == change_id(c->target + 1, 0) - 1) {
-        c->phase = COMPACT_IDLE;
-        c->done = c->target;
-        list_clear(&c->superseded);
-        list_clear(&c->deletions);
-    } else if (c->target < c->wanted) { /* read the remaining rows once, for both targets */
-        c->target = c->wanted;
-        c->looked = c->meta->state.compact_progress;
+    if (error != OK || c->done >= c->wanted) {
+        c->debt = 0;
     }
-    return OK;
 }
+
+/* ---- a batch's share -------------------------------------------------------------------------------- */
+
+enum err kv_compact_charge(struct kv_compact *c, const struct kv_batch *batch)
+{
+    if (c->done >= c->wanted || c->rows.db->full_logged) { /* on a full disk, the batch alone is more likely to fit */
+        return OK;
+    }
+    uint64_t weight = batch->history_count * COMPACT_ROW_WEIGHT + batch->history_bytes;
+    for (const struct kv_deleted_keys *d = batch->deleted; d != NULL; d = d->next) {
+        weight += d->count * COMPACT_ROW_WEIGHT + d->rows.size;
+    }
+    c->debt += weight * COMPACT_SHARE_PERCENT / 100;
+    enum err error = OK;
+    while (error == OK && c->debt > 0 && !is_deleting(c)) {
+        error = kv_compact_slice(c);
+    }
+    return error;
+}
+
+enum err kv_compact_pay(struct kv_compact *c, const struct kv_batch *batch)
+{
+    struct db *db = c->rows.db;
+    uint64_t bytes_max = db_cache_bytes(db) + COMPACT_PAGES_BYTES + batch->history_bytes;
+    enum err error = OK;
+    while (error == OK && c->debt > 0 && is_deleting(c) && db_cache_bytes(db) < bytes_max) {
+        error = delete_next(c);
+    }
+    return error;
+}
+
+/* ---- slices ----------------------------------------------------------------------------------------- */
 
 static enum err delete_some(void *context)
 {
     struct kv_compact *c = context;
     uint64_t until_us = stopwatch_us() + COMPACT_SLICE_US;
     enum err error = OK;
-    for (uint64_t rows = 0; error == OK && rows < c->bounds.rows_max; rows++) {
-        uint64_t change = 0;
+    for (uint64_t rows = 0; error == OK && rows < c->bounds.rows_max && is_deleting(c); rows++) {
         if (rows % COMPACT_LOOK_TIME == 0 && rows > 0 && stopwatch_us() > until_us) {
             return OK;
         }
-        if (c->phase == COMPACT_SUPERSEDED && list_take(&c->superseded, &change)) {
-            error = delete_change(c, change);
-            continue;
-        }
-        c->phase = COMPACT_DELETIONS;
-        if (!list_take(&c->deletions, &change)) {
-            return finish_window(c);
-        }
-        error = delete_deletion(c, change);
-    }
-    return error;
-}
-
-static enum err delete_slice(struct kv_compact *c)
-{
-    int64_t done = c->done;
-    enum err error = kv_meta_transaction(c->meta, false, delete_some, c);
-    if (error == ERR_DISK_FULL) {
-        /* The deletions are undone, but their changes are no longer in the lists. Start again after the last finished
-         * window. */
-        c->done = done;
-        c->phase = COMPACT_IDLE;
-        list_clear(&c->superseded);
-        list_clear(&c->deletions);
+        error = delete_next(c);
     }
     return error;
 }
@@ -287,20 +351,19 @@ enum err kv_compact_slice(struct kv_compact *c)
     if (c->rows.db->failed) {
         return db_failure(c->rows.db);
     }
-    switch (c->phase) {
-    case COMPACT_IDLE:
-        if (c->done >= c->wanted) {
-            return OK;
-        }
-        c->target = c->wanted;
-        c->looked = c->meta->state.compact_progress;
-        c->phase = COMPACT_LOOK;
+    ASSERT(c->phase != COMPACT_COMMIT);
+    if (c->done >= c->wanted) {
+        ASSERT(c->debt == 0);
         return OK;
-    case COMPACT_LOOK:
-        return look(c);
-    case COMPACT_SUPERSEDED:
-    case COMPACT_DELETIONS:
-        return delete_slice(c);
     }
-    return OK;
+    if (c->phase == COMPACT_IDLE) {
+        begin_window(c);
+        return OK;
+    }
+    if (c->phase == COMPACT_LOOK) {
+        return look(c);
+    }
+    enum err error = kv_meta_transaction(c->meta, false, delete_some, c);
+    kv_compact_settle(c, error);
+    return error;
 }

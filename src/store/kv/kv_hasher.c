@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_hasher.c: computes the hash of a KV table at a revision, which HashKV compares between members. It reads the file
- * in slices, on its own connection and in one read transaction. So no other work waits for it, and the data does not
- * change while it is hashed.
+ * kv_hasher.c: computes the hash of a KV table at a revision, which HashKV compares between members. It reads a
+ * file or a frozen image in slices, in one read transaction, so the data does not change while it is hashed.
  *
  * The hash is the sum of a checksum of each counted row in `history`. So the order of reading does not matter, and a
  * row can be subtracted again. Each row is added when it is read; the row that it supersedes is subtracted, if it is
@@ -19,18 +18,19 @@
  *     older.
  *  2. Only data that all members share is hashed: no log index, no links between rows, no compaction progress.
  */
+#include "kv_image.h"
 #include "kv_meta.h"
 #include "kv_schema.h"
-#include "kv_snapshot.h"
 
 #include <stdio.h>
 
-#define KV_HASHER_CACHE_KIB 1024
+#define KV_HASHER_CACHE_KIB  1024
+#define KV_HASHER_STEP_BYTES (UINT64_C(1) << 20) /* of values */
 
 struct kv_hasher {
-    struct db db;
+    struct db *db, own;
+    struct kv_snapshot *snapshot; /* owns `db`; NULL: db is &own */
     enum kv_hash_form form;
-    sqlite3_stmt *begin, *end;
     struct kv_cursor meta, system, rows, row;
     bool held;
     bool scanning;
@@ -43,28 +43,34 @@ struct kv_hasher {
     struct kv_bounds bounds;
 };
 
+static struct kv_hasher *create(struct kv_snapshot *snapshot)
+{
+    struct kv_hasher *h = mem_zalloc(sizeof(*h));
+    h->snapshot = snapshot;
+    h->db = snapshot != NULL ? kv_image_db(snapshot) : &h->own;
+    h->meta = (struct kv_cursor){.db = h->db, .table = TABLE_META};
+    h->system = (struct kv_cursor){.db = h->db, .table = TABLE_SYSTEM};
+    h->rows = h->row = (struct kv_cursor){.db = h->db, .table = TABLE_HISTORY};
+    return h;
+}
+
+struct kv_hasher *kv_hasher_of_snapshot(struct kv_snapshot *snapshot)
+{
+    ASSERT(snapshot != NULL);
+    return create(snapshot);
+}
+
 enum err kv_hasher_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_hasher **out,
                         struct problem *problem)
 {
-    struct kv_hasher *h = mem_zalloc(sizeof(*h));
+    struct kv_hasher *h = create(NULL);
     char *path = NULL;
     problem->text[0] = '\0';
     enum err error = kv_path(data_dir, group, generation, &path);
     if (error != OK) {
         goto out;
     }
-    error = kv_connect(&h->db, path, "kv.db", KV_HASHER_CACHE_KIB, problem);
-    if (error != OK) {
-        goto out;
-    }
-    error = db_prepare(&h->db, "BEGIN", &h->begin);
-    if (error != OK) {
-        goto out;
-    }
-    error = db_prepare(&h->db, "COMMIT", &h->end);
-    h->meta = (struct kv_cursor){.db = &h->db, .table = TABLE_META};
-    h->system = (struct kv_cursor){.db = &h->db, .table = TABLE_SYSTEM};
-    h->rows = h->row = (struct kv_cursor){.db = &h->db, .table = TABLE_HISTORY};
+    error = kv_connect(h->db, path, "kv.db", KV_HASHER_CACHE_KIB, problem);
 out:
     if (error != OK) {
         if (problem->text[0] == '\0') {
@@ -85,10 +91,7 @@ static void release(struct kv_hasher *h)
         h->scanning = false;
     }
     if (h->held) {
-        bool row = false;
-        enum err ignored = db_step(&h->db, h->end, &row); /* a read transaction has nothing to lose */
-        UNUSED(ignored);
-        db_done(h->end);
+        (void)sqlite3_exec(h->db->handle, "COMMIT", NULL, NULL, NULL); /* a read transaction has nothing to lose */
         h->held = false;
     }
 }
@@ -101,7 +104,7 @@ void kv_hasher_close(struct kv_hasher **h)
         return;
     }
     release(freed);
-    db_close(&freed->db);
+    db_close(&freed->own);
     buffer_free(&freed->scratch);
     kv_cursor_free(&freed->system);
     kv_bounds_free(&freed->bounds);
@@ -112,9 +115,7 @@ void kv_hasher_close(struct kv_hasher **h)
 static enum err begin_reading(struct kv_hasher *h, int64_t revision, bool at_watermark)
 {
     struct kv_state state = {0};
-    bool row = false;
-    enum err error = db_step(&h->db, h->begin, &row);
-    db_done(h->begin);
+    enum err error = db_execute(h->db, "BEGIN");
     if (error != OK) {
         return error;
     }
@@ -215,14 +216,17 @@ enum err kv_hasher_step(struct kv_hasher *h, uint64_t rows_max, bool *done)
 {
     enum err error = OK;
     ASSERT(h->scanning);
-    for (uint64_t i = 0; error == OK && i < rows_max; i++) {
+    uint64_t bytes = 0;
+    for (uint64_t i = 0; error == OK && i < rows_max && bytes < KV_HASHER_STEP_BYTES; i++) {
         error = kv_cursor_next(&h->rows);
         if (error == OK) {
+            bytes += kv_cursor_history(&h->rows).value.size;
             error = take_row(h);
         }
     }
     if (error != OK) {
         release(h);
+        error = h->snapshot != NULL ? kv_image_error(h->snapshot, error) : error;
     }
     *done = error == ERR_NOT_FOUND;
     return *done ? OK : error;

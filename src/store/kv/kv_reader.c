@@ -17,6 +17,7 @@
 
 struct kv_reader {
     struct db db;
+    uint32_t cut_permille;
     struct kv_cursor current, history, changes, leases, system, meta;
     sqlite3_stmt *begin, *end;
     /* prepared at their first use */
@@ -98,6 +99,13 @@ void kv_reader_release_idle(struct kv_reader *r)
 {
     db_release_idle(&r->db);
     buffer_free(&r->history_row);
+}
+
+void kv_reader_cut_cache(struct kv_reader *r, uint32_t cut_permille)
+{
+    if (cut_permille != r->cut_permille && db_set_cache(&r->db, mem_cut(KV_READER_CACHE_KIB, cut_permille)) == OK) {
+        r->cut_permille = cut_permille;
+    }
 }
 
 bool kv_reader_is_open(const struct kv_reader *r)

@@ -16,6 +16,7 @@
  */
 #include "kv_snapshot.h"
 
+#include "kv_image.h"
 #include "kv_meta.h"
 #include "kv_scan.h"
 #include "kv_schema.h"
@@ -262,7 +263,7 @@ enum err kv_snapshot_open(const char *data_dir, const struct kv_frozen *frozen, 
         error = read_facts(s);
     }
     if (error != OK) {
-        error = s->read_error != OK ? s->read_error : error;
+        error = kv_image_error(s, error);
         kv_snapshot_close(&s);
         return error;
     }
@@ -274,6 +275,16 @@ enum err kv_snapshot_open(const char *data_dir, const struct kv_frozen *frozen, 
 const struct kv_snapshot_facts *kv_snapshot_facts(const struct kv_snapshot *s)
 {
     return &s->facts;
+}
+
+struct db *kv_image_db(struct kv_snapshot *s)
+{
+    return &s->db;
+}
+
+enum err kv_image_error(const struct kv_snapshot *s, enum err error)
+{
+    return s->read_error != OK ? s->read_error : error;
 }
 
 bool kv_snapshot_verify_is_due(const struct kv_snapshot *s)

@@ -32,9 +32,11 @@
 #else                                /* the simulator: checkpoints come within seconds */
 #define KV_WAL_HARD_BYTES (256 << 10)
 #endif
-#define KV_WAL_KEEP_BYTES (128 << 20) /* one batch of 20,000 changes among 1 M keys takes 111 MiB */
-#define KV_WAL_WARN_BYTES (256 << 20)
-_Static_assert(KV_WAL_HARD_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_WAL_WARN_BYTES,
+/* A batch and the compaction slices that it owes share a checkpoint, up to this size. */
+#define KV_WAL_COMPACTING_BYTES (UINT64_C(4) * KV_WAL_HARD_BYTES)
+#define KV_WAL_KEEP_BYTES       (128 << 20) /* one batch of 20,000 changes among 1 M keys takes 111 MiB */
+#define KV_WAL_WARN_BYTES       (256 << 20)
+_Static_assert(KV_WAL_COMPACTING_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_WAL_WARN_BYTES,
                "a WAL is copied before it is truncated, and only a pinned one is worth a warning");
 #define KV_NAME_MAX 48
 #define KV_SAVED_SCARCE_BYTES \
@@ -46,8 +48,8 @@ struct kv_writer {
     struct db db;
     uint32_t group;
     uint64_t generation;
-    struct saved_pages *frozen[KV_SNAPSHOT_SLOTS]; /* NULL: the slot is not in use */
-    uint64_t postponed_at; /* the number of commits when the checkpoint was postponed; 0: never */
+    struct saved_pages *frozen[KV_FROZEN_SLOTS]; /* NULL: the slot is not in use */
+    uint64_t postponed_at;                       /* the number of commits when the checkpoint was postponed; 0: never */
     struct kv_compact compact;
     struct kv_backfill backfill;
     struct kv_meta_row meta;
@@ -251,7 +253,7 @@ void kv_writer_close(struct kv_writer **w)
     struct kv_writer *writer = *w;
     *w = NULL;
     if (writer != NULL) {
-        for (uint32_t slot = 0; slot < KV_SNAPSHOT_SLOTS; slot++) {
+        for (uint32_t slot = 0; slot < KV_FROZEN_SLOTS; slot++) {
             saved_pages_end(&writer->frozen[slot]);
         }
         kv_compact_free(&writer->compact);
@@ -266,7 +268,7 @@ void kv_writer_close(struct kv_writer **w)
 static bool is_frozen(const struct kv_writer *w)
 {
     bool frozen = false;
-    for (size_t slot = 0; slot < KV_SNAPSHOT_SLOTS; slot++) {
+    for (size_t slot = 0; slot < KV_FROZEN_SLOTS; slot++) {
         frozen = frozen || w->frozen[slot] != NULL;
     }
     return frozen;
@@ -276,7 +278,7 @@ static enum err save_old_page(void *context, const uint8_t *frame_header)
 {
     struct kv_writer *w = context;
     enum err error = OK;
-    for (size_t slot = 0; error == OK && slot < KV_SNAPSHOT_SLOTS; slot++) {
+    for (size_t slot = 0; error == OK && slot < KV_FROZEN_SLOTS; slot++) {
         error = w->frozen[slot] != NULL ? saved_pages_on_frame(w->frozen[slot], frame_header) : OK;
     }
     return error;
@@ -284,7 +286,7 @@ static enum err save_old_page(void *context, const uint8_t *frame_header)
 
 enum err kv_writer_freeze(struct kv_writer *w, const char *data_dir, uint32_t slot, struct kv_frozen *out)
 {
-    ASSERT(slot < KV_SNAPSHOT_SLOTS && w->frozen[slot] == NULL);
+    ASSERT(slot < KV_FROZEN_SLOTS && w->frozen[slot] == NULL);
     char *path = NULL;
     *out = (struct kv_frozen){.group = w->group, .slot = slot, .generation = w->generation};
     enum err error = kv_slot_path(data_dir, w->group, slot, KV_SLOT_PAGES, &path);
@@ -299,14 +301,14 @@ enum err kv_writer_freeze(struct kv_writer *w, const char *data_dir, uint32_t sl
 
 void kv_writer_thaw(struct kv_writer *w, uint32_t slot)
 {
-    ASSERT(slot < KV_SNAPSHOT_SLOTS);
+    ASSERT(slot < KV_FROZEN_SLOTS);
     saved_pages_end(&w->frozen[slot]);
     w->db.shim->gather.on_frame = is_frozen(w) ? save_old_page : NULL;
 }
 
 void kv_writer_set_scarce(struct kv_writer *w, bool scarce)
 {
-    for (size_t slot = 0; slot < KV_SNAPSHOT_SLOTS; slot++) {
+    for (size_t slot = 0; slot < KV_FROZEN_SLOTS; slot++) {
         if (w->frozen[slot] != NULL) {
             saved_pages_set_limit(w->frozen[slot], scarce ? KV_SAVED_SCARCE_BYTES : UINT64_MAX);
         }
@@ -529,7 +531,10 @@ static enum err write_batch(void *context)
 {
     struct kv_writer *w = context;
     const struct kv_batch *batch = w->batch;
-    enum err error = OK;
+    enum err error = kv_compact_pay(&w->compact, batch);
+    if (error != OK) {
+        return error;
+    }
     if (batch->members != NULL) {
         error = raise_format(w, batch->members->feature_level);
         if (error != OK) {
@@ -577,12 +582,14 @@ static enum err write_batch(void *context)
 
 /* If a batch had clearly more keys than pages, the next one may change many of these pages again. Then they stay in the
  * cache. Only group 0 keeps them, so that this memory does not grow with the number of partitions. */
-static uint64_t cache_after_batch_kib(const struct kv_writer *w, uint64_t keys)
+static uint64_t cache_after_batch_kib(const struct kv_writer *w, uint64_t keys, uint32_t cut_permille)
 {
+    uint64_t least_kib = mem_cut(KV_WRITER_CACHE_KIB, cut_permille);
     uint64_t pages = w->db.commit_pages;
     uint64_t kib = pages * (DB_PAGE_BYTES / 1024);
-    bool keep = w->group == 0 && keys > pages + pages / 2 && kib * 1024 <= KV_WRITER_KEPT_BYTES_MAX;
-    return keep && kib > KV_WRITER_CACHE_KIB ? kib : KV_WRITER_CACHE_KIB;
+    bool keep =
+        w->group == 0 && keys > pages + pages / 2 && kib * 1024 <= mem_cut(KV_WRITER_KEPT_BYTES_MAX, cut_permille);
+    return keep && kib > least_kib ? kib : least_kib;
 }
 
 /*
@@ -597,18 +604,22 @@ static bool may_share_checkpoint(const struct kv_writer *w, const struct kv_batc
 
 enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
 {
-    enum err error = w->db.failed ? db_failure(&w->db) : db_set_cache(&w->db, KV_WRITER_BATCH_CACHE_KIB);
+    enum err error = w->db.failed ? db_failure(&w->db) : kv_compact_charge(&w->compact, batch);
+    if (error == OK) {
+        error = db_set_cache(&w->db, KV_WRITER_BATCH_CACHE_KIB);
+    }
     if (error == OK) {
         w->batch = batch;
         error = kv_meta_transaction(&w->meta, true, write_batch, w);
     }
+    kv_compact_settle(&w->compact, error);
     if (error == OK) {
         kv_compact_want(&w->compact, batch->compact_revision);
     }
     if (w->db.failed) {
         return error;
     }
-    uint64_t kept_kib = cache_after_batch_kib(w, error == OK ? batch->current_count : 0);
+    uint64_t kept_kib = cache_after_batch_kib(w, error == OK ? batch->current_count : 0, batch->memory_cut_permille);
     if (may_share_checkpoint(w, batch, kept_kib)) {
         w->postponed_at = w->db.figures.commits;
     }
@@ -681,6 +692,11 @@ bool kv_writer_compacting(const struct kv_writer *w)
     return w->compact.done < w->compact.wanted;
 }
 
+bool kv_writer_owes_compaction(const struct kv_writer *w)
+{
+    return w->compact.debt > 0;
+}
+
 int64_t kv_writer_compacted(const struct kv_writer *w)
 {
     return w->compact.done;
@@ -688,8 +704,15 @@ int64_t kv_writer_compacted(const struct kv_writer *w)
 
 enum err kv_writer_maintain(struct kv_writer *w, bool idle)
 {
+    w->db.settings.limit_bytes = kv_writer_owes_compaction(w) ? KV_WAL_COMPACTING_BYTES : KV_WAL_HARD_BYTES;
     enum err error = !idle && kv_writer_postpones_checkpoint(w) ? OK : db_maintain(&w->db, idle);
     return error == OK ? db_check_names(&w->db) : error;
+}
+
+enum err kv_writer_prepare_restart(struct kv_writer *w, bool *pinned)
+{
+    *pinned = false;
+    return kv_writer_postpones_checkpoint(w) ? OK : db_prepare_restart(&w->db, pinned);
 }
 
 enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more)

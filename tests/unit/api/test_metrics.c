@@ -153,7 +153,7 @@ static void names_and_numbers(void)
         "\ngrpc_server_handling_seconds_bucket{grpc_service=\"etcdserverpb.KV\",grpc_method=\"Put\",grpc_type=\"unary\","
         "le=\"0.000128\"} 1\n",
         "\ngrpc_server_handling_seconds_count{grpc_service=\"etcdserverpb.KV\",grpc_method=\"Put\",grpc_type=\"unary\"} 1\n",
-        "\netcd_server_quota_backend_bytes 1024\n",
+        "\netcd_server_quota_backend_bytes 2524\n",
         "\netcd_server_slow_apply_total 5\n",
         "\netcd_server_health_success 8\n",
         "\netcd_server_health_failures 0\n",

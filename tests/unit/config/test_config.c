@@ -311,6 +311,7 @@ static void check_prints_back(const struct config *c)
     CU_ASSERT_EQUAL(error, OK);
     if (error == OK) {
         again.remove_after_given = c->remove_after_given; /* the printed form has every key */
+        again.memory.given = c->memory.given;
         CU_ASSERT_EQUAL(memcmp(c, &again, sizeof(again)), 0);
     } else {
         fprintf(stderr, "\n%s\n%s\n", problem.text, (const char *)text.data);
@@ -979,6 +980,30 @@ static void addresses_are_taken_apart(void)
     CU_ASSERT_EQUAL(port, 80);
 }
 
+static void defaults_follow_the_memory_and_settings_win(void)
+{
+    struct config full, c;
+    CU_ASSERT_EQUAL_FATAL(load(HEAD MEMBERS "kv = { cache_bytes_max = 99999999; };", &full), OK);
+    memcpy(&c, &full, sizeof(c));
+    config_fit_memory(&c, UINT64_C(8) << 30);
+    c.memory.bytes = 0;
+    CU_ASSERT_EQUAL(memcmp(&c, &full, sizeof(c)), 0);
+    config_fit_memory(&c, UINT64_C(1) << 30);
+    CU_ASSERT_EQUAL(c.kv.overlay_bytes_max, full.kv.overlay_bytes_max);
+    config_fit_replicas(&c, 3);
+    CU_ASSERT_DOUBLE_EQUAL(c.kv.overlay_bytes_max, (double)full.kv.overlay_bytes_max / 4, 1000);
+    config_fit_memory(&c, 256 << 20);
+    CU_ASSERT_EQUAL(c.raft.uncommitted_bytes_max, 16 << 20);
+    CU_ASSERT_EQUAL(c.kv.cache_bytes_max, 99999999);
+    CU_ASSERT_EQUAL_FATAL(load(HEAD MEMBERS "kv = { flush_bytes_max = 16777216; };", &full), OK);
+    config_fit_memory(&full, 256 << 20);
+    CU_ASSERT_EQUAL(full.kv.overlay_bytes_max, 32 << 20);
+    config_fit_memory(&c, 1);
+    config_fit_replicas(&c, 256);
+    memset(&c.memory, 0, sizeof(c.memory));
+    check_prints_back(&c); /* even the least values are valid */
+}
+
 SUITE("base config", TEST(least_file_gets_the_defaults), TEST(members_may_leave_out_keys),
       TEST(only_ports_that_need_a_certificate_listen_everywhere), TEST(the_environment_does_not_override_the_file),
       TEST(a_restriction_of_tls_holds_or_is_refused), TEST(defaults_lie_in_their_own_range),
@@ -996,4 +1021,4 @@ SUITE("base config", TEST(least_file_gets_the_defaults), TEST(members_may_leave_
       TEST(ways_to_find_others_must_fit_together), TEST(the_environment_counts_where_the_file_is_silent),
       TEST(with_replicas_group_0_has_no_keys), TEST(partitions_are_read_in_any_order),
       TEST(partitions_with_mistakes_are_refused), TEST(the_archive_is_checked),
-      TEST(keys_of_the_backup_service_need_no_restart_of_the_node))
+      TEST(keys_of_the_backup_service_need_no_restart_of_the_node), TEST(defaults_follow_the_memory_and_settings_win))

@@ -341,9 +341,25 @@ static void the_digest_depends_only_on_the_state(void)
     fixture_end(&f);
 }
 
+static void the_age_of_history_survives_a_restart(void)
+{
+    struct fixture f;
+    start(&f);
+    for (int64_t revision = 2; revision <= 30; revision++) {
+        put_at(&f, revision * 1000);
+    }
+    restart(&f);
+    CU_ASSERT_EQUAL(kv_revision_ago(f.kv, 20000), 10);
+    CU_ASSERT_EQUAL(kv_revision_ago(f.kv, 29000), 0);
+    put_at(&f, 1000000); /* one wrong clock must not age all of it */
+    CU_ASSERT_EQUAL(kv_revision_ago(f.kv, 20000), 15);
+    fixture_end(&f);
+}
+
 SUITE("kv: times and backups", TEST(revisions_and_times_only_grow), TEST(the_compact_revision_keeps_its_time),
       TEST(marks_are_limited_without_compaction), TEST(a_time_near_a_jump_is_doubtful),
       TEST(spoiled_times_are_refused_and_end_with_the_upgrade), TEST(compaction_keeps_the_marks_that_show_a_jump),
       TEST(questions_need_the_feature_level), TEST(another_service_takes_over_after_ten_seconds),
       TEST(the_oldest_unarchived_time_outlasts_its_mark),
-      TEST(times_in_the_future_hide_nothing_and_end_with_the_upgrade), TEST(the_digest_depends_only_on_the_state))
+      TEST(times_in_the_future_hide_nothing_and_end_with_the_upgrade), TEST(the_digest_depends_only_on_the_state),
+      TEST(the_age_of_history_survives_a_restart))

@@ -89,7 +89,7 @@ enum step_kind {
  *               │                   └──▶ REFUSED ── the error comes as a reply ──────┼─────────────────────┘
  *               └──────────────────────── a reply says that it had no effect ────────┘
  *
- * A step is also REFUSED if the disk is full, or if it has waited too long for its turn. If its keys have moved and no
+ * A step is also REFUSED if the disk is full, or if its turn comes too late. If its keys have moved and no
  * newer map has come yet, it goes from SENT to WAITS_FOR_MAP. STEP_NEXT_PART and STEP_QUESTION are SENT at once.
  * STEP_NEW_MAP stays in WAITS_FOR_MAP until the next map comes. call_forget_step makes any step IDLE.
  */

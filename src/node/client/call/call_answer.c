@@ -97,7 +97,7 @@ void call_drained(struct client_actor *a, struct client_call *call)
 void call_finish(struct client_actor *a, struct client_call *call)
 {
     if (call->transport->ready != NULL && !call->transport->ready(a, call)) {
-        call_fail_with(a, call, call_no_room(a, call->bytes_held));
+        call_fail_with(a, call, call_no_room(a, 2 * call->bytes_held)); /* the message, and its text */
         return;
     }
     access_ended(a, call, err_text(OK));

@@ -307,7 +307,7 @@ static void call_expired(void *self, struct deadline *d)
     } else if (a->now_us >= call->client_until_us) {
         call_fail(a, call, rpc_error_deadline);
     } else if (!call_has_step_deadlines(call) || a->now_us >= call->message_until_us) {
-        call_fail_with(a, call, ERR_TIMEOUT);
+        call_fail_with(a, call, call_timeout_error(call));
     } else {
         call_step_timed_out(a, call);
     }

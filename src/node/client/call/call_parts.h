@@ -63,8 +63,14 @@ void call_step_timed_out(struct client_actor *a, struct client_call *call);
 
 /* ---- call_turns.c ---------------------------------------------------------------------------- */
 
-/* Whether the call's read or write may go to this group now. False: it waits, and calls_send_waiting sends it. */
+/* Whether the call's read or write may go to this group now. False: it waits, and calls_send_waiting sends it; or, if
+ * its turn is TURN_NONE, it must be rejected. */
 MUST_USE bool call_take_turn(struct client_actor *a, struct client_call *call, const struct group_actors *to);
+/* Whether to reject a call before its message is read, which costs least. The method predicts its lane. */
+MUST_USE bool call_header_is_rejected(struct client_actor *a, const struct client_call *call,
+                                      uint64_t client_timeout_us);
+/* The error when the node's timeout has passed. A call that never got its turn is told that a retry is safe. */
+enum err call_timeout_error(const struct client_call *call);
 /* The call gives its step up. A group may still work on it, so the party keeps the turn until the reply or the
  * deadline. */
 void call_leave_turn(struct client_actor *a, struct client_call *call);

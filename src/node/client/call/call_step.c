@@ -83,6 +83,10 @@ static void become_idle(struct client_actor *a, struct client_call *call)
     step->rights_outdated = false;
     step->kind = STEP_NONE;
     step->state = STEP_IDLE;
+    if (call_has_step_deadlines(call)) {
+        step->until_us = UINT64_MAX;
+        call_arm_deadline(a, call);
+    }
 }
 
 void call_step_done(struct client_actor *a, struct client_call *call)
@@ -93,10 +97,6 @@ void call_step_done(struct client_actor *a, struct client_call *call)
     }
     become_idle(a, call);
     call_costs_enter(&call->costs, PHASE_CLIENT, a->now_us);
-    if (call_has_step_deadlines(call)) {
-        call->step.until_us = UINT64_MAX;
-        call_arm_deadline(a, call);
-    }
     call_check_slow(call);
 }
 
@@ -148,7 +148,8 @@ static void wait_for_newer_map(struct client_actor *a, struct client_call *call)
     enter(a, call, STEP_WAITS_FOR_MAP, PHASE_TURN);
 }
 
-/* to: the group of the step, or NULL if this node does not know it. False: the step waits for a map or for its turn. */
+/* to: the group of the step, or NULL if this node does not know it. False: the step is rejected, or waits for a map or
+ * its turn. */
 static bool passes_group_and_turn(struct client_actor *a, struct client_call *call, const struct group_actors *to)
 {
     if (to == NULL) {
@@ -159,11 +160,16 @@ static bool passes_group_and_turn(struct client_actor *a, struct client_call *ca
     if (call_take_turn(a, call, to)) {
         return true;
     }
+    if (call->turn.state == TURN_NONE) {
+        call_step_refuse(a, call, ERR_OVERLOAD);
+        return false;
+    }
     enter(a, call, STEP_WAITS_FOR_TURN, PHASE_TURN);
     if (call->turn.lane == LANE_LISTS) {
         /* The lists before this one may well take longer than the request timeout. */
         become_unhurried(call);
         call->step.until_us = a->now_us + MAX(a->request_timeout_us, TURN_LIST_WAIT_US);
+        call->turn.until_us = call_step_until_us(call);
         call_arm_deadline(a, call);
     }
     return false;
@@ -435,9 +441,10 @@ static void tell_refusal(struct client_actor *a, struct client_call *call, enum 
 
 void call_step_timed_out(struct client_actor *a, struct client_call *call)
 {
+    enum err error = call_timeout_error(call);
     call_forget_step(a, call);
     call_step_done(a, call);
-    tell_refusal(a, call, ERR_TIMEOUT);
+    tell_refusal(a, call, error);
 }
 
 static bool keys_have_moved(const struct client_actor *a, const struct client_call *call, enum verdict verdict)
@@ -528,7 +535,7 @@ static void take_reply(void *self, struct request *request, struct client_reply 
     if (call->party != NULL) {
         uint64_t weight = call_tally_step(a, call, error == OK ? reply->result : NULL);
         if (error == OK && call->turn.state == TURN_HELD) {
-            turn_answered(call->party, &call->turn, weight);
+            turn_answered(&a->turns, call->party, &call->turn, weight);
         }
     }
     call_step_done(a, call);

@@ -2,7 +2,10 @@
 /* call_turns.c: chooses the lane (load/turns.h) of a read or write, and sends the steps whose turn has come. */
 #include "call_parts.h"
 
-#define WAITED_TO_LEFT_MAX 3 /* a step is sent only if at least a quarter of its time is left */
+/* Under overload a step may wait for this part of its timeout, in its socket and its lane together. */
+#define OVERLOAD_WAIT_PARTS 5
+#define OVERLOAD_WAIT_US    UINT64_C(200000) /* at most */
+#define LATE_WRITE_TIMEOUTS 3                /* after its deadline, a write without a reply counts as dropped */
 _Static_assert(TURN_ANSWER_WEIGHT_MAX == CALL_PART_BYTES, "a step gets at most one part of its answer");
 
 /* ---- the lane of a step ---------------------------------------------------------------------- */
@@ -80,6 +83,43 @@ static RARE bool waits_for_leader(struct client_actor *a, const struct client_ca
     return (needs_leader || !has_replica) && outages_find(&a->state.outages, to->group) != NULL;
 }
 
+/* ---- overload -------------------------------------------------------------------------------- */
+
+/* client_timeout_us: UINT64_MAX if the client has no deadline. */
+static bool rejects(struct client_actor *a, const struct client_call *call, enum lane_kind lane,
+                    uint64_t client_timeout_us)
+{
+    uint64_t wait_max_us = MIN(client_timeout_us / OVERLOAD_WAIT_PARTS, OVERLOAD_WAIT_US);
+    wait_max_us -= MIN(call->connection->input_delay_us, wait_max_us);
+    return turns_reject(&a->turns, call->party, lane, wait_max_us);
+}
+
+bool call_header_is_rejected(struct client_actor *a, const struct client_call *call, uint64_t client_timeout_us)
+{
+    if (call->method == NULL) {
+        return false;
+    }
+    enum method_kind kind = call->method->kind;
+    enum lane_kind lane = kind == METHOD_RANGE ? LANE_GETS : LANE_WRITES;
+    bool is_plain = kind == METHOD_RANGE || kind == METHOD_PUT || kind == METHOD_TXN;
+    return is_plain && a->turns.lanes[lane].meter.is_overloaded && rejects(a, call, lane, client_timeout_us);
+}
+
+static bool step_is_rejected(struct client_actor *a, const struct client_call *call, enum lane_kind lane)
+{
+    if (call->may_have_effect || call->output != OUTPUT_NOTHING) {
+        return false; /* the work that was done for it would be lost */
+    }
+    uint64_t timeout_us = call->client_until_us != UINT64_MAX ? call->client_until_us - call->started_us : UINT64_MAX;
+    return rejects(a, call, lane, timeout_us);
+}
+
+enum err call_timeout_error(const struct client_call *call)
+{
+    bool is_queued = call->turn.state == TURN_WAITS && call->turn.lane != LANE_NO_LEADER;
+    return is_queued && !call->may_have_effect ? ERR_OVERLOAD : ERR_TIMEOUT;
+}
+
 /* ---- taking and leaving a turn --------------------------------------------------------------- */
 
 bool call_take_turn(struct client_actor *a, struct client_call *call, const struct group_actors *to)
@@ -94,6 +134,10 @@ bool call_take_turn(struct client_actor *a, struct client_call *call, const stru
         return true; /* the step is sent again, and keeps its turn */
     }
     turn_end(&a->turns, call->party, turn);
+    if (a->turns.lanes[lane].meter.is_overloaded && step_is_rejected(a, call, lane)) {
+        return false;
+    }
+    turn->until_us = call_step_until_us(call);
     return turn_take(&a->turns, call->party, turn, lane, call_step_bytes(call));
 }
 
@@ -102,8 +146,13 @@ void call_leave_turn(struct client_actor *a, struct client_call *call)
     const struct request *request = &call->step.request;
     /* A long read ends together with its call. */
     bool goes_on = request->sent != REQUEST_SENT_NOTHING && request->read_id == 0;
-    if (call->turn.state == TURN_HELD && goes_on && deadline_is_set(&call->deadline)) {
-        uint64_t until_us = MIN(call->deadline.at_us, a->now_us + a->request_timeout_us);
+    turn_missed(&a->turns, call->party, &call->turn);
+    if (call->turn.state == TURN_HELD && goes_on) {
+        /* The store drops a read at its deadline, but a write that has reached the log is still applied. */
+        uint64_t timeout_us = call->turn.until_us - MIN(call->turn.since_us, call->turn.until_us);
+        uint64_t until_us =
+            call->turn.until_us + (call->step.kind == STEP_WRITE ? LATE_WRITE_TIMEOUTS * timeout_us : 0);
+        until_us = MIN(until_us, a->now_us + a->request_timeout_us);
         turn_leave(&a->turns, call->party, &call->turn, request->id, until_us);
     } else {
         turn_end(&a->turns, call->party, &call->turn);
@@ -134,14 +183,18 @@ void calls_follow_outages(struct client_actor *a)
 
 /* ---- steps that wait ------------------------------------------------------------------------- */
 
-/*
- * Refuses a step that has little time left. In a long queue each step would otherwise be sent just before its deadline,
- * and lose its turn a moment later. The group would then get all steps of the queue, as if there were no turns.
- */
 static void send_or_refuse(struct client_actor *a, struct client_call *call)
 {
-    uint64_t waited_us = a->now_us - call->costs.since_us;
-    if (deadline_is_set(&call->deadline) && a->now_us + waited_us / WAITED_TO_LEFT_MAX > call->deadline.at_us) {
+    bool has_waited = a->now_us - call->turn.since_us > OVERLOAD_WAIT_US;
+    bool is_late = turn_is_late(&a->turns, &call->turn);
+    bool has_hung_up = has_waited && connection_has_hung_up(call->connection);
+    /* A client that has only closed its sending side still waits for the response. */
+    bool is_useless = is_late || (has_hung_up && a->turns.lanes[call->turn.lane].meter.is_overloaded);
+    if (is_late || has_hung_up) {
+        turn_missed(&a->turns, call->party, &call->turn);
+    }
+    turn_end(&a->turns, call->party, &call->turn);
+    if (is_useless) {
         call_step_refuse(a, call, call->turn.lane == LANE_NO_LEADER ? ERR_NO_LEADER : ERR_OVERLOAD);
     } else {
         turn_hold(&a->turns, call->party, &call->turn, call->turn.lane, call_step_bytes(call));
@@ -154,7 +207,6 @@ static RARE void serve(struct client_actor *a, enum lane_kind lane)
     for (struct turn *turn; (turn = turns_next(&a->turns, lane)) != NULL;) {
         struct client_call *call = CONTAINER_OF(turn, struct client_call, turn);
         ASSERT(call->step.state == STEP_WAITS_FOR_TURN);
-        turn_end(&a->turns, call->party, turn);
         send_or_refuse(a, call);
     }
 }

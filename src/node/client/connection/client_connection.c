@@ -8,8 +8,10 @@
 
 #include "node/pool_share.h"
 
+#include <poll.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #define SNIFF_BYTES 4 /* "PRI " starts only HTTP/2; no HTTP/1.1 method begins like that */
@@ -110,11 +112,16 @@ static void update_stall(struct client_connection *c, uint64_t now_us)
     }
 }
 
-/* Credits are scarce, and this connection holds many but reads too little. */
+/* Credits or memory are scarce, and this connection holds much but reads too little. */
 static bool stands_in_the_way(const struct client_connection *c)
 {
-    return c->charged_bytes > CONNECTION_SHARE_BYTES && c->sent_bytes - c->scarce_sent_bytes < CONNECTION_STALL_BYTES &&
-           credits_left(c->shared->bytes) < c->shared->bytes_max / 4;
+    if (c->sent_bytes - c->scarce_sent_bytes >= CONNECTION_STALL_BYTES) {
+        return false;
+    }
+    if (spare_memory_is_low(&c->shared->spare)) {
+        return c->out.size + (c->http2 != NULL ? http2_queued_bytes(c->http2) : 0) > CONNECTION_SHARE_BYTES;
+    }
+    return c->charged_bytes > CONNECTION_SHARE_BYTES && credits_left(c->shared->bytes) < c->shared->bytes_max / 4;
 }
 
 /* True: the client has read too little for too long. */
@@ -240,9 +247,17 @@ static bool may_charge(const struct client_connection *c, uint64_t bytes, bool v
            (vital || pool_allows(left, all / POOL_RESERVE, c->party->bytes, bytes));
 }
 
+/* The bytes of a request or response are copied once. */
+static bool has_memory(const struct client_connection *c, uint64_t bytes, bool vital)
+{
+    const struct connection_shared *shared = c->shared;
+    return (vital && bytes <= ONE_CALL_BYTES) || credits_taken(shared->bytes) + bytes <= SPARE_BYTES_ALWAYS_ALLOWED ||
+           spare_memory_take(&shared->spare, c->party->bytes, SPARE_CALL_BYTES + 2 * bytes);
+}
+
 bool connection_charge(struct client_connection *c, uint64_t bytes, bool vital)
 {
-    if (!may_charge(c, bytes, vital) || !credits_take(c->shared->bytes, bytes)) {
+    if (!may_charge(c, bytes, vital) || !has_memory(c, bytes, vital) || !credits_take(c->shared->bytes, bytes)) {
         return false;
     }
     c->charged_bytes += bytes;
@@ -459,6 +474,24 @@ static enum err read_input(struct client_connection *c, size_t *done, uint64_t n
     return OK;
 }
 
+/* A node that is short of CPU time has a queue in each socket. A large read shows that more may be waiting, and the
+ * time to work off those bytes is the delay of that queue. */
+static void measure_input_delay(struct client_connection *c, size_t read_bytes, uint64_t now_us)
+{
+    int waiting = 0;
+    if (read_bytes < CONNECTION_INPUT_BYTES / 2) {
+        c->input_delay_us = 0;
+        c->backlog_bytes = 0;
+    } else if (c->backlog_bytes > read_bytes) {
+        c->input_delay_us = MAX(c->input_delay_us, now_us - c->backlog_us);
+        c->backlog_bytes -= read_bytes;
+    } else {
+        c->input_delay_us = c->backlog_bytes > 0 ? now_us - c->backlog_us : 0;
+        c->backlog_bytes = ioctl(c->fd, FIONREAD, &waiting) == 0 ? (uint64_t)waiting : 0;
+        c->backlog_us = now_us;
+    }
+}
+
 void connection_ready(struct client_connection *c, uint32_t events, uint64_t now_us)
 {
     if (c->fd < 0) {
@@ -479,6 +512,7 @@ void connection_ready(struct client_connection *c, uint32_t events, uint64_t now
         if (error == OK && done > 0) {
             c->heard_us = now_us;
             c->received_bytes += done;
+            measure_input_delay(c, done, now_us);
             take_input(c, view_of(c->shared->input, done), now_us);
         } else if (error != OK) {
             if (error == ERR_CLOSED && c->protocol == PROTOCOL_HTTP1 && !c->lingering && !c->web_long_lived) {
@@ -534,8 +568,8 @@ static bool is_finished(const struct client_connection *c)
 static void flush_one(struct client_connection *c, uint64_t now_us)
 {
     struct buffer *scratch = &c->shared->scratch;
-    size_t room =
-        c->shared->waiting_bytes < CONNECTIONS_WAITING_BYTES ? CONNECTION_OUTPUT_BYTES : CONNECTION_OUTPUT_LEAST_BYTES;
+    size_t room = c->shared->waiting_bytes < c->shared->waiting_bytes_max ? CONNECTION_OUTPUT_BYTES
+                                                                          : CONNECTION_OUTPUT_LEAST_BYTES;
     bool more = c->shared->away == NULL || !send_away_holds(c);
     if ((c->out.size > 0 || tls_is_blocked(c->tls)) && !write_some(c, &c->out)) {
         connection_close(c);
@@ -627,10 +661,27 @@ void connections_flush(struct connection_shared *shared, uint64_t now_us)
     }
 }
 
-void connection_turn_away(struct client_connection *c, uint64_t now_us)
+bool connection_fits_memory(const struct client_connection *c)
 {
-    log_refusal(c, "connections are refused", "few are left, and this address has more than that", now_us);
+    struct connection_shared *shared = c->shared;
+    if (spare_memory_take(&shared->spare, c->address->connections * SPARE_CONNECTION_BYTES, SPARE_CONNECTION_BYTES)) {
+        shared->count_with_memory = shared->count;
+        return true;
+    }
+    bool may_be_probe = c->address->connections <= SPARE_PROBE_CONNECTIONS;
+    return shared->count <= (may_be_probe ? shared->count_with_memory : 0) + SPARE_CONNECTIONS_ALWAYS_ALLOWED;
+}
+
+void connection_turn_away(struct client_connection *c, const char *reason, uint64_t now_us)
+{
+    log_refusal(c, "connections are refused", reason, now_us);
     connection_close(c);
+}
+
+bool connection_has_hung_up(const struct client_connection *c)
+{
+    struct pollfd socket = {.fd = c->fd, .events = POLLRDHUP};
+    return c->http1 != NULL && poll(&socket, 1, 0) > 0;
 }
 
 void connection_drain(struct client_connection *c)

@@ -22,6 +22,7 @@
 
 #include "actor.h"
 #include "base/deadlines.h"
+#include "node/spare_memory.h"
 #include "node/client/load/party.h"
 
 #include "net/http1.h"
@@ -84,11 +85,14 @@ struct connection_shared {
     void (*expired)(void *owner, struct deadline *d); /* of a connection; it calls connection_expired */
     struct credits *bytes;                            /* for bytes in flight, over all clients of the node */
     uint64_t bytes_max;                               /* the number of these credits */
-    uint64_t idle_timeout_us;                         /* UINT64_MAX: forever */
-    uint8_t *input;                                   /* CONNECTION_INPUT_BYTES */
-    bool probes_only;                                 /* the port does not accept HTTP/2: PORT_PROBES */
-    struct buffer scratch;                            /* output is prepared here. Usually the socket takes all of it */
-    uint64_t waiting_bytes;                           /* HTTP/2: the sum of waiting_bytes of all connections */
+    struct spare_memory spare;
+    uint64_t waiting_bytes_max; /* CONNECTIONS_WAITING_BYTES, or less on a small machine */
+    size_t count_with_memory;   /* `count` when a new connection last got spare memory */
+    uint64_t idle_timeout_us;   /* UINT64_MAX: forever */
+    uint8_t *input;             /* CONNECTION_INPUT_BYTES */
+    bool probes_only;           /* the port does not accept HTTP/2: PORT_PROBES */
+    struct buffer scratch;      /* output is prepared here. Usually the socket takes all of it */
+    uint64_t waiting_bytes;     /* HTTP/2: the sum of waiting_bytes of all connections */
     LIST_HEAD(client_connection_list, client_connection) all, dead;
     struct client_connection *dirty;
     size_t count;
@@ -136,17 +140,19 @@ struct client_connection {
     bool web_long_lived;          /* web_call may wait for long: notice when the client disconnects */
     bool drain_wanted;
     size_t drain_mark;
-    struct buffer in;          /* first bytes, and bytes after an HTTP/1 request that is not answered yet */
-    struct buffer out;         /* output that the socket did not take */
-    uint64_t waiting_bytes;    /* the part of shared->waiting_bytes that counts `out` */
-    uint64_t held_bytes;       /* credits of shared->bytes for `out` */
-    uint64_t charged_bytes;    /* all credits of shared->bytes that the connection and its calls have */
-    uint64_t heard_us;         /* when bytes arrived last */
-    uint64_t partial_until_us; /* deadline for the rest of a request; UINT64_MAX: there is no incomplete one */
-    uint64_t stall_until_us;   /* deadline for reading some output; UINT64_MAX: none waits */
-    uint64_t linger_until_us;  /* UINT64_MAX: not lingering */
-    uint64_t sent_bytes;       /* to the socket, since the connection began */
-    uint64_t stall_sent_bytes; /* sent_bytes when stall_until_us was set */
+    struct buffer in;                   /* first bytes, and bytes after an HTTP/1 request that is not answered yet */
+    struct buffer out;                  /* output that the socket did not take */
+    uint64_t waiting_bytes;             /* the part of shared->waiting_bytes that counts `out` */
+    uint64_t held_bytes;                /* credits of shared->bytes for `out` */
+    uint64_t charged_bytes;             /* all credits of shared->bytes that the connection and its calls have */
+    uint64_t heard_us;                  /* when bytes arrived last */
+    uint64_t input_delay_us;            /* how long input has lately waited in the socket */
+    uint64_t backlog_bytes, backlog_us; /* the unread rest of what waited there at this time */
+    uint64_t partial_until_us;          /* deadline for the rest of a request; UINT64_MAX: there is no incomplete one */
+    uint64_t stall_until_us;            /* deadline for reading some output; UINT64_MAX: none waits */
+    uint64_t linger_until_us;           /* UINT64_MAX: not lingering */
+    uint64_t sent_bytes;                /* to the socket, since the connection began */
+    uint64_t stall_sent_bytes;          /* sent_bytes when stall_until_us was set */
     /* As the two fields above, for the shorter limit while credits for bytes are scarce. */
     uint64_t scarce_until_us, scarce_sent_bytes;
     LIST_ENTRY(client_connection) link; /* in `all` or `dead` */
@@ -179,8 +185,12 @@ void connection_go_on(struct client_connection *c, uint64_t now_us);
 void connection_expired(struct client_connection *c, uint64_t now_us);
 /* Accept no new requests, and close the connection when those in progress are answered. */
 void connection_drain(struct client_connection *c);
-/* Close a new connection, because its address has too many. */
-void connection_turn_away(struct client_connection *c, uint64_t now_us);
+/* Whether the node has memory for this new connection. */
+MUST_USE bool connection_fits_memory(const struct client_connection *c);
+/* Close a new connection, and log the reason. */
+void connection_turn_away(struct client_connection *c, const char *reason, uint64_t now_us);
+/* Whether an HTTP/1.1 client has closed its end. That is how it gives up, and nothing is read during its request. */
+bool connection_has_hung_up(const struct client_connection *c);
 /* Close the connection now. The engines call `closed` for its streams. */
 void connection_close(struct client_connection *c);
 

@@ -12,7 +12,9 @@
 /* Response headers that a web page's script may read. */
 #define EXPOSED_HEADERS                                                                             \
     "etag, x-holdfast-revision, x-holdfast-create-revision, x-holdfast-version, x-holdfast-lease, " \
-    "x-holdfast-count, x-holdfast-more, x-holdfast-deleted, x-holdfast-ttl, link"
+    "x-holdfast-count, x-holdfast-more, x-holdfast-deleted, x-holdfast-ttl, link, retry-after"
+
+#define RETRY_AFTER_S "1"
 
 static const struct http_fields *fields_of(const struct client_connection *c, const struct http2_stream *s)
 {
@@ -45,6 +47,9 @@ static void add_common(const struct client_connection *c, const struct http2_str
          * page. */
         bool browser = http_fields_get(fields_of(c, s), "accept-language").size > 0;
         web_add_header(answer, "www-authenticate", view_of_text(browser ? "Bearer" : "Basic realm=\"holdfast\""));
+    }
+    if (answer->status == 429) {
+        web_add_header(answer, "retry-after", view_of_text(RETRY_AFTER_S));
     }
     if (origin.size == 0 || answer->status == 421) {
         return;

@@ -10,14 +10,26 @@
 #define ANSWERS_IN_MEAN 8
 /* Several nodes send writes to one leader, so each uses only this fraction of raft.uncommitted_bytes_max. */
 #define UNCOMMITTED_SHARE 8
+#define LANE_BURST        (UINT64_C(512) << 10) /* of one client actor: about 200 small steps */
+/* Under overload, the first steps of all parties together may fill this many windows. */
+#define WINDOWS_MAX 2
 
-void turns_init(struct turns *turns, const struct config *config, struct parties *parties, struct deadlines *deadlines)
+/* The steps of these lanes may take long, and do not wait for each other in the store. */
+static bool is_wide(enum lane_kind lane)
 {
-    *turns = (struct turns){.parties = parties, .deadlines = deadlines};
+    return lane == LANE_LISTS || lane == LANE_NO_LEADER;
+}
+
+void turns_init(struct turns *turns, const struct config *config, struct parties *parties, struct deadlines *deadlines,
+                const uint64_t *now_us)
+{
+    *turns = (struct turns){.parties = parties, .deadlines = deadlines, .now_us = now_us};
     for (size_t i = 0; i < LANES; i++) {
         bool reads = i == LANE_GETS || i == LANE_LISTS;
         uint64_t budget = reads ? LANE_BUDGET : config->raft.uncommitted_bytes_max / UNCOMMITTED_SHARE;
-        turns->lanes[i] = (struct lane){.budget = budget / MAX(config->client_threads, 1u)};
+        budget /= MAX(config->client_threads, 1u);
+        bool has_small_steps = i == LANE_GETS || i == LANE_WRITES;
+        turns->lanes[i] = (struct lane){.burst = has_small_steps ? MIN(LANE_BURST, budget) : budget, .budget = budget};
         TAILQ_INIT(&turns->lanes[i].waiting);
     }
 }
@@ -32,36 +44,77 @@ void turns_init_party(struct party_lane lanes[LANES])
 
 /* ---- turns ----------------------------------------------------------------------------------- */
 
-static bool has_room(const struct lane *lane, const struct party_lane *own)
+/* The lane, with its meter up to date. */
+static struct lane *lane_now(struct turns *turns, enum lane_kind kind)
 {
-    return lane->held < lane->budget || own->held == 0 || own->held < lane->budget / lane->holders;
+    struct lane *lane = &turns->lanes[kind];
+    if (*turns->now_us >= lane->meter.period_end_us) {
+        lane_meter_advance(&lane->meter, *turns->now_us);
+        lane->meter.period.had_queue = lane->waiting_count > 0;
+    }
+    return lane;
 }
 
-void turn_hold(struct turns *turns, struct party *party, struct turn *turn, enum lane_kind lane, uint64_t bytes)
+static uint64_t timeout_us(const struct turn *turn)
+{
+    return turn->until_us - MIN(turn->since_us, turn->until_us);
+}
+
+static bool has_room(const struct lane *lane, const struct party_lane *own, const struct turn *turn)
+{
+    /* One slow list is no congestion. */
+    bool is_tight =
+        is_wide(turn->lane) ? lane->meter.is_overloaded : lane_meter_is_congested(&lane->meter, timeout_us(turn));
+    if (!is_tight && lane->held < lane->burst) {
+        return true;
+    }
+    uint64_t window = lane_meter_window(&lane->meter, lane->burst, timeout_us(turn));
+    window = MIN(window, lane->budget);
+    if (lane->held < window) {
+        return true;
+    }
+    /* With thousands of parties, even one step of each is too much. */
+    if (lane->meter.is_overloaded && lane->holders > WINDOWS_MAX * window / turn->cost + 1) {
+        return false;
+    }
+    return own->held == 0 || own->held < window / lane->holders;
+}
+
+static void begin(const struct turns *turns, const struct party *party, struct turn *turn, enum lane_kind lane,
+                  uint64_t bytes)
 {
     ASSERT(turn->state == TURN_NONE);
-    struct lane *all = &turns->lanes[lane];
-    struct party_lane *own = &party->lanes[lane];
     uint64_t answer = party->lanes[turn->usual].answer_weight;
     if (turn->usual == LANE_LISTS || turn->usual == LANE_RANGE_WRITES) {
         answer = MAX(answer, LIST_WEIGHT_MIN);
     }
-    turn->state = TURN_HELD;
     turn->lane = lane;
     turn->cost = LOAD_CALL_WEIGHT + bytes + answer;
+    turn->since_us = *turns->now_us;
+}
+
+static void hold(struct lane *all, struct party_lane *own, struct turn *turn)
+{
+    turn->state = TURN_HELD;
     all->holders += own->held == 0;
     all->held += turn->cost;
     own->held += turn->cost;
 }
 
+void turn_hold(struct turns *turns, struct party *party, struct turn *turn, enum lane_kind lane, uint64_t bytes)
+{
+    begin(turns, party, turn, lane, bytes);
+    hold(&turns->lanes[lane], &party->lanes[lane], turn);
+}
+
 bool turn_take(struct turns *turns, struct party *party, struct turn *turn, enum lane_kind lane, uint64_t bytes)
 {
-    ASSERT(turn->state == TURN_NONE);
-    struct lane *all = &turns->lanes[lane];
+    struct lane *all = lane_now(turns, lane);
     struct party_lane *own = &party->lanes[lane];
+    begin(turns, party, turn, lane, bytes);
     if (TAILQ_EMPTY(&own->waiting)) {
-        if (has_room(all, own)) {
-            turn_hold(turns, party, turn, lane, bytes);
+        if (has_room(all, own, turn)) {
+            hold(all, own, turn);
             return true;
         }
         TAILQ_INSERT_TAIL(&all->waiting, own, link);
@@ -69,26 +122,74 @@ bool turn_take(struct turns *turns, struct party *party, struct turn *turn, enum
     }
     TAILQ_INSERT_TAIL(&own->waiting, turn, link);
     turn->state = TURN_WAITS;
-    turn->lane = lane;
+    all->queued += turn->cost;
+    own->queued += turn->cost;
+    all->meter.period.had_queue = true;
     return false;
+}
+
+bool turns_reject(struct turns *turns, const struct party *party, enum lane_kind lane, uint64_t wait_max_us)
+{
+    struct lane *all = lane_now(turns, lane);
+    uint64_t ahead = MIN(party->lanes[lane].queued * all->waiting_count, all->queued); /* the parties take turns */
+    bool fits = wait_max_us > 0 && ahead <= lane_meter_cost_within(&all->meter, wait_max_us);
+    if (all->meter.rejects_until_us == 0 || fits || *turns->now_us >= party->lanes[lane].impatient_until_us) {
+        return false;
+    }
+    all->meter.period.rejected++;
+    return true;
+}
+
+/* In a long queue each step would otherwise be sent just before its deadline, and the store would work in vain. */
+bool turn_is_late(const struct turns *turns, const struct turn *turn)
+{
+    ASSERT(turn->state == TURN_WAITS);
+    const struct lane_meter *meter = &turns->lanes[turn->lane].meter;
+    uint64_t quarter_us = timeout_us(turn) / 4;
+    uint64_t needed_us = MIN(quarter_us + meter->recent_us, 3 * quarter_us);
+    needed_us = MAX(needed_us, meter->is_overloaded ? 2 * quarter_us : 0);
+    return *turns->now_us + needed_us > turn->until_us;
 }
 
 struct turn *turns_next(struct turns *turns, enum lane_kind lane)
 {
-    struct lane *all = &turns->lanes[lane];
+    struct lane *all = lane_now(turns, lane);
     for (size_t passed = 0; passed < all->waiting_count; passed++) {
         struct party_lane *own = TAILQ_FIRST(&all->waiting);
         TAILQ_REMOVE(&all->waiting, own, link);
         TAILQ_INSERT_TAIL(&all->waiting, own, link);
-        if (has_room(all, own)) {
-            return TAILQ_FIRST(&own->waiting);
+        struct turn *oldest = TAILQ_FIRST(&own->waiting);
+        if (has_room(all, own, oldest) || turn_is_late(turns, oldest)) {
+            return oldest;
         }
     }
     return NULL;
 }
 
-void turn_answered(struct party *party, const struct turn *turn, uint64_t weight)
+static void count_done(struct turns *turns, enum lane_kind kind, uint64_t cost, uint64_t sent_us)
 {
+    struct lane *lane = lane_now(turns, kind);
+    uint64_t took_us = *turns->now_us - sent_us + 1;
+    if (lane->meter.period.fastest_us == 0 || took_us < lane->meter.period.fastest_us) {
+        lane->meter.period.fastest_us = took_us;
+        lane->meter.base_us = MIN(lane->meter.base_us, took_us);
+    }
+    lane->meter.period.done++;
+    lane->meter.period.done_cost += cost;
+}
+
+void turn_missed(struct turns *turns, struct party *party, const struct turn *turn)
+{
+    if (turn->state != TURN_NONE && turn->lane != LANE_NO_LEADER) {
+        lane_now(turns, turn->lane)->meter.period.missed++;
+        party->lanes[turn->lane].impatient_until_us = *turns->now_us + METER_REJECT_MAX_US;
+    }
+}
+
+void turn_answered(struct turns *turns, struct party *party, const struct turn *turn, uint64_t weight)
+{
+    ASSERT(turn->state == TURN_HELD);
+    count_done(turns, turn->lane, turn->cost, turn->since_us);
     uint64_t *mean = &party->lanes[turn->usual].answer_weight;
     *mean = MIN(*mean - *mean / ANSWERS_IN_MEAN + weight / ANSWERS_IN_MEAN, TURN_ANSWER_WEIGHT_MAX);
 }
@@ -112,6 +213,9 @@ void turn_end(struct turns *turns, struct party *party, struct turn *turn)
     if (turn->state == TURN_HELD) {
         give_back(lane, own, turn->cost);
     } else {
+        ASSERT(turn->cost <= own->queued && own->queued <= lane->queued);
+        own->queued -= turn->cost;
+        lane->queued -= turn->cost;
         TAILQ_REMOVE(&own->waiting, turn, link);
         if (TAILQ_EMPTY(&own->waiting)) {
             TAILQ_REMOVE(&lane->waiting, own, link);
@@ -132,6 +236,7 @@ struct left_turn {
     enum lane_kind lane;
     uint64_t id;
     uint64_t cost;
+    uint64_t sent_us;
 };
 
 static void left_turn_end(struct left_turn *left)
@@ -159,7 +264,8 @@ void turn_leave(struct turns *turns, struct party *party, struct turn *turn, uin
                                .party = party_keep(party),
                                .lane = turn->lane,
                                .id = id,
-                               .cost = turn->cost};
+                               .cost = turn->cost,
+                               .sent_us = turn->since_us};
     id_map_add(&turns->left, id, left);
     deadlines_set(turns->deadlines, &left->deadline, until_us);
     turn->state = TURN_NONE;
@@ -169,6 +275,7 @@ void turns_take_late_reply(struct turns *turns, uint64_t id)
 {
     struct left_turn *left = id_map_find(&turns->left, id);
     if (left != NULL) {
+        count_done(turns, left->lane, left->cost, left->sent_us);
         left_turn_end(left);
     }
 }

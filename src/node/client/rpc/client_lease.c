@@ -339,9 +339,6 @@ static void batch_reply(struct client_actor *a, struct client_call *call, const 
 static void batch_refused(struct client_actor *a, struct client_call *call, enum err error)
 {
     struct keepalives *k = call->state;
-    if (k->sent == 0) {
-        return; /* the deadline of an attempt that end_batch has canceled */
-    }
     if (call != k->call || (error == ERR_OVERLOAD && k->overdue_count > 0)) {
         return; /* another attempt may still succeed, and the timer is running */
     }

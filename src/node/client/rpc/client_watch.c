@@ -70,6 +70,9 @@ static void send_create(struct client_actor *a, const struct client_call *call, 
     m->stream = w->stream;
     /* Earlier requests without an answer may add watchers, too. */
     m->held = call->party != NULL ? call->party->watchers + w->requests - 1 : 0;
+    m->lacks_memory = m->held > SPARE_WATCHERS_ALWAYS_ALLOWED &&
+                      !spare_memory_take(&a->shared.spare, m->held * SPARE_WATCHER_BYTES,
+                                         SPARE_WATCHER_BYTES + request->key.size + request->range_end.size);
     m->watch_id = request->watch_id;
     m->key = bytes_copy(request->key);
     m->range_end = bytes_copy(request->range_end);
@@ -214,6 +217,17 @@ static void count_response(struct client_actor *a, struct client_call *call, con
     }
 }
 
+/* Each stream may get one response beyond its credit, so one large value could take its size for every watcher. */
+static bool has_memory(const struct client_actor *a, const struct client_call *call,
+                       const struct watch_response *response)
+{
+    if (call->party == NULL || call_queued_bytes(call) + response->cost <= ANSWER_BYTES_UNCHARGED) {
+        return true;
+    }
+    uint64_t held = call->party->calls[true] * response->cost;
+    return held <= a->message_max || spare_memory_take(&a->shared.spare, held, response->cost);
+}
+
 void watches_take(struct client_actor *a, const struct client_watch *m)
 {
     const struct watch_batch *batch = m->batch;
@@ -223,10 +237,15 @@ void watches_take(struct client_actor *a, const struct client_watch *m)
     for (size_t i = 0; i < batch->response_count; i++) {
         const struct watch_response *response = &batch->responses[i];
         struct client_call *call = call_of_stream_number(a, response->stream);
-        if (call != NULL) { /* otherwise its client has disconnected */
-            count_response(a, call, batch, response);
-            call->ops->watch(a, call, m, response);
+        if (call == NULL) {
+            continue; /* its client has disconnected */
         }
+        if (!has_memory(a, call, response)) { /* after this status, clients resume from their last revision */
+            call_fail(a, call, (struct rpc_error){GRPC_UNAVAILABLE, "holdfast: this node is low on memory"});
+            continue;
+        }
+        count_response(a, call, batch, response);
+        call->ops->watch(a, call, m, response);
     }
     all->batch = NULL;
     if (all->bytes.capacity > ENCODED_BYTES_KEPT) {

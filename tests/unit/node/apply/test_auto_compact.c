@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* When history is compacted by itself: etcd's rules by age and by number, only by a leader, again if lost. */
+/* When history is compacted by itself: by age and by number, only by a leader, again if lost. */
 #include "suite.h"
 
 #include "node/apply/auto_compact.h"
@@ -27,15 +27,15 @@ static void by_age(void)
     auto_compact_init(&k, 3600, 0);
     CU_ASSERT_EQUAL(first_at(&k, 1, 10000, 0, true, &target), 3601);
     CU_ASSERT_EQUAL(target, 1); /* what was the newest an hour ago */
-    CU_ASSERT_EQUAL(first_at(&k, 3602, 20000, 1, true, &target), 7201);
-    CU_ASSERT_EQUAL(target, 3601);
+    CU_ASSERT_EQUAL(first_at(&k, 3602, 20000, 1, true, &target), 3961);
+    CU_ASSERT_EQUAL(target, 361);
     CU_ASSERT_TRUE(k.count <= 12);
     auto_compact_free(&k);
-    /* days are kept, compacted every hour */
+    /* days are kept, compacted every six minutes */
     auto_compact_init(&k, 48 * 3600, 0);
     CU_ASSERT_EQUAL(first_at(&k, 1, 400000, 0, true, &target), 48 * 3600 + 1);
-    CU_ASSERT_EQUAL(first_at(&k, 48 * 3600 + 2, 400000, 1, true, &target), 49 * 3600 + 1);
-    CU_ASSERT_EQUAL(target, 3601);
+    CU_ASSERT_EQUAL(first_at(&k, 48 * 3600 + 2, 400000, 1, true, &target), 48 * 3600 + 361);
+    CU_ASSERT_EQUAL(target, 361);
     CU_ASSERT_TRUE(k.count <= 482);
     auto_compact_free(&k);
 }
@@ -51,7 +51,7 @@ static void only_a_leader_and_again_if_lost(void)
     CU_ASSERT_TRUE(target >= 390 && target <= 410);
     uint64_t again = first_at(&k, 511, 700, 0, true, &target); /* never applied: lost */
     CU_ASSERT_TRUE(again >= 511 && again <= 525);
-    CU_ASSERT_TRUE(first_at(&k, again + 1, 900, target, true, &target) >= again + 100);
+    CU_ASSERT_EQUAL(first_at(&k, again + 1, 900, target, true, &target), again + 10);
     auto_compact_free(&k);
 }
 
@@ -92,11 +92,11 @@ static void a_dead_backup_service_holds_compaction_for_an_hour(void)
     auto_compact_init(&k, 100, 0);
     k.hold_revision = 50;
     CU_ASSERT_EQUAL(first_at(&k, 1, 9000, 1, true, &target), 111);
-    CU_ASSERT_EQUAL(first_at(&k, 112, 9000, 11, true, &target), 211);
+    CU_ASSERT_EQUAL(first_at(&k, 112, 9000, 41, true, &target), 151);
     CU_ASSERT_EQUAL(target, 50);
-    CU_ASSERT_EQUAL(first_at(&k, 212, 9000, 50, true, &target), 151 + 3600); /* at 151 it first wanted more than 50 */
+    CU_ASSERT_EQUAL(first_at(&k, 152, 9000, 50, true, &target), 151 + 3600); /* at 151 it first wanted more than 50 */
     CU_ASSERT_EQUAL(target, 51 + 3600);
-    CU_ASSERT_EQUAL(first_at(&k, 3752, 9000, target, true, &target), 3851);
+    CU_ASSERT_EQUAL(first_at(&k, 3752, 9000, target, true, &target), 3761);
     auto_compact_free(&k);
 }
 
@@ -115,6 +115,22 @@ static void a_backup_service_that_advances_is_never_overtaken(void)
     auto_compact_free(&k);
 }
 
+static void a_restart_does_not_postpone_compaction(void)
+{
+    struct auto_compact k;
+    auto_compact_init(&k, 100, 0);
+    CU_ASSERT_EQUAL(auto_compact_lookback_ms(&k, S), 100001);
+    k.marked_revision = 400;
+    CU_ASSERT_EQUAL(auto_compact_step(&k, S, 500, 0, true), 400);
+    CU_ASSERT_EQUAL(auto_compact_step(&k, 11 * S, 500, 400, true), 0);
+    CU_ASSERT_EQUAL(auto_compact_lookback_ms(&k, 21 * S), 90001); /* idle time ages the history, too */
+    k.marked_revision = 450;
+    CU_ASSERT_EQUAL(auto_compact_step(&k, 21 * S, 501, 400, true), 0); /* but not after a new write */
+    CU_ASSERT_EQUAL(auto_compact_lookback_ms(&k, 101 * S), 0);
+    auto_compact_free(&k);
+}
+
 SUITE("node auto compact", TEST(by_age), TEST(a_new_age_counts_for_the_history_from_before),
       TEST(only_a_leader_and_again_if_lost), TEST(by_number_and_never),
-      TEST(a_dead_backup_service_holds_compaction_for_an_hour), TEST(a_backup_service_that_advances_is_never_overtaken))
+      TEST(a_dead_backup_service_holds_compaction_for_an_hour), TEST(a_backup_service_that_advances_is_never_overtaken),
+      TEST(a_restart_does_not_postpone_compaction))

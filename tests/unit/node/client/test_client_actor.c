@@ -585,7 +585,7 @@ static void gone_clients_are_forgotten(void)
  * grow. */
 static void many_at_once(void)
 {
-    enum { COUNT = 900 };
+    enum { COUNT = 900, AT_ONCE = 180 }; /* the others wait for their turn */
     struct fixture f;
     fixture_start(&f, (struct fixture_options){0});
     struct link l = link_open(&f);
@@ -596,12 +596,14 @@ static void many_at_once(void)
     for (int i = 0; i < COUNT; i++) {
         streams[i] = link_unary(&l, PATH_PUT, PUT_K_V);
     }
-    for (int i = 0; i < COUNT; i++) {
-        requests[i] = take_propose(&f, NULL, NULL);
-    }
-    for (int i = 0; i < COUNT; i++) {
-        int which = (i * 7) % COUNT;
-        reply_ok(&f, requests[which], 1000 + which);
+    for (int first = 0; first < COUNT; first += AT_ONCE) {
+        for (int i = first; i < first + AT_ONCE; i++) {
+            requests[i] = take_propose(&f, NULL, NULL);
+        }
+        for (int i = 0; i < AT_ONCE; i++) {
+            int which = first + (i * 7) % AT_ONCE;
+            reply_ok(&f, requests[which], 1000 + which);
+        }
     }
     for (int i = 0; i < COUNT; i++) {
         Etcdserverpb__PutResponse *m = put_response(link_await(&l, streams[i]));

@@ -188,8 +188,57 @@ static void a_write_with_a_range_costs_as_much_as_a_list(void)
     end();
 }
 
+/* The store completes ten puts per second. Returns the stream of the last put. */
+static int32_t offer(size_t puts_per_tick, size_t ticks)
+{
+    int32_t last = 0;
+    for (size_t i = 0; i < ticks; i++) {
+        port_wait(&p, p.now_us + SECOND / 10);
+        for (size_t left = take(RAFT_PROPOSE); left > 0; left--) {
+            port_reply(&p, sent[left - 1], result_create());
+        }
+        last = ask(&greedy, puts_per_tick, PUT, KEY);
+    }
+    return last;
+}
+
+static void a_burst_is_queued(void)
+{
+    begin();
+    int32_t last = offer(40, 1);
+    (void)offer(0, 40);
+    caller_expect(&greedy, last, "0", "");
+    end();
+}
+
+static void overload_is_rejected_at_once_until_it_ends(void)
+{
+    static const char request[] = "PUT /kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nv";
+    char response[2048] = "";
+    begin();
+    caller_expect(&greedy, offer(5, 100), "8", "etcdserver: too many requests");
+    int http = port_connect(&p);
+    CU_ASSERT_EQUAL(write(http, request, strlen(request)), (ssize_t)strlen(request));
+    port_run(&p);
+    CU_ASSERT_TRUE(read(http, response, sizeof(response) - 1) > 0);
+    CU_ASSERT_PTR_NOT_NULL(strstr(response, "HTTP/1.1 429 "));
+    CU_ASSERT_PTR_NOT_NULL(strcasestr(response, "\r\nRetry-After: 1\r\n"));
+    (void)close(http);
+
+    struct caller polite = caller_over_tcp();
+    int32_t served = ask(&polite, 20, PUT, KEY); /* it has missed no deadline, so they are queued */
+    (void)offer(0, 50);
+    caller_expect(&polite, served, "0", "");
+    int32_t last = offer(40, 1);
+    (void)offer(0, 40);
+    caller_expect(&greedy, last, "0", "");
+    caller_close(&polite);
+    end();
+}
+
 SUITE("node client turns", TEST(a_client_that_leaves_keeps_its_turns),
       TEST(a_write_with_a_range_costs_as_much_as_a_list), TEST(the_party_with_the_most_waits_first),
       TEST(gets_and_puts_do_not_wait_behind_lists), TEST(many_lists_are_under_way_if_they_are_small),
       TEST(a_list_waits_longer_than_the_request_timeout), TEST(a_write_whose_turn_comes_too_late_is_refused),
-      TEST(steps_without_a_leader_hold_up_no_others))
+      TEST(steps_without_a_leader_hold_up_no_others), TEST(a_burst_is_queued),
+      TEST(overload_is_rejected_at_once_until_it_ends))

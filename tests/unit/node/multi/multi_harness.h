@@ -240,6 +240,16 @@ static inline void harness_write_out(struct harness_group *g)
                 g->sealed = (struct flush_batch *)m;
                 continue;
             }
+            struct snapshot_frozen *image = (struct snapshot_frozen *)m;
+            if (m->kind == FLUSH_FREEZE) {
+                image->error = kv_writer_freeze(g->writer, g->folder, image->frozen.slot, &image->frozen);
+                m->kind = SNAPSHOT_FROZEN;
+                ACTOR_SEND(g->actors.snapshot, image);
+                continue;
+            }
+            if (m->kind == FLUSH_THAW) {
+                kv_writer_thaw(g->writer, image->frozen.slot);
+            }
             if (m->kind == FLUSH_HOLD) {
                 kv_writer_hold(g->writer, ((struct flush_hold *)m)->revision);
             }

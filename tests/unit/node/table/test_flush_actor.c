@@ -381,7 +381,55 @@ static void a_full_disk_ends_the_wait_for_the_next_batch(void)
     fault_vfs_remove();
 }
 
+static void compaction_keeps_up_with_batches_that_never_pause(void)
+{
+    struct fixture f;
+    set_up(&f);
+    for (uint64_t i = 1; i <= 500; i++) {
+        send_batch(&f, i, i > 10 ? (int64_t)i - 10 : 0);
+    }
+    for (uint64_t i = 1; i <= 500; i++) {
+        while (f.actors.raft->count == 0) {
+            turn(&f);
+        }
+        CU_ASSERT_EQUAL_FATAL(told(&f), i);
+    }
+    CU_ASSERT_TRUE(kv_writer_compacted(f.writer) > 450);
+    tear_down(&f);
+}
+
+/* Two readers take turns, so a read transaction is open at all times. */
+static void nonstop_readers_do_not_make_the_wal_grow(void)
+{
+    struct fixture f;
+    sqlite3 *readers[2];
+    char path[2 * TEST_PATH_MAX];
+    size_t reads = 0;
+    set_up(&f);
+    (void)snprintf(path, sizeof(path), "%s/group-0/kv-0.db", f.folder);
+    for (size_t i = 0; i < ARRAY_COUNT(readers); i++) {
+        CU_ASSERT_EQUAL_FATAL(sqlite3_open_v2(path, &readers[i], SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
+        CU_ASSERT_EQUAL(sqlite3_exec(readers[i], "BEGIN; SELECT * FROM meta", NULL, NULL, NULL), SQLITE_OK);
+    }
+    for (uint64_t number = 1; number <= 5; number++) { /* each writes about 30 MB */
+        send_scattered(&f, number, 1);
+        do {
+            CU_ASSERT_EQUAL(sqlite3_exec(readers[reads++ % 2], "END; BEGIN; SELECT * FROM meta", NULL, NULL, NULL),
+                            SQLITE_OK);
+            turn(&f);
+        } while (told(&f) != number);
+    }
+    struct stat wal;
+    (void)snprintf(path, sizeof(path), "%s/group-0/kv-0.db-wal", f.folder);
+    CU_ASSERT_TRUE(stat(path, &wal) == 0 && wal.st_size < 70 << 20);
+    for (size_t i = 0; i < ARRAY_COUNT(readers); i++) {
+        CU_ASSERT_EQUAL(sqlite3_close(readers[i]), SQLITE_OK);
+    }
+    tear_down(&f);
+}
+
 SUITE("node: flush actor", TEST(batches_are_written_in_order), TEST(what_waits_is_written_at_the_stop),
       TEST(without_room_it_waits), TEST(an_error_of_the_disk_is_the_end), TEST(a_foreign_write_is_the_end),
       TEST(what_was_compacted_goes_by_itself), TEST(two_batches_of_a_large_table_share_a_checkpoint),
-      TEST(a_full_disk_ends_the_wait_for_the_next_batch))
+      TEST(a_full_disk_ends_the_wait_for_the_next_batch), TEST(compaction_keeps_up_with_batches_that_never_pause),
+      TEST(nonstop_readers_do_not_make_the_wal_grow))
