@@ -115,8 +115,8 @@ E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.
 E2E_ASAN    := tests/e2e/test_partition_map.py
 # These need more than `all`, such as the released versions.
 E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -l '^import conditions' $(E2E_SCRIPTS) /dev/null) $(E2E_ASAN)
-# The flood saturates the CPUs, so its latency would depend on the CPU time that other tests leave. pace.py does not measure that.
-E2E_ALONE   := tests/e2e/test_flood.py
+# These floods saturate the CPUs, so their latency would depend on the CPU time that other tests leave. pace.py does not measure that.
+E2E_ALONE   := tests/e2e/test_flood.py tests/e2e/test_memory.py
 shared_items = $(call script_items,$(filter-out $(E2E_ALONE) $(E2E_ASAN),$(1))) $(call sanitized_script_items,asan,$(filter $(E2E_ASAN),$(1)))
 alone_items  = --alone $(call script_items,$(filter $(E2E_ALONE),$(1)))
 E2E_ITEMS    = $(call shared_items,$(E2E_SCRIPTS)) $(call alone_items,$(E2E_SCRIPTS))

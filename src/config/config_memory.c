@@ -24,6 +24,7 @@ static const struct rule {
     uint64_t unit_bytes;   /* of the setting */
 } rules[] = {
     {FIELD(raft.cache_bytes_max), MIB, 0, 1},
+    {FIELD(raft.window_bytes), MIB, 0, 1},
     {FIELD(raft.apply_bytes_max), CONFIG_REQUEST_BYTES_MAX, 0, 1},
     {FIELD(kv.flush_bytes_max), 0, 0, 1},
     {FIELD(kv.overlay_bytes_max), CONFIG_REQUEST_BYTES_MAX, 0, 1},
@@ -76,6 +77,8 @@ static uint64_t default_of(const struct config *c, const struct rule *rule)
     }
     if (rule->offset == FIELD(kv.overlay_bytes_max)) { /* the file may have set the size of a batch */
         value = MAX(value, MIN(2 * c->kv.flush_bytes_max, key->fallback));
+    } else if (rule->offset == FIELD(raft.window_bytes)) {
+        value = MAX(value, c->raft.append_bytes_max);
     }
     value = MAX(value, rule->least);
     ASSERT(value >= key->least);

@@ -994,6 +994,7 @@ static void defaults_follow_the_memory_and_settings_win(void)
     CU_ASSERT_DOUBLE_EQUAL(c.kv.overlay_bytes_max, (double)full.kv.overlay_bytes_max / 4, 1000);
     config_fit_memory(&c, 256 << 20);
     CU_ASSERT_EQUAL(c.raft.uncommitted_bytes_max, 16 << 20);
+    CU_ASSERT_EQUAL(c.raft.window_bytes, 1 << 20);
     CU_ASSERT_EQUAL(c.kv.cache_bytes_max, 99999999);
     CU_ASSERT_EQUAL_FATAL(load(HEAD MEMBERS "kv = { flush_bytes_max = 16777216; };", &full), OK);
     config_fit_memory(&full, 256 << 20);
