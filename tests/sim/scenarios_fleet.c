@@ -432,6 +432,13 @@ static bool has_four_replicas(const struct cluster *c, size_t group)
     return members_of(c, group)->count == 4;
 }
 
+static void delay_copies(struct cluster *c, struct actor *to, const struct msg *m)
+{
+    if (m->kind == SNAPSHOT_FROZEN && ((const struct snapshot_frozen *)m)->frozen.slot != KV_HASH_SLOT) {
+        runner_pause_actor(to, runner_exact_us(c->runner) + UINT64_C(15000000));
+    }
+}
+
 /* The new replica of group 1 takes long, and the leader of that group leads all others, too. */
 static void a_slow_copy_keeps_its_leader(struct cluster *c)
 {
@@ -439,7 +446,7 @@ static void a_slow_copy_keeps_its_leader(struct cluster *c)
     stage_wait(c, is_even, 0x07, WAIT_MS, "three machines have all replicas");
     stage_start(c, 3, 1);
     stage_wait(c, has_moved, map_version(c), WAIT_MS, "a move to n4 begins");
-    stage_hold_up(c, SNAPSHOT_FROZEN, 1, 15000);
+    c->scenario_state.sent = delay_copies;
     stage_wait(c, has_four_replicas, 1, WAIT_MS, "n4 has a replica");
     stage_pass(c, 2000);
     size_t leader = stage_leader_of(c, 1);
