@@ -5,6 +5,7 @@
 #include "node/client/call/call_ops.h"
 
 #include <arpa/inet.h>
+#include <poll.h>
 
 #define PUT               "/etcdserverpb.KV/Put"
 #define RANGE             "/etcdserverpb.KV/Range"
@@ -228,6 +229,9 @@ static void overload_is_rejected_at_once_until_it_ends(void)
     struct caller polite = caller_over_tcp();
     int32_t served = ask(&polite, 20, PUT, KEY); /* it has missed no deadline, so they are queued */
     (void)offer(0, 50);
+    while (!caller_answer(&polite, served)->closed) { /* TCP may hold back small segments */
+        CU_ASSERT_EQUAL_FATAL(poll(&(struct pollfd){.fd = polite.fd, .events = POLLIN}, 1, 60000), 1);
+    }
     caller_expect(&polite, served, "0", "");
     int32_t last = offer(40, 1);
     (void)offer(0, 40);
