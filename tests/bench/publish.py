@@ -92,7 +92,8 @@ READS = ("requests", "other requests", "reads per second among 1,000,000 keys")
 
 def headline(block: Block) -> str:
     return with_rounds(block, {
-        "Puts per second in a burst (256 B, 100 concurrent)": PUTS, "Linearizable reads per second, a million keys": READS, **FAILOVER, **RESTART,
+        "Puts per second in a burst (256 B, 100 concurrent)": PUTS,
+        "Linearizable reads per second, a million keys": READS, **FAILOVER, **RESTART,
         "Uncached list of 10,000 keys of 1 KiB (ms)": ("requests", "other requests", "cold list, ms")})
 
 

@@ -126,7 +126,6 @@ enum watch_source { SOURCE_OFF, SOURCE_ASKED, SOURCE_ON };
 
 struct watch_actor {
     struct kv_reader *reader;
-    uint32_t memory_cut_permille;
     const struct node_actors *links;
     struct actor *apply;
     size_t client_count;
@@ -138,6 +137,7 @@ struct watch_actor {
     struct bytes from, to;
 
     uint32_t group;
+    uint32_t memory_cut_permille;
     uint64_t progress_interval_us;
     uint64_t response_bytes_max;
     uint64_t slice_events, slice_bytes;
