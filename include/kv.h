@@ -29,6 +29,8 @@
 
 /* Memory for the counts of parts of the key space (src/kv/memory/key_counts.h): enough for 20 million keys. */
 #define KV_COUNTS_BYTES_MAX ((size_t)32 << 20)
+/* Memory for the queues of contended locks (src/kv/memory/wait_queues.h): enough for 20,000 waiters. */
+#define KV_WAIT_QUEUES_BYTES_MAX ((size_t)2 << 20)
 
 struct kv;
 

@@ -46,8 +46,7 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
 {
     uint64_t peers = c->member_count > 0 ? (uint64_t)c->member_count - 1 : 0;
     uint64_t connections = c->client_connections_max;
-    *out = (struct limits){
-        .fixed = *fixed, .memory_bytes = c->memory.bytes, .replica_descriptors = fixed->replica_descriptors};
+    *out = (struct limits){.fixed = *fixed, .memory_bytes = c->memory.bytes};
 
     /* A request is one message at a time: it moves from client to raft to apply and back. A large answer to a read
      * holds two parts of itself. */
@@ -97,7 +96,8 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
                     c->kv.overlay_bytes_max);
     add_for_replica(out, "apply", "newest rows kept for reads", "kv.cache_bytes_max", 0, c->kv.cache_bytes_max);
     add_for_replica(out, "apply", "keys kept without values", "kv.key_cache_bytes_max", 0, c->kv.key_cache_bytes_max);
-    add_for_replica(out, "apply", "counts of parts of the key space", "then parts are joined", 0, KV_COUNTS_BYTES_MAX);
+    add_for_replica(out, "apply", "key counts and lock queues", "then reads scan more keys", 0,
+                    KV_COUNTS_BYTES_MAX + KV_WAIT_QUEUES_BYTES_MAX);
     /* The entry that fills a batch is part of it, so a batch may be larger by one request. */
     add_for_replica(out, "flush", "batches, open and being written", "kv.flush_bytes_max each", BATCHES_OF_KV,
                     BATCHES_OF_KV * (c->kv.flush_bytes_max + c->request_bytes_max));
@@ -148,7 +148,7 @@ void limits_log_sum(const struct limits *limits, uint64_t replicas)
               "bytes=%" PRIu64 " messages=%" PRIu64 " descriptors=%" PRIu64 " groups=%" PRIu64 " memory_bytes=%" PRIu64,
               limits->bytes + data_groups * limits->replica_bytes,
               limits->messages + data_groups * limits->replica_messages,
-              limits->descriptors + data_groups * limits->replica_descriptors, replicas, limits->memory_bytes);
+              limits->descriptors + data_groups * limits->fixed.replica_descriptors, replicas, limits->memory_bytes);
 }
 
 void limits_log(const struct limits *limits, uint64_t allowed)

@@ -52,10 +52,10 @@ struct limits {
     uint64_t memory_bytes; /* of the machine; 0: unknown */
     size_t count;
     struct limit_line lines[LIMITS_LINES_MAX];
-    uint64_t messages, bytes;                                      /* sums over the lines */
-    uint64_t descriptors;                                          /* that the process may need at once ... */
-    uint64_t connections;                                          /* ... including one for each of this many clients */
-    uint64_t replica_messages, replica_bytes, replica_descriptors; /* to add for each replica beside that of group 0 */
+    uint64_t messages, bytes;                 /* sums over the lines */
+    uint64_t descriptors;                     /* that the process may need at once ... */
+    uint64_t connections;                     /* ... including one for each of this many clients */
+    uint64_t replica_messages, replica_bytes; /* to add for each replica beside that of group 0 */
 };
 
 /* Computes all lines. config and fixed are borrowed for the call. Sums stay below UINT64_MAX for every configuration

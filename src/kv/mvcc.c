@@ -110,6 +110,7 @@ void kv_destroy(struct kv **kv)
     key_cache_clear(&freed->keys);
     key_counts_free(&freed->counts);
     bookmarks_forget(freed);
+    wait_queues_clear(&freed->wait_queues);
     lease_table_free(&freed->leases);
     cluster_free(freed);
     times_free(freed);

@@ -157,6 +157,7 @@ void kv_flushed(struct kv *kv, uint64_t number)
 #ifdef HOLDFAST_CHECK_SLOW
     overlay_check(&kv->overlay);
     key_cache_check(&kv->keys);
+    wait_queues_check(&kv->wait_queues);
     key_counts_check(&kv->counts);
 #endif
 }
@@ -179,6 +180,7 @@ void kv_release_idle(struct kv *kv)
         key_cache_clear(&kv->keys);
     }
     history_forget_steps(kv);
+    wait_queues_clear(&kv->wait_queues);
     kv_reader_release_idle(kv->reader);
 }
 

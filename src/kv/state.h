@@ -42,6 +42,7 @@
 #include "kv/memory/key_counts.h"
 #include "kv/lease/lease_table.h"
 #include "kv/memory/overlay.h"
+#include "kv/memory/wait_queues.h"
 #include "kv/group/ranges.h"
 #include "receipts.h"
 #include "system.h"
@@ -60,6 +61,7 @@ struct kv {
     struct key_cache keys;
     struct key_counts counts;    /* they affect the cost of a count, never its result */
     struct bookmarks *bookmarks; /* likewise (read/bookmarks.h); NULL: there are none */
+    struct wait_queues wait_queues;
 
     int64_t revision;
     /* For the entry that is being applied: the newest revision before it. Its changes get the next one. It is greater

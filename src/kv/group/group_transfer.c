@@ -268,6 +268,7 @@ enum err group_transfer_apply(struct kv *kv, struct view encoded, struct result 
         *refusal = end(kv);
     }
     if (*refusal == OK) {
+        wait_queues_clear(&kv->wait_queues);
         save(kv, result);
     }
     return error;

@@ -12,6 +12,8 @@
  */
 #include "range.h"
 
+#include "range_queue.h"
+
 /* In a background read, each row of a pair counts so many times. Values lie in the order of their revisions, so each
  * one may take a read from the disk. */
 #define BACKGROUND_ROW_COST 128
@@ -86,6 +88,8 @@ void range_begin(struct range_run *run, const struct query *q, int64_t now, stru
     if (q->count_only && !run->scan.done && !range.single) {
         run->phase = RANGE_COUNT;
         count_begin(&run->rest, range, range.start, 0, run->revision);
+    } else if (range_queue_fits(q)) {
+        run->phase = RANGE_QUEUE;
     }
 }
 
@@ -399,6 +403,28 @@ static bool is_worth_preloading(const struct range_run *run)
            !query_has_filter(run->query);
 }
 
+static enum err queue_step(struct range_run *run, struct kv *kv)
+{
+    const struct wait_queue *queue = wait_queues_find(&kv->wait_queues, run->query->key, run->query->range_end);
+    if (queue == NULL || run->revision < queue->since) {
+        run->phase = RANGE_SCAN;
+        return OK;
+    }
+    const struct waiter *waiter = range_queue_select(queue, run->query, &run->result->more);
+    if (waiter != NULL) {
+        struct scan_row row;
+        enum err error = scan_key(kv, bytes_view(&waiter->key), run->scan.at_most, &row);
+        if (error != OK) {
+            return error;
+        }
+        ASSERT(row.pair.create_revision == waiter->create_revision);
+        range_answer_add(run->result, &row.pair, true);
+    }
+    run->count = (int64_t)queue->count;
+    tell_totals(run);
+    return OK;
+}
+
 static enum err scan_step(struct range_run *run, struct kv *kv, uint64_t *budget)
 {
     enum err error = scan_slice(&run->scan, kv, budget, visit, run);
@@ -409,6 +435,7 @@ static enum err scan_step(struct range_run *run, struct kv *kv, uint64_t *budget
         run->phase = RANGE_DONE;
     } else if (!run->scan.stopped) {
         tell_totals(run);
+        return range_queue_fits(run->query) ? range_queue_build(kv, run->scan.range, (uint64_t)run->count) : OK;
     } else if (run->pairs == run->pairs_max) {
         count_rest(run, &run->scan);
     } else if (is_worth_preloading(run)) {
@@ -460,7 +487,10 @@ static enum err count_step(struct range_run *run, struct kv *kv, uint64_t *budge
 enum err range_step(struct kv *kv, struct range_run *run, uint64_t *budget)
 {
     enum err error = OK;
-    if (run->phase == RANGE_SCAN) {
+    if (run->phase == RANGE_QUEUE) {
+        error = queue_step(run, kv);
+    }
+    if (error == OK && run->phase == RANGE_SCAN) {
         error = scan_step(run, kv, budget);
     }
     if (error == OK && run->phase == RANGE_PRELOAD) {

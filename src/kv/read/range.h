@@ -12,6 +12,7 @@
 #include "scan.h"
 
 enum range_phase {
+    RANGE_QUEUE,   /* the request of a lock's waiter: tries memory/wait_queues.h */
     RANGE_SCAN,    /* collects pairs */
     RANGE_PRELOAD, /* the first part is full, and came mostly from kv.db: caches the remaining values */
     RANGE_MEASURE, /* the part is full: adds up the sizes of the remaining pairs */

@@ -134,6 +134,7 @@ struct large_delete *large_delete_begin(struct kv *kv, struct key_range range, u
     d->answer = answer;
     d->prev_kv = prev_kv && answer != NULL;
     key_counts_forget(&kv->counts, d->range.start, d->range.unbounded ? view_of(NULL, 0) : d->range.end);
+    wait_queues_clear(&kv->wait_queues);
     return d;
 }
 
@@ -156,6 +157,7 @@ struct large_delete *large_delete_begin_lease(struct kv *kv, int64_t lease, cons
                                   .end = arena_copy(&d->keys, view_of(end.data, end.size))};
     buffer_free(&end);
     key_counts_forget(&kv->counts, d->range.start, d->range.end);
+    wait_queues_clear(&kv->wait_queues);
     return d;
 }
 

@@ -54,8 +54,15 @@ static void change_write(struct write *w, struct newest *newest, const struct hi
         newest->node = overlay_hold(&kv->overlay, row->key, known ? &newest->current : NULL);
     }
     overlay_write(&kv->overlay, newest->node, row, &link->jumps);
-    if (was_alive == row->deleted) {
-        key_counts_change(&kv->counts, overlay_key(newest->node), w->revision, !row->deleted);
+    if (was_alive != row->deleted) {
+        return;
+    }
+    struct view key = overlay_key(newest->node);
+    key_counts_change(&kv->counts, key, w->revision, !row->deleted);
+    if (row->deleted) {
+        wait_queues_on_delete(&kv->wait_queues, key, newest->current.create_revision, w->revision);
+    } else {
+        wait_queues_on_create(&kv->wait_queues, key, w->revision);
     }
 }
 
