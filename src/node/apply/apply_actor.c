@@ -741,9 +741,7 @@ static uint64_t next_deadline_us(const struct apply_actor *a, uint64_t now_us)
     if (a->auto_compact.next_us < at_us) {
         at_us = a->auto_compact.next_us;
     }
-    if (a->watchers.grace.next_us != 0 && a->watchers.grace.next_us < at_us) {
-        at_us = a->watchers.grace.next_us;
-    }
+    at_us = MIN(compaction_grace_deadline_us(&a->watchers.grace), at_us);
     if (a->block_count > 0 && !a->installing && !kv_is_full(a->kv)) {
         at_us = MIN(a->pace.next_us, at_us);
     }

@@ -18,6 +18,13 @@
 /* The history is kept for at least so many election timeouts. That is longer than the two after which a node gives up a
  * silent node that serves its watchers. */
 #define COMPACTION_GRACE_TIMEOUTS 5
+/* This many compactions wait at once, so that frequent ones keep the history at most a fifth longer. */
+#define COMPACTION_GRACE_STEPS 6
+
+struct grace_step {
+    int64_t revision; /* a future value of `kept` */
+    uint64_t due_us;
+};
 
 /* Zero-initialised apart from wait_us: the group is no partition. Invariant: held <= kept. */
 struct compaction_grace {
@@ -25,10 +32,11 @@ struct compaction_grace {
     uint64_t map_version; /* of the keys that `kept` is about */
     int64_t kept;         /* watchers may begin again at this revision; 0: only at the compacted one */
     int64_t held;         /* flush keeps the rows from this revision on; 0: none */
-    int64_t next;         /* the next value of `kept` */
-    uint64_t next_us;     /* when `kept` becomes `next`; 0: no compaction waits */
     int64_t told;         /* the value of `kept` that was last sent to the watch actor */
     uint64_t told_bytes;  /* the watch actor knows `told` once it has processed so many more bytes of changes */
+
+    struct grace_step steps[COMPACTION_GRACE_STEPS]; /* ascending */
+    size_t step_count;
 };
 
 /* Call it for a new table and after each entry. True: the group serves other keys now. Their history begins at the
@@ -42,5 +50,7 @@ void compaction_grace_heard(struct compaction_grace *g, uint64_t bytes);
 /* Moves `kept` and `held` forward when they are due. `hurry` says that a client waits until the rows are gone, and
  * `watched` that the watch actor has watchers. */
 void compaction_grace_step(struct compaction_grace *g, const struct kv *kv, uint64_t now_us, bool hurry, bool watched);
+/* When compaction_grace_step is due; UINT64_MAX: no compaction waits. */
+uint64_t compaction_grace_deadline_us(const struct compaction_grace *g);
 
 #endif
