@@ -38,6 +38,9 @@ struct kv_scan *kv_scan_create(const char *data_dir, uint32_t group, uint64_t ge
 MUST_USE enum err kv_scan_step(struct kv_scan *s, uint64_t *bytes, bool *done);
 /* An estimate of what is done, below 1000. */
 uint32_t kv_scan_permille(const struct kv_scan *s);
+/* How many times over the scan has read the file's initial size in rows. It is above 1 only if new keys keep arriving
+ * ahead of the scan. */
+uint64_t kv_scan_laps(const struct kv_scan *s);
 /* Whether all rows had a checksum. */
 bool kv_scan_had_checksums(const struct kv_scan *s);
 /* Describes the damage that the scan has found. The text is borrowed from the scan. */

@@ -76,6 +76,14 @@ static bool begin(struct table_scan *s, const char *data_dir, uint64_t generatio
     return true;
 }
 
+/* At a fixed pace, the scan would never overtake a client that appends keys faster. So it accelerates with each lap. */
+static uint64_t pause_us(const struct table_scan *s, uint64_t bytes, uint64_t took_us)
+{
+    uint64_t paced_us = MAX(bytes * 1000000 / s->bytes_per_second, took_us * (1 + SCAN_PAUSE_SHARE));
+    uint64_t laps = kv_scan_laps(s->scan);
+    return paced_us / MAX(laps, UINT64_C(1));
+}
+
 uint64_t table_scan_work(struct table_scan *s, const char *data_dir, uint64_t generation, uint64_t now_us)
 {
     if (!s->fast && s->bytes_per_second == 0) {
@@ -105,7 +113,6 @@ uint64_t table_scan_work(struct table_scan *s, const char *data_dir, uint64_t ge
     if (now_us >= s->told_us + SCAN_TELL_US) {
         tell(s, OK, false, now_us);
     }
-    uint64_t took_us = actor_stopwatch_us() - begun_us;
-    s->next_us = now_us + (s->fast ? 0 : MAX(bytes * 1000000 / s->bytes_per_second, took_us * (1 + SCAN_PAUSE_SHARE)));
+    s->next_us = now_us + (s->fast ? 0 : pause_us(s, bytes, actor_stopwatch_us() - begun_us));
     return s->next_us;
 }

@@ -517,6 +517,11 @@ uint32_t kv_scan_permille(const struct kv_scan *s)
     return (uint32_t)MIN(1000 * done / ((1 + SCAN_ROWS_WEIGHT) * s->file_bytes + 1), UINT64_C(999));
 }
 
+uint64_t kv_scan_laps(const struct kv_scan *s)
+{
+    return s->row_bytes / (s->file_bytes + 1);
+}
+
 bool kv_scan_had_checksums(const struct kv_scan *s)
 {
     return s->had_checksums;
