@@ -46,4 +46,12 @@ MUST_USE static inline bool spare_memory_take(const struct spare_memory *s, uint
            (pool_allows(credits_left(s->credits), s->reserve_bytes, held, more) && credits_take(s->credits, more));
 }
 
+/* Likewise for a request or response, whose bytes are copied once. in_flight: counts those of all clients. */
+MUST_USE static inline bool spare_memory_take_message(const struct spare_memory *s, const struct credits *in_flight,
+                                                      uint64_t held, uint64_t bytes)
+{
+    return credits_taken(in_flight) + bytes <= SPARE_BYTES_ALWAYS_ALLOWED ||
+           spare_memory_take(s, held, SPARE_CALL_BYTES + 2 * bytes);
+}
+
 #endif

@@ -44,6 +44,7 @@ static inline bool apply_pace_count(struct apply_pace *p, size_t entry_bytes)
 /* sealed_us: when the current batch was sealed. Unused time counts for an eighth of the span, so a burst passes. */
 static inline void apply_pace_step(struct apply_pace *p, uint64_t free_bytes, uint64_t sealed_us, uint64_t now_us)
 {
+    ASSERT(p->unpaid_bytes >= APPLY_PACE_STEP_BYTES);
     uint64_t expected_us = MAX(p->batch_us, now_us - MIN(sealed_us, now_us));
     uint64_t span_us = MIN(2 * expected_us, APPLY_PACE_SPAN_MAX_US);
     p->next_us = MAX(p->next_us, now_us - MIN(span_us / 8, now_us));

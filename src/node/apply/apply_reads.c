@@ -53,9 +53,7 @@ static bool charge(struct apply_reads *r, struct pending_read *pending)
         return true;
     }
     uint64_t more = bytes - pending->charged;
-    uint64_t in_flight = credits_taken(r->links->answer_bytes);
-    if (in_flight + more > SPARE_BYTES_ALWAYS_ALLOWED &&
-        !spare_memory_take(&r->links->spare, pending->charged, 2 * more)) {
+    if (!spare_memory_take_message(&r->links->spare, r->links->answer_bytes, pending->charged, more)) {
         return false;
     }
     if (credits_left(r->links->answer_bytes) < more + r->bytes_reserve || !credits_take(r->links->answer_bytes, more)) {

@@ -386,7 +386,7 @@ static void deliver_gathered(struct watch_actor *a, struct watcher *w, const str
         /* A full batch stays open while watchers share its events. Otherwise each would get a copy of a large value. */
         if ((bytes_before >= WATCH_BATCH_BYTES && batch_bytes(b) > bytes_before) ||
             b->response_count >= WATCH_BATCH_COUNT) {
-            send_if_full(a, s->base.client);
+            output_send(a, s->base.client);
         }
     }
 }

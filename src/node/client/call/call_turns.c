@@ -149,10 +149,8 @@ void call_leave_turn(struct client_actor *a, struct client_call *call)
     turn_missed(&a->turns, call->party, &call->turn);
     if (call->turn.state == TURN_HELD && goes_on) {
         /* The store drops a read at its deadline, but a write that has reached the log is still applied. */
-        uint64_t timeout_us = call->turn.until_us - MIN(call->turn.since_us, call->turn.until_us);
-        uint64_t until_us =
-            call->turn.until_us + (call->step.kind == STEP_WRITE ? LATE_WRITE_TIMEOUTS * timeout_us : 0);
-        until_us = MIN(until_us, a->now_us + a->request_timeout_us);
+        uint64_t late_us = call->step.kind == STEP_WRITE ? LATE_WRITE_TIMEOUTS * turn_timeout_us(&call->turn) : 0;
+        uint64_t until_us = MIN(call->turn.until_us + late_us, a->now_us + a->request_timeout_us);
         turn_leave(&a->turns, call->party, &call->turn, request->id, until_us);
     } else {
         turn_end(&a->turns, call->party, &call->turn);

@@ -247,12 +247,11 @@ static bool may_charge(const struct client_connection *c, uint64_t bytes, bool v
            (vital || pool_allows(left, all / POOL_RESERVE, c->party->bytes, bytes));
 }
 
-/* The bytes of a request or response are copied once. */
 static bool has_memory(const struct client_connection *c, uint64_t bytes, bool vital)
 {
     const struct connection_shared *shared = c->shared;
-    return (vital && bytes <= ONE_CALL_BYTES) || credits_taken(shared->bytes) + bytes <= SPARE_BYTES_ALWAYS_ALLOWED ||
-           spare_memory_take(&shared->spare, c->party->bytes, SPARE_CALL_BYTES + 2 * bytes);
+    return (vital && bytes <= ONE_CALL_BYTES) ||
+           spare_memory_take_message(&shared->spare, shared->bytes, c->party->bytes, bytes);
 }
 
 bool connection_charge(struct client_connection *c, uint64_t bytes, bool vital)

@@ -17,6 +17,13 @@
 #define SPAN_MAX_US           UINT64_C(500000)
 #define CONGESTED_BURST_PARTS 8
 
+static void lane_meter_check(const struct lane_meter *m)
+{
+    ASSERT(m->rejects_until_us == 0 || m->is_overloaded);
+    ASSERT(m->base_us <= BASE_MAX_US);
+    ASSERT(m->calm_periods <= CALM_PERIODS_MAX);
+}
+
 static void judge_period(struct lane_meter *m)
 {
     const struct meter_period *p = &m->period;
@@ -72,6 +79,7 @@ void lane_meter_advance(struct lane_meter *m, uint64_t now_us)
         m->period = (struct meter_period){0};
         m->period_end_us += METER_PERIOD_US;
     }
+    lane_meter_check(m);
 }
 
 /* The current period counts at once, so that a window opens within a few round trips. Behind a queue that would make it

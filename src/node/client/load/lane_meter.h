@@ -32,7 +32,7 @@ struct meter_period {
     bool had_queue;
 };
 
-/* A zeroed struct is an idle lane. */
+/* A zeroed struct is an idle lane. Invariant: only an overloaded lane rejects. */
 struct lane_meter {
     struct meter_period period;
     uint64_t period_end_us;

@@ -55,20 +55,15 @@ static struct lane *lane_now(struct turns *turns, enum lane_kind kind)
     return lane;
 }
 
-static uint64_t timeout_us(const struct turn *turn)
-{
-    return turn->until_us - MIN(turn->since_us, turn->until_us);
-}
-
 static bool has_room(const struct lane *lane, const struct party_lane *own, const struct turn *turn)
 {
     /* One slow list is no congestion. */
     bool is_tight =
-        is_wide(turn->lane) ? lane->meter.is_overloaded : lane_meter_is_congested(&lane->meter, timeout_us(turn));
+        is_wide(turn->lane) ? lane->meter.is_overloaded : lane_meter_is_congested(&lane->meter, turn_timeout_us(turn));
     if (!is_tight && lane->held < lane->burst) {
         return true;
     }
-    uint64_t window = lane_meter_window(&lane->meter, lane->burst, timeout_us(turn));
+    uint64_t window = lane_meter_window(&lane->meter, lane->burst, turn_timeout_us(turn));
     window = MIN(window, lane->budget);
     if (lane->held < window) {
         return true;
@@ -145,7 +140,7 @@ bool turn_is_late(const struct turns *turns, const struct turn *turn)
 {
     ASSERT(turn->state == TURN_WAITS);
     const struct lane_meter *meter = &turns->lanes[turn->lane].meter;
-    uint64_t quarter_us = timeout_us(turn) / 4;
+    uint64_t quarter_us = turn_timeout_us(turn) / 4;
     uint64_t needed_us = MIN(quarter_us + meter->recent_us, 3 * quarter_us);
     needed_us = MAX(needed_us, meter->is_overloaded ? 2 * quarter_us : 0);
     return *turns->now_us + needed_us > turn->until_us;

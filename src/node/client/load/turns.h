@@ -108,4 +108,9 @@ void turns_take_late_reply(struct turns *turns, uint64_t id);
 /* Ends all turns that turn_leave has kept. */
 void turns_forget_left(struct turns *turns);
 
+static inline uint64_t turn_timeout_us(const struct turn *turn)
+{
+    return turn->until_us - MIN(turn->since_us, turn->until_us);
+}
+
 #endif
