@@ -32,8 +32,10 @@
 #else                                /* the simulator: checkpoints come within seconds */
 #define KV_WAL_HARD_BYTES (256 << 10)
 #endif
-/* A batch and the compaction slices that it owes share a checkpoint, up to this size. */
+/* Large batches that reuse freed pages, and the slices that any batch owes, change many of the same pages. They share a
+ * checkpoint, up to this size. */
 #define KV_WAL_COMPACTING_BYTES (UINT64_C(4) * KV_WAL_HARD_BYTES)
+#define KV_LARGE_BATCH_PAGES    (KV_WAL_HARD_BYTES / 2 / DB_PAGE_BYTES)
 #define KV_WAL_KEEP_BYTES       (128 << 20) /* one batch of 20,000 changes among 1 M keys takes 111 MiB */
 #define KV_WAL_WARN_BYTES       (256 << 20)
 _Static_assert(KV_WAL_COMPACTING_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_WAL_WARN_BYTES,
@@ -50,6 +52,7 @@ struct kv_writer {
     uint64_t generation;
     struct saved_pages *frozen[KV_FROZEN_SLOTS]; /* NULL: the slot is not in use */
     uint64_t postponed_at;                       /* the number of commits when the checkpoint was postponed; 0: never */
+    bool is_churning;                            /* the last batch was large, in a table that has been compacted */
     struct kv_compact compact;
     struct kv_backfill backfill;
     struct kv_meta_row meta;
@@ -613,6 +616,7 @@ enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
         error = kv_meta_transaction(&w->meta, true, write_batch, w);
     }
     kv_compact_settle(&w->compact, error);
+    w->is_churning = error == OK && w->compact.wanted > 0 && w->db.commit_pages >= KV_LARGE_BATCH_PAGES;
     if (error == OK) {
         kv_compact_want(&w->compact, batch->compact_revision);
     }
@@ -704,7 +708,9 @@ int64_t kv_writer_compacted(const struct kv_writer *w)
 
 enum err kv_writer_maintain(struct kv_writer *w, bool idle)
 {
-    w->db.settings.limit_bytes = kv_writer_owes_compaction(w) ? KV_WAL_COMPACTING_BYTES : KV_WAL_HARD_BYTES;
+    w->is_churning = w->is_churning && !idle;
+    bool shares = w->is_churning || kv_writer_owes_compaction(w);
+    w->db.settings.limit_bytes = shares ? KV_WAL_COMPACTING_BYTES : KV_WAL_HARD_BYTES;
     enum err error = !idle && kv_writer_postpones_checkpoint(w) ? OK : db_maintain(&w->db, idle);
     return error == OK ? db_check_names(&w->db) : error;
 }
