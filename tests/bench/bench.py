@@ -58,6 +58,7 @@ class System:
     addresses: list[str]
     pids: list[int]
     database: str  # the file with the keys, in the directory of a node
+    tables: str  # a pattern for that file of every group
     behind_s: float  # after so long without a write, the nodes hold no change back
 
     def stop(self) -> None:
@@ -78,6 +79,7 @@ def restore(node: e2e.Node, file: str) -> None:
 class Holdfast(System):
     name = "holdfast"
     database = "group-0/kv.db"
+    tables = "kv-*.db"
     behind_s = 3.5
     program = e2e.HOLDFASTD
     settings = ""
@@ -119,7 +121,7 @@ class Holdfast(System):
 class Etcd(System):
     name = "etcd"
     program = "etcd"
-    database = "member/snap/db"
+    database = tables = "member/snap/db"
     behind_s = 0.5
 
     def __init__(self, file: str = "", launcher: Launcher = lambda _: ()) -> None:
@@ -254,6 +256,16 @@ def disk_mib(directory: str) -> float:
             except FileNotFoundError:
                 pass
     return total / 2**20 / 3
+
+
+def file_mib(directory: str, pattern: str) -> float:
+    """The total size of the matching files below the directory."""
+    def size(path: pathlib.Path) -> int:
+        with contextlib.suppress(FileNotFoundError):
+            return path.stat().st_size
+        return 0
+
+    return sum(map(size, pathlib.Path(directory).rglob(pattern))) / 2**20
 
 
 class Result(dict[str, float]):

@@ -2,7 +2,7 @@
 """
 capacity.py [--write | --quick] [--only-changes]: what more machines gain, if each has a tenth of a processor.
 Needs root, for the control groups. --only-changes measures only the cluster that grows and shrinks.
-docs/benchmarks.md has the method. rented.py calls rates() for nine machines.
+docs/benchmarks.md has the method.
 """
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 import bench
+import drive
 from bench import e2e
 from results import Table
 
@@ -31,8 +32,8 @@ import growing
 KEYS = 18000
 STREAMS = 400  # puts at a time for each node; with 100 the nodes do not use up their processor time
 CPU_PERCENT = 10
-TURNS, TURN_S = (1, 1) if "--quick" in sys.argv else (3, 8)
-CLUSTERS = ((3, 0), (3, 1), (3, 3), (6, 2))  # machines and partitions
+TURN_S = 1 if "--quick" in sys.argv else 8
+CLUSTERS = ((3, 0), (3, 1), (3, 3), (6, 2), (9, 3))  # machines and partitions
 
 
 class Rates(NamedTuple):
@@ -45,10 +46,10 @@ class Rates(NamedTuple):
 class Fleet(e2e.Cluster):
     """Nodes with the default timeouts. The first three create the cluster, and the others join."""
 
-    def __init__(self, count: int, partitions: int, extra: str = "") -> None:
-        bounds = [f"bench/{KEYS * i // partitions:010d}" for i in range(1, partitions)]
-        super().__init__(count, "bench", 1000, 100, growing.automatic(bounds) + extra if partitions else "")
-        self.count = max(partitions, 1)
+    def __init__(self, count: int, partitions: int) -> None:
+        extra = bench.Holdfast.settings + (growing.automatic(drive.bounds(KEYS, partitions)) if partitions else "")
+        super().__init__(count, "bench", 1000, 100, extra)
+        self.partitions, self.count = partitions, max(partitions, 1)
         self.limits = contextlib.ExitStack()
         self.first, self.later = list(self)[:3], list(self)[3:]
         for node in self:
@@ -71,7 +72,7 @@ class Fleet(e2e.Cluster):
             held = [name for p in groups.ask(self.first[0]).partitions for name in p.replicas]
             return len(held) == 3 * self.count and len(set(held)) == len(self.running()) and "no replica" in self.ctl("cluster", "plan")
         try:
-            e2e.wait_until(lambda: not self.extra or even(), "the replicas are even", 600, 1)
+            e2e.wait_until(lambda: not self.partitions or even(), "the replicas are even", 600, 1)
         except AssertionError:
             e2e.say(self.ctl("cluster", "plan"))
             for log in sorted(pathlib.Path(self.directory).glob("*.log")):
@@ -93,24 +94,32 @@ class Fleet(e2e.Cluster):
         results = [json.loads(load.communicate()[0]) for load in loads]
         return sum(result["per_second"] for result in results), sum(result["failed"] for result in results)
 
+    def steady_rates(self, at_replicas: bool) -> list[tuple[float, int]]:
+        """The results of rate() once the files have stopped growing. No put may fail before that either."""
+        def turn() -> tuple[float, int]:
+            rate, failed = self.rate(at_replicas, TURN_S)
+            drive.expect(failed == 0, f"{failed} puts failed")
+            return rate, failed
+
+        return drive.until_steady(turn, lambda: sum(bench.file_mib(node.data_dir, bench.Holdfast.tables) for node in self.running()))
+
     def close(self) -> None:
         super().close()
         self.limits.close()
 
 
-def rates(machines: int, partitions: int, rounds: int = TURNS, seconds: int = TURN_S) -> Rates:
-    """Starts a cluster, and gives the medians of so many rounds."""
+def rates(machines: int, partitions: int) -> Rates:
+    """Starts a cluster, and gives its steady-state rates."""
     fleet = Fleet(machines, partitions)
     try:
         fleet.launch(list(fleet))
         fleet.wait_even()
         kinds = (True, False) if fleet.later else (True,)  # each of three machines has all replicas
-        measured = [[fleet.rate(at_replicas, seconds) for at_replicas in kinds] for _ in range(rounds)]
+        measured = [fleet.steady_rates(at_replicas) for at_replicas in kinds]
     finally:
         fleet.close()
-    assert not any(failed for one in measured for _, failed in one), measured
     e2e.say(f"{machines} machines, {partitions} partitions: {measured}")
-    return Rates(*(statistics.median(one[kind][0] for one in measured) for kind in (0, -1)))
+    return Rates(*(statistics.median(rate for rate, _ in measured[kind]) for kind in (0, -1)))
 
 
 def curve() -> Table:
@@ -120,7 +129,7 @@ def curve() -> Table:
 
 
 def growth() -> Table:
-    fleet = Fleet(9, 3, "compaction = { keep_s = 10; };")
+    fleet = Fleet(9, 3)
     serving = list(fleet.first)
     rows = []
 
@@ -146,8 +155,8 @@ def growth() -> Table:
             for name, change in (("3 machines", None), ("growing", grow), ("9 machines", None), ("shrinking", shrink), ("3 again", None)):
                 fleet.launch(fleet.later if change is grow else ())
                 began, work = time.monotonic(), pool.submit(change or (lambda: None))
-                turns: list[tuple[float, int]] = []
-                while not work.done() or len(turns) < (1 if change else TURNS):
+                turns = [] if change else fleet.steady_rates(False)
+                while not work.done() or not turns:
                     turns.append(fleet.rate(False, TURN_S, list(serving)))
                     turned.set()
                 work.result()
@@ -168,6 +177,7 @@ def report(name: str, measure: Callable[[], Table]) -> None:
 def main() -> None:
     if not set(sys.argv[1:]) - {"--only-changes"} < {"--write", "--quick"} or os.geteuid() != 0:
         sys.exit(__doc__)
+    bench.keep_history(bench.SHORT_HISTORY_S)
     report("capacity changes", growth)
     if "--only-changes" not in sys.argv:
         report("capacity", curve)

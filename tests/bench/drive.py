@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 import bench
 
@@ -29,6 +29,9 @@ DRAIN_LOOK_S = 0.25
 DRAINED_BYTES = 128 << 10  # in one look; a cluster with leases never stops writing
 LOAD = os.path.join(bench.e2e.ROOT, "build", "load")
 SEEDS = itertools.count(1)
+STEADY_TURNS, STEADY_TURNS_MAX = 3, 30
+STEADY_GROWTH_MAX = 1.02
+Turn = TypeVar("Turn")
 
 
 class Failed(Exception):
@@ -142,6 +145,29 @@ def fill_at_random(address: str, keys: int, value_bytes: int) -> None:
         {"request_put": {"key": key(n, STORED), "value": draw.randbytes(draw.randrange(2 * value_bytes))}}
         for n in numbers[at:at + TXN_PUTS]]).SerializeToString() for at in range(0, keys, TXN_PUTS))
     collections.deque(call_all(address, TXN, requests, 4), maxlen=0)
+
+
+def partitioned(keys: int) -> type[bench.Holdfast]:
+    """holdfast with these keys in three partitions."""
+    class Partitioned(bench.Holdfast):
+        name = "partitioned"
+
+        def __init__(self, launcher: bench.Launcher = lambda _: ()) -> None:
+            super().__init__(bounds=bounds(keys, 3), launcher=launcher)
+    return Partitioned
+
+
+def until_steady(turn: Callable[[], Turn], file_size: Callable[[], float], turns_min: int = 0) -> list[Turn]:
+    """Repeats a load until the peak file size has stayed level during the last third of the turns, and returns their results."""
+    turns: list[Turn] = []
+    sizes: list[float] = []
+    while len(turns) < 2 * turns_min + STEADY_TURNS_MAX:
+        turns.append(turn())
+        sizes.append(file_size())
+        last = max(STEADY_TURNS, len(turns) // 3)
+        if len(turns) >= max(turns_min, last + 1) and max(sizes) <= max(sizes[:-last]) * STEADY_GROWTH_MAX:
+            return turns[-last:]
+    raise Failed(f"the files do not stop growing: {[round(size) for size in sizes]}")
 
 
 def settle(pids: list[int], quiet_s: float = LOOK_S) -> None:

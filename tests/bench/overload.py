@@ -26,7 +26,7 @@ import disks
 KEYS = 1000
 CPU_PERCENT = 8
 DISK_CAP = disks.Traffic(operations=3000, bytes=16 << 20)
-CLOSED_LOOP_AT_ONCE = 500
+CLOSED_LOOP_AT_ONCE, CAPACITY_TURN_S = 500, 5
 NORMAL_LOAD = 0.7  # of the capacity
 ONSET_S, RECOVERY_S = 5, 12
 Second = dict[str, float]
@@ -44,16 +44,8 @@ class Case(NamedTuple):
 CASES = {"cpu-1": Case(False, 1, (1, 1.5, 2)), "cpu-3": Case(False, 3, (2,)), "disk-1": Case(True, 1, (5,)), "disk-3": Case(True, 3, (5,))}
 PLOTTED = CASES["cpu-1"]
 COLUMNS = ("capacity (puts/s)", "goodput (%)", "elections", "leases lost", "recovery (s)")
-
-
-class Partitioned(bench.Holdfast):
-    name = "partitioned"
-
-    def __init__(self, launcher: bench.Launcher = lambda _: ()) -> None:
-        super().__init__(bounds=drive.bounds(KEYS, 3), launcher=launcher)
-
-
-KINDS: Sequence[type[bench.System]] = (bench.Holdfast, Partitioned, bench.Etcd)
+PARTITIONED = drive.partitioned(KEYS)
+KINDS: Sequence[type[bench.System]] = (bench.Holdfast, PARTITIONED, bench.Etcd)
 
 
 def limited(kind: type[bench.System], case: Case, stack: contextlib.ExitStack) -> bench.System:
@@ -71,7 +63,7 @@ def limited(kind: type[bench.System], case: Case, stack: contextlib.ExitStack) -
 
 def terms(system: bench.System) -> int:
     """The sum over all Raft groups."""
-    if isinstance(system, Partitioned):
+    if isinstance(system, PARTITIONED):
         lines = bench.e2e.http_get(system.addresses[0], "/metrics", bench.e2e.LIMIT_S)[1].splitlines()
         return sum(int(line.split()[1]) for line in lines if line.startswith("holdfast_group_term{"))
     with bench.rpc.Client(system.addresses[0]) as client:
@@ -97,8 +89,8 @@ def measure(case: Case, kind: type[bench.System], options: argparse.Namespace) -
     with contextlib.ExitStack() as stack:
         system = limited(kind, case, stack)
         with drive.go_load(system, "put", at_once=CLOSED_LOOP_AT_ONCE, **flags) as turn:
-            turn(2 * options.seconds)  # until compaction runs
-            capacity = turn(options.seconds)["per_second"]
+            steady = drive.until_steady(lambda: turn(CAPACITY_TURN_S), lambda: bench.file_mib(system.directory, system.tables))
+        capacity = statistics.mean(one["per_second"] for one in steady)
         yield f"{case}, capacity (puts/s)", capacity
         terms_before = terms(system)
         with drive.go_load(system, "flood", deadline_ms=1000 * case.deadline_s, **flags) as second:
