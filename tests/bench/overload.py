@@ -26,7 +26,7 @@ import disks
 KEYS = 1000
 CPU_PERCENT = 8
 DISK_CAP = disks.Traffic(operations=3000, bytes=16 << 20)
-CLOSED_LOOP_AT_ONCE, CAPACITY_TURN_S = 500, 5
+CLOSED_LOOP_AT_ONCE = 500
 NORMAL_LOAD = 0.7  # of the capacity
 ONSET_S, RECOVERY_S = 5, 12
 Second = dict[str, float]
@@ -36,16 +36,19 @@ class Case(NamedTuple):
     is_disk_bound: bool
     deadline_s: int
     loads: Sequence[float]  # multiples of the capacity
+    kinds: Sequence[type[bench.System]]
 
     def __str__(self) -> str:
         return f"{'Disk' if self.is_disk_bound else 'CPU'}-bound, {self.loads[-1]}×, deadline {self.deadline_s} s"
 
 
-CASES = {"cpu-1": Case(False, 1, (1, 1.5, 2)), "cpu-3": Case(False, 3, (2,)), "disk-1": Case(True, 1, (5,)), "disk-3": Case(True, 3, (5,))}
+PARTITIONED = drive.partitioned(KEYS)
+OURS = (bench.Holdfast, PARTITIONED)
+KINDS = (*OURS, bench.Etcd)
+CASES = {"cpu-1": Case(False, 1, (1, 1.5, 2), KINDS), "cpu-3": Case(False, 3, (2,), OURS),
+         "disk-1": Case(True, 1, (5,), OURS), "disk-3": Case(True, 3, (5,), KINDS)}
 PLOTTED = CASES["cpu-1"]
 COLUMNS = ("capacity (puts/s)", "goodput (%)", "elections", "leases lost", "recovery (s)")
-PARTITIONED = drive.partitioned(KEYS)
-KINDS: Sequence[type[bench.System]] = (bench.Holdfast, PARTITIONED, bench.Etcd)
 
 
 def limited(kind: type[bench.System], case: Case, stack: contextlib.ExitStack) -> bench.System:
@@ -86,18 +89,19 @@ def recovery_s(normal: list[Second], after: list[Second]) -> float:
 
 def measure(case: Case, kind: type[bench.System], options: argparse.Namespace) -> Figures:
     flags = {"keys": KEYS, "value_bytes": 8192 if case.is_disk_bound else 1024}
+    durations = dict.fromkeys((NORMAL_LOAD, *case.loads), math.ceil(options.seconds / 3)) | {case.loads[-1]: options.seconds}
     with contextlib.ExitStack() as stack:
         system = limited(kind, case, stack)
         with drive.go_load(system, "put", at_once=CLOSED_LOOP_AT_ONCE, **flags) as turn:
-            steady = drive.until_steady(lambda: turn(CAPACITY_TURN_S), lambda: bench.file_mib(system.directory, system.tables))
+            steady = drive.until_steady(lambda: turn(bench.SHORT_HISTORY_S), lambda: bench.file_mib(system.directory, system.tables))
         capacity = statistics.mean(one["per_second"] for one in steady)
         yield f"{case}, capacity (puts/s)", capacity
         terms_before = terms(system)
         with drive.go_load(system, "flood", deadline_ms=1000 * case.deadline_s, **flags) as second:
-            seen = {load: offer(second, load * capacity, ONSET_S + options.seconds)[ONSET_S:] for load in (NORMAL_LOAD, *case.loads)}
+            seen = {load: offer(second, load * capacity, ONSET_S + seconds)[ONSET_S:] for load, seconds in durations.items()}
             after = offer(second, NORMAL_LOAD * capacity, RECOVERY_S)
-        for load, seconds in seen.items():
-            percent = 100 * statistics.mean(one["done"] for one in seconds) / capacity
+        for load, samples in seen.items():
+            percent = 100 * statistics.mean(one["done"] for one in samples) / capacity
             yield f"{case}, goodput at {load}", percent
         yield f"{case}, goodput (%)", percent
         yield f"{case}, recovery (s)", recovery_s(seen[NORMAL_LOAD], after)
@@ -110,18 +114,18 @@ def tables(run: Comparison) -> list[Table]:
         return f"over {RECOVERY_S - 1}" if value == math.inf else f"{value:,.0f}"
 
     rows = [[f"{CASES[part]}: {kind.name}", *(cell(run.median(kind.name, f"{CASES[part]}, {column}")) for column in COLUMNS)]
-            for part in run.parts for kind in KINDS]
+            for part in run.parts for kind in CASES[part].kinds]
     curve = [[f"{100 * load:.0f}", *(number(run.median(kind.name, f"{PLOTTED}, goodput at {load}")) for kind in KINDS)]
              for load in (NORMAL_LOAD, *PLOTTED.loads)]
     return [Table(("overload", *COLUMNS), rows, [DISK]), Table(("goodput (%) by offered load (%)", *(kind.name for kind in KINDS)), curve)]
 
 
 def main() -> None:
-    run = Comparison("overload", __doc__, list(CASES), seconds=(15, 2, "that count, of each load"))
+    run = Comparison("overload", __doc__, list(CASES), seconds=(30, 3, "that count at the highest load; a third at the others"))
     bench.keep_history(bench.SHORT_HISTORY_S)
     for part, case in CASES.items():
         with run.record.foreign.paused() if case.is_disk_bound else contextlib.nullcontext():  # as in rented.py
-            run.take_turns(part, functools.partial(measure, case), KINDS)
+            run.take_turns(part, functools.partial(measure, case), case.kinds)
     run.report(*tables(run))
 
 
