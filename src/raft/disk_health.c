@@ -17,6 +17,10 @@
  * of that write for a while. This rule is quick and needs nothing from the node. The node has a wider and slower one
  * (sickness.h).
  *
+ * When the load saturates all disks, each has long writes at different moments, and the others look fast meanwhile. So
+ * the leader forgets a member's long write only gradually. That delays a handover by at most disk_stall_us, unless the
+ * member has further long writes.
+ *
  * Time in which this node did not run is not the disk's fault (trap 9). After an event that comes an election timeout
  * later than requested, the age of outstanding writes starts again.
  *
@@ -106,8 +110,10 @@ void disk_health_note_leader(struct raft *r, const struct raft_message *m)
     r->disk.leader_low_space = m->flag_low_space;
 }
 
-void disk_health_note_member(struct progress *p, const struct raft_message *m)
+void disk_health_note_member(const struct raft *r, struct progress *p, const struct raft_message *m)
 {
+    uint64_t busy_us = FASTER_FACTOR * raft_min(m->disk_age_us, r->disk.stall_us / 2);
+    p->disk_busy_until_us = raft_max(p->disk_busy_until_us, r->now_us + busy_us);
     p->disk_age_us = m->disk_age_us;
     p->low_space = m->flag_low_space;
 }
@@ -153,8 +159,9 @@ static bool is_much_faster(void *context, uint64_t id)
 {
     const struct raft *r = context;
     const struct progress *p = id == r->id ? NULL : replication_find(r, id);
-    return p != NULL && !p->voting_suspended && is_heard(r, p) &&
-           p->disk_age_us < disk_health_age_us(r) / FASTER_FACTOR;
+    uint64_t age_us = disk_health_age_us(r);
+    return p != NULL && !p->voting_suspended && is_heard(r, p) && p->disk_age_us < age_us / FASTER_FACTOR &&
+           p->disk_busy_until_us < r->now_us + age_us;
 }
 
 bool disk_health_flush(struct raft *r)

@@ -218,9 +218,10 @@ struct progress {
     uint64_t kv_durable_index;
     struct entries *disk_entries; /* read from disk for it, to be sent at the next flush */
     uint64_t disk_retry_us;
-    uint64_t disk_age_us;  /* by its last answer, as is low_space */
-    bool voting_suspended; /* its log has lost entries, by its last answer (trap 22) */
-    bool lacks_table;      /* by RAFT_EVENT_PEER_TABLE */
+    uint64_t disk_age_us;        /* by its last answer, as is low_space */
+    uint64_t disk_busy_until_us; /* when its past long writes are forgotten (disk_health.c) */
+    bool voting_suspended;       /* its log has lost entries, by its last answer (trap 22) */
+    bool lacks_table;            /* by RAFT_EVENT_PEER_TABLE */
     /* its log is shorter than promised_index: its files are older copies, and it does not know */
     bool older_files;
     bool low_space;
@@ -545,7 +546,7 @@ bool disk_health_hangs(const struct raft *r);
 /* Fill in what an append or a reply says about disks. */
 void disk_health_fill(struct raft *r, struct raft_message *m);
 void disk_health_note_leader(struct raft *r, const struct raft_message *m);
-void disk_health_note_member(struct progress *p, const struct raft_message *m);
+void disk_health_note_member(const struct raft *r, struct progress *p, const struct raft_message *m);
 /* Whether another member's disk works, or is at least not much slower than the leader's. */
 bool disk_health_works(const struct raft *r, const struct progress *p);
 /* See raft_status.cluster_low_space. */

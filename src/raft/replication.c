@@ -387,7 +387,7 @@ void replication_on_reply(struct raft *r, const struct raft_message *m)
     p->last_heard_us = r->now_us;
     p->kv_durable_index = m->kv_durable_index;
     p->voting_suspended = m->voting_suspended;
-    disk_health_note_member(p, m);
+    disk_health_note_member(r, p, m);
     if (m->sent_us != 0 && m->sent_us <= p->sent_us) {
         read_index_round_trip(r, m->sent_us);
     }

@@ -117,6 +117,26 @@ static void it_stays_if_nobody_is_better(void)
     cluster_destroy(&c);
 }
 
+/* The followers' long writes end just as the leader's begins. A disk that really hangs still gives way. */
+static void it_stays_while_all_disks_are_saturated(void)
+{
+    struct cluster *c = with_leader(3);
+    cluster_disk_hold(c, 2, true);
+    cluster_disk_hold(c, 3, true);
+    propose(c, 1);
+    cluster_run(c, STALL_US);
+    cluster_disk_hold(c, 2, false);
+    cluster_disk_hold(c, 3, false);
+    cluster_disk_hold(c, 1, true);
+    propose(c, 1);
+    cluster_run(c, STALL_US + STALL_US / 2);
+    CU_ASSERT_TRUE(cluster_status(c, 1).disk_hangs);
+    CU_ASSERT_EQUAL(cluster_leader(c), 1);
+    cluster_run(c, STALL_US);
+    CU_ASSERT_NOT_EQUAL(cluster_leader(c), 1);
+    cluster_destroy(&c);
+}
+
 /* A member with a slow disk cannot be the target of a transfer, even on request. */
 static void a_slow_disk_is_no_target(void)
 {
@@ -270,7 +290,7 @@ static void a_learner_that_is_short_of_room_stops_nobody(void)
 }
 
 SUITE("raft: disk health", TEST(a_leader_whose_disk_hangs_gives_way), TEST(without_a_write_nothing_happens),
-      TEST(it_stays_if_nobody_is_better), TEST(a_slow_disk_is_no_target),
+      TEST(it_stays_if_nobody_is_better), TEST(it_stays_while_all_disks_are_saturated), TEST(a_slow_disk_is_no_target),
       TEST(if_the_transfer_comes_to_nothing_it_steps_down), TEST(it_does_not_stand_while_its_disk_hangs),
       TEST(sleep_is_not_the_disks), TEST(all_know_when_no_majority_has_room),
       TEST(it_does_not_hand_over_to_an_equally_slow_disk), TEST(a_learner_that_is_short_of_room_stops_nobody))
