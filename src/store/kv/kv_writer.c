@@ -36,6 +36,7 @@
  * checkpoint, up to this size. */
 #define KV_WAL_COMPACTING_BYTES (UINT64_C(4) * KV_WAL_HARD_BYTES)
 #define KV_LARGE_BATCH_PAGES    (KV_WAL_HARD_BYTES / 2 / DB_PAGE_BYTES)
+#define KV_FAST_PAGE_US         100         /* of a commit: 40 MB/s */
 #define KV_WAL_KEEP_BYTES       (128 << 20) /* one batch of 20,000 changes among 1 M keys takes 111 MiB */
 #define KV_WAL_WARN_BYTES       (256 << 20)
 _Static_assert(KV_WAL_COMPACTING_BYTES < KV_WAL_KEEP_BYTES && KV_WAL_KEEP_BYTES < KV_WAL_WARN_BYTES,
@@ -52,7 +53,7 @@ struct kv_writer {
     uint64_t generation;
     struct saved_pages *frozen[KV_FROZEN_SLOTS]; /* NULL: the slot is not in use */
     uint64_t postponed_at;                       /* the number of commits when the checkpoint was postponed; 0: never */
-    bool is_churning;                            /* the last batch was large, in a table that has been compacted */
+    bool is_churning;                            /* is_churn held for the last batch */
     struct kv_compact compact;
     struct kv_backfill backfill;
     struct kv_meta_row meta;
@@ -605,6 +606,15 @@ static bool may_share_checkpoint(const struct kv_writer *w, const struct kv_batc
     return alone_in_wal && kept_kib > KV_WRITER_CACHE_KIB && kept_kib * 1024 > 2 * batch->history_bytes;
 }
 
+/* Whether the last batch was large and reused freed pages. A larger checkpoint then saves writes. But it would delay the
+ * next batch for too long on a slow disk, beside a snapshot, or on the thread that the data groups share. */
+static bool is_churn(const struct kv_writer *w)
+{
+    uint64_t pages = w->db.commit_pages;
+    bool has_time = w->group == 0 && !is_frozen(w) && w->db.figures.last_commit_us < pages * KV_FAST_PAGE_US;
+    return has_time && w->compact.wanted > 0 && pages >= KV_LARGE_BATCH_PAGES;
+}
+
 enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
 {
     enum err error = w->db.failed ? db_failure(&w->db) : kv_compact_charge(&w->compact, batch);
@@ -616,7 +626,7 @@ enum err kv_writer_write(struct kv_writer *w, const struct kv_batch *batch)
         error = kv_meta_transaction(&w->meta, true, write_batch, w);
     }
     kv_compact_settle(&w->compact, error);
-    w->is_churning = error == OK && w->compact.wanted > 0 && w->db.commit_pages >= KV_LARGE_BATCH_PAGES;
+    w->is_churning = error == OK && is_churn(w);
     if (error == OK) {
         kv_compact_want(&w->compact, batch->compact_revision);
     }
