@@ -3,10 +3,10 @@
  * table_scan.h: the part of the snapshot actor that scans kv.db for damage (kv_check.h): after the start, after a
  * snapshot was installed, and again after each pause of store.scan_interval_s.
  *
- * Such a *slow* scan reads store.scan_bytes_per_second, and works for at most a twentieth of the time. A *fast* scan
- * has no limit. An operator, a split, a merge or a backup of partitions asks for it. It also follows an error in a copy
- * or hash, to tell whether the table is the cause. The replicas of a node take turns, so that the limits hold for the
- * whole node.
+ * Such a *slow* scan reads store.scan_bytes_per_second, and works for at most a twentieth of the time, unless new keys
+ * outrun it. A *fast* scan has no limit. An operator, a split, a merge or a backup of partitions asks for it. It also
+ * follows an error in a copy or hash, to tell whether the table is the cause. The replicas of a node take turns, so
+ * that the limits hold for the whole node.
  *
  * RAFT_SCANNED tells the raft actor of the progress. Damage ends the process (damaged_table.h).
  */
