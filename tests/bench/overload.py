@@ -44,7 +44,7 @@ class Case(NamedTuple):
 
 PARTITIONED = drive.partitioned(KEYS)
 OURS = (bench.Holdfast, PARTITIONED)
-KINDS = (*OURS, bench.Etcd)
+KINDS: Sequence[type[bench.System]] = (*OURS, bench.Etcd)
 CASES = {"cpu-1": Case(False, 1, (1, 1.5, 2), KINDS), "cpu-3": Case(False, 3, (2,), OURS),
          "disk-1": Case(True, 1, (5,), OURS), "disk-3": Case(True, 3, (5,), KINDS)}
 PLOTTED = CASES["cpu-1"]

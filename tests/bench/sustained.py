@@ -77,7 +77,7 @@ def measure(case: Case, system: bench.System, options: argparse.Namespace) -> Fi
     def interval() -> dict[str, float]:
         said = turn(bench.SHORT_HISTORY_S)
         rates.append(said["per_second"])
-        for node in system.cluster if isinstance(system, bench.Holdfast) else ():
+        for node in list(system.cluster) if isinstance(system, bench.Holdfast) else []:
             peak_mib.update({name: max(peak_mib[name], bench.file_mib(node.data_dir, pattern)) for name, pattern in FILES.items()})
         return said
 
@@ -102,7 +102,8 @@ def measure_capped(case: Case, kind: type[bench.System], options: argparse.Names
 
 
 def tables(run: Comparison) -> Iterator[Table]:
-    for title, cases, simulated in (("sustained writes", CASES, []), ("capped disk, puts", CAPPED, [DISK])):
+    for title, cases in (("sustained writes", CASES), ("capped disk, puts", CAPPED)):
+        simulated = [DISK] if cases is CAPPED else []
         compared = [case for part, case in cases.items() if part in run.parts and bench.Etcd in case.kinds]
         yield Table((f"{title} {RATE} vs. etcd", *TARGET_COLUMNS),
                     [target(case.name, *run.both(f"{case.name}, {RATE}"), least=case.rate_least) for case in compared], simulated)

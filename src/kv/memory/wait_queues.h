@@ -2,10 +2,10 @@
 /*
  * wait_queues.h: indexes the keys of contended locks and elections by their create revision.
  *
- * Each waiter asks for the oldest key of the lock's prefix, and for its own predecessor. Without an index, both requests
- * read the whole prefix, so the total cost grows with the square of the number of waiters. read/range_queue.c builds a queue
- * when such a request has read many keys, and writes keep it up to date. It changes the cost of a read, never its
- * result, and may be dropped at any time.
+ * Each waiter asks for the oldest key of the lock's prefix, and for its own predecessor. Without an index, both
+ * requests read the whole prefix, so the total cost grows with the square of the number of waiters. read/range_queue.c
+ * builds a queue when such a request has read many keys, and writes keep it up to date. It changes the cost of a read,
+ * never its result, and may be dropped at any time.
  */
 #ifndef HOLDFAST_KV_WAIT_QUEUES_H
 #define HOLDFAST_KV_WAIT_QUEUES_H
