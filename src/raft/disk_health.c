@@ -18,8 +18,8 @@
  * (sickness.h).
  *
  * When the load saturates all disks, each has long writes at different moments, and the others look fast meanwhile. So
- * the leader forgets a member's long write only gradually. That delays a handover by at most disk_stall_us, unless the
- * member has further long writes.
+ * the leader forgets a member's long write only gradually. If its own disk hangs just then, it gives way
+ * a few seconds later.
  *
  * Time in which this node did not run is not the disk's fault (trap 9). After an event that comes an election timeout
  * later than requested, the age of outstanding writes starts again.

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WAITER_BYTES     (2 * sizeof(struct waiter) + 16) /* with spare capacity and the allocator's header */
-#define BACKOFF_REQUESTS 32
+#define KEY_OVERHEAD_BYTES 16 /* the allocator's header */
+#define BACKOFF_REQUESTS   32
 
 static int compare_with(const struct waiter *w, int64_t create_revision, struct view key)
 {
@@ -74,11 +74,16 @@ static void drop(struct wait_queues *all, size_t at)
     memmove(&all->items[at], &all->items[at + 1], (all->count - at) * sizeof(all->items[0]));
 }
 
+static size_t queue_bytes(const struct wait_queue *q)
+{
+    return q->key_bytes + q->capacity * sizeof(q->waiters[0]);
+}
+
 static size_t total_bytes(const struct wait_queues *all)
 {
     size_t bytes = 0;
     for (size_t i = 0; i < all->count; i++) {
-        bytes += all->items[i].bytes;
+        bytes += queue_bytes(&all->items[i]);
     }
     return bytes;
 }
@@ -107,7 +112,7 @@ static void insert(struct wait_queue *q, size_t at, struct view key, int64_t cre
     memmove(&q->waiters[at + 1], &q->waiters[at], (q->count - at) * sizeof(q->waiters[0]));
     q->waiters[at] = (struct waiter){.create_revision = create_revision, .key = bytes_copy(key)};
     q->count++;
-    q->bytes += WAITER_BYTES + key.size;
+    q->key_bytes += KEY_OVERHEAD_BYTES + key.size;
 }
 
 bool wait_queues_begin(struct wait_queues *all, struct view start, struct view end, struct wait_queue *out)
@@ -119,14 +124,14 @@ bool wait_queues_begin(struct wait_queues *all, struct view start, struct view e
         all->backoff--;
         return false;
     }
-    *out = (struct wait_queue){.start = bytes_copy(start), .end = bytes_copy(end), .bytes = start.size + end.size};
+    *out = (struct wait_queue){.start = bytes_copy(start), .end = bytes_copy(end), .key_bytes = start.size + end.size};
     return true;
 }
 
 bool wait_queue_append(struct wait_queue *q, struct view key, int64_t create_revision)
 {
     insert(q, q->count, key, create_revision);
-    return q->bytes <= KV_WAIT_QUEUES_BYTES_MAX;
+    return queue_bytes(q) <= KV_WAIT_QUEUES_BYTES_MAX;
 }
 
 void wait_queues_finish(struct wait_queues *all, struct wait_queue *q, bool is_complete, int64_t since)
@@ -180,7 +185,7 @@ void wait_queues_on_delete(struct wait_queues *all, struct view key, int64_t cre
         bytes_free(&q->waiters[at].key);
         q->count--;
         memmove(&q->waiters[at], &q->waiters[at + 1], (q->count - at) * sizeof(q->waiters[0]));
-        q->bytes -= WAITER_BYTES + key.size;
+        q->key_bytes -= KEY_OVERHEAD_BYTES + key.size;
         q->since = MAX(q->since, revision);
     }
 }

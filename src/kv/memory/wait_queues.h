@@ -32,7 +32,7 @@ struct wait_queue {
     int64_t since;
     struct waiter *waiters;
     size_t count, capacity;
-    size_t bytes;
+    size_t key_bytes;
 };
 
 /* A zeroed struct has no queues. Invariant: together they take at most KV_WAIT_QUEUES_BYTES_MAX. */

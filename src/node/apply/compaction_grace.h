@@ -18,7 +18,7 @@
 /* The history is kept for at least so many election timeouts. That is longer than the two after which a node gives up a
  * silent node that serves its watchers. */
 #define COMPACTION_GRACE_TIMEOUTS 5
-/* This many compactions wait at once, so that frequent ones keep the history at most a fifth longer. */
+/* This many compactions wait at once, so that a busy group keeps the history at most a fifth longer. */
 #define COMPACTION_GRACE_STEPS 6
 
 struct grace_step {

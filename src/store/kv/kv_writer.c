@@ -606,8 +606,9 @@ static bool may_share_checkpoint(const struct kv_writer *w, const struct kv_batc
     return alone_in_wal && kept_kib > KV_WRITER_CACHE_KIB && kept_kib * 1024 > 2 * batch->history_bytes;
 }
 
-/* Whether the last batch was large and reused freed pages. A larger checkpoint then saves writes. But it would delay
- * the next batch for too long on a slow disk, beside a snapshot, or on the thread that the data groups share. */
+/* Whether the last batch was large, in a table where compaction may have freed pages. A larger checkpoint then saves
+ * writes. But it would delay the next batch for too long on a slow disk, beside a snapshot, or on the thread that the
+ * data groups share. */
 static bool is_churn(const struct kv_writer *w)
 {
     uint64_t pages = w->db.commit_pages;

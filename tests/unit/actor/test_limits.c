@@ -64,7 +64,7 @@ static void each_holder_has_its_bounds(void)
     CU_ASSERT_EQUAL(bytes_of(&l, "raft"), 80000 + 70);
     CU_ASSERT_EQUAL(bytes_of(&l, "log"), 80000 + 2 * (5000 + 2000));
     CU_ASSERT_EQUAL(bytes_of(&l, "peers"), 2 * (5000 + 600) + 2 * 1500 + 2 * 1000);
-    CU_ASSERT_EQUAL(bytes_of(&l, "apply"), 9000 + 12000 + 13 + 17 + KV_COUNTS_BYTES_MAX);
+    CU_ASSERT_EQUAL(bytes_of(&l, "apply"), 9000 + 12000 + 13 + 17 + KV_COUNTS_BYTES_MAX + KV_WAIT_QUEUES_BYTES_MAX);
     CU_ASSERT_EQUAL(bytes_of(&l, "flush"), 2 * 2300 + KV_WRITER_KEPT_BYTES_MAX);
     CU_ASSERT_EQUAL(bytes_of(&l, "logger"), 1000);
     CU_ASSERT_EQUAL(l.messages, 30 + 20 + 2 + 2 + 2 + 10);

@@ -58,12 +58,8 @@ static void a_waiter_takes_constant_work(void)
     fixture_end(&f);
 }
 
-/* A filter on the mod revision makes the request read the whole range. */
-static void expect_same_as_scan(struct fixture *f, struct query q)
+static void expect_same(const struct result *indexed, const struct result *scanned)
 {
-    struct result *indexed = fixture_query(f, &q);
-    q.min_mod_revision = 1;
-    struct result *scanned = fixture_query(f, &q);
     CU_ASSERT_EQUAL(indexed->error, OK);
     CU_ASSERT_EQUAL(indexed->count, scanned->count);
     CU_ASSERT_EQUAL(indexed->more, scanned->more);
@@ -74,16 +70,27 @@ static void expect_same_as_scan(struct fixture *f, struct query q)
         CU_ASSERT(view_equal(indexed->kvs[i].value, scanned->kvs[i].value));
         CU_ASSERT_EQUAL(indexed->kvs[i].mod_revision, scanned->kvs[i].mod_revision);
     }
+}
+
+/* A filter on the mod revision makes the request read the whole range. */
+static void expect_same_as_scan(struct fixture *f, struct query q)
+{
+    struct result *indexed = fixture_query(f, &q);
+    q.min_mod_revision = 1;
+    struct result *scanned = fixture_query(f, &q);
+    expect_same(indexed, scanned);
     result_free(&indexed);
     result_free(&scanned);
 }
 
-/* Keys of one transaction share their create revision. */
+/* Keys of one transaction share their create revision. Like a lock request, it then reads its own writes. */
 static void put_three(struct fixture *f, uint64_t first, const char *value)
 {
     char keys[3][32];
-    struct txn_op ops[3];
-    for (size_t i = 0; i < ARRAY_COUNT(ops); i++) {
+    struct txn_op ops[5];
+    ops[3] = ops[4] = (struct txn_op){.kind = TXN_RANGE, .range = by_creation(SORT_DESCEND, 0)};
+    ops[4].range.min_mod_revision = 1;
+    for (size_t i = 0; i < ARRAY_COUNT(keys); i++) {
         ops[i] = (struct txn_op){
             .kind = TXN_PUT, .key = view_of_text(key_of(first + 100 * i, keys[i])), .value = view_of_text(value)};
     }
@@ -91,7 +98,10 @@ static void put_three(struct fixture *f, uint64_t first, const char *value)
     struct buffer body = {0};
     txn_body_encode(&txn, &body);
     const struct command command = {.op = COMMAND_TXN, .key = ops[0].key, .body = view_of(body.data, body.size)};
-    CU_ASSERT_EQUAL(fixture_error(f, &command), OK);
+    struct result *result = fixture_apply(f, &command);
+    CU_ASSERT_EQUAL_FATAL(result->error, OK);
+    expect_same(result->responses[3].result, result->responses[4].result);
+    result_free(&result);
     buffer_free(&body);
 }
 
