@@ -299,8 +299,8 @@ static uint64_t work_at_us(const struct flush_actor *a)
     return has_work && a->waiting_count == 0 ? a->slice_at_us : UINT64_MAX;
 }
 
-/* The two kinds of slices alternate, because under sustained writes compaction never ends. */
-static void work_some(struct flush_actor *a, uint64_t now_us)
+/* The two kinds of slices alternate, because under sustained writes compaction never ends. False: a stall. */
+static bool work_some(struct flush_actor *a, uint64_t now_us)
 {
     uint64_t start_us = actor_stopwatch_us();
     bool compacts = kv_writer_compacting(a->writer) && !(adds_checksums(a) && a->last_slice_compacted);
@@ -308,7 +308,7 @@ static void work_some(struct flush_actor *a, uint64_t now_us)
     enum err error = compacts ? kv_writer_compact_slice(a->writer) : kv_writer_backfill_slice(a->writer);
     if (is_stall(error)) {
         a->slice_at_us = now_us + FLUSH_RETRY_US;
-        return;
+        return false;
     }
     if (error != OK) {
         fail(a, error, compacts ? "compact" : "add_checksums");
@@ -322,6 +322,7 @@ static void work_some(struct flush_actor *a, uint64_t now_us)
     a->wal_dirty = true;
     a->may_give_back = true;
     a->quiet_at_us = a->slice_at_us + FLUSH_QUIET_US;
+    return true;
 }
 
 /* ---- free pages ------------------------------------------------------------------------------------ */
@@ -414,8 +415,9 @@ static void flush(void *self, uint64_t now_us)
     if (a->install != NULL && a->waiting_count == 0) {
         install(a);
     }
-    if (may_write(a, work_at_us(a), now_us)) {
-        work_some(a, now_us);
+    /* Data groups share a thread. If each slice of a debt waited for another group's batch, this group would starve. */
+    for (bool go_on = true; go_on && may_write(a, work_at_us(a), now_us);) {
+        go_on = work_some(a, now_us) && kv_writer_owes_compaction(a->writer);
     }
     if (may_write(a, give_back_at_us(a), now_us)) {
         give_back_some(a, now_us);
