@@ -40,6 +40,7 @@ type worker struct {
 	value      []byte
 	request    func()
 	latencies  []time.Duration
+	rejected   int
 }
 
 func check(err error) {
@@ -70,7 +71,7 @@ func together(workers []*worker, job func(*worker)) {
 func turn(workers []*worker, length time.Duration) map[string]float64 {
 	began := time.Now()
 	together(workers, func(w *worker) {
-		w.latencies = w.latencies[:0]
+		w.latencies, w.rejected = w.latencies[:0], 0
 		for n := w.number; ; n += len(workers) {
 			if *rate > 0 {
 				time.Sleep(time.Duration(n)*time.Second/time.Duration(*rate) - time.Since(began))
@@ -85,13 +86,15 @@ func turn(workers []*worker, length time.Duration) map[string]float64 {
 	})
 	seconds := time.Since(began).Seconds()
 	var all []time.Duration
+	rejected := 0
 	for _, w := range workers {
 		all = append(all, w.latencies...)
+		rejected += w.rejected
 	}
 	expect(len(all) > 0, "the turn was too short for a request")
 	sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
 	count := float64(len(all))
-	return map[string]float64{"requests": count, "per_second": count / seconds,
+	return map[string]float64{"requests": count, "per_second": count / seconds, "rejected": float64(rejected),
 		"p50_us": all[len(all)/2].Seconds() * 1e6, "p99_us": all[len(all)*99/100].Seconds() * 1e6,
 		"p999_us": all[len(all)*999/1000].Seconds() * 1e6, "max_us": all[len(all)-1].Seconds() * 1e6}
 }

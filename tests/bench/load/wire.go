@@ -71,6 +71,7 @@ func (w *worker) call(method string, request message) (answer message) {
 			check(err)
 			return answer
 		}
+		w.rejected++
 		time.Sleep(backOff)
 	}
 }

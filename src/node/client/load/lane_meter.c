@@ -5,6 +5,7 @@
 #define SECOND_US        UINT64_C(1000000)
 #define IDLE_PERIODS_MAX 16 /* after a longer pause, nothing is known about the store */
 #define RATE_FALL_PARTS  8
+#define USUAL_RATE_PARTS 16
 #define BASE_MAX_US      (10 * SECOND_US)
 
 #define DONE_PER_MISS_MIN 16 /* with more misses than that, a period is bad */
@@ -16,6 +17,7 @@
 #define SPAN_PERCENT          40
 #define SPAN_MAX_US           UINT64_C(500000)
 #define CONGESTED_BURST_PARTS 8
+#define OVERDUE_TIMEOUT_PARTS 4
 
 static void lane_meter_check(const struct lane_meter *m)
 {
@@ -60,6 +62,8 @@ static void update_rate(struct lane_meter *m)
     uint64_t parts =
         sample < m->cost_per_second && m->bad_periods == 0 && m->period.fastest_us < SPAN_MAX_US ? RATE_FALL_PARTS : 2;
     m->cost_per_second = (m->cost_per_second * (parts - 1) + sample) / parts;
+    uint64_t actual = m->period.done_cost * (SECOND_US / METER_PERIOD_US);
+    m->usual_per_second = (m->usual_per_second * (USUAL_RATE_PARTS - 1) + actual) / USUAL_RATE_PARTS;
 }
 
 void lane_meter_advance(struct lane_meter *m, uint64_t now_us)
@@ -101,4 +105,13 @@ uint64_t lane_meter_window(const struct lane_meter *m, uint64_t burst, uint64_t 
         extra = MIN(burst / CONGESTED_BURST_PARTS, lane_meter_cost_within(m, span_us / 2)) + 1;
     }
     return extra + lane_meter_cost_within(m, MAX(span_us, 2 * m->base_us));
+}
+
+/* A smaller window does not reduce latency that other nodes' writes cause, so it would shrink until the whole queue is
+ * late. A stalled store gets nothing more, because queued steps can still be rejected safely. */
+uint64_t lane_meter_overdue_window(const struct lane_meter *m, uint64_t waited_us, uint64_t timeout_us)
+{
+    uint64_t span_us = MIN(timeout_us / OVERDUE_TIMEOUT_PARTS, BASE_MAX_US);
+    bool is_moving = m->period.done > 0 || m->recent_us > 0;
+    return is_moving && !m->is_overloaded && waited_us >= span_us ? m->usual_per_second / 1000 * span_us / 1000 : 0;
 }

@@ -37,6 +37,7 @@ struct lane_meter {
     struct meter_period period;
     uint64_t period_end_us;
     uint64_t cost_per_second;           /* smoothed over the past periods */
+    uint64_t usual_per_second;          /* the same over about eight seconds */
     uint64_t base_us;                   /* the latency of a step that does not wait behind others */
     uint64_t recent_us;                 /* the lowest latency of the last period, which a stall does not raise */
     unsigned bad_periods, calm_periods; /* in a row */
@@ -48,6 +49,8 @@ struct lane_meter {
 void lane_meter_advance(struct lane_meter *m, uint64_t now_us);
 /* The cost that may be in flight when a step with this timeout is sent. burst: what an idle lane admits at once. */
 uint64_t lane_meter_window(const struct lane_meter *m, uint64_t burst, uint64_t timeout_us);
+/* The least window for a step that has waited for so long; 0: none. */
+uint64_t lane_meter_overdue_window(const struct lane_meter *m, uint64_t waited_us, uint64_t timeout_us);
 /* The cost that the store completes in this time. */
 uint64_t lane_meter_cost_within(const struct lane_meter *m, uint64_t span_us);
 

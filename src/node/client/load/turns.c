@@ -55,7 +55,7 @@ static struct lane *lane_now(struct turns *turns, enum lane_kind kind)
     return lane;
 }
 
-static bool has_room(const struct lane *lane, const struct party_lane *own, const struct turn *turn)
+static bool has_room(const struct lane *lane, const struct party_lane *own, const struct turn *turn, uint64_t now_us)
 {
     /* One slow list is no congestion. */
     bool is_tight =
@@ -64,6 +64,8 @@ static bool has_room(const struct lane *lane, const struct party_lane *own, cons
         return true;
     }
     uint64_t window = lane_meter_window(&lane->meter, lane->burst, turn_timeout_us(turn));
+    uint64_t overdue = lane_meter_overdue_window(&lane->meter, now_us - turn->since_us, turn_timeout_us(turn));
+    window = MAX(window, overdue);
     window = MIN(window, lane->budget);
     if (lane->held < window) {
         return true;
@@ -108,7 +110,7 @@ bool turn_take(struct turns *turns, struct party *party, struct turn *turn, enum
     struct party_lane *own = &party->lanes[lane];
     begin(turns, party, turn, lane, bytes);
     if (TAILQ_EMPTY(&own->waiting)) {
-        if (has_room(all, own, turn)) {
+        if (has_room(all, own, turn, *turns->now_us)) {
             hold(all, own, turn);
             return true;
         }
@@ -154,7 +156,7 @@ struct turn *turns_next(struct turns *turns, enum lane_kind lane)
         TAILQ_REMOVE(&all->waiting, own, link);
         TAILQ_INSERT_TAIL(&all->waiting, own, link);
         struct turn *oldest = TAILQ_FIRST(&own->waiting);
-        if (has_room(all, own, oldest) || turn_is_late(turns, oldest)) {
+        if (has_room(all, own, oldest, *turns->now_us) || turn_is_late(turns, oldest)) {
             return oldest;
         }
     }
