@@ -18,6 +18,7 @@
 #define WORKERS      20 /* of the closed loop, at each node */
 #define ATTEMPTS_MAX 3
 #define LEASE_TTL_S  10
+#define SYNC_US      10000
 #define REPLY_US     20000 /* of CPU time, if the CPU is the bottleneck */
 #define BYTE_NS      1000  /* of a write, if the disk is */
 
@@ -38,6 +39,7 @@ struct counts {
 
 static struct load_state {
     struct cluster *cluster;
+    size_t leader;
     bool runs;
     uint64_t rate; /* puts per second; 0: a closed loop */
     uint64_t timeout_us;
@@ -204,11 +206,11 @@ static void charge_reply(struct cluster *c, struct actor *to, const struct msg *
 static uint64_t begin(struct cluster *c, bool is_disk_bound)
 {
     stage_start(c, 0, c->node_count);
-    (void)stage_settle(c, c->node_count);
-    load = (struct load_state){.cluster = c, .runs = !c->failed, .timeout_us = UINT64_MAX};
+    size_t leader = stage_settle(c, c->node_count);
+    load = (struct load_state){.cluster = c, .leader = leader, .runs = !c->failed, .timeout_us = UINT64_MAX};
     c->scenario_state.sent = is_disk_bound ? NULL : charge_reply;
     for (size_t i = 0; i < c->node_count; i++) {
-        const struct disk_faults disk = {.sync_us_min = 10000, .table_byte_ns = is_disk_bound ? BYTE_NS : 0};
+        const struct disk_faults disk = {.sync_us_min = SYNC_US, .table_byte_ns = is_disk_bound ? BYTE_NS : 0};
         disk_set_faults(c->disk, i + 1, &disk);
         port_later(port_of(c, i, 0), 0, tick);
     }
@@ -243,6 +245,26 @@ static void files_level_off(struct cluster *c)
     expect_file(c, "raft.db", LOG_BYTES_MAX);
     expect_file(c, "raft.db-wal", LOG_BYTES_MAX);
     load.runs = false;
+}
+
+/* Its log keeps up, so the node is neither degraded nor catching up. */
+static void apply_slowly(struct cluster *c, size_t after_leader)
+{
+    (void)begin(c, true);
+    size_t node = (load.leader + after_leader) % c->node_count;
+    disk_set_faults(c->disk, node + 1, &(struct disk_faults){.sync_us_min = SYNC_US, .table_byte_ns = 2 * BYTE_NS});
+    stage_expect(c, offer(c, 0, 4 * KEEP_S).failed == 0, "the clients of the slower node are only slowed down");
+    load.runs = false;
+}
+
+static void leader_applies_slowly(struct cluster *c)
+{
+    apply_slowly(c, 0);
+}
+
+static void follower_applies_slowly(struct cluster *c)
+{
+    apply_slowly(c, 1);
 }
 
 static void survive_overload(struct cluster *c, bool is_disk_bound, uint64_t times)
@@ -284,6 +306,9 @@ static void overloaded_disk(struct cluster *c)
 const struct scenario scenarios_load[] = {
     SCENARIO("files_level_off", prepare_one_group, files_level_off),
     SCENARIO("files_level_off_with_partitions", prepare_partitions, files_level_off),
+    SCENARIO("leader_applies_slowly", prepare_one_group, leader_applies_slowly),
+    SCENARIO("follower_applies_slowly", prepare_one_group, follower_applies_slowly),
+    SCENARIO("follower_applies_slowly_with_partitions", prepare_partitions, follower_applies_slowly),
     SCENARIO("overloaded_cpu", prepare_one_group, overloaded_cpu),
     SCENARIO("overloaded_cpu_with_partitions", prepare_partitions, overloaded_cpu),
     SCENARIO("overloaded_disk", prepare_one_group, overloaded_disk),

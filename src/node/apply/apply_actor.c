@@ -50,6 +50,11 @@ struct waiting_compaction {
     struct result *result;
 };
 
+struct waiting_block {
+    struct apply_entries *message;
+    uint64_t arrived_us;
+};
+
 struct apply_actor {
     struct kv *kv;
     uint64_t origin; /* marks the entries that hold requests of this node's clients */
@@ -58,7 +63,7 @@ struct apply_actor {
     size_t client_count;
     struct actor *clients[CLIENTS_MAX];
 
-    struct apply_entries **blocks; /* waiting to be applied, in order */
+    struct waiting_block *blocks; /* waiting to be applied, in order */
     size_t block_first, block_count, block_capacity;
     size_t entry_at; /* next entry of the first block */
     struct apply_pace pace;
@@ -332,9 +337,9 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
 {
     uint64_t begun_us = actor_stopwatch_us();
     while (a->block_count > 0 && !a->installing) {
-        struct apply_entries *block = a->blocks[a->block_first];
+        struct apply_entries *block = a->blocks[a->block_first].message;
         while (a->entry_at < block->entries->count) {
-            if (now_us < a->pace.next_us) {
+            if (now_us < apply_pace_due_us(&a->pace, a->blocks[a->block_first].arrived_us)) {
                 watch_sender_flush(&a->watchers, a->kv);
                 return;
             }
@@ -413,12 +418,12 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
     a->block_first = 0;
 }
 
-static void take_block(struct apply_actor *a, struct apply_entries *block)
+static void take_block(struct apply_actor *a, struct apply_entries *block, uint64_t now_us)
 {
     ASSERT(block->entries != NULL && block->entries->count > 0);
     a->taken_sequence = MAX(a->taken_sequence, block->sequence);
     QUEUE_RESERVE(a->blocks, a->block_first, a->block_count, a->block_capacity);
-    a->blocks[a->block_first + a->block_count++] = block;
+    a->blocks[a->block_first + a->block_count++] = (struct waiting_block){.message = block, .arrived_us = now_us};
 }
 
 /* ---- requests for snapshots ----------------------------------------------------------------------- */
@@ -478,7 +483,7 @@ static void begin_install(struct apply_actor *a, struct install *m)
     /* The snapshot contains the entries that wait here. */
     tell_outcome(a, CLIENT_UNKNOWN, m->proposed, CLIENTS_MAX);
     for (size_t i = 0; i < a->block_count; i++) {
-        MSG_FREE(a->blocks[a->block_first + i]);
+        MSG_FREE(a->blocks[a->block_first + i].message);
     }
     a->block_first = a->block_count = a->entry_at = 0;
     MSG_FREE(a->unlogged); /* it is for the old table */
@@ -659,7 +664,7 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     struct apply_actor *a = self;
     switch ((enum apply_kind)m->kind) {
     case APPLY_ENTRIES:
-        take_block(a, (struct apply_entries *)m);
+        take_block(a, (struct apply_entries *)m, now_us);
         apply_waiting(a, now_us);
         reads_wake(&a->reads, a->kv, now_us);
         return;
@@ -743,7 +748,7 @@ static uint64_t next_deadline_us(const struct apply_actor *a, uint64_t now_us)
     }
     at_us = MIN(compaction_grace_deadline_us(&a->watchers.grace), at_us);
     if (a->block_count > 0 && !a->installing && !kv_is_full(a->kv)) {
-        at_us = MIN(a->pace.next_us, at_us);
+        at_us = MIN(apply_pace_due_us(&a->pace, a->blocks[a->block_first].arrived_us), at_us);
     }
     uint64_t read_us = reads_deadline_us(&a->reads, now_us);
     return MIN(read_us, at_us);
@@ -868,7 +873,7 @@ static void destroy(void *self)
     reads_free(&a->reads);
     MSG_FREE(a->unlogged);
     for (size_t i = 0; i < a->block_count; i++) {
-        MSG_FREE(a->blocks[a->block_first + i]);
+        MSG_FREE(a->blocks[a->block_first + i].message);
     }
     for (size_t k = 0; k < a->snapshot_count; k++) {
         MSG_FREE(a->snapshots[k].request);

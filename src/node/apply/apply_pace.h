@@ -6,6 +6,9 @@
  * is on disk. On a slow disk that stall outlasts request timeouts and leases. So while a batch is being written, the
  * overlay's free memory is spread over twice the time that the batch is expected to take. The fuller the overlay, the
  * lower the rate. A load that kv.db keeps up with stays below that rate.
+ *
+ * Pacing slows only this node's clients, so it holds no entry for longer than APPLY_PACE_WAIT_MAX_US. By then the leader
+ * has noticed the lag and slows all clients (raft_apply_lag.h), and the free memory covers the time in between.
  */
 #ifndef HOLDFAST_NODE_APPLY_PACE_H
 #define HOLDFAST_NODE_APPLY_PACE_H
@@ -18,13 +21,14 @@
 #define APPLY_PACE_STEP_BYTES (UINT64_C(4) << 10)
 #endif
 #define APPLY_PACE_ENTRY_BYTES 200 /* an entry takes about this much, plus twice its size */
+#define APPLY_PACE_WAIT_MAX_US UINT64_C(2000000)
 #define APPLY_PACE_SPAN_MAX_US UINT64_C(30000000)
 
 /* A zeroed struct is ready for use. */
 struct apply_pace {
     uint64_t batch_us; /* from sealing a batch until it is on disk */
     uint64_t unpaid_bytes;
-    uint64_t next_us; /* no entry is applied earlier */
+    uint64_t next_us; /* see apply_pace_due_us */
 };
 
 /* A batch also waits for the checkpoint and compaction of the one before. Without smoothing, large and small batches
@@ -32,6 +36,12 @@ struct apply_pace {
 static inline void apply_pace_on_flushed(struct apply_pace *p, uint64_t took_us)
 {
     *p = (struct apply_pace){.batch_us = (p->batch_us + took_us) / 2};
+}
+
+/* When an entry that arrived at this time may be applied. */
+static inline uint64_t apply_pace_due_us(const struct apply_pace *p, uint64_t arrived_us)
+{
+    return MIN(p->next_us, arrived_us + APPLY_PACE_WAIT_MAX_US);
 }
 
 /* Counts an applied entry. True: call apply_pace_step. */
@@ -49,6 +59,7 @@ static inline void apply_pace_step(struct apply_pace *p, uint64_t free_bytes, ui
     uint64_t span_us = MIN(2 * expected_us, APPLY_PACE_SPAN_MAX_US);
     p->next_us = MAX(p->next_us, now_us - MIN(span_us / 8, now_us));
     p->next_us += span_us * p->unpaid_bytes / (free_bytes + p->unpaid_bytes);
+    p->next_us = MIN(p->next_us, now_us + APPLY_PACE_WAIT_MAX_US);
     p->unpaid_bytes = 0;
 }
 

@@ -573,6 +573,7 @@ static void destroy(void *self)
     raft_renewals_free(&a->renewals);
     raft_revisions_free(a);
     raft_catch_up_free(&a->catch_up);
+    raft_apply_lag_free(&a->apply_lag);
     raft_throttle_free(&a->throttle);
     raft_checks_free(&a->checks);
     duties_free(&a->duties);

@@ -284,7 +284,7 @@ static uint64_t budget_bytes(const struct raft_actor *a, const struct laggard *l
 static uint64_t limit_for(const struct raft_actor *a, const struct laggard *l, uint64_t lag_bytes)
 {
     const struct catch_up *s = &l->shown;
-    bool is_degraded = standing_is_aside((enum standing)standings_find(&a->peers.standings, s->member).standing);
+    bool is_degraded = raft_peers_is_degraded(&a->peers, s->member);
     if (s->stalled || raft_actor_hello(a, s->member) == NULL || (is_degraded && s->attempt == 0)) {
         return 0;
     }
@@ -358,7 +358,7 @@ void raft_catch_up_flush(struct raft_actor *a, uint64_t now_us)
         limit = l->limit != 0 ? MIN(limit, l->limit) : limit;
     }
     raft_actor_step(a, &hold);
-    a->throttle.bytes_per_second = limit != UINT64_MAX ? limit : 0;
+    c->limit = limit != UINT64_MAX ? limit : 0;
 }
 
 /* ---- snapshots ---------------------------------------------------------------------------------------- */

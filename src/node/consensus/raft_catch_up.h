@@ -29,6 +29,7 @@ struct raft_catch_up {
     struct laggard *laggards;
     size_t count, capacity;
     uint64_t look_at_us;
+    uint64_t limit; /* bytes a second that clients may write; 0: no limit */
     bool knows_room;
     uint64_t room_bytes; /* as in struct disk_usage */
 };

@@ -172,6 +172,7 @@ void raft_checks_received(struct raft_actor *a, const struct raft_message *m)
         kept = &c->others[c->count++];
     }
     *kept = report;
+    raft_apply_lag_on_report(a, m->from, report.digests.index);
     c->judges = true;
     struct raft_event event = {.type = RAFT_EVENT_PEER_TABLE, .now_us = a->now_us};
     event.peer_table.member = m->from;
@@ -375,6 +376,7 @@ static void tick(struct raft_actor *a, uint64_t now_us)
     }
     bool all = c->changed || c->own.condition != CONDITION_SOUND || ++c->quiet_ticks >= QUIET_TICKS_MAX;
     send_reports(a, all);
+    raft_apply_lag_on_report(a, a->own.member_id, c->own.digests.index);
     if (all) {
         c->quiet_ticks = 0;
     }

@@ -77,6 +77,11 @@ bool raft_peers_is_before(const struct raft_peers *p, uint64_t member_id, unsign
     return hello != NULL && hello->feature_level < level;
 }
 
+bool raft_peers_is_degraded(const struct raft_peers *p, uint64_t member_id)
+{
+    return standing_is_aside((enum standing)standings_find(&p->standings, member_id).standing);
+}
+
 bool raft_peers_any(const struct raft_peers *p)
 {
     bool any = false;

@@ -14,6 +14,7 @@
  *   raft_confirm.c    ... and the proof that the sequencer may give them out
  *   raft_snapshots.c  sends and receives snapshots
  *   raft_catch_up.c   keeps the log for members that are far behind; raft_throttle.c slows writes down for them
+ *   raft_apply_lag.c  finds members that apply too slowly, for the same throttle
  *   raft_checks.c     compares the state with that of the other members; raft_repair.c replaces a damaged table
  *   raft_peers.c      which nodes are connected; sends messages to them
  *   raft_members.c    requests about members wait here; hands over the leadership
@@ -31,6 +32,7 @@
 #include "node/groups/group_links.h"
 #include "proposal_queue.h"
 #include "raft_actor.h"
+#include "raft_apply_lag.h"
 #include "raft_catch_up.h"
 #include "raft_checks.h"
 #include "raft_members.h"
@@ -83,6 +85,7 @@ struct raft_actor {
     uint64_t stop_at_us; /* the latest time to stop at */
     struct raft_snapshots snapshots;
     struct raft_catch_up catch_up;
+    struct raft_apply_lag apply_lag;
     struct raft_throttle throttle;
     struct raft_checks checks;
     uint64_t random_state;

@@ -3,12 +3,20 @@
 #include "raft_state.h"
 
 #define REQUEST_TIMEOUT_PARTS 8 /* a transaction over several groups may wait at several gates */
+#define APPLY_LAG_TIMES       2 /* the lagging member's clients would otherwise wait even longer */
+
+/* UINT64_MAX: no limit. */
+static uint64_t bytes_per_second(const struct raft_actor *a)
+{
+    uint64_t limit = raft_apply_lag_limit(a);
+    return a->catch_up.limit != 0 ? MIN(limit, a->catch_up.limit) : limit;
+}
 
 static bool is_closed(const struct raft_actor *a, uint64_t now_us)
 {
     const struct raft_throttle *t = &a->throttle;
-    return t->bytes_per_second != 0 && now_us < t->opens_at_us && a->seen.role == RAFT_LEADER && !a->stopping &&
-           t->waiting_bytes + a->proposals.bytes < a->config.raft.uncommitted_bytes_max / 2;
+    return now_us < t->opens_at_us && bytes_per_second(a) != UINT64_MAX && a->seen.role == RAFT_LEADER &&
+           !a->stopping && t->waiting_bytes + a->proposals.bytes < a->config.raft.uncommitted_bytes_max / 2;
 }
 
 void raft_throttle_forward(struct raft_actor *a, struct raft_message *message, uint64_t now_us)
@@ -31,7 +39,8 @@ static void close_gate(struct raft_actor *a, uint64_t now_us)
     uint64_t longest_us =
         UINT64_C(1000) * MIN(a->config.raft.election_timeout_ms, a->config.request_timeout_ms / REQUEST_TIMEOUT_PARTS);
     uint64_t from_us = MAX(t->opens_at_us, now_us - MIN(now_us, longest_us));
-    t->opens_at_us = MIN(from_us + t->unpaid_bytes * 1000000 / t->bytes_per_second, now_us + longest_us);
+    longest_us *= raft_apply_lag_limit(a) != UINT64_MAX ? APPLY_LAG_TIMES : 1;
+    t->opens_at_us = MIN(from_us + t->unpaid_bytes * 1000000 / bytes_per_second(a), now_us + longest_us);
 }
 
 void raft_throttle_flush(struct raft_actor *a, uint64_t now_us)
@@ -48,7 +57,7 @@ void raft_throttle_flush(struct raft_actor *a, uint64_t now_us)
     t->count = 0;
     t->waiting_bytes = 0;
     raft_proposals_flush(a, now_us);
-    if (t->bytes_per_second != 0) {
+    if (t->unpaid_bytes > 0 && bytes_per_second(a) != UINT64_MAX) {
         close_gate(a, now_us);
     }
     t->unpaid_bytes = 0;

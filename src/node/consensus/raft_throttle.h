@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * raft_throttle.h: a leader limits the rate of writes while a member catches up (raft_catch_up.h).
+ * raft_throttle.h: a leader limits the rate of writes while a member catches up (raft_catch_up.h) or applies
+ * the log too slowly (raft_apply_lag.h).
  *
  * The throttle is a gate. While it is closed, this node's proposals stay in their queue, and those of other nodes wait
  * here as if the network had delayed them. When it opens, all are appended, and it closes for as long as their bytes
  * take at the allowed rate. Reads, heartbeats, lease renewals within their grace, and expiries do not pass the gate.
  *
  * Invariants
- *  1. The gate never stays closed for longer than an election timeout or an eighth of the request timeout, and it
- *     rejects nothing. So it only slows down clients that limit their requests in flight.
+ *  1. The gate never stays closed for longer than an election timeout or an eighth of the request timeout (twice
+ *     that for apply lag), and it rejects nothing. So it only slows down clients that limit their requests in flight.
  *  2. Forwarded proposals keep their order.
  */
 #ifndef HOLDFAST_RAFT_THROTTLE_H
@@ -20,7 +21,6 @@ struct raft_actor;
 
 /* A zeroed struct is open. */
 struct raft_throttle {
-    uint64_t bytes_per_second; /* 0: no limit */
     uint64_t opens_at_us;
     uint64_t delayed_us;   /* when a write last had to wait; 0: never */
     uint64_t unpaid_bytes; /* appended since the gate last opened */

@@ -66,7 +66,7 @@ static void the_throttle_delays_a_write_for_at_most_a_second(void)
 {
     struct raft_harness h;
     raft_harness_lead(&h, 3, 3);
-    h.raft->throttle.bytes_per_second = 1;
+    h.raft->catch_up.limit = 1;
     for (uint64_t i = 1; i <= 2; i++) {
         propose(&h, i, 60 * HARNESS_SECOND);
         raft_harness_run(&h, 5 * HARNESS_STEP);

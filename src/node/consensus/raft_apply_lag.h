@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * raft_apply_lag.h: flow control for members that store the log faster than they apply it.
+ *
+ * A node that applies slowly delays only its own clients, while those of other nodes keep adding entries. Its log would
+ * grow without bound, and its clients would time out. So the leader samples each member's applied index, which comes
+ * with its reports (raft_checks.h), and limits writes (raft_throttle.h) to less than that member's rate.
+ *
+ * Rules
+ *  1. A member lags if it has not yet applied the committed entries that it had at the previous sample. Entries that it
+ *     lacks do not count, because raft_catch_up.h deals with those.
+ *  2. A member that is degraded, stalled or disconnected limits nothing.
+ */
+#ifndef HOLDFAST_RAFT_APPLY_LAG_H
+#define HOLDFAST_RAFT_APPLY_LAG_H
+
+#include "base.h"
+
+struct raft_actor;
+
+/* A zeroed struct is ready for use. */
+struct raft_apply_lag {
+    struct apply_sample *samples; /* for each member, the last one that showed progress */
+    size_t count, capacity;
+    uint64_t log_at_us;
+};
+
+/* The member may be this node. */
+void raft_apply_lag_on_report(struct raft_actor *a, uint64_t member, uint64_t applied_index);
+/* The bytes per second that clients may write; UINT64_MAX: no limit. */
+uint64_t raft_apply_lag_limit(const struct raft_actor *a);
+void raft_apply_lag_free(struct raft_apply_lag *lag);
+
+#endif
