@@ -7,7 +7,7 @@ make bench [NAME=requests] [ETCD=PROGRAM] [BENCH="OPTION..."]
 ETCD names the etcd binary to compare with (default: Debian's). BENCH passes options to the benchmark. NAME is one of:
 
   requests    transactions, keepalives, lists, partitions and TLS handshakes
-  rented      simulated cloud disks and links, value sizes, small reads and nine machines; needs root
+  rented      simulated cloud disks and links, value sizes and small reads; needs root
   sustained   throughput and file sizes at full load, once the files have stopped growing; needs root
   overload    goodput beyond the capacity, and the recovery; needs root
   tail        tail latency of puts, also during a snapshot, a large delete and a compaction
@@ -29,10 +29,10 @@ ETCD names the etcd binary to compare with (default: Debian's). BENCH passes opt
   scan        puts while all nodes scrub their files
   backup      full backups, verification, restore and undo
   etcd-files  migrating a million keys from etcd and back
-  all         all that are stored in docs/benchmarks.json, which they update; about two hours
+  all         all that are stored in docs/benchmarks.json, which they update; about three hours
 endef
 BENCH_BESIDE_ETCD := requests rented sustained overload tail start growth curves scale sick timeline pages tls replace
-BENCH_ON_PAGE     := capacity partitions backup requests rented tail start growth scale sick timeline http replace
+BENCH_ON_PAGE     := capacity partitions backup requests rented sustained overload tail start growth scale sick timeline http replace
 BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)

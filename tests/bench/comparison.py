@@ -18,7 +18,7 @@ from typing import Any
 import bench
 import drive
 import results
-from results import Table, number
+from results import BURST, Table, number
 
 Figures = Iterator[tuple[str, float]]
 SYSTEMS: Sequence[type[bench.System]] = (bench.Holdfast, bench.Etcd)
@@ -40,6 +40,11 @@ def target(what: str, ours: float, beside: float, least: float = 0, most: float 
         return [what, number(ours), number(beside), number(ratio), "", ""]
     verdict = "not measured" if math.isnan(ratio) else "met" if least <= ratio <= most else "missed"
     return [what, number(ours), number(beside), number(ratio), f"{least:g} or more" if least else f"{most:.2g} or less", verdict]
+
+
+def burst(row: Sequence[str]) -> list[str]:
+    """Marks a write rate that is not published, because the files were still growing."""
+    return [row[0] + BURST, *row[1:]]
 
 
 class Comparison:

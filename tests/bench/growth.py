@@ -14,7 +14,7 @@ from collections.abc import Iterator
 
 import bench
 import drive
-from comparison import TARGET_COLUMNS, Comparison, Figures, target
+from comparison import TARGET_COLUMNS, Comparison, Figures, burst, target
 from results import Table
 
 LEAST = 2
@@ -92,7 +92,8 @@ def main() -> None:
     run = Comparison("growth", __doc__, ("keys",), seconds=(8, 1, "of each load"), keys=(10**7, 10**5, "in the store"))
     measure(run, run.options.keys)
     names = [name_of(requests, run.options.keys) for requests in ("reads", "puts")]
-    run.report(Table(("large store vs. etcd", *TARGET_COLUMNS), [target(name, *run.both(name), LEAST) for name in names]), unasked=True)
+    reads, puts = (target(name, *run.both(name), LEAST) for name in names)
+    run.report(Table(("large store vs. etcd", *TARGET_COLUMNS), [reads, burst(puts)]), unasked=True)
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 import bench
 import drive
 import web
-from results import Table, number
+from results import BURST, Table, number
 
 LOAD = os.path.join(bench.e2e.ROOT, "build", "web_load")
 VALUE = "v" * 100
@@ -47,7 +47,7 @@ def rates(options: argparse.Namespace) -> Table:
     def cells(name: str, partitioned: bool) -> list[str]:
         rate, puts = (statistics.median(found[one, partitioned]) for one in (name, "put"))
         return [number(rate), number(rate / puts)]
-    return Table(("100 clients", "per second", "relative to puts", "in a partition", "relative to its puts"),
+    return Table(("100 clients", "per second" + BURST, "relative to puts", "in a partition" + BURST, "relative to puts in a partition"),
                  [[name, *cells(name, False), *cells(name, True)] for name, _, _ in LOADS])
 
 

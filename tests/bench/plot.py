@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""plot.py: SVG plots with a logarithmic value axis. They have a white background, so that they also work on a dark page."""
+"""plot.py: SVG plots. They have a white background, so that they also work on a dark page."""
 from __future__ import annotations
 
 import html
@@ -26,6 +26,17 @@ class LogAxis:
         return round(self.start + (self.end - self.start) * decades / (len(self.ticks) - 1))
 
 
+class LinearAxis:
+    """Covers zero and the values with multiples of a step, between two pixel positions."""
+
+    def __init__(self, values: Iterable[float], step: int, start: int, end: int) -> None:
+        self.ticks = [step * i for i in range(max(1, math.ceil(max(values) / step)) + 1)]
+        self.start, self.end = start, end
+
+    def at(self, value: float) -> int:
+        return round(self.start + (self.end - self.start) * value / self.ticks[-1])
+
+
 def text(x: float, y: float, words: str, anchor: str = "middle", color: str = "#222") -> str:
     return f'<text x="{x:.0f}" y="{y:.0f}" text-anchor="{anchor}" fill="{color}">{html.escape(words)}</text>'
 
@@ -41,7 +52,7 @@ def picture(title: str, parts: Iterable[str], height: int = HEIGHT) -> str:
                       f'<g font-weight="bold">{text(12, 22, title, "start")}</g>', *parts, "</svg>", ""])
 
 
-def horizontal_grid(axis: LogAxis, right: int) -> list[str]:
+def horizontal_grid(axis: LogAxis | LinearAxis, right: int) -> list[str]:
     return [f'<path d="M{LEFT} {axis.at(tick)}H{right}" stroke="{GRID}"/>' + text(LEFT - 8, axis.at(tick) + 4, f"{tick:,}", "end")
             for tick in axis.ticks]
 
@@ -50,21 +61,34 @@ def vertical_line(x: float, tick: float, bottom: int = BOTTOM) -> str:
     return f'<path d="M{x:.0f} {TOP}V{bottom}" stroke="{GRID}"/>' + text(x, bottom + 18, f"{tick:,}")
 
 
+def curve(index: int, name: str, places: Sequence[tuple[int, int]]) -> list[str]:
+    """A series and its legend. Series alternate in color, and the second pair is dashed."""
+    color, legend_y = COLORS[index % 2], TOP + 10 + 22 * index
+    style = f'fill="none" stroke="{color}" stroke-width="2"' + (' stroke-dasharray="6 4"' if index >= 2 else "")
+    return [f"<polyline {points(places)} {style}/>", *(f'<circle cx="{x}" cy="{y}" r="3" fill="{color}"/>' for x, y in places),
+            f'<path d="M{RIGHT + 24} {legend_y}h26" {style}/>', text(RIGHT + 58, legend_y + 4, name, "start")]
+
+
 def lines(x_label: str, y_label: str, xs: Sequence[int], series: Mapping[str, Sequence[float]]) -> str:
-    """Both axes are logarithmic. Series alternate in color, and the second pair is dashed. A value that is 0 or NaN has no point."""
+    """Both axes are logarithmic. A value that is 0 or NaN has no point."""
     def x_at(x: float) -> int:
         return round(LEFT + (RIGHT - LEFT) * math.log(x / xs[0]) / (math.log(xs[-1] / xs[0]) or 1))
 
     axis = LogAxis((y for ys in series.values() for y in ys), BOTTOM, TOP)
     parts = [text((LEFT + RIGHT) / 2, HEIGHT - 10, x_label), *horizontal_grid(axis, RIGHT), *(vertical_line(x_at(x), x) for x in xs)]
     for index, (name, ys) in enumerate(series.items()):
-        color, legend_y = COLORS[index % 2], TOP + 10 + 22 * index
-        style = f'fill="none" stroke="{color}" stroke-width="2"' + (' stroke-dasharray="6 4"' if index >= 2 else "")
-        places = [(x_at(x), axis.at(y)) for x, y in zip(xs, ys) if y > 0]
-        parts.append(f"<polyline {points(places)} {style}/>")
-        parts += [f'<circle cx="{x}" cy="{y}" r="3" fill="{color}"/>' for x, y in places]
-        parts += [f'<path d="M{RIGHT + 24} {legend_y}h26" {style}/>', text(RIGHT + 58, legend_y + 4, name, "start")]
+        parts += curve(index, name, [(x_at(x), axis.at(y)) for x, y in zip(xs, ys) if y > 0])
     return picture(f"{y_label}, by {x_label}", parts)
+
+
+def percentages(title: str, x_label: str, xs: Sequence[int], series: Mapping[str, Sequence[float]]) -> str:
+    """Like lines(), with linear axes."""
+    across, up = LinearAxis(xs, 50, LEFT, RIGHT), LinearAxis((y for ys in series.values() for y in ys), 20, BOTTOM, TOP)
+    parts = [text((LEFT + RIGHT) / 2, HEIGHT - 10, x_label), *horizontal_grid(up, RIGHT),
+             *(vertical_line(across.at(x), x) for x in across.ticks)]
+    for index, (name, ys) in enumerate(series.items()):
+        parts += curve(index, name, [(across.at(x), up.at(y)) for x, y in zip(xs, ys)])
+    return picture(title, parts)
 
 
 def pairs(title: str, names: tuple[str, str], rows: Mapping[str, Sequence[float]]) -> str:

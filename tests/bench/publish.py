@@ -86,13 +86,13 @@ def with_rounds(block: Block, figures: dict[str, tuple[str, str, str]]) -> str:
 FAILOVER = {"Failover time after `kill -9` of the leader (ms)":
             ("scale", "watches, leases and failover", "failover after a leader crash, ms")}
 RESTART = {"Restart time with a million keys (ms)": ("start", "1,000,000 keys", "start, ms")}
-PUTS = ("rented", "requests per second", "put, 256 B")
+WRITES = ("sustained", "sustained writes per second")
 READS = ("requests", "other requests", "reads per second among 1,000,000 keys")
 
 
 def headline(block: Block) -> str:
     return with_rounds(block, {
-        "Puts per second in a burst (256 B, 100 concurrent)": PUTS,
+        "Sustained puts per second (256 B, 100 concurrent)": (*WRITES, "put, 256 B"),
         "Linearizable reads per second, a million keys": READS, **FAILOVER, **RESTART,
         "Uncached list of 10,000 keys of 1 KiB (ms)": ("requests", "other requests", "cold list, ms")})
 
@@ -106,15 +106,31 @@ def timeline(block: Block) -> str:
 
 
 def throughput(block: Block) -> str:
-    places = {**{f"Put, {size}": ("rented", "requests per second", f"put, {size}") for size in ("256 B", "8 KiB", "64 KiB", "512 KiB")},
-              "Compare-and-put, 2 KiB": ("requests", "requests per second", "compare and put, 2 KiB"),
-              "Put, 1 million keys": ("requests", "other requests", "puts per second among 1,000,000 keys"),
-              "Put, 10 million keys": ("growth", "large store", "puts per second among 10,000,000 keys"),
+    places = {**{f"Put, {size}": (*WRITES, f"put, {size}") for size in ("256 B", "2 KiB", "8 KiB", "64 KiB", "512 KiB")},
+              "Compare-and-put, 2 KiB": (*WRITES, "compare-and-put, 2 KiB"),
               "Linearizable read, 10,000 keys": ("requests", "other requests", "reads per second among 10,000 keys"),
               "Linearizable read, 1 million keys": READS,
               "Linearizable read, 10 million keys": ("growth", "large store", "reads per second among 10,000,000 keys")}
     svg = plot.pairs("Requests per second (log scale; higher is better)", SYSTEMS, {name: block.both(*at) for name, at in places.items()})
     return block.image("throughput.svg", "Throughput of holdfast and etcd by value size and number of keys", svg)
+
+
+def file_sizes(block: Block) -> str:
+    columns = ("per second", "kv.db", "kv.db / data", "kv.db WALs", "raft.db", "raft.db WAL")
+    return table(("Peak size per node (MiB)", "Puts/s", *columns[1:]),
+                 [[name.removeprefix("put, ").removesuffix(": holdfast"), *pick(row, *columns)]
+                  for name, row in block.rows("sustained", "peak file sizes (MiB)").items() if name.startswith("put, ")])
+
+
+def goodput(block: Block) -> str:
+    rows = block.rows("overload", "goodput (%) by offered load (%)")
+    names = {"holdfast": "holdfast", "etcd": "etcd", "partitioned": "with partitions"}
+    svg = plot.percentages("Goodput (% of each system's capacity), CPU-bound with a 1 s deadline",
+                           "Offered load, excluding retries (% of capacity)", [int(load) for load in rows],
+                           {label: [row[name] for row in rows.values()] for name, label in names.items()})
+    cases = block.rows("overload", "overload")
+    summary = table(("", *map(str.capitalize, next(iter(cases.values())))), [[name, *row.values()] for name, row in cases.items()])
+    return block.image("goodput.svg", "Goodput of holdfast and etcd by offered load", svg) + "\n\n" + summary
 
 
 def losses(block: Block) -> str:
@@ -140,9 +156,9 @@ def round_trips(block: Block) -> str:
 
 
 def capped_disk(block: Block) -> str:
-    return table(("Value size", "Puts/s at p99 < 50 ms", "Puts/s, etcd", "Disk operations per put", "Operations, etcd"),
-                 [[size, *block.both("rented", "puts per second with p99 under 50 ms", f"capped disk, {size}"),
-                   *pick(row, "operations", "etcd operations")] for size, row in block.rows("rented", "I/O per put and disk").items()])
+    return table(("Value size", "Sustained puts/s", "Puts/s, etcd", "Put p99 (ms)", "Put p99, etcd"),
+                 [[size, *pick(row, *SYSTEMS), *block.both("sustained", "capped disk, puts, p99 (ms)", size)]
+                  for size, row in block.rows("sustained", "capped disk, puts per second" + COMPARED).items()])
 
 
 def tail(block: Block) -> str:
@@ -164,8 +180,7 @@ def footprint(block: Block) -> str:
         **FAILOVER, **RESTART, "Idle memory, empty store (MB)": ("start", "idle node", "empty, MB"),
         "Idle memory after writing a million keys (MB)": ("start", "idle node", "after the writes, MB"),
         "Idle CPU, empty store (% of a core)": ("start", "idle node", "empty, % of a core"),
-        "Watch events per second, 10,000 watchers": ("scale", "watches, leases and failover", "burst, events per second"),
-        "Lease grants per second": ("scale", "watches, leases and failover", "grants per second")})
+        "Watch events per second, 10,000 watchers": ("scale", "watches, leases and failover", "burst, events per second")})
 
 
 def replacement(block: Block) -> str:
@@ -181,10 +196,8 @@ def replacement(block: Block) -> str:
 
 def scale_out(block: Block) -> str:
     small = block.rows("capacity", "puts per second")
-    nine = block.rows("rented", "puts per second on 9 machines")
     baseline = small["3 machines, partitions: 0"]["at any node"]
     ratios = {name: [rate / baseline for rate in pick(row, "at any node", "at replicas")] for name, row in small.items()}
-    ratios["9 machines, partitions: 3"] = [nine[f"9 machines, a client calls {nodes}"]["ratio"] for nodes in ("any node", "the replicas")]
     return table(("Relative put throughput", "Clients use any node", "Clients use the replicas"),
                  [[name, *(f"{ratio:.2f}" for ratio in both)] for name, both in ratios.items()])
 
@@ -216,8 +229,8 @@ def sizing(block: Block) -> str:
 
 PAGES: dict[str, Sequence[Callable[[Block], str]]] = {
     "README.md": (timeline, headline),
-    "docs/benchmarks.md": (throughput, losses, round_trips, capped_disk, tail, timeline, faults, footprint, replacement, scale_out,
-                           backups),
+    "docs/benchmarks.md": (throughput, file_sizes, goodput, losses, round_trips, capped_disk, tail, timeline, faults, footprint,
+                           replacement, scale_out, backups),
     "docs/install.md": (sizing,)}
 
 

@@ -25,12 +25,11 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
 
 import bench
-import capacity
 import drive
 import sick
 import tail
 import targets
-from comparison import BASELINE_COLUMNS, TARGET_COLUMNS, Comparison, Figures, target
+from comparison import BASELINE_COLUMNS, TARGET_COLUMNS, Comparison, Figures, burst, target
 from results import DISK, NETWORK, Table, number
 from scan import NO_SCANS
 
@@ -194,7 +193,7 @@ def capped_tables(run: Comparison) -> Tables:
                     least=1 if size.value_bytes <= AHEAD_UP_TO_BYTES else 0) for size in sizes]
     costs = [[size.name, *(number(n) for what in ("operations", "bytes") for n in run.both(f"capped, {size.name}, {what}"))]
              for size in sizes]
-    return Tables([Table((f"puts per second with p99 under {P99_MOST_MS} ms vs. etcd", *TARGET_COLUMNS), rates, [DISK]),
+    return Tables([Table((f"puts per second with p99 under {P99_MOST_MS} ms vs. etcd", *TARGET_COLUMNS), map(burst, rates), [DISK]),
                    Table(("I/O per put and disk", "operations", "etcd operations", "bytes", "etcd bytes"), costs, [DISK])])
 
 
@@ -392,7 +391,7 @@ def loopback_tables(run: Comparison) -> Tables:
 
     puts, gets = [one for part, one in VALUES.items() if part in run.parts], list(READS) if "reads" in run.parts else []
     sections = {
-        "requests per second": [*(row(one.name, targets.RATE, least=one.rate_least) for one in puts),
+        "requests per second": [*(burst(row(one.name, targets.RATE, least=one.rate_least)) for one in puts),
                                 *(row(name, targets.RATE, least=0 if READS[name] else READ_RATE_LEAST) for name in gets)],
         targets.PROCESSOR: [*(row(one.name, targets.PROCESSOR, most=one.processor_most) for one in puts),
                             *(row(name, targets.PROCESSOR) for name in gets)],
@@ -433,28 +432,10 @@ def stopped_tables(run: Comparison) -> Tables:
                           run.median("holdfast", f"{CALM}, max"), most=SLOWEST_RATIO_MOST)])
 
 
-# ---- more machines -------------------------------------------------------------------------------
-
-THREE, AT_ANY_NODE, AT_REPLICAS = "3 machines", "9 machines, a client calls any node", "9 machines, a client calls the replicas"
-MACHINES_RATIO_LEAST = 2.5
-
-
-def machines(_: type[bench.System], _options: argparse.Namespace) -> Figures:
-    bench.keep_history(bench.SHORT_HISTORY_S)
-    yield THREE, capacity.rates(3, 0).at_any_node
-    yield from zip((AT_REPLICAS, AT_ANY_NODE), capacity.rates(9, 3))
-
-
-def machine_tables(run: Comparison) -> Tables:
-    rows = [target(name, run.median("holdfast", name), run.median("holdfast", THREE), least=least)
-            for name, least in ((AT_ANY_NODE, MACHINES_RATIO_LEAST), (AT_REPLICAS, 0))]
-    return Tables([Table(("puts per second on 9 machines", "with 3 partitions", f"{THREE} without", *TARGET_COLUMNS[2:]), rows)])
-
-
 # The functions that report, each with its parts.
 REPORTS: dict[Callable[[Comparison], Tables], Sequence[str]] = {
     link_tables: ["links"], capped_tables: list(CAPPED_SIZES), chore_tables: ["chores"], loopback_tables: [*VALUES, "reads"],
-    stopped_tables: ["stopped"], machine_tables: ["machines"], sizing_tables: ["sizes"]}
+    stopped_tables: ["stopped"], sizing_tables: ["sizes"]}
 
 
 def main() -> None:
@@ -477,7 +458,6 @@ def main() -> None:
         run.run(part, row.measure, WITH_RELEASES)
     run.take_turns("reads", reads, [bench.Holdfast])
     run.run("stopped", stopped_follower, (bench.Holdfast, bench.Etcd, Release03))
-    run.take_turns("machines", machines, [bench.Holdfast])
     reports = [report(run) for report, parts in REPORTS.items() if set(parts) & set(run.parts)]
     more = [row for report in reports for row in report.targets]
     notes = [Table(("more targets", *BASELINE_COLUMNS), more)] if more else []

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FILE = ROOT / "docs" / "benchmarks.json"
 UNSTORED_COLUMNS = ("target", "verdict")  # development goals, which are only printed
+BURST = " (burst)"  # ends the name of a row or column with write rates at which the files still grow; these are only printed, too
 DISK, NETWORK = "disk", "network"
 
 Rows = dict[str, dict[str, Any]]
@@ -43,9 +44,13 @@ class Table:
         def value(cell: str) -> Any:
             return json.loads(cell.replace(",", "")) if re.fullmatch(r"-?\d[\d,]*(\.\d+)?", cell) else cell
 
-        found = {name: {column: value(cell) for column, cell in zip(self.head[1:], cells) if cell and column not in UNSTORED_COLUMNS}
-                 for name, *cells in self.rows}
-        assert len(found) == len(self.rows) and len(set(self.head)) == len(self.head), f"duplicate names in {self.head}"
+        def is_stored(name: str) -> bool:
+            return name not in UNSTORED_COLUMNS and not name.endswith(BURST)
+
+        rows = [row for row in self.rows if is_stored(row[0])]
+        found = {name: {column: value(cell) for column, cell in zip(self.head[1:], cells) if cell and is_stored(column)}
+                 for name, *cells in rows}
+        assert len(found) == len(rows) and len(set(self.head)) == len(self.head), f"duplicate names in {self.head}"
         return found
 
 
@@ -73,5 +78,6 @@ def store(run: str, conditions: Conditions, tables: Sequence[Table]) -> None:
     """Replaces one run in the file. Each row gets one line, so that a diff shows what changed."""
     stored = {table.head[0]: {"simulated": table.simulated, "rows": table.figures()} for table in tables}
     assert len(stored) == len(tables), f"duplicate titles in {run}"
+    stored = {title: table for title, table in stored.items() if table["rows"]}
     text = json.dumps(load() | {run: {"conditions": conditions._asdict(), "tables": stored}}, indent=1, ensure_ascii=False)
     FILE.write_text(re.sub(r"\{[^{}]*\}|\[[^\[\]]*\]", lambda leaf: re.sub(r"\n *", " ", leaf[0]), text) + "\n", encoding="utf-8")

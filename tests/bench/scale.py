@@ -11,7 +11,7 @@ import time
 import bench
 import drive
 from comparison import Comparison, Figures
-from results import Table, number
+from results import BURST, Table, number
 
 BURST_PUTS = 50
 TRY_S = 0.1
@@ -28,7 +28,7 @@ def watchers(system: bench.System, options: argparse.Namespace) -> Figures:
 
 def leases(system: bench.System, options: argparse.Namespace) -> Figures:
     address = bench.leader_first(system)[0]
-    yield "grants per second", drive.ctl(address, "grant", "--requests", options.leases, "--ttl", 3600, *SHAPE)["per_second"]
+    yield "grants per second" + BURST, drive.ctl(address, "grant", "--requests", options.leases, "--ttl", 3600, *SHAPE)["per_second"]
 
 
 def failover(system: bench.System, _: argparse.Namespace) -> Figures:

@@ -17,7 +17,7 @@ import bench
 import drive
 import growth
 import tls
-from comparison import BASELINE_COLUMNS, TARGET_COLUMNS, Comparison, Figures, target
+from comparison import BASELINE_COLUMNS, TARGET_COLUMNS, Comparison, Figures, burst, target
 from results import Table, number
 
 
@@ -143,8 +143,8 @@ def tables(run: Comparison) -> list[Table]:
     renewal = run.both(f"keepalive, {BYTES}")
     sections = {
         "requests per second vs. etcd": [
-            *(beside_etcd(row.name, RATE, least=row.rate_least) for row in WRITES.values()),
-            *(beside_etcd(name, RATE, least=least) for name, least in small)],
+            *(burst(beside_etcd(row.name, RATE, least=row.rate_least)) for row in WRITES.values()),
+            *(burst(beside_etcd(name, RATE, least=least)) for name, least in small)],
         f"{PROCESSOR} vs. etcd": [
             *(beside_etcd(row.name, PROCESSOR, most=row.processor_most) for row in WRITES.values()),
             *(beside_etcd(name, PROCESSOR) for name, _ in small), beside_etcd("keepalive", PROCESSOR),
@@ -156,7 +156,8 @@ def tables(run: Comparison) -> list[Table]:
         f"{TAIL} vs. etcd": [beside_etcd(row.name, TAIL) for row in WRITES.values()],
         "other requests vs. etcd": [
             beside_etcd(f"keepalive, {MEDIAN}", most=1.5), beside_etcd("cold list, CPU ms", most=0.7),
-            *map(beside_etcd, ("cold list, ms", "list, CPU ms", "list, ms", few, many, growth.name_of("puts", run.options.keys)))],
+            *map(beside_etcd, ("cold list, ms", "list, CPU ms", "list, ms", few, many)),
+            burst(beside_etcd(growth.name_of("puts", run.options.keys)))],
         "scaling": [
             target(f"{many} vs. {FEW_KEYS:,}", ours(many), ours(few), least=0.5),
             *(target(f"{row.name}, {PROCESSOR}, {len(row.bounds) + 1} groups vs. one", ours(f"{row.name} in partitions, {PROCESSOR}"),
