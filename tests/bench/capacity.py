@@ -142,7 +142,7 @@ def growth() -> Table:
         for node in fleet.later:
             serving.remove(node)
             turned.clear()
-            turned.wait()  # no load calls it any more
+            drive.expect(turned.wait(drive.LIMIT_S), "the load has ended")  # no load calls it any more
             fleet.ctl("cluster", "leave", node.name)
             node.terminate()
         fleet.wait_even()
@@ -178,9 +178,9 @@ def main() -> None:
     if not set(sys.argv[1:]) - {"--only-changes"} < {"--write", "--quick"} or os.geteuid() != 0:
         sys.exit(__doc__)
     bench.keep_history(bench.SHORT_HISTORY_S)
-    report("capacity changes", growth)
     if "--only-changes" not in sys.argv:
         report("capacity", curve)
+    report("capacity changes", growth)
 
 
 if __name__ == "__main__":

@@ -89,13 +89,14 @@ def recovery_s(normal: list[Second], after: list[Second]) -> float:
 
 def measure(case: Case, kind: type[bench.System], options: argparse.Namespace) -> Figures:
     flags = {"keys": KEYS, "value_bytes": 8192 if case.is_disk_bound else 1024}
-    durations = dict.fromkeys((NORMAL_LOAD, *case.loads), math.ceil(options.seconds / 3)) | {case.loads[-1]: options.seconds}
+    durations = dict.fromkeys((NORMAL_LOAD, *case.loads), math.ceil(options.seconds / 2)) | {case.loads[-1]: options.seconds}
     with contextlib.ExitStack() as stack:
         system = limited(kind, case, stack)
         with drive.go_load(system, "put", at_once=CLOSED_LOOP_AT_ONCE, **flags) as turn:
             steady = drive.until_steady(lambda: turn(bench.SHORT_HISTORY_S), lambda: bench.file_mib(system.directory, system.tables))
         capacity = statistics.mean(one["per_second"] for one in steady)
         yield f"{case}, capacity (puts/s)", capacity
+        yield f"{case}, rejected in the closed loop", sum(one["rejected"] for one in steady)
         terms_before = terms(system)
         with drive.go_load(system, "flood", deadline_ms=1000 * case.deadline_s, **flags) as second:
             seen = {load: offer(second, load * capacity, ONSET_S + seconds)[ONSET_S:] for load, seconds in durations.items()}
@@ -121,7 +122,7 @@ def tables(run: Comparison) -> list[Table]:
 
 
 def main() -> None:
-    run = Comparison("overload", __doc__, list(CASES), seconds=(30, 3, "that count at the highest load; a third at the others"))
+    run = Comparison("overload", __doc__, list(CASES), seconds=(30, 3, "that count at the highest load; half at the others"))
     bench.keep_history(bench.SHORT_HISTORY_S)
     for part, case in CASES.items():
         with run.record.foreign.paused() if case.is_disk_bound else contextlib.nullcontext():  # as in rented.py

@@ -87,6 +87,7 @@ def measure(case: Case, system: bench.System, options: argparse.Namespace) -> Fi
                                     options.minutes * 60 // bench.SHORT_HISTORY_S)
     yield f"{case.name}, {RATE}", statistics.mean(one["per_second"] for one in steady)
     yield f"{case.name}, {P99}", statistics.median(one["p99_us"] for one in steady) / 1000
+    yield f"{case.name}, rejected", sum(one["rejected"] for one in steady)
     yield f"{case.name}, duration (s)", len(rates) * bench.SHORT_HISTORY_S
     if isinstance(system, bench.Holdfast):
         yield from ((f"{case.name}, {name}", mib) for name, mib in peak_mib.items())
@@ -109,7 +110,7 @@ def tables(run: Comparison) -> Iterator[Table]:
                     [target(case.name, *run.both(f"{case.name}, {RATE}"), least=case.rate_least) for case in compared], simulated)
         yield Table((f"{title}, {P99} vs. etcd", *TARGET_COLUMNS),
                     [target(case.name, *run.both(f"{case.name}, {P99}")) for case in compared], simulated)
-    columns = (RATE, *FILES, RATIO, "duration (s)")
+    columns = (RATE, *FILES, RATIO, "rejected", "duration (s)")
     yield Table(("peak file sizes (MiB)", *columns),
                 [[f"{case.name}: {kind.name}", *(number(run.median(kind.name, f"{case.name}, {column}")) for column in columns)]
                  for part, case in CASES.items() if part in run.parts for kind in case.kinds if kind in OURS])

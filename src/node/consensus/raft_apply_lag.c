@@ -12,6 +12,7 @@
 #define DRAIN_S            4                /* the limit aims to clear the backlog in this time */
 #define LIMIT_MIN_PARTS    2                /* ... but leaves clients this part of the member's rate */
 #define RATE_PAST_S        2                /* the weight of earlier samples */
+#define HOPELESS_S         30               /* rule 3 */
 #define RISE_PERCENT       130
 #define UNUSED_LIMIT_TIMES 3 /* of the rate */
 #define SECOND_US          UINT64_C(1000000)
@@ -26,20 +27,24 @@ struct apply_sample {
     uint64_t limit;
 };
 
+static bool is_recent(const struct raft_actor *a, const struct apply_sample *s)
+{
+    uint64_t interval_us = MAX(SAMPLE_MIN_US, UINT64_C(1000) * a->config.raft.election_timeout_ms);
+    return a->now_us - s->at_us < STALLED_SAMPLES * interval_us;
+}
+
 /* Rule 2. */
 static bool may_limit(const struct raft_actor *a, const struct apply_sample *s)
 {
-    uint64_t interval_us = MAX(SAMPLE_MIN_US, UINT64_C(1000) * a->config.raft.election_timeout_ms);
-    return a->now_us - s->at_us < STALLED_SAMPLES * interval_us && raft_actor_hello(a, s->member) != NULL &&
-           !raft_peers_is_degraded(&a->peers, s->member);
+    return is_recent(a, s) && raft_actor_hello(a, s->member) != NULL && !raft_peers_is_degraded(&a->peers, s->member) &&
+           !raft_catch_up_is_laggard(a, s->member);
 }
 
 static void forget_old_samples(struct raft_actor *a)
 {
     struct raft_apply_lag *lag = &a->apply_lag;
     for (size_t i = lag->count; i-- > 0;) {
-        if (a->seen.role != RAFT_LEADER ||
-            configuration_find(raft_configuration(a->core), lag->samples[i].member) < 0) {
+        if (a->seen.role != RAFT_LEADER || !is_recent(a, &lag->samples[i])) {
             lag->samples[i] = lag->samples[--lag->count];
         }
     }
@@ -66,8 +71,9 @@ static uint64_t rate_of(const struct raft_actor *a, const struct apply_sample *b
 {
     ASSERT(before->member == now->member && before->at_us < now->at_us);
     uint64_t bytes = bytes_between(a, before->applied_index, now->applied_index);
-    return (before->bytes_per_second * RATE_PAST_S + bytes) * SECOND_US /
-           (RATE_PAST_S * SECOND_US + now->at_us - before->at_us);
+    uint64_t past_s = before->bytes_per_second != 0 ? RATE_PAST_S : 0;
+    uint64_t span_us = past_s * SECOND_US + now->at_us - before->at_us;
+    return (before->bytes_per_second * past_s + bytes) * SECOND_US / span_us;
 }
 
 /* After the lag, the limit rises in steps until no write waits for it. Lifting it at once would restore the backlog. */
@@ -75,6 +81,9 @@ static uint64_t limit_for(const struct raft_actor *a, const struct apply_sample 
 {
     uint64_t backlog_bytes = bytes_between(a, now->applied_index, now->available_index);
     uint64_t rate = now->bytes_per_second + 1;
+    if (backlog_bytes / rate >= HOPELESS_S) {
+        return UINT64_MAX;
+    }
     if (now->applied_index < before->available_index && backlog_bytes >= BACKLOG_MIN_BYTES) {
         return rate - MIN(backlog_bytes / DRAIN_S, rate / LIMIT_MIN_PARTS);
     }
@@ -96,6 +105,10 @@ static void log_limit(struct raft_actor *a, const struct apply_sample *s)
 
 static void replace_sample(struct raft_actor *a, struct apply_sample *last, struct apply_sample now)
 {
+    if (now.applied_index < last->applied_index) { /* a restart or a repair */
+        *last = now;
+        return;
+    }
     if (now.at_us - last->at_us < SAMPLE_MIN_US || now.applied_index == last->applied_index) {
         return;
     }

@@ -9,7 +9,8 @@
  * Rules
  *  1. A member lags if it has not yet applied the committed entries that it had at the previous sample. Entries that it
  *     lacks do not count, because raft_catch_up.h deals with those.
- *  2. A member that is degraded, stalled or disconnected limits nothing.
+ *  2. A member that is degraded, stalled, disconnected or catching up limits nothing.
+ *  3. Nor does one whose backlog would take HOPELESS_S, because a nearly dead node must not stop the cluster.
  */
 #ifndef HOLDFAST_RAFT_APPLY_LAG_H
 #define HOLDFAST_RAFT_APPLY_LAG_H

@@ -42,6 +42,7 @@
 /* The pause after a slice of background work: a minimum, plus this many times the duration of the slice. */
 #define FLUSH_SLICE_PAUSE_US UINT64_C(1000)
 #define FLUSH_SLICE_SHARE    4
+#define FLUSH_DEBT_TURN_US   UINT64_C(1000000) /* owed slices keep the thread for about this long */
 
 #define FLUSH_READERS_POLL_US   UINT64_C(2000) /* SQLite has no event for the end of a read transaction */
 #define FLUSH_READERS_WAIT_US   UINT64_C(1000000)
@@ -406,6 +407,15 @@ static bool may_write(struct flush_actor *a, uint64_t at_us, uint64_t now_us)
     return now_us >= MAX(at_us, a->retry_at_us) && wal_allows_write(a, now_us);
 }
 
+/* Data groups share a thread. If each slice of a debt waited for another group's batch, this group would starve. */
+static void run_slices(struct flush_actor *a, uint64_t now_us)
+{
+    uint64_t until_us = actor_stopwatch_us() + FLUSH_DEBT_TURN_US;
+    for (bool go_on = true; go_on && may_write(a, work_at_us(a), now_us);) {
+        go_on = work_some(a, now_us) && kv_writer_owes_compaction(a->writer) && actor_stopwatch_us() < until_us;
+    }
+}
+
 static void flush(void *self, uint64_t now_us)
 {
     struct flush_actor *a = self;
@@ -415,10 +425,7 @@ static void flush(void *self, uint64_t now_us)
     if (a->install != NULL && a->waiting_count == 0) {
         install(a);
     }
-    /* Data groups share a thread. If each slice of a debt waited for another group's batch, this group would starve. */
-    for (bool go_on = true; go_on && may_write(a, work_at_us(a), now_us);) {
-        go_on = work_some(a, now_us) && kv_writer_owes_compaction(a->writer);
-    }
+    run_slices(a, now_us);
     if (may_write(a, give_back_at_us(a), now_us)) {
         give_back_some(a, now_us);
     }

@@ -74,6 +74,27 @@ static void a_stalled_member_limits_nothing(void)
     raft_harness_destroy(&h);
 }
 
+static void a_restarted_member_limits_nothing(void)
+{
+    struct raft_harness h;
+    lag_behind(&h, LARGE_BYTES, true);
+    report_after_a_second(&h, 3);
+    CU_ASSERT_FALSE(is_limited(&h));
+    raft_harness_destroy(&h);
+}
+
+static void a_nearly_dead_member_limits_nothing(void)
+{
+    struct raft_harness h;
+    lag_behind(&h, LARGE_BYTES, true);
+    for (uint64_t index = 11; index <= 15; index++) {
+        raft_harness_run(&h, 2 * HARNESS_SECOND);
+        report_after_a_second(&h, index);
+    }
+    CU_ASSERT_FALSE(is_limited(&h));
+    raft_harness_destroy(&h);
+}
+
 static void a_disconnected_member_limits_nothing(void)
 {
     struct raft_harness h;
@@ -96,4 +117,5 @@ static void a_degraded_member_limits_nothing(void)
 
 SUITE("node: apply lag", TEST(writes_stay_below_the_rate_of_a_lagging_member), TEST(a_small_backlog_limits_nothing),
       TEST(missing_entries_are_no_backlog), TEST(a_stalled_member_limits_nothing),
+      TEST(a_restarted_member_limits_nothing), TEST(a_nearly_dead_member_limits_nothing),
       TEST(a_disconnected_member_limits_nothing), TEST(a_degraded_member_limits_nothing))
