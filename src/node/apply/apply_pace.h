@@ -7,8 +7,8 @@
  * overlay's free memory is spread over twice the time that the batch is expected to take. The fuller the overlay, the
  * lower the rate. A load that kv.db keeps up with stays below that rate.
  *
- * Pacing slows only this node's clients, so it holds no entry for longer than APPLY_PACE_WAIT_MAX_US. By then the leader
- * has noticed the lag and slows all clients (raft_apply_lag.h), and the free memory covers the time in between.
+ * Pacing slows only this node's clients, so it holds no entry for longer than APPLY_PACE_WAIT_MAX_US. By then the
+ * leader has noticed the lag and slows all clients (raft_apply_lag.h). The free memory covers the time in between.
  */
 #ifndef HOLDFAST_NODE_APPLY_PACE_H
 #define HOLDFAST_NODE_APPLY_PACE_H
