@@ -8,7 +8,8 @@
  * lower the rate. A load that kv.db keeps up with stays below that rate.
  *
  * Pacing slows only this node's clients, so it holds no entry for longer than APPLY_PACE_WAIT_MAX_US. By then the
- * leader has noticed the lag and slows all clients (raft_apply_lag.h). The free memory covers the time in between.
+ * leader has noticed the lag and slows all clients (raft_apply_lag.h). If the overlay fills up before that,
+ * apply stalls until the batch is written.
  */
 #ifndef HOLDFAST_NODE_APPLY_PACE_H
 #define HOLDFAST_NODE_APPLY_PACE_H

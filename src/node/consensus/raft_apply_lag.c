@@ -92,9 +92,11 @@ static uint64_t limit_for(const struct raft_actor *a, const struct apply_sample 
     return was_binding ? MAX(before->limit * RISE_PERCENT / 100, rate) : UINT64_MAX;
 }
 
+/* Logs a sample's limit if a write has waited since it was taken. */
 static void log_limit(struct raft_actor *a, const struct apply_sample *s)
 {
-    if (s->limit == UINT64_MAX || !may_limit(a, s) || a->now_us < a->apply_lag.log_at_us) {
+    if (s->limit == UINT64_MAX || a->throttle.delayed_us < s->at_us || !may_limit(a, s) ||
+        a->now_us < a->apply_lag.log_at_us) {
         return;
     }
     a->apply_lag.log_at_us = a->now_us + LOG_LINE_PAUSE_US;
@@ -114,7 +116,7 @@ static void replace_sample(struct raft_actor *a, struct apply_sample *last, stru
     }
     now.bytes_per_second = rate_of(a, last, &now);
     now.limit = limit_for(a, last, &now);
-    log_limit(a, &now);
+    log_limit(a, last);
     *last = now;
 }
 

@@ -46,10 +46,15 @@ static void judge_period(struct lane_meter *m)
     }
 }
 
+static uint64_t actual_rate(const struct lane_meter *m)
+{
+    return m->period.done_cost * (SECOND_US / METER_PERIOD_US);
+}
+
 /* Late replies arrive in bulk, so they are no sign of a faster store. */
 static uint64_t period_rate(const struct lane_meter *m)
 {
-    uint64_t rate = m->period.done_cost * (SECOND_US / METER_PERIOD_US);
+    uint64_t rate = actual_rate(m);
     uint64_t normal_us = 2 * m->base_us + SPAN_MAX_US;
     return m->period.fastest_us > normal_us ? rate * normal_us / m->period.fastest_us : rate;
 }
@@ -62,8 +67,7 @@ static void update_rate(struct lane_meter *m)
     uint64_t parts =
         sample < m->cost_per_second && m->bad_periods == 0 && m->period.fastest_us < SPAN_MAX_US ? RATE_FALL_PARTS : 2;
     m->cost_per_second = (m->cost_per_second * (parts - 1) + sample) / parts;
-    uint64_t actual = m->period.done_cost * (SECOND_US / METER_PERIOD_US);
-    m->usual_per_second = (m->usual_per_second * (USUAL_RATE_PARTS - 1) + actual) / USUAL_RATE_PARTS;
+    m->usual_per_second = (m->usual_per_second * (USUAL_RATE_PARTS - 1) + actual_rate(m)) / USUAL_RATE_PARTS;
 }
 
 void lane_meter_advance(struct lane_meter *m, uint64_t now_us)
