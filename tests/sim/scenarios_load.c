@@ -42,6 +42,7 @@ static struct load_state {
     size_t leader;
     bool runs;
     uint64_t rate; /* puts per second; 0: a closed loop */
+    uint64_t workers;
     uint64_t timeout_us;
     struct counts counts;
     struct sender {
@@ -100,7 +101,7 @@ static void tick(struct port *port)
     }
     struct sender *s = &load.senders[port_facts(port).node];
     s->owed_micro_puts += load.rate * TICK_US / load.cluster->node_count;
-    s->due[0] = load.rate != 0 ? s->owed_micro_puts / SECOND_US : WORKERS - MIN(s->in_flight, (uint64_t)WORKERS);
+    s->due[0] = load.rate != 0 ? s->owed_micro_puts / SECOND_US : load.workers - MIN(s->in_flight, load.workers);
     s->owed_micro_puts %= SECOND_US;
     for (unsigned attempt = ATTEMPTS_MAX; attempt-- > 0;) {
         for (; s->due[attempt] > 0; s->due[attempt]--) {
@@ -195,6 +196,16 @@ static void prepare_partitions(struct cluster *c)
     prepare(c, 2);
 }
 
+/* One put fills a lane's budget, as one of 1 MiB does on a machine with 256 MiB. */
+static void prepare_small_budget(struct cluster *c)
+{
+    prepare(c, 0);
+    for (size_t i = 0; i < c->node_count; i++) {
+        c->machines[i].config.raft.uncommitted_bytes_max = 24 << 10;
+        c->machines[i].config.request_timeout_ms = 2000;
+    }
+}
+
 static void charge_reply(struct cluster *c, struct actor *to, const struct msg *m)
 {
     if (m->kind == CLIENT_REPLY && to != actor_self()) {
@@ -202,19 +213,24 @@ static void charge_reply(struct cluster *c, struct actor *to, const struct msg *
     }
 }
 
-/* Returns the capacity in puts per second. */
-static uint64_t begin(struct cluster *c, bool is_disk_bound)
+static void start_load(struct cluster *c, uint64_t workers, const struct disk_faults *disk)
 {
     stage_start(c, 0, c->node_count);
     size_t leader = stage_settle(c, c->node_count);
-    load = (struct load_state){.cluster = c, .leader = leader, .runs = !c->failed, .timeout_us = UINT64_MAX};
-    c->scenario_state.sent = is_disk_bound ? NULL : charge_reply;
+    load = (struct load_state){
+        .cluster = c, .leader = leader, .runs = !c->failed, .workers = workers, .timeout_us = UINT64_MAX};
     for (size_t i = 0; i < c->node_count; i++) {
-        const struct disk_faults disk = {.sync_us_min = SYNC_US, .table_byte_ns = is_disk_bound ? BYTE_NS : 0};
-        disk_set_faults(c->disk, i + 1, &disk);
+        disk_set_faults(c->disk, i + 1, disk);
         port_later(port_of(c, i, 0), 0, tick);
     }
     port_later(port_of(c, 0, 0), 0, keep_lease);
+}
+
+/* Returns the capacity in puts per second. */
+static uint64_t begin(struct cluster *c, bool is_disk_bound)
+{
+    start_load(c, WORKERS, &(struct disk_faults){.sync_us_min = SYNC_US, .table_byte_ns = is_disk_bound ? BYTE_NS : 0});
+    c->scenario_state.sent = is_disk_bound ? NULL : charge_reply;
     uint64_t failed = offer(c, 0, is_disk_bound ? 2 * KEEP_S : 1).failed;
     const struct counts steady = offer(c, 0, KEEP_S);
     stage_expect(c, failed + steady.failed == 0, "clients that wait for each response are only slowed down");
@@ -267,6 +283,16 @@ static void follower_applies_slowly(struct cluster *c)
     apply_slowly(c, 1);
 }
 
+static void large_puts_take_turns(struct cluster *c)
+{
+    start_load(c, 12, &(struct disk_faults){.sync_us_min = 12 * SYNC_US});
+    const struct counts counts = offer(c, 0, KEEP_S);
+    stage_expect(c, counts.failed == 0, "a few large puts are only slowed down");
+    stage_expect(c, counts.slowest_us / 1000 > c->machines[0].config.request_timeout_ms,
+                 "they wait for longer than the request timeout");
+    load.runs = false;
+}
+
 static void survive_overload(struct cluster *c, bool is_disk_bound, uint64_t times)
 {
     uint64_t capacity = begin(c, is_disk_bound), term = c->checks.greatest_term;
@@ -309,6 +335,7 @@ const struct scenario scenarios_load[] = {
     SCENARIO("leader_applies_slowly", prepare_one_group, leader_applies_slowly),
     SCENARIO("follower_applies_slowly", prepare_one_group, follower_applies_slowly),
     SCENARIO("follower_applies_slowly_with_partitions", prepare_partitions, follower_applies_slowly),
+    SCENARIO("large_puts_take_turns", prepare_small_budget, large_puts_take_turns),
     SCENARIO("overloaded_cpu", prepare_one_group, overloaded_cpu),
     SCENARIO("overloaded_cpu_with_partitions", prepare_partitions, overloaded_cpu),
     SCENARIO("overloaded_disk", prepare_one_group, overloaded_disk),

@@ -57,7 +57,7 @@ enum call_output {
 /* How long a call may take. The pace only moves down this list. */
 enum call_pace {
     PACE_ORDINARY,  /* unless the call is long-lived, it ends after the request timeout */
-    PACE_UNHURRIED, /* a long read: the call has only the client's deadline, and each step has the request timeout */
+    PACE_UNHURRIED, /* large steps: the call has only the client's deadline, and each step has the request timeout */
     PACE_IN_PARTS,  /* as PACE_UNHURRIED, and the answer comes in parts while the client reads it */
 };
 

@@ -165,10 +165,10 @@ static bool passes_group_and_turn(struct client_actor *a, struct client_call *ca
         return false;
     }
     enter(a, call, STEP_WAITS_FOR_TURN, PHASE_TURN);
-    if (call->turn.lane == LANE_LISTS) {
-        /* The lists before this one may well take longer than the request timeout. */
+    if (call->turn.lane == LANE_LISTS || turn_waits_behind_few(&a->turns, &call->turn)) {
+        /* The large steps before this one may well take longer than the request timeout. */
         become_unhurried(call);
-        call->step.until_us = a->now_us + MAX(a->request_timeout_us, TURN_LIST_WAIT_US);
+        call->step.until_us = a->now_us + MAX(a->request_timeout_us, TURN_LONG_WAIT_US);
         call->turn.until_us = call_step_until_us(call);
         call_arm_deadline(a, call);
     }

@@ -13,6 +13,9 @@
 #define LANE_BURST        (UINT64_C(512) << 10) /* of one client actor: about 200 small steps */
 /* Under overload, the first steps of all parties together may fill this many windows. */
 #define WINDOWS_MAX 2
+/* Without overload, a window fits this many steps. One large step at a time would multiply a slow node's latency. */
+#define WINDOW_STEPS_MIN 4
+#define FEW_STEPS        16 /* see turn_waits_behind_few */
 
 /* The steps of these lanes may take long, and do not wait for each other in the store. */
 static bool is_wide(enum lane_kind lane)
@@ -55,6 +58,17 @@ static struct lane *lane_now(struct turns *turns, enum lane_kind kind)
     return lane;
 }
 
+static uint64_t window_for(const struct lane *lane, const struct turn *turn, uint64_t now_us)
+{
+    uint64_t window = lane_meter_window(&lane->meter, lane->burst, turn_timeout_us(turn));
+    uint64_t overdue = lane_meter_overdue_window(&lane->meter, now_us - turn->since_us, turn_timeout_us(turn));
+    window = MAX(window, overdue);
+    if (!lane->meter.is_overloaded) {
+        window = MAX(window, WINDOW_STEPS_MIN * turn->cost);
+    }
+    return MIN(window, lane->budget);
+}
+
 static bool has_room(const struct lane *lane, const struct party_lane *own, const struct turn *turn, uint64_t now_us)
 {
     /* One slow list is no congestion. */
@@ -63,10 +77,7 @@ static bool has_room(const struct lane *lane, const struct party_lane *own, cons
     if (!is_tight && lane->held < lane->burst) {
         return true;
     }
-    uint64_t window = lane_meter_window(&lane->meter, lane->burst, turn_timeout_us(turn));
-    uint64_t overdue = lane_meter_overdue_window(&lane->meter, now_us - turn->since_us, turn_timeout_us(turn));
-    window = MAX(window, overdue);
-    window = MIN(window, lane->budget);
+    uint64_t window = window_for(lane, turn, now_us);
     if (lane->held < window) {
         return true;
     }
@@ -135,6 +146,14 @@ bool turns_reject(struct turns *turns, const struct party *party, enum lane_kind
     }
     all->meter.period.rejected++;
     return true;
+}
+
+bool turn_waits_behind_few(const struct turns *turns, const struct turn *turn)
+{
+    ASSERT(turn->state == TURN_WAITS);
+    const struct lane *lane = &turns->lanes[turn->lane];
+    uint64_t total = lane->held + lane->queued;
+    return turn->lane != LANE_NO_LEADER && total > lane->budget && total <= FEW_STEPS * turn->cost;
 }
 
 /* In a long queue each step would otherwise be sent just before its deadline, and the store would work in vain. */

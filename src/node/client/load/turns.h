@@ -26,7 +26,7 @@
 struct parties;
 struct party;
 
-#define TURN_LIST_WAIT_US      UINT64_C(60000000) /* a list may wait this long for its turn */
+#define TURN_LONG_WAIT_US      UINT64_C(60000000) /* a list or a large write may wait this long for its turn */
 #define TURN_ANSWER_WEIGHT_MAX (UINT64_C(512) << 10)
 
 enum lane_kind {
@@ -87,6 +87,8 @@ MUST_USE bool turn_take(struct turns *turns, struct party *party, struct turn *t
 /* Whether to reject a new step: the lane is overloaded, the party has missed deadlines, and the step would wait for
  * longer than wait_max_us. */
 MUST_USE bool turns_reject(struct turns *turns, const struct party *party, enum lane_kind lane, uint64_t wait_max_us);
+/* Whether a few large steps fill the budget of a waiting step's lane. That is due to a small memory, not to load. */
+bool turn_waits_behind_few(const struct turns *turns, const struct turn *turn);
 /* Whether a waiting step has too little time left to be sent. */
 bool turn_is_late(const struct turns *turns, const struct turn *turn);
 /* As turn_take, but the step gets its turn even if the lane has no room. */
