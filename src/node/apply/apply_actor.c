@@ -34,9 +34,10 @@
 
 #define APPLY_SLOW_US          UINT64_C(100000) /* as etcd: entries that take longer are counted */
 #define APPLY_MEASURE_US       UINT64_C(1000000)
-#define APPLY_TIDY_PAUSE_US    UINT64_C(1000) /* between slices of kv_tidy, unless messages come */
-#define APPLY_DELETE_KEYS_MAX  1000           /* keys of a large deletion in one slice */
-#define APPLY_REPLIES_HELD_MAX 256            /* answers that wait for the changes of their block */
+#define APPLY_TURN_US          UINT64_C(50000) /* then a backlog yields the thread, which data groups share */
+#define APPLY_TIDY_PAUSE_US    UINT64_C(1000)  /* between slices of kv_tidy, unless messages come */
+#define APPLY_DELETE_KEYS_MAX  1000            /* keys of a large deletion in one slice */
+#define APPLY_REPLIES_HELD_MAX 256             /* answers that wait for the changes of their block */
 
 /* A request for a hash or a copy of kv.db. It waits until kv.db holds what was applied when it came. */
 struct waiting_snapshot {
@@ -332,11 +333,15 @@ static void keep_pace(struct apply_actor *a, uint64_t now_us)
     }
 }
 
-/* Apply entries until none is left, the overlay is full, or the pace calls for a pause. */
+/* Apply entries until none is left, the overlay is full, the pace calls for a pause, or the turn is over. */
 static void apply_waiting(struct apply_actor *a, uint64_t now_us)
 {
     uint64_t begun_us = actor_stopwatch_us();
+    uint64_t turn_until_us = begun_us + APPLY_TURN_US;
     while (a->block_count > 0 && !a->installing) {
+        if (begun_us >= turn_until_us) {
+            return;
+        }
         struct apply_entries *block = a->blocks[a->block_first].message;
         while (a->entry_at < block->entries->count) {
             if (now_us < apply_pace_due_us(&a->pace, a->blocks[a->block_first].arrived_us)) {
