@@ -3,6 +3,7 @@
  * scenarios_load.c: see scenarios.h. One tenant writes as fast as it can, or faster. Files must stay bounded, and
  * goodput must not collapse. The disks are slow, so that about a hundred puts per second saturate them.
  */
+#include "placements.h"
 #include "scenarios.h"
 #include "whole.h"
 
@@ -293,6 +294,27 @@ static void large_puts_take_turns(struct cluster *c)
     load.runs = false;
 }
 
+static void delay_install(struct cluster *c, struct actor *to, const struct msg *m)
+{
+    if (m->kind == APPLY_INSTALLED) {
+        runner_pause_actor(to, runner_now_us(c->runner) + KEEP_S * SECOND_US);
+        c->scenario_state.count++;
+    }
+}
+
+/* The new replica stores the log meanwhile, so its leader calls it ready. */
+static void new_replica_installs_slowly(struct cluster *c)
+{
+    start_load(c, 2, &(struct disk_faults){.sync_us_min = SYNC_US});
+    placements_move(c, 1, 1, 0x1);
+    (void)offer(c, 0, KEEP_S);
+    c->scenario_state.sent = delay_install;
+    placements_move(c, 1, 3, 0x7);
+    stage_expect(c, offer(c, 0, KEEP_S + 5).failed == 0, "a node proxies until its new replica can serve");
+    stage_expect(c, c->scenario_state.count > 0, "a snapshot is installed");
+    load.runs = false;
+}
+
 static void survive_overload(struct cluster *c, bool is_disk_bound, uint64_t times)
 {
     uint64_t capacity = begin(c, is_disk_bound), term = c->checks.greatest_term;
@@ -336,6 +358,7 @@ const struct scenario scenarios_load[] = {
     SCENARIO("follower_applies_slowly", prepare_one_group, follower_applies_slowly),
     SCENARIO("follower_applies_slowly_with_partitions", prepare_partitions, follower_applies_slowly),
     SCENARIO("large_puts_take_turns", prepare_small_budget, large_puts_take_turns),
+    SCENARIO("new_replica_installs_slowly", prepare_partitions, new_replica_installs_slowly),
     SCENARIO("overloaded_cpu", prepare_one_group, overloaded_cpu),
     SCENARIO("overloaded_cpu_with_partitions", prepare_partitions, overloaded_cpu),
     SCENARIO("overloaded_disk", prepare_one_group, overloaded_disk),

@@ -282,6 +282,15 @@ static void take_proof(void *self, struct request *request, struct client_reply 
     }
 }
 
+static void take_trial(void *self, struct request *request, struct client_reply *reply)
+{
+    struct relay_actor *a = self;
+    struct relay_route *route = CONTAINER_OF(request, struct relay_route, trial);
+    a->reconsider = true;
+    route->has_passed_trial = request_error(reply) == OK;
+    route->trial_until_us = a->now_us + a->beat_us;
+}
+
 static void take_catch_up(void *self, struct request *request, struct client_reply *reply)
 {
     struct relay_actor *a = self;
@@ -292,6 +301,7 @@ static void take_catch_up(void *self, struct request *request, struct client_rep
 }
 
 static const struct request_ops proof_ops = {.reply = take_proof};
+static const struct request_ops trial_ops = {.reply = take_trial};
 static const struct request_ops catch_up_ops = {.reply = take_catch_up};
 
 /* Moves the route to this node's replica. New calls wait, so that the writes at the server can end. But such a write
@@ -334,6 +344,18 @@ static bool has_caught_up(struct relay_actor *a)
     return a->caught_up;
 }
 
+/* Whether this node's replica has applied its backlog. If not, it sends a linearizable read, unless one is under way. */
+static bool passes_trial(struct relay_actor *a, struct relay_route *route, const struct group_actors *own)
+{
+    ASSERT(!route_is_local(a, route));
+    if (!route->has_passed_trial && a->now_us >= route->trial_until_us) {
+        route->trial_until_us = a->now_us + RELAY_SILENT_TIMEOUTS * a->timeout_us;
+        route->trial.ops = &trial_ops;
+        relay_ask_revision(a, &route->trial, own, false, route->trial_until_us);
+    }
+    return route->has_passed_trial;
+}
+
 /* Decides whether the route leads to this node's replica or to a server, and begins the change. */
 static void reconsider(struct relay_actor *a, struct relay_route *route)
 {
@@ -346,6 +368,7 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
     }
     if (!own_replica_serves(a, route, p, own)) {
         own = NULL;
+        route->has_passed_trial = false;
     }
     if (own != NULL && route->used.raft == own->raft) {
         return;
@@ -353,7 +376,7 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
     if (route_is_local(a, route)) {
         use(a, route, NULL);
     }
-    if (own != NULL) {
+    if (own != NULL && (!route->served || passes_trial(a, route, own) || next_server(a, route, report) == 0)) {
         switch_to_own(a, route, own);
         if (route->session == NULL || serves_well(a, report, route->session->stream.member)) {
             return; /* otherwise the calls between the pauses need another server */
@@ -376,6 +399,7 @@ static void route_free(struct relay_actor *a, struct relay_route **at)
 {
     struct relay_route *route = *at;
     request_forget(&a->requester, &route->proof);
+    request_forget(&a->requester, &route->trial);
     *at = route->next;
     mem_free(route->waiting);
     mem_free(route);

@@ -187,6 +187,13 @@ static void take_request(struct relay_actor *a, struct relay_client *client, str
     }
 }
 
+/* A new replica that does not serve this node's clients yet would keep those of other nodes waiting, too. */
+static bool awaits_trial(const struct relay_actor *a, const struct group_actors *replica)
+{
+    const struct relay_route *route = relay_routes_find(a, replica->group);
+    return replica->began_empty && route != NULL && !route_is_local(a, route) && !route->has_passed_trial;
+}
+
 static struct relay_client *relay_client_of(struct relay_actor *a, uint32_t group, const struct raft_message *part)
 {
     struct relay_client *client = a->clients;
@@ -203,7 +210,7 @@ static struct relay_client *relay_client_of(struct relay_actor *a, uint32_t grou
     client->next = a->clients;
     a->clients = client;
     /* A session begins with an empty part. Any other one belongs to a session that this node has forgotten. */
-    if (replica == NULL || a->stopping || part->chunk.size > 0) {
+    if (replica == NULL || awaits_trial(a, replica) || a->stopping || part->chunk.size > 0) {
         relay_stream_end(&client->stream);
     } else {
         client->replica = *replica;

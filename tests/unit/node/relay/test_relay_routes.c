@@ -85,6 +85,17 @@ static void tell_map(bool has_replica)
     ACTOR_SEND(relay, groups);
 }
 
+static void answer_read(void)
+{
+    struct msg *read = harness_find(links.raft, RAFT_READ);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(read);
+    struct client_reply *reply = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
+    reply->request_id = ((const struct read_request *)read)->request_id;
+    reply->result = result_create();
+    ACTOR_SEND(relay, reply);
+    msg_free_base(&read);
+}
+
 static void begin(uint64_t own_id)
 {
     static const struct config config = {.raft = {.election_timeout_ms = 1000, .heartbeat_ms = 100}};
@@ -100,14 +111,7 @@ static void begin(uint64_t own_id)
         ACTOR_SEND(relay, up);
     }
     CU_ASSERT_EQUAL(server_after_round(), 0);
-
-    struct msg *catch_up = harness_find(links.raft, RAFT_READ);
-    CU_ASSERT_PTR_NOT_NULL_FATAL(catch_up);
-    struct client_reply *reply = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);
-    reply->request_id = ((const struct read_request *)catch_up)->request_id;
-    reply->result = result_create();
-    ACTOR_SEND(relay, reply);
-    msg_free_base(&catch_up);
+    answer_read();
 }
 
 static void end(void)
@@ -202,6 +206,8 @@ static void a_route_that_waits_for_its_writes_avoids_a_leaving_server(void)
     CU_ASSERT_EQUAL(server_with_leader(1), 1);
     CU_ASSERT_EQUAL(server_after_writes(1), 1);
     CU_ASSERT_EQUAL(server_with_own_replica(REPLICA_VOTES | REPLICA_READY), 1);
+    answer_read(); /* the trial */
+    CU_ASSERT_EQUAL(server_after_round(), 1);
     (void)server_with_own_replica(REPLICA_VOTES | REPLICA_READY | REPLICA_SENDS_AWAY);
     CU_ASSERT_EQUAL(server_after_round(), 2); /* the second pause has ended */
     end();
