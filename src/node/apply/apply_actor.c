@@ -68,7 +68,8 @@ struct apply_actor {
     size_t block_first, block_count, block_capacity;
     size_t entry_at; /* next entry of the first block */
     struct apply_pace pace;
-    bool is_flush_behind; /* entries have waited for the last batch, so the next one is due at once */
+    uint64_t turn_until_us; /* by the stopwatch; 0: no turn has begun since the last flush handler */
+    bool is_flush_behind;   /* entries have waited for the last batch, so the next one is due at once */
 
     struct apply_reads reads;
 
@@ -337,9 +338,11 @@ static void keep_pace(struct apply_actor *a, uint64_t now_us)
 static void apply_waiting(struct apply_actor *a, uint64_t now_us)
 {
     uint64_t begun_us = actor_stopwatch_us();
-    uint64_t turn_until_us = begun_us + APPLY_TURN_US;
+    if (a->turn_until_us == 0) {
+        a->turn_until_us = begun_us + APPLY_TURN_US;
+    }
     while (a->block_count > 0 && !a->installing) {
-        if (begun_us >= turn_until_us) {
+        if (begun_us >= a->turn_until_us) {
             return;
         }
         struct apply_entries *block = a->blocks[a->block_first].message;
@@ -810,6 +813,7 @@ static bool may_stop(const struct apply_actor *a)
 static void flush(void *self, uint64_t now_us)
 {
     struct apply_actor *a = self;
+    a->turn_until_us = 0;
     uint64_t tidy_at_us = kv_tidy(a->kv) ? now_us + APPLY_TIDY_PAUSE_US : UINT64_MAX;
     reads_work(&a->reads, a->kv, now_us);
     work_on_deletions(a, APPLY_DELETE_KEYS_MAX);

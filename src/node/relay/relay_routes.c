@@ -282,7 +282,7 @@ static void take_proof(void *self, struct request *request, struct client_reply 
     }
 }
 
-static void take_trial(void *self, struct request *request, struct client_reply *reply)
+static void on_trial_reply(void *self, struct request *request, struct client_reply *reply)
 {
     struct relay_actor *a = self;
     struct relay_route *route = CONTAINER_OF(request, struct relay_route, trial);
@@ -301,7 +301,7 @@ static void take_catch_up(void *self, struct request *request, struct client_rep
 }
 
 static const struct request_ops proof_ops = {.reply = take_proof};
-static const struct request_ops trial_ops = {.reply = take_trial};
+static const struct request_ops trial_ops = {.reply = on_trial_reply};
 static const struct request_ops catch_up_ops = {.reply = take_catch_up};
 
 /* Moves the route to this node's replica. New calls wait, so that the writes at the server can end. But such a write
@@ -368,6 +368,7 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
     }
     if (!own_replica_serves(a, route, p, own)) {
         own = NULL;
+        request_forget(&a->requester, &route->trial);
         route->has_passed_trial = false;
     }
     if (own != NULL && route->used.raft == own->raft) {

@@ -67,18 +67,18 @@ struct relay_route {
     uint64_t retry_at_us;
     uint64_t drains_until_us; /* new calls wait until then, so that the writes at the server can end */
     uint64_t drain_us;        /* the length of that pause; 0 once the writes have ended */
-    /* The same read as `proof`, but while the server still gets all calls. The leader calls a replica ready once it
-     * has the log, and installing the snapshot and applying that log can outlast the request timeout. */
-    struct request trial;
-    uint64_t trial_until_us;
-    bool has_passed_trial;
     /* A linearizable read at this node's replica. If the route has `served` before, the clients use that replica only
      * after this read has succeeded (invariant 2). */
     struct request proof;
     uint64_t proof_until_us;
     const struct actor *proving; /* the raft actor to which `proof` was sent */
-    size_t writes;               /* writes that are under way at servers */
-    uint64_t busy_until_us;      /* 0: the route is not busy */
+    /* The same read as `proof`, but while the server still gets all calls. The leader calls a replica ready once it
+     * has the log, and installing the snapshot and applying that log can outlast the request timeout. */
+    struct request trial;
+    uint64_t trial_until_us;
+    bool has_passed_trial;
+    size_t writes;          /* writes that are under way at servers */
+    uint64_t busy_until_us; /* 0: the route is not busy */
     size_t sessions;
     uint64_t *waiting; /* ids of calls that are not sent, in order */
     size_t waiting_count, waiting_capacity;
