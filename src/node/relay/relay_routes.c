@@ -344,7 +344,7 @@ static bool has_caught_up(struct relay_actor *a)
     return a->caught_up;
 }
 
-/* Whether this node's replica has applied its backlog. If not, it sends a linearizable read, unless one is under way. */
+/* Whether this node's replica has applied its backlog. If not, it sends a trial, unless one is under way. */
 static bool passes_trial(struct relay_actor *a, struct relay_route *route, const struct group_actors *own)
 {
     ASSERT(!route_is_local(a, route));

@@ -87,7 +87,7 @@ MUST_USE bool turn_take(struct turns *turns, struct party *party, struct turn *t
 /* Whether to reject a new step: the lane is overloaded, the party has missed deadlines, and the step would wait for
  * longer than wait_max_us. */
 MUST_USE bool turns_reject(struct turns *turns, const struct party *party, enum lane_kind lane, uint64_t wait_max_us);
-/* Whether a waiting step is one of a few large ones that exceed their lane's budget. So short a queue is no overload. */
+/* Whether a waiting step is one of a few large ones that exceed their lane's budget. That is no overload. */
 bool turn_waits_behind_few(const struct turns *turns, const struct turn *turn);
 /* Whether a waiting step has too little time left to be sent. */
 bool turn_is_late(const struct turns *turns, const struct turn *turn);

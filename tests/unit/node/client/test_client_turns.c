@@ -14,6 +14,7 @@
 #define SERIALIZABLE_LIST VIEW("\x0a\x01k\x12\x01z\x38\x01")
 #define LIST_AND_PUT      VIEW("\x12\x08\x0a\x06\x0a\x01k\x12\x01z\x12\x05\x12\x03\x0a\x01k")
 #define FIRST_LISTS       32 /* that fill the lane while their size is not known */
+#define FEW_WRITES        16 /* that exceed the budget may wait for longer than the request timeout */
 #define SENT_MAX          256
 
 static struct port p;
@@ -138,13 +139,17 @@ static void a_list_waits_longer_than_the_request_timeout(void)
 static void a_write_whose_turn_comes_too_late_is_refused(void)
 {
     begin();
-    int32_t late = ask(&greedy, 2, PUT, KEY);
+    int32_t last_of_few = ask(&greedy, FEW_WRITES, PUT, KEY);
+    int32_t late = ask(&greedy, 1, PUT, KEY);
     CU_ASSERT_EQUAL(take(RAFT_PROPOSE), 1);
     port_wait(&p, p.now_us + 6 * SECOND);
     int32_t fresh = ask(&greedy, 1, PUT, KEY);
-    port_reply(&p, sent[0], result_create());
+    for (size_t i = 0; i < FEW_WRITES; i++) {
+        port_reply(&p, sent[0], result_create());
+        CU_ASSERT_EQUAL(take(RAFT_PROPOSE), 1);
+    }
+    caller_expect(&greedy, last_of_few, "0", "");
     caller_expect(&greedy, late, "8", "etcdserver: too many requests");
-    CU_ASSERT_EQUAL(take(RAFT_PROPOSE), 1);
     port_reply(&p, sent[0], result_create());
     caller_expect(&greedy, fresh, "0", "");
     end();
