@@ -47,15 +47,23 @@ class Partitions(unittest.TestCase):
             self.assertEqual([(p["name"], p["from"], p["to"], p["group"]) for p in answer["partitions"]],
                              [("users", "", "m/", 0), ("rest", "m/", "", 1)])
         one = cluster["n1"]
-        code, out, err = ctl.ctl(one.client_address, "partition", "leaders")
-        self.assertEqual(code, 0, err)
-        self.assertIn("leads", out)
-        groups = json.loads(ctl.ctl(one.client_address, "-o", "json", "cluster", "status")[1])["groups"]
-        self.assertEqual([(g["group"], g["partition"]) for g in groups], [(0, "users"), (1, "rest")])
+
+        def leaders():
+            code, out, _ = ctl.ctl(one.client_address, "partition", "leaders")
+            return out if code == 0 else None
+        self.assertIn("leads", e2e.wait_until(leaders, "every partition has a leader"))
+
+        def groups():
+            return json.loads(ctl.ctl(one.client_address, "-o", "json", "cluster", "status")[1])["groups"]
+        self.assertEqual([(g["group"], g["partition"]) for g in groups()], [(0, "users"), (1, "rest")])
         self.assertIn("PARTITION", ctl.ctl(one.client_address, "cluster", "status")[1])
-        leading = [n.name for n in cluster
-                   if 'holdfast_group_is_leader{group="1"} 1' in e2e.http_get(n.client_address, "/metrics")[1]]
-        self.assertEqual(leading, [groups[1]["leader"]])
+
+        # Group 1 is handed to its preferred leader a few seconds after the first election, possibly between these requests.
+        def metrics_name_the_leader():
+            leading = [n.name for n in cluster
+                       if 'holdfast_group_is_leader{group="1"} 1' in e2e.http_get(n.client_address, "/metrics")[1]]
+            return leading == [groups()[1].get("leader")]
+        e2e.wait_until(metrics_name_the_leader, "the metrics and the status name the same leader")
 
         def in_table():
             path = os.path.join(one.data_dir, "group-0", "kv.db")
