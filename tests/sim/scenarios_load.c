@@ -315,6 +315,26 @@ static void new_replica_installs_slowly(struct cluster *c)
     load.runs = false;
 }
 
+/* Only n1 has the second partition. Another node stops for longer than a relay session may be silent, as under a CPU
+ * quota, while n1's replies wait in its socket. */
+static void proxy_is_paused(struct cluster *c)
+{
+    start_load(c, 2, &(struct disk_faults){.sync_us_min = SYNC_US});
+    placements_move(c, 1, 1, 0x1);
+    (void)offer(c, 0, KEEP_S);
+    size_t proxy = load.leader == 1 ? 2 : 1;
+    for (int round = 0; round < 3; round++) {
+        while (load.senders[proxy].in_flight == 0 && !c->failed) {
+            stage_pass(c, 1);
+        }
+        runner_pause_node(c->runner, proxy + 1, runner_now_us(c->runner) + 3 * SECOND_US);
+        const struct counts counts = offer(c, 0, 6);
+        stage_expect(c, counts.failed == 0, "a proxy's own pause fails no write");
+        stage_expect(c, counts.slowest_us >= 3 * SECOND_US, "writes are in flight during the pause");
+    }
+    load.runs = false;
+}
+
 static void survive_overload(struct cluster *c, bool is_disk_bound, uint64_t times)
 {
     uint64_t capacity = begin(c, is_disk_bound), term = c->checks.greatest_term;
@@ -359,6 +379,7 @@ const struct scenario scenarios_load[] = {
     SCENARIO("follower_applies_slowly_with_partitions", prepare_partitions, follower_applies_slowly),
     SCENARIO("large_puts_take_turns", prepare_small_budget, large_puts_take_turns),
     SCENARIO("new_replica_installs_slowly", prepare_partitions, new_replica_installs_slowly),
+    SCENARIO("proxy_is_paused", prepare_partitions, proxy_is_paused),
     SCENARIO("overloaded_cpu", prepare_one_group, overloaded_cpu),
     SCENARIO("overloaded_cpu_with_partitions", prepare_partitions, overloaded_cpu),
     SCENARIO("overloaded_disk", prepare_one_group, overloaded_disk),

@@ -21,6 +21,13 @@ void relay_ask_revision(struct relay_actor *a, struct request *request, const st
     request_read(request, group, &(struct read_order){.query = &query, .deadline_us = deadline_us});
 }
 
+uint64_t relay_count_silence_us(const struct relay_actor *a, struct relay_stream *stream)
+{
+    uint64_t whole_ticks = stream->silent_ticks; /* the first one may have followed the part immediately */
+    stream->silent_ticks++;
+    return whole_ticks * a->timeout_us / RELAY_TICKS_PER_TIMEOUT;
+}
+
 void relay_write(const struct relay_actor *a, struct relay_stream *stream, struct msg *m)
 {
     if (!stream->over) {
@@ -140,7 +147,7 @@ static void expired(void *self, uint64_t now_us)
     a->now_us = now_us;
     a->reconsider = true;
     if (now_us >= a->tick_at_us) {
-        a->tick_at_us = now_us + a->timeout_us / 2;
+        a->tick_at_us = now_us + a->timeout_us / RELAY_TICKS_PER_TIMEOUT;
         relay_routes_tick(a);
         relay_calls_expire(a);
         relay_server_tick(a);

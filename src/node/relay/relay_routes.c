@@ -62,8 +62,8 @@ static void publish(struct relay_actor *a)
 static void session_begin(struct relay_actor *a, struct relay_route *route, uint64_t server)
 {
     struct relay_session *s = mem_zalloc(sizeof(*s));
-    s->stream = (struct relay_stream){
-        .id = ++a->session_counter, .member = server, .group = route->group, .speak = true, .heard_us = a->now_us};
+    s->stream =
+        (struct relay_stream){.id = ++a->session_counter, .member = server, .group = route->group, .speak = true};
     s->route = route;
     s->next = a->sessions;
     a->sessions = route->session = s;
@@ -88,7 +88,7 @@ void relay_routes_take_part(struct relay_actor *a, const struct raft_message *pa
     if (s == NULL) {
         return;
     }
-    relay_stream_take_part(&s->stream, part, a->now_us);
+    relay_stream_take_part(&s->stream, part);
     if (!s->open && !s->stream.over && s->route->session == s) {
         s->open = s->route->served = true;
         use(a, s->route, NULL);
@@ -113,7 +113,7 @@ void relay_routes_tick(struct relay_actor *a)
 {
     for (struct relay_session *s = a->sessions; s != NULL; s = s->next) {
         s->stream.speak = true;
-        if (a->now_us - s->stream.heard_us >= RELAY_SILENT_TIMEOUTS * a->timeout_us) {
+        if (relay_count_silence_us(a, &s->stream) >= RELAY_SILENT_TIMEOUTS * a->timeout_us) {
             relay_stream_end(&s->stream);
         }
     }
@@ -282,27 +282,17 @@ static void take_proof(void *self, struct request *request, struct client_reply 
     }
 }
 
-static void on_trial_reply(void *self, struct request *request, struct client_reply *reply)
+static void on_probe_reply(void *self, struct request *request, struct client_reply *reply)
 {
     struct relay_actor *a = self;
-    struct relay_route *route = CONTAINER_OF(request, struct relay_route, trial);
+    struct relay_probe *probe = CONTAINER_OF(request, struct relay_probe, read);
     a->reconsider = true;
-    route->has_passed_trial = request_error(reply) == OK;
-    route->trial_until_us = a->now_us + a->beat_us;
-}
-
-static void take_catch_up(void *self, struct request *request, struct client_reply *reply)
-{
-    struct relay_actor *a = self;
-    UNUSED(request);
-    a->reconsider = true;
-    a->caught_up = request_error(reply) == OK;
-    a->catch_up_until_us = a->now_us + a->beat_us;
+    probe->has_passed = request_error(reply) == OK;
+    probe->retry_at_us = a->now_us + a->beat_us;
 }
 
 static const struct request_ops proof_ops = {.reply = take_proof};
-static const struct request_ops trial_ops = {.reply = on_trial_reply};
-static const struct request_ops catch_up_ops = {.reply = take_catch_up};
+static const struct request_ops probe_ops = {.reply = on_probe_reply};
 
 /* Moves the route to this node's replica. New calls wait, so that the writes at the server can end. But such a write
  * may wait for the FINISH of a two-phase commit, which is a new call. So calls wait only for a moment at a time. Each
@@ -331,29 +321,21 @@ static void switch_to_own(struct relay_actor *a, struct relay_route *route, cons
     }
 }
 
-/* Whether this node has caught up with group 0 (invariant 4). If not, it sends a linearizable read, unless one is under
- * way. */
-static bool has_caught_up(struct relay_actor *a)
+/* Whether the probe has passed. If not, it sends the read, unless one is in flight or `replica` is NULL. */
+static bool passes(struct relay_actor *a, struct relay_probe *probe, const struct group_actors *replica)
 {
-    const struct group_actors *first = client_groups_find(a->replicas, GROUP_DEFAULT);
-    if (!a->caught_up && first != NULL && a->now_us >= a->catch_up_until_us) {
-        a->catch_up_until_us = a->now_us + RELAY_SILENT_TIMEOUTS * a->timeout_us;
-        a->catch_up.ops = &catch_up_ops;
-        relay_ask_revision(a, &a->catch_up, first, false, a->catch_up_until_us);
+    if (!probe->has_passed && replica != NULL && a->now_us >= probe->retry_at_us) {
+        probe->retry_at_us = a->now_us + RELAY_SILENT_TIMEOUTS * a->timeout_us;
+        probe->read.ops = &probe_ops;
+        relay_ask_revision(a, &probe->read, replica, false, probe->retry_at_us);
     }
-    return a->caught_up;
+    return probe->has_passed;
 }
 
-/* Whether this node's replica has applied its backlog. If not, it sends a trial, unless one is under way. */
-static bool passes_trial(struct relay_actor *a, struct relay_route *route, const struct group_actors *own)
+/* Whether this node has caught up with group 0 (invariant 4). */
+static bool has_caught_up(struct relay_actor *a)
 {
-    ASSERT(!route_is_local(a, route));
-    if (!route->has_passed_trial && a->now_us >= route->trial_until_us) {
-        route->trial_until_us = a->now_us + RELAY_SILENT_TIMEOUTS * a->timeout_us;
-        route->trial.ops = &trial_ops;
-        relay_ask_revision(a, &route->trial, own, false, route->trial_until_us);
-    }
-    return route->has_passed_trial;
+    return passes(a, &a->catch_up, client_groups_find(a->replicas, GROUP_DEFAULT));
 }
 
 /* Decides whether the route leads to this node's replica or to a server, and begins the change. */
@@ -368,8 +350,8 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
     }
     if (!own_replica_serves(a, route, p, own)) {
         own = NULL;
-        request_forget(&a->requester, &route->trial);
-        route->has_passed_trial = false;
+        request_forget(&a->requester, &route->trial.read);
+        route->trial.has_passed = false;
     }
     if (own != NULL && route->used.raft == own->raft) {
         return;
@@ -377,7 +359,7 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
     if (route_is_local(a, route)) {
         use(a, route, NULL);
     }
-    if (own != NULL && (!route->served || passes_trial(a, route, own) || next_server(a, route, report) == 0)) {
+    if (own != NULL && (!route->served || passes(a, &route->trial, own) || next_server(a, route, report) == 0)) {
         switch_to_own(a, route, own);
         if (route->session == NULL || serves_well(a, report, route->session->stream.member)) {
             return; /* otherwise the calls between the pauses need another server */
@@ -400,7 +382,7 @@ static void route_free(struct relay_actor *a, struct relay_route **at)
 {
     struct relay_route *route = *at;
     request_forget(&a->requester, &route->proof);
-    request_forget(&a->requester, &route->trial);
+    request_forget(&a->requester, &route->trial.read);
     *at = route->next;
     mem_free(route->waiting);
     mem_free(route);

@@ -191,7 +191,7 @@ static void take_request(struct relay_actor *a, struct relay_client *client, str
 static bool awaits_trial(const struct relay_actor *a, const struct group_actors *replica)
 {
     const struct relay_route *route = relay_routes_find(a, replica->group);
-    return replica->began_empty && route != NULL && !route_is_local(a, route) && !route->has_passed_trial;
+    return replica->began_empty && route != NULL && !route_is_local(a, route) && !route->trial.has_passed;
 }
 
 static struct relay_client *relay_client_of(struct relay_actor *a, uint32_t group, const struct raft_message *part)
@@ -205,8 +205,8 @@ static struct relay_client *relay_client_of(struct relay_actor *a, uint32_t grou
     }
     const struct group_actors *replica = client_groups_find(a->replicas, group);
     client = mem_zalloc(sizeof(*client));
-    client->stream = (struct relay_stream){
-        .id = part->session_id, .member = part->from, .group = group, .serves = true, .heard_us = a->now_us};
+    client->stream =
+        (struct relay_stream){.id = part->session_id, .member = part->from, .group = group, .serves = true};
     client->next = a->clients;
     a->clients = client;
     /* A session begins with an empty part. Any other one belongs to a session that this node has forgotten. */
@@ -221,7 +221,7 @@ static struct relay_client *relay_client_of(struct relay_actor *a, uint32_t grou
 void relay_server_take_part(struct relay_actor *a, uint32_t group, const struct raft_message *part)
 {
     struct relay_client *client = relay_client_of(a, group, part);
-    relay_stream_take_part(&client->stream, part, a->now_us);
+    relay_stream_take_part(&client->stream, part);
     for (struct msg *m; (m = relay_read(a, &client->stream)) != NULL;) {
         take_request(a, client, m);
     }
@@ -333,7 +333,7 @@ void relay_server_tick(struct relay_actor *a)
 {
     end_requests_until(a, a->now_us);
     for (struct relay_client **at = &a->clients; *at != NULL;) {
-        uint64_t silent_us = a->now_us - (*at)->stream.heard_us;
+        uint64_t silent_us = relay_count_silence_us(a, &(*at)->stream);
         bool gone = silent_us >= 2 * (RELAY_SILENT_TIMEOUTS * a->timeout_us);
         if (gone) {
             relay_client_end(a, *at);

@@ -33,10 +33,11 @@
 #include "relay_stream.h"
 #include "relay_wire.h"
 
-#define RELAY_SILENT_TIMEOUTS 2                  /* a session ends after this many election timeouts of silence */
-#define RELAY_DRAIN_TIMEOUTS  1                  /* limits relay_route.drain_us, in election timeouts */
-#define RELAY_BACKLOG_MAX     ((size_t)64 << 20) /* unsent bytes of a session at which requests are refused */
-#define RELAY_STATUS_US       UINT64_C(10000000) /* the timeout of status requests, which bring no deadline */
+#define RELAY_SILENT_TIMEOUTS   2                  /* a session ends after this many election timeouts of silence */
+#define RELAY_TICKS_PER_TIMEOUT 2                  /* in each election timeout */
+#define RELAY_DRAIN_TIMEOUTS    1                  /* limits relay_route.drain_us, in election timeouts */
+#define RELAY_BACKLOG_MAX       ((size_t)64 << 20) /* unsent bytes of a session at which requests are refused */
+#define RELAY_STATUS_US         UINT64_C(10000000) /* the timeout of status requests, which bring no deadline */
 /* A route is *busy* for RELAY_BUSY_US after it last had RELAY_BUSY_WRITES writes under way. */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define RELAY_BUSY_WRITES 64
@@ -47,6 +48,13 @@
 #endif
 
 struct relay_route;
+
+/* A linearizable read at one of this node's replicas, repeated until it succeeds. */
+struct relay_probe {
+    struct request read;
+    uint64_t retry_at_us;
+    bool has_passed;
+};
 
 /* A session with a server. */
 struct relay_session {
@@ -74,9 +82,7 @@ struct relay_route {
     const struct actor *proving; /* the raft actor to which `proof` was sent */
     /* The same read as `proof`, but while the server still gets all calls. The leader calls a replica ready once it
      * has the log, and installing the snapshot and applying that log can outlast the request timeout. */
-    struct request trial;
-    uint64_t trial_until_us;
-    bool has_passed_trial;
+    struct relay_probe trial;
     size_t writes;          /* writes that are under way at servers */
     uint64_t busy_until_us; /* 0: the route is not busy */
     size_t sessions;
@@ -103,9 +109,7 @@ struct relay_actor {
     struct relay_session *sessions;
     struct id_map calls; /* struct relay_call by the client's id */
     struct relay_client *clients;
-    bool caught_up; /* this node has caught up with group 0 since its start (invariant 4) */
-    struct request catch_up;
-    uint64_t catch_up_until_us;
+    struct relay_probe catch_up; /* of group 0, once after the start (invariant 4) */
     bool stopping;
     uint64_t stop_at_us;
 };
@@ -118,6 +122,8 @@ uint64_t relay_deadline_us(const struct relay_actor *a, struct msg *m);
  * waits while the group is prepared for a two-phase commit. */
 void relay_ask_revision(struct relay_actor *a, struct request *request, const struct group_actors *group,
                         bool watermark, uint64_t deadline_us);
+/* Call it once per tick. Returns how long this node has been running without a part from the other side, at least. */
+uint64_t relay_count_silence_us(const struct relay_actor *a, struct relay_stream *stream);
 /* Appends the message, which is borrowed, to the stream. */
 void relay_write(const struct relay_actor *a, struct relay_stream *stream, struct msg *m);
 /* The next message of the stream; NULL: there is none. One that cannot be read ends the session. */

@@ -63,7 +63,7 @@ bool relay_stream_next_part(struct relay_stream *s, struct raft_message *out)
     return true;
 }
 
-void relay_stream_take_part(struct relay_stream *s, const struct raft_message *part, uint64_t now_us)
+void relay_stream_take_part(struct relay_stream *s, const struct raft_message *part)
 {
     if (s->over || part->done || part->offset > s->received || part->total_bytes > s->sent) {
         relay_stream_end(s);
@@ -73,7 +73,7 @@ void relay_stream_take_part(struct relay_stream *s, const struct raft_message *p
     if (part->offset < s->received) {
         return; /* it has arrived before */
     }
-    s->heard_us = now_us;
+    s->silent_ticks = 0;
     s->leaving = s->leaving || part->server_leaves;
     s->confirmed = MAX(part->total_bytes, s->confirmed);
     if (part->chunk.size > 0) {

@@ -25,7 +25,9 @@ struct relay_stream {
     bool leaving; /* the server is about to stop */
     bool over;
     bool speak; /* send a part at the next chance, even if no bytes wait */
-    uint64_t heard_us;
+    /* Ticks of the relay since the last part arrived. Unlike the clock, they stand still while this node is paused and
+     * the other side's parts wait in the socket. */
+    uint64_t silent_ticks;
     struct buffer out, in;
     size_t out_at, in_at; /* bytes of the buffers that are used up */
     uint64_t sent, confirmed, received, received_told;
@@ -38,7 +40,7 @@ void relay_stream_end_record(struct relay_stream *s, size_t start);
 size_t relay_stream_backlog(const struct relay_stream *s);
 /* The next part to send, without `from`; the caller owns it. False: there is none. */
 bool relay_stream_next_part(struct relay_stream *s, struct raft_message *out);
-void relay_stream_take_part(struct relay_stream *s, const struct raft_message *part, uint64_t now_us);
+void relay_stream_take_part(struct relay_stream *s, const struct raft_message *part);
 /* The next complete record, borrowed until the next call. False: there is none. */
 bool relay_stream_read(struct relay_stream *s, struct view *record);
 /* Ends the session and frees the buffers. The next part tells the other side. */

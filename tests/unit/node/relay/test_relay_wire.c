@@ -94,7 +94,7 @@ static void carry(struct relay_stream *from, struct relay_stream *to, int times)
     struct raft_message part;
     while (relay_stream_next_part(from, &part)) {
         for (int i = 0; i < times; i++) {
-            relay_stream_take_part(to, &part, 0);
+            relay_stream_take_part(to, &part);
         }
         raft_message_free(&part);
     }
