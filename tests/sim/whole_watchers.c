@@ -16,6 +16,8 @@
 
 #define STREAM_WATCHERS 3
 #define STREAMS_MAX     (CLUSTER_NODES_MAX * CLUSTER_CLIENTS)
+/* A client that has stopped reading acts again within this time, or it could outlast the checks at the end. */
+#define STALL_US_MAX 10000000
 
 struct watcher {
     size_t watch;  /* in whole.watches */
@@ -283,6 +285,7 @@ static void act(struct port *port)
     struct whole *w = at.cluster->whole;
     struct whole_stream *closed = NULL;
     size_t open = 0;
+    bool stalls = false;
     for (struct whole_stream *s = w->streams; s < w->streams + at.cluster->node_count * CLUSTER_CLIENTS; s++) {
         closed = s->call.port == NULL && (closed == NULL || whole_draw_below(w, 2) == 0) ? s : closed;
         if (s->call.port == port && at.serves && !whole_may_use(&at)) {
@@ -290,12 +293,14 @@ static void act(struct port *port)
         } else if (s->call.port == port) {
             open++;
             use_stream(s, &at);
+            stalls = stalls || s->call.stalls;
         }
     }
     if (whole_may_use(&at) && closed != NULL && (open == 0 || (open == 1 && whole_draw_below(w, 8) == 0))) {
         resume(closed, port, &at);
     }
-    port_later(port, 1 + whole_draw_below(w, w->watch_us_max), act);
+    uint32_t pause_us = whole_draw_below(w, w->watch_us_max);
+    port_later(port, 1 + (stalls ? MIN(pause_us, STALL_US_MAX) : pause_us), act);
 }
 
 void whole_watchers_start(struct cluster *c, size_t node)
