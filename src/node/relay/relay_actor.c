@@ -23,7 +23,7 @@ void relay_ask_revision(struct relay_actor *a, struct request *request, const st
 
 uint64_t relay_count_silence_us(const struct relay_actor *a, struct relay_stream *stream)
 {
-    uint64_t whole_ticks = stream->silent_ticks; /* the first one may have followed the part immediately */
+    uint64_t whole_ticks = stream->silent_ticks; /* N ticks span only N - 1 intervals, so this one is not counted */
     stream->silent_ticks++;
     return whole_ticks * a->timeout_us / RELAY_TICKS_PER_TIMEOUT;
 }

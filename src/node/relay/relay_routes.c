@@ -322,7 +322,7 @@ static void switch_to_own(struct relay_actor *a, struct relay_route *route, cons
 }
 
 /* Whether the probe has passed. If not, it sends the read, unless one is in flight or `replica` is NULL. */
-static bool passes(struct relay_actor *a, struct relay_probe *probe, const struct group_actors *replica)
+static bool probe_passes(struct relay_actor *a, struct relay_probe *probe, const struct group_actors *replica)
 {
     if (!probe->has_passed && replica != NULL && a->now_us >= probe->retry_at_us) {
         probe->retry_at_us = a->now_us + RELAY_SILENT_TIMEOUTS * a->timeout_us;
@@ -335,7 +335,7 @@ static bool passes(struct relay_actor *a, struct relay_probe *probe, const struc
 /* Whether this node has caught up with group 0 (invariant 4). */
 static bool has_caught_up(struct relay_actor *a)
 {
-    return passes(a, &a->catch_up, client_groups_find(a->replicas, GROUP_DEFAULT));
+    return probe_passes(a, &a->catch_up, client_groups_find(a->replicas, GROUP_DEFAULT));
 }
 
 /* Decides whether the route leads to this node's replica or to a server, and begins the change. */
@@ -359,7 +359,7 @@ static void reconsider(struct relay_actor *a, struct relay_route *route)
     if (route_is_local(a, route)) {
         use(a, route, NULL);
     }
-    if (own != NULL && (!route->served || passes(a, &route->trial, own) || next_server(a, route, report) == 0)) {
+    if (own != NULL && (!route->served || probe_passes(a, &route->trial, own) || next_server(a, route, report) == 0)) {
         switch_to_own(a, route, own);
         if (route->session == NULL || serves_well(a, report, route->session->stream.member)) {
             return; /* otherwise the calls between the pauses need another server */

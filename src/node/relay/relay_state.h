@@ -34,7 +34,7 @@
 #include "relay_wire.h"
 
 #define RELAY_SILENT_TIMEOUTS   2                  /* a session ends after this many election timeouts of silence */
-#define RELAY_TICKS_PER_TIMEOUT 2                  /* in each election timeout */
+#define RELAY_TICKS_PER_TIMEOUT 2                  /* each tick pings the servers and checks for silence */
 #define RELAY_DRAIN_TIMEOUTS    1                  /* limits relay_route.drain_us, in election timeouts */
 #define RELAY_BACKLOG_MAX       ((size_t)64 << 20) /* unsent bytes of a session at which requests are refused */
 #define RELAY_STATUS_US         UINT64_C(10000000) /* the timeout of status requests, which bring no deadline */
