@@ -48,9 +48,6 @@ const char *kv_scan_damage(const struct kv_scan *s);
 /* NULL is fine. */
 void kv_scan_close(struct kv_scan **s);
 
-/* Lets scans read from the disk instead of the kernel's cache. Call it before the process has threads. */
-void kv_scan_install(void);
-
 /* ---- damaged tables -------------------------------------------------------------------------------- */
 
 /* The generation of kv-empty.db. kv_writer_open makes it again, and removes it when it opens another one. */

@@ -36,6 +36,7 @@
 #include "data_dir.h"
 #include "store/writeback.h"
 #include "usage/holdfastd.h"
+#include "store/read_hook.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -946,6 +947,6 @@ int main(int argc, char **argv)
     mem_keep_freed(daemon.config.memory.cut_permille);
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* else all threads share one lock for each allocation */
     writeback_install();
-    kv_scan_install();
+    read_hook_install();
     return (int)run(&daemon);
 }

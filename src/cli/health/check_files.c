@@ -12,6 +12,7 @@
 #include "log_db.h"
 #include "data_dir.h"
 #include "cli/output/progress.h"
+#include "store/read_hook.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -127,7 +128,7 @@ static bool check_all(const char *data_dir, bool json, struct problem *problem)
         free(folders);
         return false;
     }
-    kv_scan_install();
+    read_hook_install();
     listing_array(&f.listing, NULL);
     add_finding(&f, "raft.db", log_db_check(data_dir, &remark), remark.text);
     for (int i = 0; i < count; i++) {

@@ -27,11 +27,10 @@
 #include "kv_meta.h"
 #include "kv_references.h"
 #include "kv_schema.h"
+#include "store/page_cache.h"
 #include "store/table_leaves.h"
 
-#include <fcntl.h>
 #include <string.h>
-#include <unistd.h>
 
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define SCAN_DISK_BYTES (256 << 10) /* in one slice */
@@ -71,29 +70,6 @@ struct kv_scan {
 
 /* ---- 1. the disk ----------------------------------------------------------------------------------- */
 
-/*
- * The scan must bypass the kernel's cache. The node must not open a second descriptor for a database (trap 57), so it
- * replaces the function with which SQLite reads.
- */
-static _Thread_local bool bypasses_cache;
-
-static ssize_t read_from_disk(int fd, void *out, size_t size, off64_t offset)
-{
-    if (bypasses_cache) {
-        (void)posix_fadvise(fd, offset, (off_t)size, POSIX_FADV_DONTNEED);
-    }
-    return pread64(fd, out, size, offset);
-}
-
-void kv_scan_install(void)
-{
-    sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
-    if (vfs != NULL) { /* SQLite's build decides which of them it calls */
-        (void)vfs->xSetSystemCall(vfs, "pread", (sqlite3_syscall_ptr)read_from_disk);
-        (void)vfs->xSetSystemCall(vfs, "pread64", (sqlite3_syscall_ptr)read_from_disk);
-    }
-}
-
 static enum err read_disk(struct kv_scan *s, uint64_t *bytes)
 {
     sqlite3_file *file = NULL;
@@ -108,9 +84,9 @@ static enum err read_disk(struct kv_scan *s, uint64_t *bytes)
     *bytes = MIN(s->file_bytes - s->disk_bytes, (uint64_t)SCAN_DISK_BYTES);
     if (rc == SQLITE_OK && *bytes > 0) {
         void *room = mem_alloc(*bytes);
-        bypasses_cache = true;
+        struct page_cache cache = page_cache_of(s->db->shim->database);
+        page_cache_drop(&cache, s->disk_bytes, *bytes);
         rc = file->pMethods->xRead(file, room, (int)*bytes, (sqlite3_int64)s->disk_bytes);
-        bypasses_cache = false;
         mem_free(room);
     }
     if (rc == SQLITE_IOERR_CORRUPTFS) {

@@ -6,6 +6,7 @@
 #include "long_run.h"
 #include "store/kv/kv_scan.h"
 #include "store/kv/kv_schema.h"
+#include "store/read_hook.h"
 
 #include <fcntl.h>
 
@@ -396,7 +397,7 @@ static void a_scan_evicts_the_file_from_the_page_cache(void)
     struct stat file;
     char path[2 * TEST_PATH_MAX];
     bool had_checksums = false;
-    kv_scan_install();
+    read_hook_install();
     fixture_start(&f);
     fixture_close(&f);
     fixture_open(&f);

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * page_cache.h: the kernel's page cache for one file that SQLite has open.
+ *
+ * Nothing here can change what a read returns, only how long it takes. Where the kernel or the file system cannot tell
+ * what is cached, everything counts as cached. Real files need read_hook_install.
+ */
+#ifndef HOLDFAST_STORE_PAGE_CACHE_H
+#define HOLDFAST_STORE_PAGE_CACHE_H
+
+#include "base.h"
+
+#include <sqlite3.h>
+
+/* The result of page_cache_try_read for bytes that only the disk has. Unlike an I/O error, this code ends a SELECT
+ * without ending its transaction. */
+#define PAGE_CACHE_MISS SQLITE_INTERRUPT
+
+struct page_cache {
+    sqlite3_file *file; /* borrowed */
+    int fd;             /* -1: not a real file */
+    bool lacks_nowait, lacks_cachestat;
+};
+
+/* file: of the base VFS (vfs_shim.h). */
+struct page_cache page_cache_of(sqlite3_file *file);
+
+/* Like xRead, but returns PAGE_CACHE_MISS instead of waiting for the disk. Some kernels then start the read. */
+int page_cache_try_read(struct page_cache *c, void *out, int size, uint64_t offset);
+/* Whether some of these bytes are known to be neither cached nor being read. It starts no read. Before Linux 6.5 it is
+ * always false. */
+bool page_cache_lacks(struct page_cache *c, uint64_t offset, uint64_t size);
+/* Starts to read these bytes into the cache, and does not wait. */
+void page_cache_fetch(struct page_cache *c, uint64_t offset, uint64_t size);
+/* Evicts these bytes, unless they are dirty. */
+void page_cache_drop(struct page_cache *c, uint64_t offset, uint64_t size);
+
+/* A VFS without real files can model a page cache by implementing these file controls. */
+enum page_cache_control { PAGE_CACHE_CONTROL_LACKS = 0x68660001, PAGE_CACHE_CONTROL_FETCH, PAGE_CACHE_CONTROL_DROP };
+
+struct page_cache_range {
+    uint64_t offset, size;
+    bool lacks; /* the result of PAGE_CACHE_CONTROL_LACKS */
+};
+
+#endif
