@@ -89,10 +89,10 @@ def start_cold(system: bench.System) -> None:
 class Template:
     """A kv.db that a single node has filled in random key order. Copying it is much faster than filling three nodes."""
 
-    def __init__(self, keys: int) -> None:
+    def __init__(self, keys: int, value_bytes: int = VALUE_BYTES) -> None:
         self.cluster = e2e.Cluster(1, "bench", 1000, 100).start()
         node, types, draw = self.cluster["n1"], rpc.proto("rpc"), random.Random(1)
-        numbers, values = draw.sample(range(keys), keys), [draw.randbytes(VALUE_BYTES) for _ in range(drive.TXN_PUTS)]
+        numbers, values = draw.sample(range(keys), keys), [draw.randbytes(value_bytes) for _ in range(drive.TXN_PUTS)]
         requests = (types.TxnRequest(success=[{"request_put": {"key": drive.key(n), "value": value}}
                                               for n, value in zip(numbers[at:at + drive.TXN_PUTS], values)]).SerializeToString()
                     for at in range(0, keys, drive.TXN_PUTS))
