@@ -81,6 +81,11 @@ $(OUT)/tests/bench/sequencer: $(OUT)/tests/bench/sequencer.o $(LIBRARY_FILES)
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $< $(LIBRARY_FILES) $(PKG_LIBS)
 
+build/slow_disk: tests/bench/slow_disk.c
+	$(call say,CC,$@)
+	$(Q)mkdir -p $(@D) && $(CC) -std=c11 -D_GNU_SOURCE -O2 $(WARNINGS) -o $@ $< \
+	    $(patsubst -I%,-isystem %,$(shell $(PKG_CONFIG) --cflags --libs fuse3))
+
 LOCKSTEP := $(OUT)/tests/bench/instructions/lockstep
 LOCKSTEP_CALLS := actor_create actor_thread_create pthread_create sigtimedwait epoll_wait poller_set_timer stopwatch_us \
 	random_id socket_listen
