@@ -25,6 +25,7 @@ ETCD names the etcd binary to compare with (default: Debian's). BENCH passes opt
   partitions  overhead of Raft groups
   capacity    throughput by number of machines; needs root
   replace     replacing a node of a large store under load; needs root
+  cold        reads, restarts and maintenance in a store ten times larger than RAM; needs root
   snapshot    put latency, memory and CPU time while a node joins
   scan        puts while all nodes scrub their files
   backup      full backups, verification, restore and undo
@@ -32,8 +33,8 @@ ETCD names the etcd binary to compare with (default: Debian's). BENCH passes opt
   all         all that are stored in docs/benchmarks.json, which they update; about three hours
 endef
 BENCH_BESIDE_ETCD := requests rented sustained overload tail start growth curves scale sick timeline pages tls replace
-BENCH_ON_PAGE     := capacity partitions backup requests rented sustained overload tail start growth scale sick timeline http replace
-BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files
+BENCH_ON_PAGE     := capacity partitions backup requests rented sustained overload tail start growth scale sick timeline http replace cold
+BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files cold
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)
 BENCH_SCRIPT := tests/bench/$(subst -,_,$(patsubst http,plain_http,$(patsubst requests,targets,$(BENCH_NAME)))).py
@@ -50,7 +51,7 @@ else ifneq ($(words $(filter $(BENCH_NAME),$(BENCH_NAMES))),1)
 	$(error there is no benchmark "$(BENCH_NAME)"; make bench NAME=list shows them)
 else
 	@.ci/deps bench
-	@$(MAKE) -j$(CORES) all build/load build/steady build/web_load $(OUT)/tests/bench/sequencer
+	@$(MAKE) -j$(CORES) all build/load build/steady build/web_load $(OUT)/tests/bench/sequencer build/slow_disk
 	@/usr/bin/python3 $(BENCH_SCRIPT) $(BENCH_ETCD) $(BENCH)
 endif
 

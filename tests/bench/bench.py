@@ -83,11 +83,12 @@ class Holdfast(System):
     behind_s = 3.5
     program = e2e.HOLDFASTD
     settings = ""
+    node_count = 3
 
     def __init__(self, file: str = "", bounds: Sequence[str] = (), launcher: Launcher = lambda _: ()) -> None:
         """file: a database of etcd with the first keys. bounds: the keys between the partitions."""
         extra = self.settings + (groups.listed(bounds) if bounds else "")
-        self.cluster = e2e.Cluster(3, "bench", election_timeout_ms=1000, heartbeat_ms=100, extra=extra)
+        self.cluster = e2e.Cluster(self.node_count, "bench", election_timeout_ms=1000, heartbeat_ms=100, extra=extra)
         atexit.register(self.cluster.close)
         for node in self.cluster:
             node.program, node.launcher = self.program, launcher(node.data_dir)

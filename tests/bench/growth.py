@@ -32,14 +32,19 @@ def etcd_file(*flags: str) -> Iterator[str]:
         yield file.name
 
 
-def replace_keys(own: str, source: str) -> None:
-    """The kv.db of a stopped node becomes a copy of `source`, but keeps its own rows in CLUSTER_TABLES."""
-    with contextlib.closing(sqlite3.connect(shutil.copy(source, own + ".new"))) as db, db:
+def adopt_keys(own: str, file: str) -> None:
+    """`file` is renamed to the kv.db of a stopped node, but gets the node's own rows in CLUSTER_TABLES."""
+    with contextlib.closing(sqlite3.connect(file)) as db, db:
         db.execute("ATTACH ? AS own", [own])
         for name in CLUSTER_TABLES:
             db.execute(f"DELETE FROM main.{name}")
             db.execute(f"INSERT INTO main.{name} SELECT * FROM own.{name}")
-    os.replace(own + ".new", own)
+    os.replace(file, own)
+
+
+def replace_keys(own: str, source: str) -> None:
+    """As adopt_keys, with a copy of `source`."""
+    adopt_keys(own, shutil.copy(source, own + ".new"))
 
 
 def filled_holdfast(file: str, keys: int) -> bench.System:

@@ -29,6 +29,7 @@ import growth
 from bench import e2e, rpc
 from comparison import PAGE_ETCD, positive
 from results import DISK, Table, number
+from scan import NO_SCANS
 
 import control_groups
 
@@ -89,12 +90,17 @@ def start_cold(system: bench.System) -> None:
 class Template:
     """A kv.db that a single node has filled in random key order. Copying it is much faster than filling three nodes."""
 
-    def __init__(self, keys: int, value_bytes: int = VALUE_BYTES) -> None:
-        self.cluster = e2e.Cluster(1, "bench", 1000, 100).start()
-        node, types, draw = self.cluster["n1"], rpc.proto("rpc"), random.Random(1)
-        numbers, values = draw.sample(range(keys), keys), [draw.randbytes(value_bytes) for _ in range(drive.TXN_PUTS)]
-        requests = (types.TxnRequest(success=[{"request_put": {"key": drive.key(n), "value": value}}
-                                              for n, value in zip(numbers[at:at + drive.TXN_PUTS], values)]).SerializeToString()
+    def __init__(self, keys: int, value_bytes: int = VALUE_BYTES, data_directory: str = "") -> None:
+        """The values are random and distinct, so a backup cannot compress them."""
+        self.cluster = e2e.Cluster(1, "bench", 1000, 100, extra=NO_SCANS)
+        node, draw, sample = self.cluster["n1"], random.Random(1), drive.key(0)
+        node.data_dir = data_directory or node.data_dir
+        node.write_config()
+        self.cluster.start()
+        # Encoded transactions merge when they are joined, and the value is the last field of each.
+        one = rpc.proto("rpc").TxnRequest(success=[{"request_put": {"key": sample, "value": bytes(value_bytes)}}])
+        head, numbers = one.SerializeToString()[:-value_bytes], draw.sample(range(keys), keys)
+        requests = (b"".join(head.replace(sample, drive.key(n)) + draw.randbytes(value_bytes) for n in numbers[at:at + drive.TXN_PUTS])
                     for at in range(0, keys, drive.TXN_PUTS))
         collections.deque(drive.call_all(node.client_address, drive.TXN, requests, 8), maxlen=0)
         self.revision = bench.revision(node.client_address)

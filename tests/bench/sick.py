@@ -170,14 +170,16 @@ def started(words: list[str], **more: Any) -> Iterator[subprocess.Popen[Any]]:
 
 
 @contextlib.contextmanager
-def steady(nodes: list[e2e.Node], rate: int, skip_s: int, count_s: int, *flags: str) -> Iterator[Callable[[], dict[str, float]]]:
-    """Starts a client that knows these nodes. Gives a function that waits for its figures."""
+def steady(nodes: list[e2e.Node], rate: int, skip_s: int, count_s: int, *flags: str) -> Iterator[Callable[..., dict[str, float]]]:
+    """Starts a client that knows these nodes. Gives a function that waits for its figures; `early` first stops the calls."""
     name = f"client-of-{len(nodes)}"
     words = [STEADY, f"-endpoints={','.join(node.client_address for node in nodes)}", f"-prefix={name}/", f"-rate={rate}",
              f"-skip={skip_s}s", f"-count={count_s}s", *flags]
     with open(os.path.join(nodes[0].cluster.directory, name + ".log"), "a+", encoding="utf-8") as log, \
             started(words, stdout=subprocess.PIPE, stderr=log) as process:
-        def answer() -> dict[str, float]:
+        def answer(early: bool = False) -> dict[str, float]:
+            if early:
+                process.terminate()
             line = process.stdout.readline()
             if not line:
                 log.seek(0)

@@ -31,6 +31,8 @@ var (
 	revisions  = flag.Int("skip-revisions", 0, "file: so many revisions come before the first key")
 	filled     = flag.Bool("filled", false, "put: the keys exist already")
 	deadlineMs = flag.Int("deadline-ms", 1000, "flood: of each attempt")
+	listKeys   = flag.Int("list-keys", 10000, "cold-list: number of keys in a list")
+	seed       = flag.Int("seed", 0, "of the workers' random numbers")
 )
 
 type worker struct {
@@ -41,6 +43,7 @@ type worker struct {
 	request    func()
 	latencies  []time.Duration
 	rejected   int
+	failed     int
 }
 
 func check(err error) {
@@ -71,7 +74,7 @@ func together(workers []*worker, job func(*worker)) {
 func turn(workers []*worker, length time.Duration) map[string]float64 {
 	began := time.Now()
 	together(workers, func(w *worker) {
-		w.latencies, w.rejected = w.latencies[:0], 0
+		w.latencies, w.rejected, w.failed = w.latencies[:0], 0, 0
 		for n := w.number; ; n += len(workers) {
 			if *rate > 0 {
 				time.Sleep(time.Duration(n)*time.Second/time.Duration(*rate) - time.Since(began))
@@ -86,15 +89,17 @@ func turn(workers []*worker, length time.Duration) map[string]float64 {
 	})
 	seconds := time.Since(began).Seconds()
 	var all []time.Duration
-	rejected := 0
+	rejected, failed := 0, 0
 	for _, w := range workers {
 		all = append(all, w.latencies...)
 		rejected += w.rejected
+		failed += w.failed
 	}
 	expect(len(all) > 0, "the turn was too short for a request")
 	sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
 	count := float64(len(all))
-	return map[string]float64{"requests": count, "per_second": count / seconds, "rejected": float64(rejected),
+	return map[string]float64{"requests": count, "per_second": (count - float64(failed)) / seconds,
+		"rejected": float64(rejected), "failed": float64(failed),
 		"p50_us": all[len(all)/2].Seconds() * 1e6, "p99_us": all[len(all)*99/100].Seconds() * 1e6,
 		"p999_us": all[len(all)*999/1000].Seconds() * 1e6, "max_us": all[len(all)-1].Seconds() * 1e6}
 }
@@ -116,12 +121,12 @@ func main() {
 		return
 	}
 	prepare := works[flag.Arg(0)]
-	expect(prepare != nil, "usage: load [OPTIONS] put | swap | keepalive | kubernetes | flood | file PATH")
+	expect(prepare != nil, "usage: load [OPTIONS] put | swap | keepalive | kubernetes | cold-list | cold-swap | flood | file PATH")
 	expect(0 < *atOnce && *atOnce <= *keyCount, "each worker needs a key")
 	workers := make([]*worker, *atOnce)
 	for n := range workers {
 		workers[n] = &worker{number: n, connection: connections[n%len(connections)],
-			random: rand.New(rand.NewSource(int64(n + 1))), value: make([]byte, *valueBytes)}
+			random: rand.New(rand.NewSource(int64(*seed**atOnce + n + 1))), value: make([]byte, *valueBytes)}
 	}
 	together(workers, func(w *worker) { w.request = prepare(w) })
 	fmt.Println("{}")

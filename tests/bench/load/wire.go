@@ -92,12 +92,17 @@ func putRequest(key, value []byte, lease uint64) message {
 	return make(message, 0, len(key)+len(value)+32).bytes(1, key).bytes(2, value).number(3, lease)
 }
 
+// compareAndPut is a transaction that puts the key if the comparison holds, and otherwise reads it.
+func compareAndPut(compare message, key, value []byte, lease uint64) message {
+	put, get := message{}.bytes(2, putRequest(key, value, lease)), message{}.bytes(1, message{}.bytes(1, key))
+	return message{}.bytes(1, compare).bytes(3, get).bytes(2, put)
+}
+
 // swap puts the value if the key has this revision, as Kubernetes does. It returns the new revision.
 func (w *worker) swap(key, value []byte, revision, lease uint64) uint64 {
 	const targetMod = 2
 	compare := message{}.number(2, targetMod).bytes(3, key).number(6, revision)
-	put, get := message{}.bytes(2, putRequest(key, value, lease)), message{}.bytes(1, message{}.bytes(1, key))
-	answer := w.call("KV/Txn", message{}.bytes(1, compare).bytes(3, get).bytes(2, put))
+	answer := w.call("KV/Txn", compareAndPut(compare, key, value, lease))
 	expect(answer.find(2) == 1, "a comparison failed")
 	return answer.find(1, 3)
 }

@@ -9,7 +9,8 @@ import (
 	"fmt"
 )
 
-var works = map[string]func(*worker) func(){"put": puts, "swap": swaps, "keepalive": keepalives, "kubernetes": kubernetes}
+var works = map[string]func(*worker) func(){"put": puts, "swap": swaps, "keepalive": keepalives, "kubernetes": kubernetes,
+	"cold-list": coldLists, "cold-swap": coldSwaps}
 
 // keyOf names keys as `holdfastctl bench` does.
 func keyOf(number int) []byte {

@@ -4,6 +4,7 @@
 //
 // It puts and reads at a fixed rate. At each endpoint it also watches its keys and keeps a lease alive. It prints an
 // empty JSON object when the calls begin, and the figures at the end. A failed call counts with the time that it took.
+// SIGTERM ends the calls early, though not before a second of them has counted.
 package main
 
 import (
@@ -15,9 +16,11 @@ import (
 	"log"
 	"math/rand"
 	"os"
+	"os/signal"
 	"sort"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -27,7 +30,6 @@ import (
 const (
 	keyCount     = 1000
 	valueBytes   = 1024
-	leaseSeconds = 10
 	callTimeout  = 3 * time.Second
 	setupTimeout = time.Minute
 )
@@ -39,6 +41,7 @@ var (
 	skip      = flag.Duration("skip", 0, "time at the start whose calls do not count")
 	length    = flag.Duration("count", 10*time.Second, "time after that whose calls count")
 	timeline  = flag.Bool("timeline", false, "also report the put p99 of each second")
+	leaseTTL  = flag.Int64("lease-seconds", 10, "TTL of the leases")
 )
 
 type call struct {
@@ -108,7 +111,7 @@ func (w *watcher) note(events []*clientv3.Event) {
 func keepLeases(client *clientv3.Client, count int) {
 	var leases []clientv3.LeaseID
 	for len(leases) < count {
-		granted, err := client.Grant(context.Background(), leaseSeconds)
+		granted, err := client.Grant(context.Background(), *leaseTTL)
 		check(err)
 		leases = append(leases, granted.ID)
 	}
@@ -150,20 +153,21 @@ func callsWithin(span time.Duration) int {
 }
 
 // sendAll does not wait for an answer before the next call.
-func sendAll(client *clientv3.Client) []call {
+func sendAll(client *clientv3.Client, stop <-chan os.Signal) []call {
 	calls := make([]call, callsWithin(*skip+*length))
 	var running sync.WaitGroup
-	running.Add(len(calls))
 	began := time.Now()
-	for number := range calls {
+	number := 0
+	for ; number < len(calls) && (len(stop) == 0 || number < callsWithin(*skip+time.Second)); number++ {
 		time.Sleep(time.Duration(number)*time.Second/time.Duration(*rate) - time.Since(began))
+		running.Add(1)
 		go func(number int) {
 			defer running.Done()
 			calls[number].send(client, number)
 		}(number)
 	}
 	running.Wait()
-	return calls
+	return calls[:number]
 }
 
 func percentileMs(all []time.Duration, percent int) float64 {
@@ -243,8 +247,10 @@ func main() {
 	watchers := watchEverywhere(client, len(addresses))
 	keepLeases(client, len(addresses))
 	limit.Stop()
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGTERM)
 	fmt.Println("{}")
-	calls := sendAll(client)
+	calls := sendAll(client, stop)
 	const look = 50 * time.Millisecond
 	for end := time.Now().Add(callTimeout); figures(calls, watchers)["events missing"] > 0 && time.Now().Before(end); {
 		time.Sleep(look)
