@@ -41,6 +41,9 @@ SAMPLE_S = 0.2
 FREE_BYTES_LEAST = 2000 * MB  # a case is aborted before it fills the machine's disk
 ETCD_SNAPSHOT_COUNT = 10000  # the default of etcd 3.7; after so many entries it trims its log
 TRANSFER_BEGINS = {"holdfast": "receiving a snapshot", "etcd": "receiving database snapshot"}  # in the new node's log
+# Each flush rewrites a page of the index for nearly every random key, unless it is large enough for keys to share pages.
+FAST_FILL = (f"kv = {{ flush_changes_max = 250000; flush_interval_ms = 60000; flush_bytes_max = {256 << 20}; "
+             f"overlay_bytes_max = {768 << 20}; key_cache_bytes_max = {512 << 20}; }};")
 
 Column = dict[str, str]
 
@@ -92,7 +95,7 @@ class Template:
 
     def __init__(self, keys: int, value_bytes: int = VALUE_BYTES, data_directory: str = "") -> None:
         """The values are random and distinct, so a backup cannot compress them."""
-        self.cluster = e2e.Cluster(1, "bench", 1000, 100, extra=NO_SCANS)
+        self.cluster = e2e.Cluster(1, "bench", 1000, 100, extra=NO_SCANS + FAST_FILL)
         node, draw, sample = self.cluster["n1"], random.Random(1), drive.key(0)
         node.data_dir = data_directory or node.data_dir
         node.write_config()
