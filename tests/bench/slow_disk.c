@@ -31,6 +31,7 @@
 #define REQUEST_BYTES_MAX (1 << 20)
 #define QUEUE_LENGTH_MAX  1024 /* the kernel is told to keep no more requests in flight */
 #define NS_PER_S          1000000000u
+#define BLIND_NS_MAX      400000
 #define NEVER             UINT64_MAX
 #define PRIORITY_HIGHEST  (-20)
 
@@ -69,6 +70,7 @@ static struct {
     bool *is_in_overlay; /* by block */
     volatile struct control *control;
     struct queue queues[DIRECTIONS];
+    uint64_t arrived_ns; /* of the request that is being handled */
 } disk;
 
 static void require(bool holds, const char *what)
@@ -136,9 +138,9 @@ static void reply_with_contents(const struct request *request)
 /* ---- timing */
 
 /* Charges an amount to one cap, and returns when that cap lets the request start. */
-static uint64_t charge(uint64_t *free_ns, uint64_t arrived_ns, uint64_t amount, uint64_t per_s)
+static uint64_t charge(uint64_t *free_ns, uint64_t amount, uint64_t per_s)
 {
-    uint64_t start_ns = later(*free_ns, arrived_ns);
+    uint64_t start_ns = later(*free_ns, disk.arrived_ns);
     *free_ns = start_ns + (per_s == 0 ? 0 : amount * NS_PER_S / per_s);
     return start_ns;
 }
@@ -147,9 +149,8 @@ static void enqueue(enum direction direction, fuse_req_t handle, off_t offset, s
 {
     struct queue *queue = &disk.queues[direction];
     require(queue->count < QUEUE_LENGTH_MAX, "too many requests in flight");
-    uint64_t arrived_ns = now_ns();
-    uint64_t start_ns = later(charge(&queue->operations_free_ns, arrived_ns, 1, disk.control->operations_per_s),
-                              charge(&queue->bytes_free_ns, arrived_ns, size, disk.control->bytes_per_s));
+    uint64_t start_ns = later(charge(&queue->operations_free_ns, 1, disk.control->operations_per_s),
+                              charge(&queue->bytes_free_ns, size, disk.control->bytes_per_s));
     queue->requests[(queue->first + queue->count) % QUEUE_LENGTH_MAX] = (struct request){
         .handle = handle, .due_ns = start_ns + disk.control->latency_ns, .offset = offset, .size = size};
     queue->count++;
@@ -245,9 +246,37 @@ static void on_fallocate(fuse_req_t handle, fuse_ino_t inode, int mode, off_t of
     fuse_reply_err(handle, 0);
 }
 
+/* Returns whether a request has arrived, if `kernel` is given. */
+static bool sleep_until(uint64_t due_ns, struct pollfd *kernel)
+{
+    uint64_t began_ns = now_ns();
+    uint64_t wait_ns = later(due_ns, began_ns) - began_ns;
+    struct timespec wait = {.tv_sec = (time_t)(wait_ns / NS_PER_S), .tv_nsec = (long)(wait_ns % NS_PER_S)};
+    return ppoll(kernel, kernel == NULL ? 0 : 1, due_ns == NEVER ? NULL : &wait, NULL) > 0;
+}
+
+/* Returns false if no request was waiting. */
+static bool receive(struct fuse_session *session)
+{
+    static _Alignas(BLOCK_BYTES) char message[BLOCK_BYTES + REQUEST_BYTES_MAX];
+    ssize_t received = read(fuse_session_fd(session), message, sizeof(message));
+    if (received > 0) {
+        fuse_session_process_buf(session, &(struct fuse_buf){.mem = message, .size = (size_t)received});
+    } else if (errno == ENODEV || errno == ECONNABORTED) {
+        fuse_session_exit(session); /* unmounted */
+    } else {
+        require(errno == EAGAIN || errno == EINTR || errno == ENOENT, "/dev/fuse");
+    }
+    return received > 0;
+}
+
+/*
+ * Wakeups are most of this program's CPU time. While a new read could not start before the next completion anyway,
+ * arrivals therefore do not wake it. A write may then be seen up to BLIND_NS_MAX late. It counts as having arrived
+ * halfway through the sleep, which keeps the mean latency right.
+ */
 static void serve(struct fuse_session *session)
 {
-    struct fuse_buf buffer = {0};
     struct pollfd kernel = {.fd = fuse_session_fd(session), .events = POLLIN};
     require(fcntl(kernel.fd, F_SETFL, O_NONBLOCK) == 0, "fcntl");
     while (!fuse_session_exited(session)) {
@@ -255,18 +284,16 @@ static void serve(struct fuse_session *session)
         uint64_t writes_due_ns = complete_due(WRITES);
         uint64_t due_ns = reads_due_ns < writes_due_ns ? reads_due_ns : writes_due_ns;
         uint64_t began_ns = now_ns();
-        uint64_t wait_ns = later(due_ns, began_ns) - began_ns;
-        struct timespec wait = {.tv_sec = (time_t)(wait_ns / NS_PER_S), .tv_nsec = (long)(wait_ns % NS_PER_S)};
-        if (ppoll(&kernel, 1, due_ns == NEVER ? NULL : &wait, NULL) <= 0) {
-            continue;
-        }
-        int received = fuse_session_receive_buf(session, &buffer);
-        require(received >= 0 || received == -EAGAIN || received == -EINTR, "/dev/fuse");
-        if (received > 0) {
-            fuse_session_process_buf(session, &buffer);
+        if (due_ns <= disk.queues[READS].operations_free_ns && due_ns <= began_ns + BLIND_NS_MAX) {
+            sleep_until(due_ns, NULL);
+            do {
+                disk.arrived_ns = now_ns() - (later(due_ns, began_ns) - began_ns) / 2;
+            } while (receive(session));
+        } else if (sleep_until(due_ns, &kernel)) {
+            disk.arrived_ns = now_ns();
+            receive(session);
         }
     }
-    free(buffer.mem);
 }
 
 /*

@@ -30,8 +30,10 @@ MIB = 1 << 20
 SERVER = os.path.join(e2e.ROOT, "build", "slow_disk")
 MOUNT_OPTIONS = "loop,nobarrier,noinit_itable"  # a cloud disk has no cache to flush
 INODES = 8192
+REQUEST_KIB_MOST = 256  # as in Amazon's EBS
 PROBE_S, PROBE_BYTES, PROBE_DEPTH = 1, 4096, 16
-EXCESS_MOST, SHORTFALL_MOST, LATENCY_RATIO_MOST = 1.02, 0.95, 1.25
+CAP_EXCESS_MOST, DEVIATION_MOST = 1.02, 0.1
+OVERHEAD_MOST_MS = 0.15  # more than this comes from a busy machine
 
 
 class Speed(NamedTuple):
@@ -106,6 +108,7 @@ class SlowDisk:
         device = pathlib.Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").resolve()
         run("losetup", "--direct-io=on", f"/dev/{device.name}")  # otherwise the device has one request in flight
         self._set(device / "queue/read_ahead_kb", disks.CappedDisk.READ_AHEAD_KIB)
+        self._set(device / "queue/max_sectors_kb", REQUEST_KIB_MOST)
         self._set(device / "bdi/strict_limit", 1)
         self._at_end(f"echo {int((device / 'bdi/max_ratio').read_text())} >{device}/bdi/max_ratio")
         (device / "bdi/max_bytes").write_text(str(dirty_bytes))  # the kernel stores it as that ratio
@@ -135,7 +138,7 @@ class SlowDisk:
         """Drops all files from the page cache."""
         run("sync", "--file-system", str(self.place))
         for path in filter(pathlib.Path.is_file, self.place.rglob("*")):
-            with path.open("rb") as file:
+            with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
@@ -160,10 +163,16 @@ def measure(path: pathlib.Path) -> Speed:
     return Speed(probe(path, PROBE_BYTES, 1)[0], probe(path, PROBE_BYTES, PROBE_DEPTH)[1], probe(path, MIB, 2)[1])
 
 
-def is_too_fast(measured: Speed, speed: Speed) -> bool:
-    return measured.latency_ms < speed.latency_ms or any(got > cap * EXCESS_MOST for got, cap in zip(measured[1:], speed[1:]))
+def calibrated(disk: SlowDisk, path: pathlib.Path, speed: Speed) -> Speed:
+    """The limits with which a process sees this speed: the loop device, FUSE and their wakeups add to the server's latency."""
+    disk.limit(speed)
+    overhead_ms = probe(path, PROBE_BYTES, 1)[0] - speed.latency_ms
+    return speed._replace(latency_ms=speed.latency_ms - min(overhead_ms, OVERHEAD_MOST_MS))
 
 
-def is_too_slow(measured: Speed, speed: Speed) -> bool:
-    return (measured.latency_ms > speed.latency_ms * LATENCY_RATIO_MOST
-            or any(got < cap * SHORTFALL_MOST for got, cap in zip(measured[1:], speed[1:])))
+def exceeds_caps(measured: Speed, speed: Speed) -> bool:
+    return any(got > cap * CAP_EXCESS_MOST for got, cap in zip(measured[1:], speed[1:]))
+
+
+def is_close(measured: Speed, speed: Speed) -> bool:
+    return all(abs(got / wanted - 1) <= DEVIATION_MOST for got, wanted in zip(measured, speed))
