@@ -29,12 +29,13 @@ import slow_disk
 from bench import e2e, rpc
 from cold_cluster import Case, ColdCluster, Machine, anonymous_mib, database_of, image_of
 from comparison import positive
+from hot_pages import PAGE_BYTES, HotPages
 from replace import MB, say
 from results import DISK, Table, number
 from scan import NO_SCANS
 from slow_disk import CLOUD, MIB
 
-KIB = 1024
+KIB, GB = 1024, 1000 * MB
 CASES = {"1k": Case("10 GB of 1 KiB", 8_000_000, KIB), "10k": Case("10 GB of 10 KiB", 1_000_000, 10 * KIB),
          "small": Case("1 GB of 1 KiB", 800_000, KIB), "30g": Case("30 GB of 1 KiB, one node with 2 GiB", 24_000_000, KIB, 2048, 1)}
 DEFAULT_CASES = ("1k", "10k", "small")
@@ -45,10 +46,9 @@ CONNECTIONS, STREAMS = 20, 5
 CLIENTS, LISTS, PAGE_KEYS = CONNECTIONS * STREAMS, 32, 500
 LEASE_S = 5
 LOOK_S = 0.1
-WARM_UP_TURN_S, WARM_SHARE = 2, 0.95
 CRASH_LOAD_S = 3
 QUIET_S = 2
-HOT_SHARE, PAGE_BYTES = 0.25, 4096  # of a node's memory
+HOT_SHARE = 0.2  # of a node's memory
 BACKUP_DONE = "full copy written"  # in the log of the service
 
 Row = dict[str, str]
@@ -91,7 +91,6 @@ class Run:
         self.last_p99: dict[str, float] = {}
         self.copy_s = 0.0
         self.has_backup = False
-        self.hot_node: e2e.Node | None = None  # it has the hot set in its cache
 
     # ---- the bystander
 
@@ -118,26 +117,13 @@ class Run:
 
     # ---- reads and writes
 
-    def get(self, addresses: Sequence[str], keys: int, *more: object, seed: int = 0) -> dict[str, float]:
-        """Random gets among the first keys. Without a seed, they differ from all earlier ones."""
-        words = drive.ctl_words(",".join(addresses), "get", "--connections", CONNECTIONS, "--streams", STREAMS, "--key-count", keys, *more)
-        if seed:
-            words[words.index("--seed") + 1] = str(seed)
-        _, out, err = e2e.run(words, timeout_s=drive.LIMIT_S)
+    def get(self, addresses: Sequence[str], *more: object) -> dict[str, float]:
+        """Gets of random keys."""
+        _, out, err = e2e.run(drive.ctl_words(",".join(addresses), "get", "--connections", CONNECTIONS, "--streams", STREAMS,
+                                              "--key-count", self.case.keys, *more), timeout_s=drive.LIMIT_S)
         drive.expect(out.startswith("{"), f"bench get: {err}")
         said = json.loads(out)
         return said | {"requests": said["all"]}  # with those that completed after the duration
-
-    def warm_up(self) -> None:
-        """Random gets fill the nodes' memory, as in a cluster that has run for a while."""
-        def used_share() -> float:
-            return min(machine.used_share() for machine in self.system.machines)
-
-        began = time.monotonic()
-        with self.system.fast_disks():
-            while used_share() < WARM_SHARE and time.monotonic() - began < self.options.warm_up:
-                self.get(self.system.addresses, self.case.keys, "--duration", f"{WARM_UP_TURN_S}s")
-        say(f"warm-up: {used_share():.0%} of the memory is in use after {time.monotonic() - began:.0f} s")
 
     def rate(self, load: Callable[[], dict[str, float]], keys_per_request: int = 1) -> Row:
         with self.bystander() as row:
@@ -154,7 +140,11 @@ class Run:
                              list_keys=self.options.list_keys, seed=next(drive.SEEDS))
 
     def gets(self) -> Row:
-        return self.rate(lambda: self.get(self.system.addresses, self.case.keys, "--duration", f"{self.options.seconds}s"))
+        """The warm-up brings the interior pages of the B-trees into the cache, as in a cluster that has run for a while."""
+        with self.system.fast_disks():
+            self.get(self.system.addresses, "--duration", f"{self.options.warm_up}s")
+        say(f"after the warm-up, {min(machine.used_share() for machine in self.system.machines):.0%} of a node's memory is in use")
+        return self.rate(lambda: self.get(self.system.addresses, "--duration", f"{self.options.seconds}s"))
 
     def lists(self, clients: int = LISTS) -> Row:
         with self.go_load("cold-list", clients) as turn:
@@ -177,7 +167,6 @@ class Run:
         node.kill9()
         if evict:
             machine.disk.evict()
-            self.hot_node = None
         began = time.monotonic()
         self.system.start_node(self.system.nodes.index(node))
         while not replace.serves(node.client_address):
@@ -189,59 +178,50 @@ class Run:
 
     # ---- maintenance
 
-    def hot_misses(self, node: e2e.Node) -> float:
-        """Reads the hot set through this node, and returns its disk reads per 100 gets."""
-        keys = min(self.case.keys, round(self.case.memory_mib * MIB * HOT_SHARE / max(PAGE_BYTES, self.case.value_bytes)))
+    def heat(self, node: e2e.Node, machine: Machine) -> HotPages:
+        """Empties the machine's page cache, and lets random gets fill a part of it. Each needs an index page and the value."""
+        machine.disk.evict()
+        gets = round(self.case.memory_mib * MIB * HOT_SHARE / (PAGE_BYTES + max(PAGE_BYTES, self.case.value_bytes)))
         with self.system.fast_disks():
-            meter = Meter(self.system, [self.system.machines[self.system.nodes.index(node)]])
-            said = self.get([node.client_address], keys, "--serializable", "--requests", keys, seed=1)
-            meter.stop()
-        drive.expect(said["failed"] == 0, "gets of the hot set failed")
-        return 100 * meter.reads / keys
+            self.get([node.client_address], "--serializable", "--requests", gets)
+        return HotPages(database_of(node))
 
-    def heat(self, node: e2e.Node) -> None:
-        """The kernel protects a page from its second use on. The third pass shows what a step without any effect would."""
-        if self.hot_node is not node:
-            misses = [self.hot_misses(node) for _ in range(3)]
-            say(f"hot set of {node.name}: {', '.join(map(number, misses))} disk reads per 100 gets in three passes")
-            self.hot_node = node
-
-    def watch(self, what: str, words: Sequence[str], machines: Sequence[Machine], last_words: str = "") -> Row:
+    def watch(self, what: str, words: Sequence[str], machines: Sequence[Machine], last_words: str = "",
+              meanwhile: Callable[[], None] = lambda: None) -> Row:
         """Runs a command beside the bystander until it exits or logs `last_words`. Only the disks of `machines` count."""
+        def is_done(process: subprocess.Popen[bytes]) -> bool:
+            return process.poll() is not None or (bool(last_words) and last_words in log.read_text())
+
         log = pathlib.Path(self.system.directory, f"{what}.log")
         with log.open("w") as output, self.bystander() as row:
-            meter = Meter(self.system, machines)
+            meter, end = Meter(self.system, machines), time.monotonic() + self.options.patience
             with started_in_group(words, output) as process:
-                is_done = self.wait(process, meter, lambda: bool(last_words) and last_words in log.read_text())
-                used = meter.stop()
-                drive.expect(not process.poll(), f"{what}: exit code {process.returncode}: {log.read_text()[-1000:]}")
-            if is_done and what == "copy":
+                while not is_done(process) and time.monotonic() < end:
+                    meter.sample(process.pid)
+                    self.check_free_space()
+                    meanwhile()
+                    time.sleep(LOOK_S)
+                used, in_time = meter.stop(), is_done(process)
+                drive.expect(not process.poll(), f"exit code {process.returncode}: {log.read_text()[-1000:]}")
+            if in_time and what == "copy":
                 self.copy_s = meter.seconds
-            row["duration (s)"] = number(meter.seconds) if is_done else self.over()
+            row["duration (s)"] = number(meter.seconds) if in_time else self.over()
             if self.copy_s:
-                row["duration / copy"] = ("" if is_done else "over ") + number(meter.seconds / self.copy_s)
+                row["duration / copy"] = ("" if in_time else "over ") + number(meter.seconds / self.copy_s)
             row |= {**used, "tool MiB": f"{meter.tool_mib:.0f}"}
         return row
 
-    def wait(self, process: subprocess.Popen[bytes], meter: Meter, is_done: Callable[[], bool]) -> bool:
-        """False: the time limit has passed."""
-        end = time.monotonic() + self.options.patience
-        while process.poll() is None and not is_done():
-            if time.monotonic() > end:
-                return False
-            meter.sample(process.pid)
-            for place in (self.system.directory, self.archive):
-                drive.expect(shutil.disk_usage(place).free > self.options.reserve * 1000 * MB, f"the disk of {place} is nearly full")
-            time.sleep(LOOK_S)
-        return True
+    def check_free_space(self) -> None:
+        for place in (self.system.directory, self.archive):
+            drive.expect(shutil.disk_usage(place).free > self.options.reserve * GB, f"the disk of {place} is nearly full")
 
     def maintain(self, what: str, command: Callable[[e2e.Node], Sequence[str]], on_all: bool = False, last_words: str = "") -> Row:
-        """Runs a command on the leader's machine, and then reads the hot set there. on_all: it makes all nodes work."""
+        """Runs a command on the leader's machine, which has a hot set. on_all: it makes all nodes work."""
         node, machine = self.system.leader()
-        self.heat(node)
         self.configure(node)
-        row = self.watch(what, [*machine.words, *command(node)], [] if on_all else [machine], last_words)
-        row["hot set: reads per 100 gets"] = number(self.hot_misses(node))
+        with contextlib.closing(self.heat(node, machine)) as hot:
+            row = self.watch(what, [*machine.words, *command(node)], [] if on_all else [machine], last_words, hot.touch)
+            row |= {"hot set (MiB)": f"{len(hot.pages) * PAGE_BYTES / MIB:.0f}", "hot set kept (%)": f"{100 * hot.cached_share():.0f}"}
         if row["duration (s)"] == self.over():
             self.restart_all()
         return row
@@ -263,16 +243,16 @@ class Run:
         return self.maintain("count", lambda node: self.ctl(node, "get", "bench/", "--prefix", "--count-only"))
 
     def copy(self) -> Row:
-        def command(node: e2e.Node) -> list[str]:
-            copies.append(pathlib.Path(node.data_dir).with_name("copy"))
-            return ["dd", f"if={database_of(node)}", f"of={copies[0]}", "bs=1M", "conv=fsync", "status=none"]
-
-        copies: list[pathlib.Path] = []
+        """Without a hot set, because scattered pages in the cache would split its reads into smaller ones."""
+        node, machine = self.system.leader()
+        copy = machine.disk.place / "copy"
+        machine.disk.evict()
         try:
-            return self.maintain("copy", command)
+            return self.watch("copy", [*machine.words, "dd", f"if={database_of(node)}", f"of={copy}", "bs=1M", "conv=fsync"], [machine])
         finally:
-            for copy in copies:
+            with self.system.fast_disks():
                 copy.unlink(missing_ok=True)
+                machine.disk.evict()
 
     def check(self) -> Row:
         return self.maintain("check", lambda node: self.ctl(node, "check"), on_all=True)
@@ -298,7 +278,7 @@ class Run:
             machine, node = Machine(stack, self.system.image, self.case.memory_mib), e2e.Node(self.system.cluster, "restored")
             machine.store.unlink()
             machine.disk.evict()
-            machine.disk.limit(CLOUD)
+            machine.disk.limit(self.system.speed)
             machine.host(node)
             self.configure(node, [node])
             return self.watch("restore", [*machine.words, e2e.HOLDFASTCTL, "backup", "restore", "-f", node.config_path], [machine])
@@ -322,7 +302,7 @@ LOADS: dict[str, Step] = {
     "idle": ("no load", Run.idle), "gets": (f"{CLIENTS} readers", Run.gets), "lists": (f"{LISTS} lists", Run.lists),
     "list": ("one list", lambda run: run.lists(1)), "swap": ("compare-and-put", Run.swaps)}
 RESTARTS: dict[str, Step] = {
-    "crash": ("restart after `kill -9`", Run.crash), "reboot": ("the same without page cache", lambda run: run.crash(evict=True))}
+    "crash": ("restart after `kill -9`", Run.crash), "reboot": ("restart without page cache", lambda run: run.crash(evict=True))}
 MAINTENANCE: dict[str, Step] = {
     "copy": ("plain copy", Run.copy), "count": ("count of all keys", Run.count), "check": ("`check`", Run.check),
     "hash": ("`hash`", Run.hash), "backup": ("full backup", Run.backup), "verify": ("`backup verify`", Run.verify),
@@ -337,25 +317,27 @@ def as_table(title: str, rows: dict[str, Row]) -> Table:
 
 
 def measure(name: str, case: Case, image: pathlib.Path, options: argparse.Namespace) -> tuple[list[Table], list[str]]:
-    """Returns the tables, and the reasons why they are incomplete or unreliable."""
+    """Returns the tables, and the failures of steps."""
     def show(what: str, row: Row) -> Row:
         say(f"{name}, {what}: " + "; ".join(f"{column} {cell}" for column, cell in row.items()))
         return row
 
     rows: dict[str, Row] = {}
+    problems = []
     with contextlib.ExitStack() as stack:
         archive = stack.enter_context(tempfile.TemporaryDirectory(prefix="holdfast-archive-", dir=options.archive))
         system = ColdCluster(stack, case, image, options.settings)
         stack.callback(replace.keep_logs, system, options.logs, name)
         speed = slow_disk.measure(database_of(system.nodes[0]))
-        setup = show("setup", {"kv.db (MB)": number(system.file_bytes / MB), "RAM (MiB)": f"{case.memory_mib:,}",
+        setup = show("setup", {"keys": f"{case.keys:,}", "kv.db (MB)": number(system.file_bytes / MB), "RAM (MiB)": f"{case.memory_mib:,}",
                                **dict(zip(("read latency (ms)", "read IOPS", "read MiB/s"), map(number, speed)))})
-        drive.expect(not slow_disk.is_too_fast(speed, CLOUD), "the limits of the disk do not hold")
-        problems = ["the disk was slower than specified"] if slow_disk.is_too_slow(speed, CLOUD) else []
+        drive.expect(not slow_disk.exceeds_caps(speed, CLOUD), "the caps of the disk do not hold")
+        if not slow_disk.is_close(speed, CLOUD):
+            drive.expect(not options.write, "the disk does not have the specified speed; repeat on a quiet machine")
+            say("the disk does not have the specified speed, probably because the machine is busy")
         system.start_all()
         say(f"{name}: nodes {', '.join(f'{node.client_address} (pid {node.pid})' for node in system.nodes)}")
         run = Run(system, archive, options)
-        run.warm_up()
         for step in options.steps:
             try:
                 rows[step] = show(step, STEPS[step][1](run))
@@ -374,13 +356,14 @@ def run_case(name: str, stores: pathlib.Path, options: argparse.Namespace) -> li
     case = CASES[name]
     if options.quick:
         case = case._replace(title=f"a twentieth of {case.title}", keys=case.keys // QUICK_DIVISOR, memory_mib=QUICK_MEMORY_MIB)
-    image = image_of(case, stores)
+    case = case._replace(keys=options.keys or case.keys, memory_mib=options.memory or case.memory_mib)
+    image = image_of(case, stores, options.reserve * GB)
     if options.fill:
         return []
     record = bench.Record(f"cold {name}", f"--seconds {options.seconds} --warm-up {options.warm_up} --list-keys {options.list_keys}")
     time.sleep(QUIET_S)  # kernel threads serve the disks and would count as other work, so that is measured only now
     with record.foreign.paused():
-        tables, problems = measure(name, case._replace(memory_mib=options.memory or case.memory_mib), image, options)
+        tables, problems = measure(name, case, image, options)
     if options.write and record.is_busy():
         problems.append("the machine was busy")
     record.report(tables, options.write and not problems)
@@ -406,9 +389,10 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--stores", type=pathlib.Path, metavar="DIRECTORY", help="keep the filled stores there, and reuse them")
     parser.add_argument("--fill", action="store_true", help="only fill the stores")
     parser.add_argument("--seconds", type=positive, help="of each load (12; with --quick, 6)")
-    parser.add_argument("--warm-up", type=positive, metavar="SECONDS", help="the most time for filling the caches (30; with --quick, 10)")
+    parser.add_argument("--warm-up", type=positive, metavar="SECONDS", help="of gets on unlimited disks (15; with --quick, 6)")
     parser.add_argument("--patience", type=positive, default=600, metavar="SECONDS", help="give up a timed step after this time (600)")
     parser.add_argument("--list-keys", type=positive, default=10000, metavar="KEYS", help=f"in a list; a multiple of {PAGE_KEYS} (10000)")
+    parser.add_argument("--keys", type=positive, help="in the store, in place of the case's")
     parser.add_argument("--memory", type=positive, metavar="MIB", help="of each node, in place of the case's")
     parser.add_argument("--settings", default=SETTINGS, metavar="TEXT", help="for the nodes' configuration, in place of: %(default)s")
     parser.add_argument("--archive", metavar="DIRECTORY", help="put the backup archive there, not in TMPDIR; not on a tmpfs")
@@ -418,14 +402,16 @@ def read_options() -> argparse.Namespace:
     options = parser.parse_args()
     options.only = list(dict.fromkeys(options.only or DEFAULT_CASES[:1 if options.quick else None]))
     options.seconds = options.seconds or (6 if options.quick else 12)
-    options.warm_up = options.warm_up or (10 if options.quick else 30)
+    options.warm_up = options.warm_up or (6 if options.quick else 15)
     if os.geteuid() != 0:
         parser.error("control groups and mounts need root")
     if options.list_keys % PAGE_KEYS:
         parser.error(f"--list-keys must be a multiple of {PAGE_KEYS}")
+    if options.keys and options.keys < max(options.list_keys, CLIENTS):
+        parser.error("--keys: too few for a list")
     if options.fill and not options.stores:
         parser.error("--fill needs --stores")
-    if options.write and (options.quick or options.memory or options.settings != SETTINGS):
+    if options.write and (options.quick or options.keys or options.memory or options.settings != SETTINGS):
         parser.error("--write: the page needs the sizes and settings of the cases")
     return options
 

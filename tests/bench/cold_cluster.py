@@ -23,6 +23,7 @@ import control_groups
 
 STORE = "store.db"  # in the root of an image
 IMAGE_RATIO, IMAGE_SPARE_BYTES = 6, 4 << 30  # an image is sparse, and has space for the temporary files of a restore
+FILE_RATIO = 1.5  # an upper bound for the size of kv.db over that of its values
 DIRTY_SHARE = 0.2  # of a machine's memory; the default of vm.dirty_ratio
 
 
@@ -34,10 +35,12 @@ class Case(NamedTuple):
     nodes: int = 3
 
 
-def image_of(case: Case, directory: pathlib.Path) -> pathlib.Path:
+def image_of(case: Case, directory: pathlib.Path, reserve_bytes: int) -> pathlib.Path:
     """A disk image with the case's store. It is filled only if the directory does not have it yet."""
     image = directory / f"{case.keys}x{case.value_bytes}.img"
     if not image.exists():
+        needed = case.keys * case.value_bytes * FILE_RATIO + reserve_bytes
+        drive.expect(shutil.disk_usage(directory).free > needed, f"{directory} needs {needed / 1e9:.0f} GB of free space")
         replace.say(f"filling {image}")
         with slow_disk.new_image(image, case.keys * case.value_bytes * IMAGE_RATIO + IMAGE_SPARE_BYTES) as root:
             try:
@@ -86,7 +89,7 @@ def database_of(node: e2e.Node) -> pathlib.Path:
 
 class ColdCluster(bench.Holdfast):
     """
-    The nodes of a case, started with an empty page cache.
+    The nodes of a case, stopped and with an empty page cache.
 
     Sending the store to each node would take minutes. So the cluster forms with one key at the store's last revision,
     and each node then adopts the store on its own disk.
@@ -111,7 +114,12 @@ class ColdCluster(bench.Holdfast):
             shutil.move(formed, node.data_dir)
             growth.adopt_keys(str(database_of(node)), str(machine.store))
             machine.disk.evict()
-            machine.disk.limit(CLOUD)
+        self.speed = slow_disk.calibrated(self.machines[0].disk, database_of(self.nodes[0]), CLOUD)
+        self.limit_disks(self.speed)
+
+    def limit_disks(self, speed: slow_disk.Speed) -> None:
+        for machine in self.machines:
+            machine.disk.limit(speed)
 
     def start_all(self) -> None:
         for index in range(len(self.nodes)):
@@ -125,8 +133,8 @@ class ColdCluster(bench.Holdfast):
     @contextlib.contextmanager
     def fast_disks(self) -> Iterator[None]:
         """Lifts the limits of the disks, for work that is not timed."""
-        for machine in self.machines:
-            machine.disk.limit(UNLIMITED)
-        yield
-        for machine in self.machines:
-            machine.disk.limit(CLOUD)
+        self.limit_disks(UNLIMITED)
+        try:
+            yield
+        finally:
+            self.limit_disks(self.speed)

@@ -194,6 +194,23 @@ def replacement(block: Block) -> str:
     return table(("Store size, RAM per node", *figures), rows)
 
 
+def cold(block: Block) -> str:
+    """Empty while no case is stored."""
+    parts = {"loads": ("Load", {"Keys/s": "keys/s", "Reads per key": "reads per key", "Read IOPS used (%)": "read IOPS (%)",
+                                "Put p50 (ms)": "put p50 (ms)", "Put p99 (ms)": "put p99 (ms)", "Get p99 (ms)": "read p99 (ms)",
+                                "Leases lost": "leases lost"}),
+             "maintenance": ("Task", {"Duration (s)": "duration (s)", "Relative to copy": "duration / copy",
+                                      "Put p99 (ms)": "put p99 (ms)", "Node memory (MiB)": "node MiB", "Tool memory (MiB)": "tool MiB",
+                                      "Hot set kept (%)": "hot set kept (%)"})}
+    tables = []
+    for title, (heading, figures) in parts.items():
+        rows = [[f"{case}: {step}", *(row.get(figure, "") for figure in figures.values())]
+                for run in block.runs if run.startswith("cold ") and title in block.runs[run]["tables"]
+                for case in block.rows(run, "setup") for step, row in block.rows(run, title).items()]
+        tables += [table((heading, *figures), rows)] if rows else []
+    return "\n\n".join(tables)
+
+
 def scale_out(block: Block) -> str:
     small = block.rows("capacity", "puts per second")
     baseline = small["3 machines, partitions: 0"]["at any node"]
@@ -230,7 +247,7 @@ def sizing(block: Block) -> str:
 PAGES: dict[str, Sequence[Callable[[Block], str]]] = {
     "README.md": (timeline, headline),
     "docs/benchmarks.md": (throughput, file_sizes, goodput, losses, round_trips, capped_disk, tail, timeline, faults, footprint,
-                           replacement, scale_out, backups),
+                           replacement, cold, scale_out, backups),
     "docs/install.md": (sizing,)}
 
 
@@ -246,6 +263,8 @@ def outdated() -> dict[pathlib.Path, str]:
         for generate in generators:
             block = Block(runs, page)
             body = generate(block)
+            if not body:
+                continue
             files[page] = document.with_section(files[page], f"<!-- {generate.__name__} begins -->", f"<!-- {generate.__name__} ends -->",
                                                 f"\n{body}\n\n{block.caption(body)}\n")
             files |= block.images
