@@ -55,12 +55,16 @@ Row = dict[str, str]
 
 
 class Meter:
-    """Counts disk reads and CPU time from its creation, and samples the anonymous memory of processes."""
+    """Counts disk reads and CPU time from its creation, and samples anonymous memory and disk space."""
 
     def __init__(self, system: ColdCluster, machines: Sequence[Machine] = ()) -> None:
         self.system, self.disks = system, [machine.disk for machine in machines or system.machines]
         self.node_mib = self.tool_mib = 0.0
+        self.used_at_first = self.used_most = self._used_bytes()
         self.before = self._counters()
+
+    def _used_bytes(self) -> int:
+        return max(shutil.disk_usage(disk.place).used for disk in self.disks)
 
     def _counters(self) -> list[float]:
         idle, waiting = pathlib.Path("/proc/stat").read_text().split()[4:6]
@@ -72,6 +76,7 @@ class Meter:
             drive.expect(node.alive(), f"{node.name} has exited with code {node.process.returncode}: {node.log_text()[-1000:]}")
         self.node_mib = max(self.node_mib, *map(anonymous_mib, self.system.pids))
         self.tool_mib = max(self.tool_mib, anonymous_mib(tool_pid))
+        self.used_most = max(self.used_most, self._used_bytes())
 
     def stop(self) -> Row:
         self.sample()
@@ -208,7 +213,8 @@ class Run:
             row["duration (s)"] = number(meter.seconds) if in_time else self.over()
             if self.copy_s:
                 row["duration / copy"] = ("" if in_time else "over ") + number(meter.seconds / self.copy_s)
-            row |= {**used, "tool MiB": f"{meter.tool_mib:.0f}"}
+            row |= {**used, "tool MiB": f"{meter.tool_mib:.0f}",
+                    "extra disk (MB)": f"{(meter.used_most - meter.used_at_first) / MB:,.0f}"}
         return row
 
     def check_free_space(self) -> None:
@@ -261,6 +267,7 @@ class Run:
         return self.maintain("hash", lambda node: self.ctl(node, "hash"), on_all=True)
 
     def backup(self) -> Row:
+        """The archive is not on the node's disk, and has no limits."""
         row = self.maintain("backup", lambda node: [e2e.HOLDFASTCTL, "backup", "run", "-f", node.config_path], last_words=BACKUP_DONE)
         self.has_backup = row["duration (s)"] != self.over()
         return row
