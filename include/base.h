@@ -70,6 +70,7 @@ MIN_MAX_DEFINE(ullong, unsigned long long)
     X(ERR_DISK_FULL, "no space left on the disk")                                         \
     X(ERR_CORRUPT, "database file is corrupt")                                            \
     X(ERR_BUSY_FILE, "database file is locked by another process")                        \
+    X(ERR_COLD, "a page is not cached")                                                   \
     X(ERR_IN_USE, "data directory is used by another process")                            \
     X(ERR_FOREIGN_WRITE, "database file was written by another process")                  \
     X(ERR_CONFIG, "configuration error")                                                  \

@@ -62,6 +62,15 @@ void kv_prefetch(const struct kv *kv, const struct entry *entries, size_t count)
 void kv_prefetch_keys(const struct kv *kv, const struct view *keys, size_t count);
 bool kv_cache_is_full(const struct kv *kv);
 
+/* Whether lookups have needed the disk lately. */
+bool kv_is_cold(const struct kv *kv);
+/* Finds pages that the next entries will need and the kernel has not cached; the caller owns *missing. Returns how many
+ * of the first entries need none. origin: of the entries whose results are wanted. It changes nothing. */
+size_t kv_look_ahead(struct kv *kv, const struct entry *const *entries, size_t count, uint64_t origin,
+                     struct extents *missing);
+/* The file that such extents refer to; borrowed. */
+const char *kv_file_path(const struct kv *kv);
+
 /*
  * Applies one entry of any type. NOOP and CONFIG only move applied_index; the next batch also writes a CONFIG to the
  * members table.
@@ -98,6 +107,10 @@ struct kv_read *kv_read_start(struct kv *kv, struct query **query);
 /* Reads at most rows_max rows. *done: the result is complete (its error field may be set). Returns OK or a fatal store
  * error. */
 MUST_USE enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bool *done);
+/* Like kv_read_step, but it does not wait for the disk. ERR_COLD: the caller owns *missing, and should step again when
+ * those pages are cached. */
+MUST_USE enum err kv_read_try(struct kv *kv, struct kv_read *read, uint64_t rows_max, bool *done,
+                              struct extents *missing);
 /*
  * A range whose answer is too large to be held at once is returned in parts, all as of its first revision. kv_read_step
  * says `done` when a part is complete, kv_read_part takes it, and kv_read_step continues with the next. kv_read_finish

@@ -9,6 +9,7 @@
 #define HOLDFAST_KV_TABLE_H
 
 #include "base.h"
+#include "extents.h"
 #include "membership.h"
 #include "store.h"
 #include "system_rows.h"
@@ -226,6 +227,24 @@ bool kv_reader_is_open(const struct kv_reader *r);
 /* Marks the file as damaged (kv_check.h). *reason is replaced if the reader has found the damage itself; then it is
  * borrowed from the reader. ERR_IO, ERR_DISK_FULL. */
 MUST_USE enum err kv_reader_mark_damaged(const struct kv_reader *r, const char **reason);
+/* Sets how the following reads treat uncached pages, and returns the previous setting. */
+enum on_miss kv_reader_on_miss(struct kv_reader *r, enum on_miss on_miss);
+/* Like kv_reader_on_miss with MISS_IS_NOTED. waits: how often the same query has waited for the disk before. */
+void kv_reader_begin_attempt(struct kv_reader *r, uint32_t waits);
+/* Returns to MISS_WAITS. The caller owns the extents, which are empty if no read has missed. */
+struct extents kv_reader_end_attempt(struct kv_reader *r);
+/* Whether the attempt has noted any miss, and as many as it can. */
+bool kv_reader_has_missed(const struct kv_reader *r);
+bool kv_reader_has_enough_misses(const struct kv_reader *r);
+/* Whether reads have missed the cache lately. */
+bool kv_reader_is_cold(const struct kv_reader *r);
+/* The disk reads that misses have caused so far. */
+uint64_t kv_reader_misses(const struct kv_reader *r);
+/* Borrowed. */
+const char *kv_reader_path(const struct kv_reader *r);
+/* Starts to read a row of `history` from the disk, and does not wait. The next read reports any error. */
+void kv_reader_prefetch(struct kv_reader *r, uint64_t change);
+
 /* Rows are checked against their checksums, and are valid until the next call on the reader. ERR_NOT_FOUND, ERR_IO,
  * ERR_CORRUPT. */
 MUST_USE enum err kv_reader_current(struct kv_reader *r, struct view key, struct kv_current *out);

@@ -125,6 +125,14 @@ static inline bool query_needs_stamp(const struct query *q)
     return q->kind == QUERY_LEASE_RENEW || q->kind == QUERY_LEASE_SHARED;
 }
 
+static inline bool query_passes_filter(const struct query *q, int64_t mod_revision, int64_t create_revision)
+{
+    return (q->max_mod_revision == 0 || mod_revision <= q->max_mod_revision) &&
+           (q->min_mod_revision == 0 || mod_revision >= q->min_mod_revision) &&
+           (q->max_create_revision == 0 || create_revision <= q->max_create_revision) &&
+           (q->min_create_revision == 0 || create_revision >= q->min_create_revision);
+}
+
 /* Whether the answer may be large. If not, it has at most one key. */
 static inline bool query_may_be_large(const struct query *q)
 {

@@ -36,6 +36,7 @@
 #include "data_dir.h"
 #include "store/writeback.h"
 #include "usage/holdfastd.h"
+#include "node/table/fetch_actor.h"
 #include "store/read_hook.h"
 
 #include <dirent.h>
@@ -58,7 +59,7 @@
 #define LISTEN_RETRY_S        1
 #define START_TIMEOUT_US      (600 * UINT64_C(1000000)) /* TimeoutStartSec of the unit */
 #define DATABASES_DESCRIPTORS 40 /* nine connections at most, their -wal and -shm, the mark, the lock */
-#define GROUP_DESCRIPTORS     14 /* of each data group: six connections with their -wal, and two -shm */
+#define GROUP_DESCRIPTORS     15 /* of each data group: six connections with their -wal, two -shm, and fetch's */
 
 /* ---- limits ------------------------------------------------------------------------------------------ */
 
@@ -92,7 +93,7 @@ static uint64_t apply_limits(struct config *config, struct limits *limits)
         .waiting_output_bytes = mem_cut(CONNECTIONS_WAITING_BYTES, config->memory.cut_permille),
         .databases_descriptors = DATABASES_DESCRIPTORS,
         .replica_descriptors = GROUP_DESCRIPTORS,
-        .shared_threads = GROUP_ROLES + 6, /* and those of groups, relay, multi, password, audit and certificates */
+        .shared_threads = GROUP_ROLES + 7, /* and groups, relay, multi, fetch, password, audit and certificates */
         .watch_changes_bytes = WATCH_CHANGES_BYTES_MAX,
         .keepalive_bytes = KEEPALIVES_WAITING_MAX * KEEPALIVE_WAITING_BYTES,
         .renewal_bytes = RENEWALS_MAX * sizeof(struct renewal),
@@ -170,6 +171,7 @@ static void create_clients(struct daemon *d)
         d->actors.clients[i] = client_actor_create(&settings);
     }
     d->actors.checking_count = d->actors.client_count;
+    d->actors.fetch = fetch_actor_create();
     d->actors.password = password_actor_create(&d->token_keys, d->config.auth.bcrypt_cost);
 
     const struct relay_actor_settings relay = {.client_index = d->actors.client_count++,
@@ -317,6 +319,7 @@ static void start(struct daemon *d)
     actor_start_on_demand(a->batcher);
     actor_start_on_demand(a->relay);
     actor_start_on_demand(a->multi);
+    actor_start_on_demand(a->fetch);
     actor_start(a->timer);
     actor_start(a->flush);
     actor_start(a->snapshot);
@@ -392,6 +395,7 @@ static void stop(struct daemon *d)
     }
     stop_and_join(a->log);
     stop_role(d, GROUP_APPLY);
+    stop_and_join(a->fetch);
     stop_role(d, GROUP_SNAPSHOT);
     stop_role(d, GROUP_WATCH);
     stop_role(d, GROUP_FLUSH);
@@ -422,6 +426,7 @@ static void destroy(struct daemon *d)
         actor_destroy(a->peers[i]);
     }
     actor_destroy(a->log);
+    actor_destroy(a->fetch);
     for (size_t i = 0; i < d->groups.count; i++) {
         for (enum group_role role = GROUP_APPLY; role < GROUP_ROLES; role++) {
             actor_destroy(group_actor_of(&d->groups.items[i], role));

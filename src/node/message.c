@@ -65,6 +65,13 @@ void release_apply_entries(struct msg *m)
     entries_free(&apply->entries);
 }
 
+void release_fetch_job(struct msg *m)
+{
+    struct fetch_job *job = (struct fetch_job *)m;
+    mem_free(job->path);
+    mem_free(job->extents.items);
+}
+
 void release_flush_batch(struct msg *m)
 {
     struct flush_batch *flush = (struct flush_batch *)m;

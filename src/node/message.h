@@ -695,7 +695,8 @@ enum apply_kind {
     /* struct msg; flush -> apply: a full disk or a lock holds up the batch. Sent once. APPLY_FLUSHED follows if the
      * stall ends. */
     APPLY_FLUSH_STALLED,
-    APPLY_LOGGED, /* struct log_sequence */
+    APPLY_LOGGED,  /* struct log_sequence */
+    APPLY_FETCHED, /* struct fetch_job */
 };
 
 /* raft -> apply: a majority has another state than this replica had at this index. Treat kv.db as damaged. */
@@ -1209,6 +1210,25 @@ struct client_wall_clock {
     struct msg base;
     uint64_t offset_us;
 };
+
+/* ---- to fetch ----------------------------------------------------------------------------------- */
+
+enum fetch_kind { FETCH_PAGES = 790 };
+
+/* The most urgent comes first. All later entries wait for an entry, and a get should not wait for whole lists. */
+enum fetch_urgency { FETCH_FOR_ENTRIES, FETCH_FOR_SHORT_READ, FETCH_FOR_LONG_READ, FETCH_URGENCIES };
+
+/* apply -> fetch -> apply (APPLY_FETCHED): load these parts of a kv.db into the kernel's page cache. */
+struct fetch_job {
+    struct msg base;
+    enum fetch_urgency urgency;
+    uint64_t number;      /* identifies the read that waits */
+    uint64_t deadline_us; /* do not begin after this time */
+    char *path;
+    struct extents extents;
+    bool has_failed; /* in the response: a read has failed */
+};
+void release_fetch_job(struct msg *m);
 
 /* ---- to password -------------------------------------------------------------------------------- */
 

@@ -25,6 +25,7 @@ struct node_actors {
 
     struct actor *first_raft; /* the raft actor of group 0; NULL: this is group 0 */
     struct actor *timer, *log;
+    struct actor *fetch; /* NULL in some tests: apply then waits for the disk itself */
     /* Starts and ends the replicas of data groups. It is NULL only in tests and simulations that have none. */
     struct actor *groups;
     /* Serves requests that concern several groups. For the groups it is one more client, so it is

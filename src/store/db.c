@@ -75,6 +75,9 @@ enum err db_damaged(struct db *db, const char *format, ...)
 
 enum err db_error(struct db *db, int rc, const char *what)
 {
+    if (rc == PAGE_CACHE_MISS && db->shim != NULL && db->shim->cold.on_miss != MISS_WAITS) {
+        return ERR_COLD;
+    }
     enum err error = vfs_no_room(rc) ? ERR_DISK_FULL : error_of(rc);
     if (rc == SQLITE_READONLY && db->figures.commits > 0) { /* only a changed byte of the header forbids writing now */
         error = ERR_CORRUPT;
@@ -169,6 +172,20 @@ enum err db_step(struct db *db, sqlite3_stmt *statement, bool *row)
     }
     *row = rc == SQLITE_ROW;
     return OK;
+}
+
+enum err db_prefetch(struct db *db, sqlite3_stmt *statement)
+{
+    struct cold_reads *cold = &db->shim->cold;
+    bool row = false;
+    ASSERT(sqlite3_stmt_readonly(statement)); /* a miss in any other statement would end the transaction */
+    ASSERT(cold->on_miss == MISS_WAITS);
+    cold_reads_count_hit(cold);
+    cold->on_miss = MISS_STARTS_READ;
+    enum err error = db_step(db, statement, &row);
+    cold->on_miss = MISS_WAITS;
+    db_done(statement);
+    return error == ERR_COLD ? OK : error;
 }
 
 void db_done(sqlite3_stmt *statement)

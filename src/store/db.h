@@ -156,8 +156,8 @@ char *db_path_with(const char *path, const char *suffix);
 MUST_USE enum err db_files_remove(const char *path);
 
 /*
- * Maps an SQLite result code to an error. ERR_BUSY_FILE and ERR_DISK_FULL leave the handle usable, and any other error
- * marks it as failed. Errors are logged, except that ERR_BUSY_FILE is not, and damage is only noted as by db_damaged.
+ * Maps an SQLite result code to an error. ERR_BUSY_FILE, ERR_COLD and ERR_DISK_FULL leave the handle usable, and any other error
+ * marks it as failed. Errors are logged, except that the first two are not, and damage is only noted as by db_damaged.
  */
 MUST_USE enum err db_error(struct db *db, int rc, const char *what);
 /* The error for each further call on a failed handle: ERR_CORRUPT if damage made it fail, otherwise ERR_IO. So damage
@@ -182,6 +182,8 @@ MUST_USE enum err db_run(struct db *db, sqlite3_stmt *statement);
 /* Steps; *row tells whether there is a row. The caller resets the statement with db_done. */
 MUST_USE enum err db_step(struct db *db, sqlite3_stmt *statement, bool *row);
 void db_done(sqlite3_stmt *statement);
+/* Runs a SELECT up to its first row or its first uncached page, whose read it starts. Errors are those of db_step. */
+MUST_USE enum err db_prefetch(struct db *db, sqlite3_stmt *statement);
 
 /* Binds without a copy: the value must stay valid until the statement is reset. An empty view is an empty blob, not
  * NULL. */

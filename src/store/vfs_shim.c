@@ -44,6 +44,9 @@ static int shim_read(sqlite3_file *file, void *out, int size, sqlite3_int64 offs
     if (s->ahead.file == base_of(file)) {
         return read_ahead_read(&s->ahead, out, size, offset);
     }
+    if (s->cold.is_enabled) {
+        return cold_reads_read(&s->cold, base_of(file), base_of(file) == s->wal, out, size, (uint64_t)offset);
+    }
     return CALL_BASE(xRead, file, out, size, offset);
 }
 
@@ -109,6 +112,7 @@ static int shim_close(sqlite3_file *file)
     struct vfs_shim *s = shim_of(file);
     ASSERT(s->gather.file == NULL && s->slices.wal == NULL);
     read_ahead_end(&s->ahead);
+    cold_reads_on_close(&s->cold);
     sqlite3_file **slot = base_of(file) == s->wal ? &s->wal : &s->database;
     *slot = NULL;
     return base_of(file)->pMethods->xClose(base_of(file));

@@ -10,6 +10,7 @@
 #define HOLDFAST_STORE_VFS_SHIM_H
 
 #include "checkpoint_slices.h"
+#include "cold_reads.h"
 #include "read_ahead.h"
 #include "write_gather.h"
 
@@ -27,6 +28,7 @@ struct vfs_shim {
     sqlite3_file *database, *wal; /* the base's files; NULL: not open */
     struct vfs_image image;
     struct checkpoint_slices slices;
+    struct cold_reads cold;
     struct read_ahead ahead;
     struct write_gather gather;
 };

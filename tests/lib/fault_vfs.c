@@ -2,6 +2,8 @@
 /* fault_vfs.c: see fault_vfs.h. Every method calls the one of the host's file, which follows the struct in memory. */
 #include "fault_vfs.h"
 
+#include "store/page_cache.h"
+
 #include <errno.h>
 #include <signal.h>
 #include <sqlite3.h>
@@ -24,6 +26,7 @@ static struct {
     int code;
     int system_errno;
     enum fault_then then;
+    uint64_t misses_one_in, random;
 } shim;
 
 static bool ends_with(const char *path, const char *suffix)
@@ -126,6 +129,10 @@ static int fault_check_reserved(sqlite3_file *file, int *out)
 
 static int fault_control(sqlite3_file *file, int op, void *argument)
 {
+    if (op == PAGE_CACHE_CONTROL_LACKS && shim.misses_one_in != 0) {
+        ((struct page_cache_range *)argument)->lacks = random_below(&shim.random, shim.misses_one_in) == 0;
+        return SQLITE_OK;
+    }
     return mine(file)->real->pMethods->xFileControl(mine(file)->real, op, argument);
 }
 
@@ -249,6 +256,11 @@ void fault_vfs_disarm(void)
 {
     shim.armed = false;
     shim.dead = false;
+}
+
+void fault_vfs_miss(uint64_t one_in)
+{
+    shim.misses_one_in = one_in;
 }
 
 uint64_t fault_vfs_matched(void)

@@ -223,6 +223,7 @@ struct rpc_error rpc_error_of(enum err error)
     case ERR_IO:
     case ERR_DISK_FULL:
     case ERR_BUSY_FILE:
+    case ERR_COLD:
     case ERR_IN_USE:
     case ERR_FOREIGN_WRITE:
     case ERR_CONFIG:

@@ -20,6 +20,7 @@
 
 #include "feature.h"
 #include "lease_sharing.h"
+#include "kv/read/look_ahead.h"
 #include "kv/write/large_delete.h"
 #include "kv/read/range.h"
 #include "kv/write/write.h"
@@ -147,6 +148,7 @@ static enum err keys_delete(struct kv *kv, const struct view *keys, size_t count
     struct write w = write_begin(kv);
     w.count = first_sub;
     for (size_t i = 0; i < count; i++) {
+        look_ahead_keys(kv, keys, count, i);
         enum err error = write_delete_range(&w, key_range_of(keys[i], (struct view){0}), false, NULL, NULL);
         if (error != OK) {
             return error;

@@ -142,10 +142,12 @@ enum err key_cache_read(struct key_cache *c, struct kv_reader *reader, struct vi
         }
     } else if (c->reads_until_load == 0 && key.size > 0) {
         uint64_t loaded = 0;
+        enum on_miss before = kv_reader_on_miss(reader, MISS_IS_IGNORED); /* neighbors are not worth a disk read */
         error = load(c, reader, key, b, KEY_CACHE_LOAD_BLOCKS, &loaded);
+        (void)kv_reader_on_miss(reader, before);
         c->reads_until_load = loaded * KEY_CACHE_READS_PER_BLOCK;
     }
-    return error != OK ? error : kv_reader_current(reader, key, out);
+    return error != OK && error != ERR_COLD ? error : kv_reader_current(reader, key, out);
 }
 
 enum err key_cache_block(struct key_cache *c, struct kv_reader *reader, struct view key, const struct key_block **out)

@@ -28,4 +28,10 @@ MUST_USE enum err merge_next(struct merge *m, struct newest *out);
 /* Call it always, also after an error. */
 void merge_end(struct merge *m);
 
+/* Whether the next merge_next may read kv.db. Only then can it fail. */
+static inline bool merge_may_read(const struct merge *m)
+{
+    return m->disk_passed && m->stored.returned == m->stored.count;
+}
+
 #endif

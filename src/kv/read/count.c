@@ -88,29 +88,28 @@ static void teach(struct lesson *l, struct kv *kv, struct view to)
     key_counts_learn(&kv->counts, view_of(l->from.data, l->from.size), to, &l->seen);
 }
 
+/* Changes nothing if it fails. */
 static enum err look(struct count_run *c, struct kv *kv, struct lesson *l, const struct newest *newest, uint64_t *rows)
 {
     const struct kv_current *now = &newest->current;
     uint64_t at_most = change_id(c->revision, (uint32_t)CHANGE_SUB_MAX);
     bool alive = is_alive(now);
+    bool was_alive = alive || large_delete_is_later(newest, at_most);
+    bool had_only_puts = alive && now->create_revision <= c->revision;
+    *rows = 1;
+    if (now->change > at_most && !had_only_puts) {
+        enum err error = history_was_alive(kv, now->key, now->change, at_most, &was_alive, rows);
+        if (error != OK) {
+            return error;
+        }
+    }
+    c->live += was_alive;
+
     uint64_t ended = newest->ended_by != NULL ? newest->ended_by->first_change : now->change;
     int64_t since = alive ? now->create_revision : change_revision(ended);
     l->seen.live += alive;
     l->seen.rows++;
     l->seen.since = MAX(since, l->seen.since);
-    *rows = 1;
-    alive = alive || large_delete_is_later(newest, at_most);
-    if (is_alive(now) && now->create_revision <= c->revision) {
-        c->live++; /* later changes were only puts */
-        return OK;
-    }
-    if (now->change > at_most) {
-        enum err error = history_was_alive(kv, now->key, now->change, at_most, &alive, rows);
-        if (error != OK) {
-            return error;
-        }
-    }
-    c->live += alive;
     return OK;
 }
 
@@ -132,10 +131,13 @@ static enum err look_until(struct count_run *c, struct kv *kv, struct view end, 
         }
         uint64_t rows = 0;
         error = look(c, kv, &lesson, &newest, &rows);
+        if (error != OK) {
+            break;
+        }
         *budget -= MIN(rows, *budget);
         c->rows += rows;
         buffer_key_after(&c->at, newest.current.key);
-        if (error == OK && lesson.seen.rows == KEY_COUNTS_PART_ROWS) {
+        if (lesson.seen.rows == KEY_COUNTS_PART_ROWS) {
             teach(&lesson, kv, at_of(c));
             lesson_begin(&lesson, kv, at_of(c));
         }
@@ -145,7 +147,7 @@ static enum err look_until(struct count_run *c, struct kv *kv, struct view end, 
         error = OK;
         teach(&lesson, kv, end);
         go_to(c, end);
-    } else if (error == OK && lesson.seen.rows > 0) {
+    } else if ((error == OK || error == ERR_COLD) && lesson.seen.rows > 0) {
         teach(&lesson, kv, at_of(c));
     }
     buffer_free(&lesson.from);

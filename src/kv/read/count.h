@@ -7,6 +7,7 @@
  * Invariants
  *  1. The count is that of `revision`, also if entries are applied between two slices.
  *  2. No scan of kv.db is open between slices.
+ *  3. After ERR_COLD the next slice continues with the key that failed.
  */
 #ifndef HOLDFAST_KV_COUNT_H
 #define HOLDFAST_KV_COUNT_H

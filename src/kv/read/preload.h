@@ -8,6 +8,7 @@
  *
  * It works in slices, uses only spare room of the cache, and changes no answer. A key may change or leave between two
  * slices. So a value goes only to a node that still has the row's change, and a missing row is no error.
+ * The first value that needs the disk ends the work, because the range itself reads many of those at once.
  */
 #ifndef HOLDFAST_KV_PRELOAD_H
 #define HOLDFAST_KV_PRELOAD_H

@@ -12,6 +12,7 @@
  */
 #include "range.h"
 
+#include "look_ahead.h"
 #include "range_queue.h"
 
 /* In a background read, each row of a pair counts so many times. Values lie in the order of their revisions, so each
@@ -105,14 +106,6 @@ void range_free(struct range_run *run)
 
 /* ---- scan ----------------------------------------------------------------------------------------- */
 
-static bool passes_filter(const struct query *q, int64_t mod_revision, int64_t create_revision)
-{
-    return (q->max_mod_revision == 0 || mod_revision <= q->max_mod_revision) &&
-           (q->min_mod_revision == 0 || mod_revision >= q->min_mod_revision) &&
-           (q->max_create_revision == 0 || create_revision <= q->max_create_revision) &&
-           (q->min_create_revision == 0 || create_revision >= q->min_create_revision);
-}
-
 /* Whether the scan reads values. It does not if the client does not want them, or if they are read after the sort. */
 static bool wants_values(const struct query *q)
 {
@@ -151,23 +144,23 @@ static enum err visit(void *context, struct kv *kv, struct scan_row *row, bool *
     const struct query *q = run->query;
     struct result *result = run->result;
     bool wanted = wants_values(q);
-    bool passes = !q->count_only && passes_filter(q, row->pair.mod_revision, row->pair.create_revision);
+    bool passes = !q->count_only && query_passes_filter(q, row->pair.mod_revision, row->pair.create_revision);
     if (passes && !needs_sort(q) && result->kv_count > 0 && part_is_full(run)) {
         row->again = true; /* it begins the next part */
         *go_on = false;
         return OK;
     }
-    run->count += run->counted ? 0 : 1;
-    if (!passes) {
-        return OK;
-    }
-    if (wanted) {
+    if (passes && wanted) {
         uint64_t reads_before = kv->history_disk_reads;
         enum err error = scan_value(kv, row);
         if (error != OK) {
             return error;
         }
         run->disk_reads += kv->history_disk_reads - reads_before;
+    }
+    run->count += run->counted ? 0 : 1;
+    if (!passes) {
+        return OK;
     }
     if (run->parts != NULL && run->parts->background) {
         row->rows_read *= BACKGROUND_ROW_COST;
@@ -190,25 +183,32 @@ static void add_size(struct range_run *run, const struct key_value *pair)
     run->pair_bytes = MAX(size, run->pair_bytes);
 }
 
+static bool measures_values(const struct range_run *run)
+{
+    return wants_values(run->query) && !run->parts->background;
+}
+
 static enum err measure(void *context, struct kv *kv, struct scan_row *row, bool *go_on)
 {
     struct range_run *run = context;
     const struct query *q = run->query;
-    run->count++;
-    if (!passes_filter(q, row->pair.mod_revision, row->pair.create_revision)) {
-        return OK;
-    }
-    run->pairs++;
-    *go_on = run->pairs < run->pairs_max;
-    if (q->limit > 0 && run->pairs > (uint64_t)q->limit) {
-        run->result->more = true;
-        return OK;
-    }
-    if (wants_values(q) && !run->parts->background) {
+    bool passes = query_passes_filter(q, row->pair.mod_revision, row->pair.create_revision);
+    bool is_beyond = q->limit > 0 && run->pairs >= (uint64_t)q->limit;
+    if (passes && !is_beyond && measures_values(run)) {
         enum err error = scan_value_size(kv, row, &run->value_size);
         if (error != OK) {
             return error;
         }
+    }
+    run->count++;
+    if (!passes) {
+        return OK;
+    }
+    run->pairs++;
+    *go_on = run->pairs < run->pairs_max;
+    if (is_beyond) {
+        run->result->more = true;
+        return OK;
     }
     row->pair.value = view_of(NULL, run->value_size);
     add_size(run, &row->pair);
@@ -484,6 +484,23 @@ static enum err count_step(struct range_run *run, struct kv *kv, uint64_t *budge
     return error;
 }
 
+/* Finds the misses behind the one that has stopped the range, so that they are fetched together. */
+static void look_ahead(const struct range_run *run, struct kv *kv)
+{
+    const struct query *q = run->query;
+    if (run->scan.range.single) {
+        return;
+    }
+    if (run->phase == RANGE_SCAN) {
+        look_ahead_scan(kv, &run->scan, wants_values(q) ? q : NULL, run->pairs_max - run->pairs);
+    } else if (run->phase == RANGE_MEASURE) {
+        look_ahead_scan(kv, &run->ahead, measures_values(run) ? q : NULL, run->pairs_max - run->pairs);
+    } else if (run->phase == RANGE_FETCH || run->phase == RANGE_SIZES) {
+        size_t at = run->phase == RANGE_FETCH ? run->fetched : run->sized;
+        look_ahead_pairs(kv, run->order->kvs + at, run->order->kv_count - at, run->scan.at_most);
+    }
+}
+
 enum err range_step(struct kv *kv, struct range_run *run, uint64_t *budget)
 {
     enum err error = OK;
@@ -510,6 +527,9 @@ enum err range_step(struct kv *kv, struct range_run *run, uint64_t *budget)
     }
     if (error == OK && run->phase == RANGE_SIZES) {
         error = sizes_step(run, kv, budget);
+    }
+    if (error == ERR_COLD) {
+        look_ahead(run, kv);
     }
     return error;
 }

@@ -62,7 +62,8 @@ enum err range_refusal(const struct kv *kv, const struct query *q, int64_t now, 
  * no revision, it reads at `now`. parts NULL: the answer is one result. */
 void range_begin(struct range_run *run, const struct query *q, int64_t now, struct result *result,
                  const struct kv_parts *parts);
-/* Reads at most *budget rows and subtracts them from it. Finished when phase is RANGE_DONE or RANGE_PART. */
+/* Reads at most *budget rows and subtracts them from it. Finished when phase is RANGE_DONE or RANGE_PART.
+ * After ERR_COLD it can be called again. */
 MUST_USE enum err range_step(struct kv *kv, struct range_run *run, uint64_t *budget);
 /* Continues after RANGE_PART; the next part goes into this result. */
 void range_next_part(struct range_run *run, struct result *result);

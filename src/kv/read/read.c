@@ -15,12 +15,19 @@
 #include "bookmarks.h"
 #include "kv/history.h"
 #include "kv/lease/lease.h"
+#include "look_ahead.h"
 #include "range.h"
 #include "size_count.h"
 #include "kv/write/txn.h"
 #include "kv/group/group_transfer.h"
 
+/* Under memory pressure, pages may be evicted as fast as they are fetched. A value of the largest size needs fewer
+ * attempts than this, even if none of its pages are adjacent. */
+#define FUTILE_ATTEMPTS_MAX 512
+#define TXN_LOOKS_MAX       8 /* enough for the levels of both trees */
+
 struct kv_read {
+    uint32_t cold_attempts, futile_attempts; /* in all, and since the last row */
     struct query *query;
     struct result *result;
     int64_t revision; /* the revision that is read; INT64_MAX before the first step, when there is nothing to lose */
@@ -359,6 +366,7 @@ enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bo
     read->drops = kv->drops;
     if (going) {
         error = run_step(kv, read, &budget, &going);
+        read->futile_attempts = budget < rows_max ? 0 : read->futile_attempts;
     }
     if (error == OK && !going && read->result->error == ERR_COMPACTED) {
         read->result->compact_revision = kv->compact_revision;
@@ -366,6 +374,31 @@ enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bo
     if (error == OK) {
         read->result->map_version = kv->ranges.map_version;
         *done = !going;
+    }
+    return error;
+}
+
+enum err kv_read_try(struct kv *kv, struct kv_read *read, uint64_t rows_max, bool *done, struct extents *missing)
+{
+    if (read->query->kind == QUERY_TRANSFER || read->futile_attempts == FUTILE_ATTEMPTS_MAX) {
+        read->futile_attempts = 0;
+        return kv_read_step(kv, read, rows_max, done);
+    }
+    kv_reader_begin_attempt(kv->reader, read->cold_attempts);
+    enum err error = kv_read_step(kv, read, rows_max, done);
+    if (error == ERR_COLD) {
+        if (read->txn != NULL && read->cold_attempts < TXN_LOOKS_MAX && ranges_have_txn(kv, read->txn->body)) {
+            look_ahead_txn(kv, read->txn->body, true);
+        }
+        read->cold_attempts++;
+        read->futile_attempts++;
+    }
+    *missing = kv_reader_end_attempt(kv->reader);
+    if (error == ERR_COLD) {
+        ASSERT(missing->count > 0);
+    } else if (missing->count > 0) { /* SQLite did without the page */
+        mem_free(missing->items);
+        *missing = (struct extents){0};
     }
     return error;
 }

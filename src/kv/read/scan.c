@@ -165,8 +165,18 @@ static enum err single(struct scan *s, struct kv *kv, scan_visit_fn *visit, void
         error = visit(context, kv, &row, &go_on);
     }
     s->stopped = !go_on;
-    s->done = true;
+    s->done = error != ERR_COLD;
     return error;
+}
+
+/* The successor of a key is the key with a zero byte appended. */
+static void note_position(struct scan *s, const struct scan_row *row)
+{
+    s->resume.size = 0;
+    buffer_append(&s->resume, row->newest.current.key.data, row->newest.current.key.size);
+    if (!row->again) {
+        buffer_u8(&s->resume, 0);
+    }
 }
 
 enum err scan_slice(struct scan *s, struct kv *kv, uint64_t *budget, scan_visit_fn *visit, void *context)
@@ -193,13 +203,16 @@ enum err scan_slice(struct scan *s, struct kv *kv, uint64_t *budget, scan_visit_
         if (error == OK && alive) {
             error = visit(context, kv, &row, &go_on);
         }
+        if (error == ERR_COLD && s->skips_cold && !kv_reader_has_enough_misses(kv->reader)) {
+            error = OK;
+        } else if (error != OK) {
+            row.again = true;
+            note_position(s, &row);
+            break;
+        }
         *budget -= MIN(row.rows_read, *budget);
-    }
-    if (error == OK) { /* continue after the last key: its successor is the key with a zero byte appended */
-        s->resume.size = 0;
-        buffer_append(&s->resume, row.newest.current.key.data, row.newest.current.key.size);
-        if (!row.again) {
-            buffer_u8(&s->resume, 0);
+        if (!go_on || *budget == 0 || merge_may_read(&m)) {
+            note_position(s, &row);
         }
     }
     merge_end(&m);

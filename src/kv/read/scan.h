@@ -8,6 +8,7 @@
  *     later, it follows the key's history back. A key that was created later has no row there.
  *  2. No scan of kv.db is open between slices.
  *  3. at_most is not below the compact revision, so compaction removes no row that the scan needs.
+ *  4. After ERR_COLD the next slice continues with the key that failed. So a visitor that fails has changed nothing.
  */
 #ifndef HOLDFAST_KV_SCAN_H
 #define HOLDFAST_KV_SCAN_H
@@ -21,7 +22,8 @@ struct scan {
     uint64_t at_most;     /* later changes are ignored */
     struct buffer resume; /* where the next slice begins, after the last key seen; empty: at the range's start */
     bool done;
-    bool stopped; /* by the visitor */
+    bool stopped;    /* by the visitor */
+    bool skips_cold; /* for look_ahead.h: goes on after a key whose rows are not cached */
 };
 
 /* One live key as of the scan's revision. */

@@ -4,6 +4,7 @@
 
 #include "kv/history.h"
 #include "kv/memory/merge.h"
+#include "look_ahead.h"
 #include "sizes.h"
 
 #include <string.h>
@@ -97,9 +98,7 @@ static enum err count_key(struct size_count *c, struct kv *kv, const struct newe
     bool live = !resumed && !newest->current.deleted;
     uint64_t change = resumed ? c->next_change : newest->current.change;
     open_size_of(c, key);
-    if (!resumed && newest->ended_by != NULL) {
-        add_row(&c->open, false, key.size); /* a large deletion writes this row later */
-    }
+    bool lacks_tombstone = !resumed && newest->ended_by != NULL; /* a large deletion writes that row later */
     do {
         struct kv_row_size row = {0};
         enum err error = history_row_size(kv, key, change, &row);
@@ -108,11 +107,14 @@ static enum err count_key(struct size_count *c, struct kv *kv, const struct newe
         } else if (error != ERR_NOT_FOUND) {
             return error;
         }
-        live = false;
+        if (lacks_tombstone) {
+            add_row(&c->open, false, key.size);
+        }
+        live = lacks_tombstone = false;
         change = row.previous_change;
         c->rows++;
+        move_to(c, key, change);
     } while (change != 0 && c->rows < c->slice_end);
-    move_to(c, key, change);
     if (change == 0) {
         buffer_u8(&c->key, 0); /* the least key after it */
     }
@@ -137,6 +139,10 @@ static enum err count_slice(struct size_count *c, struct kv *kv, struct key_rang
         }
     }
     merge_end(&merge);
+    if (error == ERR_COLD && c->next_change == 0) {
+        range.start = position(c);
+        look_ahead_range(kv, range, true, SLICE_ROWS_MAX);
+    }
     return error;
 }
 

@@ -219,6 +219,17 @@ static enum err evaluation_step(struct txn_evaluation *d, struct kv *kv, uint64_
     }
 }
 
+enum err txn_would_succeed(struct kv *kv, const struct txn_body *body, uint64_t rows_max, bool *out)
+{
+    struct txn_evaluation evaluation = {0};
+    bool through = false;
+    evaluation_begin(&evaluation, body, kv->revision);
+    enum err error = evaluate_one(&evaluation, kv, &rows_max, &through);
+    *out = evaluation.holds;
+    evaluation_free(&evaluation);
+    return error;
+}
+
 /* ---- refusals ----------------------------------------------------------------------------------------- */
 
 struct txn {

@@ -15,6 +15,9 @@
 /* Applies the body of a COMMAND_TXN. result NULL: no client of this node wants the answer, so ranges are not read. */
 MUST_USE enum err txn_apply(struct kv *kv, struct view body, struct result *result, enum err *refusal);
 
+/* Evaluates the outermost compares on the newest state, as far as rows_max rows allow. An error is the disk's. */
+MUST_USE enum err txn_would_succeed(struct kv *kv, const struct txn_body *body, uint64_t rows_max, bool *out);
+
 /*
  * A group's part of a transaction over several groups (two_phase.h). An operation or compare with an empty key belongs
  * to another group.

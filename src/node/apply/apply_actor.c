@@ -20,6 +20,7 @@
 #include "auth_report.h"
 #include "auto_compact.h"
 #include "batch_size.h"
+#include "cold_entries.h"
 #include "lease_expiry.h"
 #include "map_report.h"
 #include "node/table/damaged_table.h"
@@ -68,6 +69,7 @@ struct apply_actor {
     size_t block_first, block_count, block_capacity;
     size_t entry_at; /* next entry of the first block */
     struct apply_pace pace;
+    struct cold_entries cold;
     uint64_t turn_until_us; /* by the stopwatch; 0: no turn has begun since the last flush handler */
     bool is_flush_behind;   /* entries have waited for the last batch, so the next one is due at once */
 
@@ -334,7 +336,36 @@ static void keep_pace(struct apply_actor *a, uint64_t now_us)
     }
 }
 
-/* Apply entries until none is left, the overlay is full, the pace calls for a pause, or the turn is over. */
+static void look_ahead(struct apply_actor *a)
+{
+    const struct entry *next[COLD_ENTRIES_AHEAD_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < a->block_count && count < ARRAY_COUNT(next); i++) {
+        const struct entries *entries = a->blocks[a->block_first + i].message->entries;
+        for (size_t at = i == 0 ? a->entry_at : 0; at < entries->count && count < ARRAY_COUNT(next); at++) {
+            next[count++] = &entries->items[at];
+        }
+    }
+    cold_entries_look(&a->cold, a->kv, next, count, a->origin, a->links->fetch);
+}
+
+/* Whether the next entry, which has this index, must wait for the fetch actor. */
+static bool lacks_pages(struct apply_actor *a, uint64_t index)
+{
+    if (kv_is_cold(a->kv) && index > a->cold.ready_index && !a->cold.is_fetching && a->links->fetch != NULL) {
+        look_ahead(a);
+    }
+    return cold_entries_hold(&a->cold, index);
+}
+
+/* Whether entries wait for anything but their pages. */
+static bool has_backlog(const struct apply_actor *a)
+{
+    return a->block_count > 0 && !cold_entries_hold(&a->cold, kv_applied_index(a->kv) + 1);
+}
+
+/* Apply entries until none is left, the overlay is full, the pace calls for a pause, pages are missing, or the turn is
+ * over. */
 static void apply_waiting(struct apply_actor *a, uint64_t now_us)
 {
     uint64_t begun_us = actor_stopwatch_us();
@@ -359,6 +390,10 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
                               kv_applied_index(a->kv));
                     a->overlay_full_logged = true;
                 }
+                watch_sender_flush(&a->watchers, a->kv);
+                return;
+            }
+            if (lacks_pages(a, block->entries->items[a->entry_at].index)) {
                 watch_sender_flush(&a->watchers, a->kv);
                 return;
             }
@@ -630,7 +665,7 @@ static void take_flushed(struct apply_actor *a, const struct apply_flushed *m, u
     a->flushed_index = a->sealed_index;
     forward_snapshots(a);
     kv_flushed(a->kv, m->batch_number);
-    a->is_flush_behind = a->block_count > 0;
+    a->is_flush_behind = has_backlog(a);
     apply_pace_on_flushed(&a->pace, now_us - a->sealed_us);
     adapt_batches(a, now_us - a->sealed_us, m->changes, m->pages);
     if (a->overlay_full_logged && !kv_is_full(a->kv)) {
@@ -650,6 +685,17 @@ static void condemn(const struct apply_actor *a, const struct apply_condemn *m)
         enum err marked = kv_mark_damaged(a->kv, &reason);
         table_is_damaged(a->links->group, marked, reason);
     }
+}
+
+static void on_fetched(struct apply_actor *a, const struct fetch_job *job, uint64_t now_us)
+{
+    if (job->urgency != FETCH_FOR_ENTRIES) {
+        reads_on_fetched(&a->reads, a->kv, job, now_us);
+        return;
+    }
+    cold_entries_on_fetched(&a->cold, job);
+    apply_waiting(a, now_us);
+    reads_wake(&a->reads, a->kv, now_us);
 }
 
 static void on_reload(struct apply_actor *a, const struct config *config)
@@ -729,6 +775,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case APPLY_LOGGED:
         take_logged(a, ((const struct log_sequence *)m)->sequence);
         break;
+    case APPLY_FETCHED:
+        on_fetched(a, (const struct fetch_job *)m, now_us);
+        break;
     case APPLY_SCANNED:
         reads_scanned(&a->reads, ((const struct raft_scanned *)m)->error, now_us);
         break;
@@ -755,7 +804,7 @@ static uint64_t next_deadline_us(const struct apply_actor *a, uint64_t now_us)
         at_us = a->auto_compact.next_us;
     }
     at_us = MIN(compaction_grace_deadline_us(&a->watchers.grace), at_us);
-    if (a->block_count > 0 && !a->installing && !kv_is_full(a->kv)) {
+    if (has_backlog(a) && !a->installing && !kv_is_full(a->kv)) {
         at_us = MIN(apply_pace_due_us(&a->pace, a->blocks[a->block_first].arrived_us), at_us);
     }
     uint64_t read_us = reads_deadline_us(&a->reads, now_us);

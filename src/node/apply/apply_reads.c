@@ -2,17 +2,19 @@
 /* apply_reads.c: see apply_reads.h. */
 #include "apply_reads.h"
 #include "node/table/damaged_table.h"
+#include "node/table/fetch_actor.h"
 #include "transfer.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define APPLY_READ_ROWS_MAX    500   /* in one slice of a read */
-#define APPLY_LONG_SLICES      16    /* a read of more slices ends when its client leaves, not by a timeout */
-#define APPLY_READS_ACTIVE_MAX 64    /* large reads that advance together; further ones queue */
-#define APPLY_CHARGE_BYTES     65536 /* an answer is charged in steps of at least this size */
-#define APPLY_READS_QUEUED_MAX 65536 /* waiting or active; reads of clients that have disconnected count too */
-#define APPLY_REST_US_MAX      UINT64_C(20000)    /* the longest rest of a background read */
+#define APPLY_READ_ROWS_MAX    500             /* in one slice of a read */
+#define APPLY_LONG_SLICES      16              /* a read of more slices ends when its client leaves, not by a timeout */
+#define APPLY_READS_ACTIVE_MAX 64              /* large reads that advance together; further ones queue */
+#define APPLY_CHARGE_BYTES     65536           /* an answer is charged in steps of at least this size */
+#define APPLY_READS_QUEUED_MAX 65536           /* in all queues; reads of clients that have disconnected count too */
+#define APPLY_ROUND_US         UINT64_C(500)   /* then large reads yield to new messages */
+#define APPLY_REST_US_MAX      UINT64_C(20000) /* the longest rest of a background read */
 #define APPLY_SCAN_FRESH_US    UINT64_C(60000000) /* a result of a scan is used for at most this long */
 
 void apply_fail(const struct kv *kv, const struct node_actors *links, enum err error, const char *what)
@@ -122,22 +124,36 @@ static void hand_out_part(struct apply_reads *r, struct pending_read *pending)
     MSG_FREE(request);
 }
 
-/* Count a slice. As in etcd, the request timeout does not limit how much a range may read. So a long read loses its
+/* Count slices. As in etcd, the request timeout does not limit how much a range may read. So a long read loses its
  * deadline, and its client actor is told to send APPLY_READ_ON when the client leaves. */
-static void note_slice(struct apply_reads *r, struct pending_read *pending)
+static void note_slices(struct apply_reads *r, struct pending_read *pending, size_t count)
 {
     struct read_request *request = pending->request;
     if (request->parts.bytes_max == 0 || pending->slices == APPLY_LONG_SLICES) {
         return;
     }
-    pending->slices++;
+    pending->slices = (uint32_t)MIN(pending->slices + count, (size_t)APPLY_LONG_SLICES);
     if (pending->slices == APPLY_LONG_SLICES) {
         answer_is_long(r->links, request->request_id);
         request->deadline_us = UINT64_MAX;
     }
 }
 
-/* Do one slice of a read. True: the read is answered, refused or sent to raft. */
+/* The extents move. */
+static void await_pages(struct apply_reads *r, const struct kv *kv, struct pending_read *pending,
+                        struct extents missing)
+{
+    note_slices(r, pending, missing.count); /* a disk read takes as long as a slice */
+    pending->extents += missing.count;
+    enum fetch_urgency urgency = pending->extents < APPLY_LONG_SLICES ? FETCH_FOR_SHORT_READ : FETCH_FOR_LONG_READ;
+    struct fetch_job *job = fetch_job_create(urgency, kv_file_path(kv), missing);
+    job->number = pending->job_number = ++r->job_count;
+    job->deadline_us = pending->request->deadline_us;
+    ACTOR_SEND(r->links->fetch, job);
+    reads_push(&r->cold, *pending);
+}
+
+/* Do one slice of a read. True: the read is answered, refused, sent to raft or moved to r->cold. */
 static bool read_work(struct apply_reads *r, struct kv *kv, struct pending_read *pending)
 {
     if (pending->read == NULL) {
@@ -148,21 +164,30 @@ static bool read_work(struct apply_reads *r, struct kv *kv, struct pending_read 
         }
     }
     bool done = false;
-    enum err error = kv_read_step(kv, pending->read, APPLY_READ_ROWS_MAX, &done);
-    if (error != OK) {
+    struct extents missing = {0};
+    enum err error = r->links->fetch == NULL || pending->fetch_has_failed
+                         ? kv_read_step(kv, pending->read, APPLY_READ_ROWS_MAX, &done)
+                         : kv_read_try(kv, pending->read, APPLY_READ_ROWS_MAX, &done, &missing);
+    pending->fetch_has_failed = false;
+    if (error != OK && error != ERR_COLD) {
         apply_fail(kv, r->links, error, "read");
     }
     /* Later parts of an answer are not charged: the client actor has reserved the memory for them. */
     if (pending->request->read_id == 0 && !charge(r, pending)) {
         struct result *partial = kv_read_finish(&pending->read);
         result_free(&partial);
+        mem_free(missing.items);
         give_back(r->links, pending->charged);
         bool too_large = pending->charged > r->bytes_max / ANSWER_SHARE_MAX;
         refuse_read(r, pending->request, too_large ? ERR_ANSWER_TOO_LARGE : ERR_OVERLOAD);
         return true;
     }
+    if (error == ERR_COLD) {
+        await_pages(r, kv, pending, missing);
+        return true;
+    }
     if (!done) {
-        note_slice(r, pending);
+        note_slices(r, pending, 1);
         return false;
     }
     if (kv_read_is_partial(pending->read)) {
@@ -236,7 +261,7 @@ static void take_now(struct apply_reads *r, struct kv *kv, struct read_request *
         MSG_FREE(request); /* the client has timed out */
         return;
     }
-    if (r->ended || r->waiting.count + r->active.count >= APPLY_READS_QUEUED_MAX) {
+    if (r->ended || r->waiting.count + r->active.count + r->cold.count >= APPLY_READS_QUEUED_MAX) {
         refuse_read(r, request, r->ended ? ERR_LEADER_CHANGED : ERR_OVERLOAD);
         return;
     }
@@ -309,6 +334,18 @@ static void parked_end(struct parked_read *parked, enum err error)
     parked->error = error;
 }
 
+/* The read is dropped before its next slice. */
+static void expire(struct pending_reads *queue, uint64_t read_id)
+{
+    for (size_t i = 0; i < queue->count; i++) {
+        struct read_request *request = queue->items[queue->first + i].request;
+        if (request->read_id == read_id || request->request_id == read_id) {
+            request->deadline_us = 0;
+            return;
+        }
+    }
+}
+
 /* The client of this read has gone. The next part may be being read. */
 static void forget(struct apply_reads *r, uint64_t read_id)
 {
@@ -319,13 +356,8 @@ static void forget(struct apply_reads *r, uint64_t read_id)
             return;
         }
     }
-    for (size_t i = 0; i < r->active.count; i++) {
-        struct read_request *request = r->active.items[r->active.first + i].request;
-        if (request->read_id == read_id || request->request_id == read_id) {
-            request->deadline_us = 0; /* reads_work drops it */
-            return;
-        }
-    }
+    expire(&r->active, read_id);
+    expire(&r->cold, read_id);
 }
 
 /* Returns the pace of the next part. A background read rests only if entries were applied during the last part. */
@@ -430,6 +462,59 @@ static void read_drop(struct apply_reads *r, struct pending_read *pending)
     MSG_FREE(pending->request);
 }
 
+/* Jobs finish roughly in order, so the search is short. False: the read has been refused meanwhile. */
+static bool remove_cold(struct pending_reads *queue, uint64_t job_number, struct pending_read *out)
+{
+    for (size_t i = 0; i < queue->count && queue->items[queue->first + i].job_number <= job_number; i++) {
+        struct pending_read *first = &queue->items[queue->first];
+        if (first[i].job_number == job_number) {
+            *out = first[i];
+            memmove(first + 1, first, i * sizeof(*first));
+            queue->first++;
+            queue->count--;
+            return true;
+        }
+    }
+    return false;
+}
+
+void reads_on_fetched(struct apply_reads *r, struct kv *kv, const struct fetch_job *job, uint64_t now_us)
+{
+    struct pending_read pending;
+    if (!remove_cold(&r->cold, job->number, &pending)) {
+        return;
+    }
+    pending.fetch_has_failed = job->has_failed;
+    if (pending.request->deadline_us < now_us) {
+        read_drop(r, &pending);
+    } else if (pending.slices == APPLY_LONG_SLICES || !read_work(r, kv, &pending)) {
+        reads_push(&r->active, pending);
+    }
+}
+
+/* Gives the first reads a slice each. If the time runs out, the others come first in the next round. That one may
+ * take as long as everything in between, so that nonstop writes do not starve large reads. */
+static void run_round(struct apply_reads *r, struct kv *kv, uint64_t now_us)
+{
+    struct pending_reads *queue = &r->active;
+    struct pending_read *items = &queue->items[queue->first];
+    struct pending_read unfinished[APPLY_READS_ACTIVE_MAX];
+    size_t count = MIN(queue->count, ARRAY_COUNT(unfinished)), tried = 0, left = 0;
+    uint64_t at_us = actor_stopwatch_us();
+    uint64_t until_us = at_us + MAX(APPLY_ROUND_US, r->round_cut_us != 0 ? at_us - r->round_cut_us : 0);
+    for (; tried < count && at_us < until_us; tried++) {
+        if (items[tried].pace.start_us > now_us || !read_work(r, kv, &items[tried])) {
+            unfinished[left++] = items[tried];
+        }
+        at_us = actor_stopwatch_us();
+    }
+    r->round_cut_us = tried < count ? at_us : 0;
+    memmove(items + tried - left, items + tried, (count - tried) * sizeof(*items));
+    memcpy(items + count - left, unfinished, left * sizeof(*items));
+    queue->first += tried - left;
+    queue->count -= tried - left;
+}
+
 /* Also drops reads whose clients have timed out. Otherwise a queue that takes longer than the request timeout would
  * stay so long, and every client would time out. */
 void reads_work(struct apply_reads *r, struct kv *kv, uint64_t now_us)
@@ -439,16 +524,17 @@ void reads_work(struct apply_reads *r, struct kv *kv, uint64_t now_us)
     struct pending_reads *queue = &r->active;
     for (size_t i = 0; i < queue->count; i++) {
         struct pending_read *pending = &queue->items[queue->first + i];
-        bool worked_on = i < APPLY_READS_ACTIVE_MAX && pending->pace.start_us <= now_us;
         if (pending->request->deadline_us < now_us) {
             read_drop(r, pending);
-        } else if (!worked_on || !read_work(r, kv, pending)) {
+        } else {
             queue->items[queue->first + left++] = *pending;
         }
     }
     queue->count = left;
     if (left == 0) {
         queue->first = 0;
+    } else {
+        run_round(r, kv, now_us);
     }
     bound_hold(r, kv, now_us);
 }
@@ -474,15 +560,21 @@ uint64_t reads_deadline_us(const struct apply_reads *r, uint64_t now_us)
     return at_us;
 }
 
-void reads_hold(struct apply_reads *r, enum err error)
+static void refuse_all(struct apply_reads *r, struct pending_reads *queue, enum err error)
 {
-    r->held = true;
-    for (size_t i = 0; i < r->active.count; i++) {
-        struct pending_read *pending = &r->active.items[r->active.first + i];
+    for (size_t i = 0; i < queue->count; i++) {
+        struct pending_read *pending = &queue->items[queue->first + i];
         answer_error(r->links, pending->request->request_id, error);
         read_drop(r, pending);
     }
-    r->active.first = r->active.count = 0;
+    queue->first = queue->count = 0;
+}
+
+void reads_hold(struct apply_reads *r, enum err error)
+{
+    r->held = true;
+    refuse_all(r, &r->active, error);
+    refuse_all(r, &r->cold, error);
     for (size_t i = 0; i < r->parked_count; i++) {
         parked_end(&r->parked[i], error);
     }
@@ -515,6 +607,7 @@ void reads_free(struct apply_reads *r)
     }
     drop_reads(r, &r->waiting);
     drop_reads(r, &r->active);
+    drop_reads(r, &r->cold);
     for (size_t i = 0; i < r->parked_count; i++) {
         parked_end(&r->parked[i], OK);
     }

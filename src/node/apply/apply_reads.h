@@ -6,12 +6,13 @@
  * Invariants
  *  1. A linearizable read is answered only at or after its read index (trap 33). It sees the state in memory and what
  *     is committed in kv.db.
- *  2. Each round does one slice of every large read. The read stays at its revision. Its bytes are charged to the
+ *  2. Large reads take turns, one slice each. A read stays at its revision. Its bytes are charged to the
  *     credit for answers until the answer is sent. Without credit it is refused.
  *  3. A read is dropped once its client has timed out.
  *  4. A large answer comes in parts, one at a time. The next part is read when the client has received the last one. So
  *     a client that reads slowly costs no more than a position in the table. kv.db keeps the rows of its revision
  *     (kv_held_revision) until the read ends, or until compaction has waited for kv.read_hold_s.
+ *  5. A read that misses the page cache is set aside until the fetch actor has loaded its pages. It holds up nothing.
  */
 #ifndef HOLDFAST_APPLY_READS_H
 #define HOLDFAST_APPLY_READS_H
@@ -34,6 +35,9 @@ struct pending_read {
     uint32_t slices;        /* done so far, up to APPLY_LONG_SLICES */
     uint64_t charged;       /* bytes of its result taken from answer_bytes */
     uint64_t held_since_us; /* as in struct parked_read */
+    uint64_t job_number;    /* of its last fetch_job */
+    uint64_t extents;       /* in all its jobs */
+    bool fetch_has_failed;  /* so the next slice reads from the disk itself, and SQLite sees the error */
     struct read_pace pace;
 };
 
@@ -57,6 +61,9 @@ struct apply_reads {
     const struct node_actors *links; /* borrowed: the clients, and their credit */
     struct pending_reads waiting;    /* reads whose index is not applied yet, in the order of their indexes */
     struct pending_reads active;
+    struct pending_reads cold; /* in the order of their job numbers */
+    uint64_t job_count;
+    uint64_t round_cut_us; /* by the stopwatch: when the last round of `active` ran out of time; 0: it did not */
     struct read_request *
         gathered[KV_PREFETCH_MAX]; /* reads of one key that begin together, at the latest in reads_wake or reads_work */
     size_t gathered_count;
@@ -80,9 +87,11 @@ struct apply_reads {
 void reads_take(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us);
 /* APPLY_READ_ON: read the next part, or end the read. The request moves in. */
 void reads_take_on(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us);
+/* APPLY_FETCHED: continue the read. The job is borrowed. */
+void reads_on_fetched(struct apply_reads *r, struct kv *kv, const struct fetch_job *job, uint64_t now_us);
 /* Begin the reads whose index is applied. Call it after entries were applied, and at reads_deadline_us. */
 void reads_wake(struct apply_reads *r, struct kv *kv, uint64_t now_us);
-/* Do one slice of each read that has begun. */
+/* Do one slice of each read that has begun, as far as time allows. */
 void reads_work(struct apply_reads *r, struct kv *kv, uint64_t now_us);
 /* When to call reads_wake and reads_work again; UINT64_MAX: after the next message. */
 uint64_t reads_deadline_us(const struct apply_reads *r, uint64_t now_us);

@@ -38,6 +38,7 @@ enum err kv_compact_open(struct kv_compact *c, struct kv_meta_row *meta)
         .wanted = meta->state.compact_revision,
         .done = MAX(change_revision(meta->state.compact_progress + 1) - 1, 0),
         .rows = {.db = db, .table = TABLE_HISTORY},
+        .keys = {.db = db, .table = TABLE_CURRENT},
         .history_delete = {.db = db, .condition = "change = ?1"},
     };
     return db_prepare(db, "DELETE FROM current WHERE key = ?1 AND change = ?2", &c->current_delete);
@@ -119,10 +120,23 @@ static bool list_take(struct change_list *l, uint64_t *out)
     return true;
 }
 
+/* Refills l->next if it is used up. False: the list is empty. */
+static bool list_has_next(struct change_list *l)
+{
+    if (l->next_at == l->next_count) {
+        l->next_at = l->next_count = 0;
+        while (l->next_count < ARRAY_COUNT(l->next) && list_take(l, &l->next[l->next_count])) {
+            l->next_count++;
+        }
+    }
+    return l->next_at < l->next_count;
+}
+
 /* ---- the revision to compact to ------------------------------------------------------------------------ */
 
 void kv_compact_free(struct kv_compact *c)
 {
+    kv_cursor_free(&c->keys);
     list_clear(&c->superseded);
     list_clear(&c->deletions);
 }
@@ -250,6 +264,45 @@ static enum err delete_deletion(struct kv_compact *c, uint64_t change)
     return delete_change(c, change);
 }
 
+static enum err prefetch_change(struct kv_compact *c, uint64_t change)
+{
+    struct db *db = c->rows.db;
+    enum err error = kv_cursor_prefetch(&c->rows, (union kv_cell){change});
+    if (error != OK || db->format < KV_FORMAT_CHECKSUMS) {
+        return error;
+    }
+    error = db_prepare_once(db, "SELECT 1 FROM history_tails WHERE change = ?1", &c->tail_find);
+    if (error != OK) {
+        return error;
+    }
+    db_bind_u64(c->tail_find, 1, change);
+    return db_prefetch(db, c->tail_find);
+}
+
+/* The deletion itself has just been read, but its key may be anywhere in `current`. */
+static enum err prefetch_deletion(struct kv_compact *c, uint64_t change)
+{
+    enum err error = kv_cursor_find(&c->rows, (union kv_cell){change});
+    if (error == OK) {
+        error = kv_cursor_prefetch(&c->keys, (union kv_cell){.bytes = kv_cursor_history(&c->rows).key});
+    }
+    kv_cursor_end(&c->rows);
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
+typedef enum err change_fn(struct kv_compact *c, uint64_t change);
+
+static enum err delete_least(struct kv_compact *c, struct change_list *l, change_fn *prefetch, change_fn *delete_row)
+{
+    ASSERT(l->next_at < l->next_count);
+    bool prefetches = l->next_at == 0 && cold_reads_are_likely(&c->rows.db->shim->cold);
+    enum err error = OK;
+    for (size_t i = 0; prefetches && error == OK && i < l->next_count; i++) {
+        error = prefetch(c, l->next[i]);
+    }
+    return error == OK ? delete_row(c, l->next[l->next_at++]) : error;
+}
+
 /* Call it when all rows of the window are deleted. The next synced commit makes the progress durable. */
 static enum err record_progress(struct kv_compact *c)
 {
@@ -271,14 +324,16 @@ static bool is_deleting(const struct kv_compact *c)
 static enum err delete_next(struct kv_compact *c)
 {
     ASSERT(is_deleting(c));
-    uint64_t change = 0;
     uint64_t weight = c->window_weight / MAX(c->window_rows, UINT64_C(1));
     credit(c, weight - weight / COMPACT_LOOK_PARTS);
-    if (c->phase == COMPACT_SUPERSEDED && list_take(&c->superseded, &change)) {
-        return delete_change(c, change);
+    if (c->phase == COMPACT_SUPERSEDED && list_has_next(&c->superseded)) {
+        return delete_least(c, &c->superseded, prefetch_change, delete_change);
     }
     c->phase = COMPACT_DELETIONS;
-    return list_take(&c->deletions, &change) ? delete_deletion(c, change) : record_progress(c);
+    if (list_has_next(&c->deletions)) {
+        return delete_least(c, &c->deletions, prefetch_deletion, delete_deletion);
+    }
+    return record_progress(c);
 }
 
 void kv_compact_settle(struct kv_compact *c, enum err error)

@@ -51,6 +51,10 @@ struct change_list {
     size_t sorted;           /* items before this one are in runs */
     struct change_run *runs; /* a heap, ordered by the next item */
     size_t run_count, run_capacity;
+
+    /* The least changes, which have left the runs so that their pages can be read together. */
+    uint64_t next[EXTENTS_IN_FLIGHT];
+    size_t next_at, next_count;
 };
 
 struct kv_compact {
@@ -66,9 +70,9 @@ struct kv_compact {
     uint64_t debt;                       /* in units of weight: a row weighs its bytes plus a constant */
     uint64_t window_rows, window_weight; /* of the rows that were read for this window */
     struct change_list superseded, deletions;
-    struct kv_cursor rows;
+    struct kv_cursor rows, keys; /* of `history` and `current` */
     struct kv_deleter history_delete;
-    sqlite3_stmt *current_delete;
+    sqlite3_stmt *current_delete, *tail_find;
 };
 
 /* The statements belong to the connection and are closed with it. */

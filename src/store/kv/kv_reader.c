@@ -47,6 +47,7 @@ enum err kv_reader_open(const char *data_dir, uint32_t group, uint64_t generatio
     if (error != OK) {
         goto out;
     }
+    r->db.shim->cold.is_enabled = true;
     error = db_prepare(&r->db, "BEGIN", &r->begin);
     if (error != OK) {
         goto out;
@@ -131,6 +132,64 @@ void kv_reader_release(struct kv_reader *r)
 enum err kv_reader_mark_damaged(const struct kv_reader *r, const char **reason)
 {
     return kv_damage_mark_db(&r->db, reason);
+}
+
+enum on_miss kv_reader_on_miss(struct kv_reader *r, enum on_miss on_miss)
+{
+    enum on_miss before = r->db.shim->cold.on_miss;
+    r->db.shim->cold.on_miss = on_miss;
+    return before;
+}
+
+void kv_reader_begin_attempt(struct kv_reader *r, uint32_t waits)
+{
+    struct cold_reads *cold = &r->db.shim->cold;
+    ASSERT(cold->on_miss == MISS_WAITS && cold->noted.count == 0);
+    cold->on_miss = MISS_IS_NOTED;
+    cold->scan_misses = waits;
+    cold_reads_count_hit(cold); /* otherwise a reader that no longer reads would stay cold */
+}
+
+struct extents kv_reader_end_attempt(struct kv_reader *r)
+{
+    struct cold_reads *cold = &r->db.shim->cold;
+    const struct extents noted = cold->noted;
+    cold->on_miss = MISS_WAITS;
+    cold->noted = (struct extents){0};
+    return noted;
+}
+
+bool kv_reader_has_missed(const struct kv_reader *r)
+{
+    return r->db.shim->cold.noted.count > 0;
+}
+
+bool kv_reader_has_enough_misses(const struct kv_reader *r)
+{
+    return cold_reads_are_full(&r->db.shim->cold);
+}
+
+bool kv_reader_is_cold(const struct kv_reader *r)
+{
+    return cold_reads_are_likely(&r->db.shim->cold);
+}
+
+uint64_t kv_reader_misses(const struct kv_reader *r)
+{
+    return r->db.shim->cold.misses;
+}
+
+const char *kv_reader_path(const struct kv_reader *r)
+{
+    return r->db.path;
+}
+
+void kv_reader_prefetch(struct kv_reader *r, uint64_t change)
+{
+    if (hold(r) == OK) {
+        enum err ignored = kv_cursor_prefetch(&r->history, (union kv_cell){change});
+        UNUSED(ignored);
+    }
 }
 
 enum err kv_reader_current(struct kv_reader *r, struct view key, struct kv_current *out)
@@ -416,7 +475,9 @@ static enum err count(struct kv_reader *r, sqlite3_stmt **s, const char *sql, st
     if (values > 2) {
         db_bind_blob(*s, 3, end);
     }
+    r->db.shim->cold.is_scanning = true;
     error = db_step(&r->db, *s, &row);
+    r->db.shim->cold.is_scanning = false;
     *out = error == OK && row ? db_column_u64(*s, 0) : 0;
     db_done(*s);
     return error;

@@ -200,11 +200,22 @@ enum err kv_cursor_seek(struct kv_cursor *c, union kv_cell start)
     return begin_search(c, &c->from, ">=", "ASC");
 }
 
+static enum err step(struct kv_cursor *c, bool *row)
+{
+    if (c->at_start || c->db->shim == NULL) {
+        return db_step(c->db, c->from, row);
+    }
+    c->db->shim->cold.is_scanning = true;
+    enum err error = db_step(c->db, c->from, row);
+    c->db->shim->cold.is_scanning = false;
+    return error;
+}
+
 /* Steps to the next row. *order is the result of order_of for that row. */
 static enum err advance(struct kv_cursor *c, int *order)
 {
     bool row = false;
-    enum err error = db_step(c->db, c->from, &row);
+    enum err error = step(c, &row);
     if (error == OK && row) {
         error = take_row(c, c->from, c->cells);
     }
@@ -243,6 +254,12 @@ enum err kv_cursor_find(struct kv_cursor *c, union kv_cell key)
         error = advance(c, &order);
     }
     return error == OK && order != 0 ? ERR_NOT_FOUND : error;
+}
+
+enum err kv_cursor_prefetch(struct kv_cursor *c, union kv_cell key)
+{
+    enum err error = kv_cursor_seek(c, key);
+    return error == OK ? db_prefetch(c->db, c->from) : error;
 }
 
 void kv_cursor_end(struct kv_cursor *c)

@@ -59,6 +59,8 @@ MUST_USE enum err kv_cursor_seek(struct kv_cursor *c, union kv_cell start);
 MUST_USE enum err kv_cursor_next(struct kv_cursor *c);
 /* Seeks and reads exactly this row. Errors as kv_cursor_next. */
 MUST_USE enum err kv_cursor_find(struct kv_cursor *c, union kv_cell key);
+/* Between searches: starts to read the row from the disk, and does not wait. ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err kv_cursor_prefetch(struct kv_cursor *c, union kv_cell key);
 /* Call it after each search, also after an error. */
 void kv_cursor_end(struct kv_cursor *c);
 void kv_cursor_free(struct kv_cursor *c);

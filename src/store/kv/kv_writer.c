@@ -200,6 +200,7 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     if (error != OK) {
         goto out;
     }
+    w->db.shim->cold.is_enabled = true;
     error = prepare_all(w);
     if (error != OK) {
         goto out;
@@ -354,6 +355,17 @@ static enum err write_deleted(struct kv_writer *w, const struct kv_batch *batch)
     return OK;
 }
 
+/* Starts to read the pages of the next rows, so that the disk works on them in parallel. */
+static enum err prefetch_current(struct kv_writer *w, struct kv_batch_cursor at)
+{
+    struct kv_current row;
+    enum err error = OK;
+    for (size_t i = 0; error == OK && i < EXTENTS_IN_FLIGHT && kv_batch_current_next(&at, &row); i++) {
+        error = kv_cursor_prefetch(&w->compact.keys, (union kv_cell){.bytes = row.key});
+    }
+    return error;
+}
+
 static enum err write_current(struct kv_writer *w, const struct kv_batch *batch)
 {
     struct kv_batch_cursor at;
@@ -361,7 +373,12 @@ static enum err write_current(struct kv_writer *w, const struct kv_batch *batch)
     enum err error = OK;
     kv_batch_current_start(batch, &at);
     while (error == OK && kv_batch_current_next(&at, &row)) {
-        error = kv_insert_current(&w->current, &row);
+        if (at.left % EXTENTS_IN_FLIGHT == 0 && cold_reads_are_likely(&w->db.shim->cold)) {
+            error = prefetch_current(w, at);
+        }
+        if (error == OK) {
+            error = kv_insert_current(&w->current, &row);
+        }
     }
     return error;
 }

@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cold_reads.c: see cold_reads.h. sqlite.org/fileformat2.html describes the pages, which count from 1. */
+#include "cold_reads.h"
+
+#include "db.h"
+
+#include <limits.h>
+
+#define CAREFUL_READS       1024                          /* after a miss */
+#define GAP_BYTES_MAX       (UINT64_C(4) * DB_PAGE_BYTES) /* reading such a gap is cheaper than a second read */
+#define OVERFLOW_NEAR       8 /* a leaf brings along its overflow pages within this distance */
+#define OVERFLOW_AHEAD      64
+#define LEAVES_AHEAD_MAX    32
+#define GUESSED_EXTENTS_MAX (LEAVES_AHEAD_MAX + 4)
+
+/* A pointer map page has the type and the parent of each page up to the next one. */
+enum { MAP_FIRST_PAGE = 2, MAP_ENTRY_BYTES = 5, MAP_ENTRIES = DB_PAGE_BYTES / MAP_ENTRY_BYTES };
+enum { MAP_FIRST_OVERFLOW = 3, MAP_LATER_OVERFLOW = 4, MAP_TREE_PAGE = 5 };
+enum { TYPE_INDEX_INNER = 2, TYPE_TABLE_INNER = 5 };
+enum { CELL_COUNT_AT = 3, RIGHT_CHILD_AT = 8, INNER_CELLS_AT = 12 };
+
+/* What to fetch for one miss. The first extent has the page that was missed. */
+struct guess {
+    struct extent items[GUESSED_EXTENTS_MAX];
+    size_t count, count_max;
+};
+
+/* On some kernels a failed attempt starts a read of just that page, outside of any limit. Asking first avoids that,
+ * but costs a system call, so it is done only while misses are frequent. */
+static int try_read(const struct cold_reads *c, struct page_cache *cache, void *out, int size, uint64_t offset)
+{
+    bool is_careful = c->hits_until_warm > COLD_HITS_UNTIL_WARM - CAREFUL_READS;
+    if (is_careful && page_cache_lacks(cache, offset, (uint64_t)size)) {
+        sqlite3_int64 file_bytes = 0;
+        int rc = cache->file->pMethods->xFileSize(cache->file, &file_bytes);
+        if (rc == SQLITE_OK && offset + (uint64_t)size <= (uint64_t)file_bytes) {
+            return PAGE_CACHE_MISS;
+        }
+    }
+    return page_cache_try_read(cache, out, size, offset);
+}
+
+/* Extends one of the extents so that it covers `added`. False: none is near enough. */
+static bool join(struct extent *items, size_t count, struct extent added)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct extent *e = &items[i];
+        uint64_t offset = MIN(e->offset, added.offset);
+        uint64_t size = MAX(e->offset + e->size, added.offset + added.size) - offset;
+        if (e->in_wal == added.in_wal && size <= EXTENT_BYTES_MAX && size <= GAP_BYTES_MAX + e->size + added.size) {
+            e->offset = offset;
+            e->size = (uint32_t)size;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- guessing -------------------------------------------------------------------------------------- */
+
+static uint32_t big_endian(const uint8_t *at, size_t size)
+{
+    uint32_t number = 0;
+    for (size_t i = 0; i < size; i++) {
+        number = number << CHAR_BIT | at[i];
+    }
+    return number;
+}
+
+static void add_page(struct guess *g, uint64_t page)
+{
+    const struct extent added = {.offset = (page - 1) * DB_PAGE_BYTES, .size = DB_PAGE_BYTES};
+    if (page != 0 && !join(g->items, g->count, added) && g->count < g->count_max) {
+        g->items[g->count++] = added;
+    }
+}
+
+/* Reads a page that a guess needs. If it is not cached, it is fetched for the next time. */
+static bool peek(struct cold_reads *c, struct guess *g, uint64_t page, uint8_t *out)
+{
+    if (page == 0) {
+        return false;
+    }
+    int rc = try_read(c, &c->database, out, DB_PAGE_BYTES, (page - 1) * DB_PAGE_BYTES);
+    if (rc == PAGE_CACHE_MISS) {
+        add_page(g, page);
+    }
+    return rc == SQLITE_OK;
+}
+
+static const uint8_t *map_entry(const uint8_t *map, uint64_t map_page, uint64_t page)
+{
+    ASSERT(page > map_page && page <= map_page + MAP_ENTRIES);
+    return map + (page - map_page - 1) * MAP_ENTRY_BYTES;
+}
+
+static void add_overflow(struct guess *g, const uint8_t *map, uint64_t map_page, uint64_t page)
+{
+    bool is_in_tree = map_entry(map, map_page, page)[0] == MAP_TREE_PAGE;
+    uint64_t first = is_in_tree ? page - MIN(page - map_page - 1, (uint64_t)OVERFLOW_NEAR) : page;
+    uint64_t last = MIN(page + (is_in_tree ? OVERFLOW_NEAR : OVERFLOW_AHEAD), map_page + MAP_ENTRIES);
+    uint64_t chain_end = page;
+    for (uint64_t other = first; other <= last; other++) {
+        const uint8_t *entry = map_entry(map, map_page, other);
+        uint64_t parent = big_endian(entry + 1, 4);
+        if ((entry[0] == MAP_FIRST_OVERFLOW && parent == page) ||
+            (entry[0] == MAP_LATER_OVERFLOW && parent == chain_end)) {
+            add_page(g, other);
+            chain_end = other;
+        }
+    }
+}
+
+static void add_siblings(struct guess *g, const uint8_t *parent, uint64_t page, uint32_t wanted)
+{
+    size_t cells = big_endian(parent + CELL_COUNT_AT, 2);
+    bool is_inner = parent[0] == TYPE_INDEX_INNER || parent[0] == TYPE_TABLE_INNER;
+    if (!is_inner || INNER_CELLS_AT + 2 * cells > DB_PAGE_BYTES) {
+        return;
+    }
+    bool is_behind = false;
+    for (size_t i = 0; i <= cells && wanted > 0; i++) {
+        size_t at = i < cells ? big_endian(parent + INNER_CELLS_AT + 2 * i, 2) : RIGHT_CHILD_AT;
+        uint64_t child = at + 4 <= DB_PAGE_BYTES ? big_endian(parent + at, 4) : 0;
+        if (is_behind) {
+            add_page(g, child);
+            wanted--;
+        }
+        is_behind = is_behind || child == page;
+    }
+}
+
+static void add_related(struct cold_reads *c, struct guess *g, uint64_t page)
+{
+    uint8_t map[DB_PAGE_BYTES], parent[DB_PAGE_BYTES];
+    uint64_t map_page = page < MAP_FIRST_PAGE ? page : page - (page - MAP_FIRST_PAGE) % (MAP_ENTRIES + 1);
+    if (map_page == page || !peek(c, g, map_page, map)) {
+        return;
+    }
+    add_overflow(g, map, map_page, page);
+
+    const uint8_t *entry = map_entry(map, map_page, page);
+    uint32_t leaves = c->on_miss == MISS_IS_NOTED ? MIN(c->scan_misses, (uint32_t)LEAVES_AHEAD_MAX) : LEAVES_AHEAD_MAX;
+    if (c->is_scanning && entry[0] == MAP_TREE_PAGE && peek(c, g, big_endian(entry + 1, 4), parent)) {
+        add_siblings(g, parent, page, leaves);
+    }
+}
+
+/* ---- misses ---------------------------------------------------------------------------------------- */
+
+static void note(struct cold_reads *c, struct extent added)
+{
+    struct extents *noted = &c->noted;
+    if (cold_reads_are_full(c)) {
+        return;
+    }
+    noted->bytes += added.size;
+    if (!join(noted->items, noted->count, added)) {
+        ARRAY_RESERVE(noted->items, noted->capacity, noted->count + 1);
+        noted->items[noted->count++] = added;
+    }
+}
+
+static void handle_miss(struct cold_reads *c, struct page_cache *cache, struct extent missed)
+{
+    bool is_noted = c->on_miss == MISS_IS_NOTED;
+    struct guess g = {.items = {missed}, .count = 1, .count_max = is_noted ? GUESSED_EXTENTS_MAX : EXTENTS_IN_FLIGHT};
+    if (!missed.in_wal) {
+        add_related(c, &g, missed.offset / DB_PAGE_BYTES + 1);
+    }
+    c->misses += g.count;
+    for (size_t i = 0; i < g.count; i++) {
+        if (is_noted) {
+            note(c, g.items[i]);
+        } else {
+            page_cache_fetch(cache, g.items[i].offset, g.items[i].size);
+        }
+    }
+}
+
+int cold_reads_read(struct cold_reads *c, sqlite3_file *file, bool is_wal, void *out, int size, uint64_t offset)
+{
+    struct page_cache *cache = is_wal ? &c->wal : &c->database;
+    if (cache->file == NULL) {
+        *cache = page_cache_of(file);
+    }
+    int rc = try_read(c, cache, out, size, offset);
+    if (rc != PAGE_CACHE_MISS) {
+        cold_reads_count_hit(c);
+        return rc;
+    }
+    c->hits_until_warm = COLD_HITS_UNTIL_WARM;
+    if (c->on_miss != MISS_IS_IGNORED) {
+        handle_miss(c, cache, (struct extent){.offset = offset, .size = (uint32_t)size, .in_wal = is_wal});
+    }
+    return c->on_miss == MISS_WAITS ? file->pMethods->xRead(file, out, size, (sqlite3_int64)offset) : PAGE_CACHE_MISS;
+}
+
+void cold_reads_on_close(struct cold_reads *c)
+{
+    c->database.file = c->wal.file = NULL;
+    mem_free(c->noted.items);
+    c->noted = (struct extents){0};
+}
