@@ -187,6 +187,7 @@ static void slice_event(struct watch_actor *a, const struct watch_scan *scan, co
 {
     if (gather_event(a, &scan->index, row->key, row->change, row->deleted, (uint32_t)a->scratch.count)) {
         event_block_add(&a->scratch, row);
+        previous_prefetch(a, &scan->index, row->key, row->previous_change);
     }
 }
 
@@ -195,13 +196,15 @@ static bool slice_is_full(const struct watch_actor *a, uint64_t rows)
     return rows >= a->slice_events || a->scratch.bytes.size >= a->slice_bytes;
 }
 
-/* Read a slice from kv.db, up to the seam. *through: the last revision that was read completely. */
+/* Read a slice from kv.db, up to the seam. It ends after a few disk reads, because live watchers wait for it.
+ * *through: the last revision that was read completely. */
 static enum err slice_of_history(struct watch_actor *a, struct watch_scan *scan, int64_t *through)
 {
     struct kv_history row = {0};
     int64_t revision = scan->next - 1;
     uint64_t rows = 0;
     int64_t seam = watch_ring_seam(&a->ring);
+    uint64_t misses_max = kv_reader_misses(a->reader) + EXTENTS_IN_FLIGHT;
     *through = seam;
     enum err error = kv_reader_history_start(a->reader, change_id(scan->next, 0));
     if (error != OK) {
@@ -212,7 +215,8 @@ static enum err slice_of_history(struct watch_actor *a, struct watch_scan *scan,
         if (at > seam) {
             break;
         }
-        if (at != revision && slice_is_full(a, rows)) {
+        bool has_waited = rows > 0 && kv_reader_misses(a->reader) >= misses_max;
+        if (at != revision && (slice_is_full(a, rows) || has_waited)) {
             *through = at - 1;
             break;
         }

@@ -201,6 +201,30 @@ static enum err row_of(struct watch_actor *a, uint64_t change, struct kv_history
     return error;
 }
 
+static bool wants_previous(struct watch_actor *a, const struct watch_index *x, struct view key)
+{
+    struct watch_matches *matches = &a->gather.matches;
+    watch_index_match(x, key, matches);
+    for (size_t i = 0; i < matches->count; i++) {
+        struct watch_entry *e = NULL;
+        LIST_FOREACH (e, &matches->items[i]->entries, of_place) {
+            if (watcher_of(e)->base.options.prev_kv) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+void previous_prefetch(struct watch_actor *a, const struct watch_index *x, struct view key, uint64_t previous_change)
+{
+    struct ring_place place;
+    if (previous_change != 0 && !a->busy && kv_reader_is_cold(a->reader) &&
+        !watch_ring_find(&a->ring, previous_change, &place) && wants_previous(a, x, key)) {
+        kv_reader_prefetch(a->reader, previous_change);
+    }
+}
+
 /* Find the value that the key had before the event's revision. There is none if the key did not exist then, or if that
  * revision is compacted. As in etcd, there is also none for a put that creates the key, even if the same revision has
  * deleted it before. ERR_BUSY_FILE: kv.db is locked; *out is unchanged. */
@@ -417,8 +441,11 @@ void deliver_live(struct watch_actor *a, const struct event_block *block)
         return;
     }
     gather_begin(a);
-    size_t i = 0;
+    size_t i = 0, prefetched = 0;
     while (i < block->count) {
+        for (; prefetched < MIN(i + EXTENTS_IN_FLIGHT, block->count); prefetched++) {
+            previous_prefetch(a, &a->live, event_key(block, prefetched), block->items[prefetched].previous_change);
+        }
         int64_t revision = change_revision(block->items[i].change);
         for (; i < block->count && change_revision(block->items[i].change) == revision; i++) {
             const struct event *e = &block->items[i];

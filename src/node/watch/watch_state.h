@@ -222,6 +222,8 @@ void gather_begin(struct watch_actor *a);
  * that gather_deliver will get. */
 bool gather_event(struct watch_actor *a, const struct watch_index *x, struct view key, uint64_t change, bool deleted,
                   uint32_t index);
+/* Starts to read an event's previous value if it may be uncached, and a watcher in the index wants it. */
+void previous_prefetch(struct watch_actor *a, const struct watch_index *x, struct view key, uint64_t previous_change);
 /* Send the noted events. A response holds whole revisions. A watcher whose stream has no credit is parked at the first
  * revision that it lacks. A watcher is cancelled if one revision is too large for a response. */
 void gather_deliver(struct watch_actor *a, const struct event_block *block, int64_t revision);
