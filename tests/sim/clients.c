@@ -200,6 +200,8 @@ static void ask(struct sim_client *c, struct slot *slot, uint64_t now_us)
     slot->writes = a.command.size > 0;
     slot->request_id = a.op.request_id;
     slot->at_us = now_us + draw(c, load->timeout_us_min, load->timeout_us_max);
+    a.op.session_floor = c->session_revision;
+    a.op.may_wait_for_disk = load->has_cold_reads && !slot->writes;
     slot->op = history_ask(c->s.history, &a.op, runner_exact_us(c->s.runner));
     if (slot->writes) {
         send_write(c, &a, slot->at_us);

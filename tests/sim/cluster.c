@@ -4,6 +4,7 @@
 
 #include "node/apply/apply_actor.h"
 #include "node/consensus/raft_actor.h"
+#include "node/table/fetch_actor.h"
 #include "views.h"
 #include "whole.h"
 
@@ -73,6 +74,11 @@ static void disk_spend(void *context, uint64_t us)
     runner_spend_us(c->runner, us);
 }
 
+static bool is_in_handler(void)
+{
+    return actor_self() != NULL;
+}
+
 static void on_sent(void *context, struct actor *to, const struct msg *m)
 {
     struct cluster *c = context;
@@ -131,7 +137,7 @@ static void check_applied(struct cluster *c, size_t node)
         cluster_fail(c, "rule 8 of whole.h: n%zu goes back to map %" PRIu64, node + 1, kv_map_version(kv));
     }
     m->map_version = kv_map_version(kv);
-    if (applied >= m->hash_after && cluster_check_state(c, node, GROUP_DEFAULT, kv)) {
+    if (!c->is_large && applied >= m->hash_after && cluster_check_state(c, node, GROUP_DEFAULT, kv)) {
         m->hash_after = applied - applied % CLUSTER_HASH_INTERVAL + CLUSTER_HASH_INTERVAL;
     }
 }
@@ -350,7 +356,8 @@ struct cluster *cluster_create(uint64_t seed, size_t node_count, const struct me
     c->lines = mem_zalloc(CLUSTER_LINES * sizeof(c->lines[0]));
     const struct runner_hooks hooks = {.sent = on_sent, .ran = on_ran, .fatal = on_fatal, .context = c};
     c->runner = runner_create(seed, &hooks);
-    const struct disk_hooks disk_hooks = {.now_us = disk_now, .spend_us = disk_spend, .context = c};
+    const struct disk_hooks disk_hooks = {
+        .now_us = disk_now, .spend_us = disk_spend, .is_in_handler = is_in_handler, .context = c};
     c->disk = disk_create(seed, &disk_hooks);
     views_draw(seed);
     c->net = net_create(seed, node_count, c->runner);
@@ -599,6 +606,7 @@ void cluster_start_node(struct cluster *c, size_t node)
     struct configuration configuration = stores.recovered.configuration;
     struct member_starts starts = stores.starts;
     m->actors->threads[GROUP_RAFT] = actor_thread_create("raft");
+    m->actors->fetch = fetch_actor_create();
     node_create_core(&m->config, &stores, random_next(&c->random), m->boot_id, m->actors);
     versions_created(c, node);
     create_peers(c, node, &hello, &configuration, &starts);
@@ -612,6 +620,7 @@ void cluster_start_node(struct cluster *c, size_t node)
     actor_start(a->flush);
     actor_start(a->snapshot);
     actor_start(a->watch);
+    actor_start(a->fetch);
     actor_start(a->apply);
     actor_start(a->log);
     if (a->listener != NULL) {
@@ -715,7 +724,11 @@ static struct actor *stop_order(const struct machine *m, size_t step)
     if (step < groups * (GROUP_ROLES - 1)) {
         return of_group(m, step % groups, 1 + step / groups);
     }
-    return step == groups * (GROUP_ROLES - 1) ? a->timer : NULL;
+    step -= groups * (GROUP_ROLES - 1);
+    if (step-- == 0) {
+        return a->fetch;
+    }
+    return step == 0 ? a->timer : NULL;
 }
 
 static void call_stop_step(void *context, uint64_t argument)

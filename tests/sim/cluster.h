@@ -96,6 +96,7 @@ struct cluster {
     struct members_figures members;
     struct versions_plan versions;
     struct versions_figures version_figures;
+    bool is_large; /* replicas are compared only at the end, because each hash reads the whole store */
     bool restarts; /* crashed nodes start again by themselves */
     uint64_t restart_us_max;
     bool dies_at_installs; /* nodes may crash while they install a snapshot */

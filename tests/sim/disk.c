@@ -76,6 +76,7 @@ void disk_inode_release(struct disk_inode *inode)
     mem_free(inode->seen.data);
     mem_free(inode->platter.data);
     mem_free(inode->pending);
+    mem_free(inode->pages);
     buffer_free(&inode->pending_data);
     mem_free(inode);
 }
@@ -393,6 +394,7 @@ void disk_cut(struct disk *d, size_t node, enum disk_cut cut)
     }
     if (cut == DISK_CUT_POWER) {
         unit_power_cut(unit, &d->random);
+        unit->pages_loaded += unit->cache.pages;
     }
 }
 

@@ -45,6 +45,13 @@ struct disk_faults {
     bool full;              /* writes that make a file longer fail with SQLITE_FULL */
 };
 
+/* The page cache of one machine. A read of uncached pages waits for the disk, which works on many reads at once. */
+struct disk_cache {
+    uint64_t pages;            /* 0: everything is cached */
+    uint64_t read_us;          /* the latency of one read */
+    uint64_t between_reads_us; /* the inverse of the IOPS */
+};
+
 enum disk_cut {
     DISK_CUT_PROCESS, /* kill -9: the page cache stays */
     DISK_CUT_POWER,   /* writes that were not synced are kept, lost or torn */
@@ -53,6 +60,7 @@ enum disk_cut {
 struct disk_hooks {
     uint64_t (*now_us)(void *context);
     void (*spend_us)(void *context, uint64_t us); /* a call took this time */
+    bool (*is_in_handler)(void);                  /* other reads, such as the checks', bypass the cache */
     void *context;
 };
 
@@ -63,6 +71,8 @@ struct disk *disk_create(uint64_t seed, const struct disk_hooks *hooks);
 void disk_destroy(struct disk **disk);
 
 void disk_set_faults(struct disk *d, size_t node, const struct disk_faults *faults);
+/* It also empties the cache, as a power cut does. */
+void disk_set_cache(struct disk *d, size_t node, const struct disk_cache *cache);
 /* The disk dies at the count-th write, sync, truncation or deletion from now (1: the next), that
  * call being perhaps half done. 0: never. */
 void disk_die_after(struct disk *d, size_t node, uint64_t count);
@@ -90,6 +100,7 @@ uint64_t disk_pending_count(struct disk *d, size_t node);
 
 struct disk_figures {
     uint64_t writes, syncs, bytes_written, injected;
+    uint64_t reads; /* that missed a cache */
 };
 void disk_figures(const struct disk *d, struct disk_figures *out);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * disk_model.h: shared by disk.c (files, journal, power cuts) and disk_vfs.c (the VFS).
+ * disk_model.h: shared by disk.c (files, journal, power cuts), disk_cache.c (read latency) and disk_vfs.c (the VFS).
  */
 #ifndef HOLDFAST_SIM_DISK_MODEL_H
 #define HOLDFAST_SIM_DISK_MODEL_H
@@ -38,6 +38,11 @@ struct disk_share {
     const struct disk_handle *shm_exclusive[SQLITE_SHM_NLOCK];
 };
 
+struct disk_page {
+    uint64_t used_at;  /* the disk's pages_loaded at that time; 0: never */
+    uint64_t ready_us; /* when its read finishes */
+};
+
 struct disk_inode {
     size_t users; /* names, journal entries and handles */
     struct disk_image seen, platter;
@@ -47,6 +52,8 @@ struct disk_inode {
     struct disk_share *share;
     uint64_t written_offset; /* of the last write */
     size_t written_size;
+    struct disk_page *pages;
+    size_t page_capacity;
 };
 
 struct disk_name {
@@ -72,6 +79,8 @@ struct disk_unit {
     size_t journal_count, journal_capacity;
     uint64_t journal_next;
     struct disk_faults faults;
+    struct disk_cache cache;
+    uint64_t pages_loaded, next_read_us;
     bool dead;
     uint64_t generation; /* power-ons */
     uint64_t die_after;  /* 0: not armed */
@@ -115,6 +124,14 @@ void disk_inode_truncate(struct disk_unit *unit, struct disk_inode *inode, uint6
 void disk_inode_sync(struct disk_inode *inode);
 void disk_inode_sync_failed(struct disk_inode *inode, uint64_t *random);
 void disk_share_release(struct disk_share *share);
+
+/* disk_cache.c */
+/* Starts to read what is not cached. Returns the microseconds until all of it is. */
+uint64_t disk_cache_fetch(struct disk_handle *h, uint64_t offset, uint64_t size);
+/* Whether a read would wait. */
+bool disk_cache_lacks(struct disk_handle *h, uint64_t offset, uint64_t size);
+void disk_cache_write(struct disk_handle *h, uint64_t offset, uint64_t size);
+void disk_cache_drop(struct disk_handle *h, uint64_t offset, uint64_t size);
 
 /* disk_vfs.c */
 void disk_vfs_fill(struct disk *disk);

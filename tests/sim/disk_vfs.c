@@ -8,6 +8,8 @@
  */
 #include "disk_model.h"
 
+#include "store/page_cache.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -112,6 +114,10 @@ static int sim_read(sqlite3_file *file, void *out, int size, sqlite3_int64 offse
         d->figures.injected++;
         return SQLITE_IOERR_READ;
     }
+    uint64_t wait_us = disk_cache_fetch(h, (uint64_t)offset, (uint64_t)size);
+    if (wait_us > 0) {
+        d->hooks.spend_us(d->hooks.context, wait_us);
+    }
     const struct disk_image *image = &h->inode->seen;
     size_t wanted = (size_t)size;
     size_t at = (size_t)offset;
@@ -162,6 +168,7 @@ static int sim_write(sqlite3_file *file, const void *data, int size, sqlite3_int
     }
     if (part > 0) {
         disk_inode_write(h->inode, (uint64_t)offset, data, part);
+        disk_cache_write(h, (uint64_t)offset, part);
     }
     if (h->unit->faults.table_byte_ns != 0 && strstr(h->name, "/kv-") != NULL) {
         d->hooks.spend_us(d->hooks.context, part * h->unit->faults.table_byte_ns / 1000);
@@ -268,10 +275,18 @@ static int sim_check_reserved(sqlite3_file *file, int *out)
 
 static int sim_file_control(sqlite3_file *file, int op, void *argument)
 {
-    UNUSED(file);
-    UNUSED(op);
-    UNUSED(argument);
-    return SQLITE_NOTFOUND;
+    struct disk_handle *h = handle_of(file);
+    struct page_cache_range *range = argument;
+    if (op == PAGE_CACHE_CONTROL_LACKS) {
+        range->lacks = disk_cache_lacks(h, range->offset, range->size);
+    } else if (op == PAGE_CACHE_CONTROL_FETCH) {
+        (void)disk_cache_fetch(h, range->offset, range->size);
+    } else if (op == PAGE_CACHE_CONTROL_DROP) {
+        disk_cache_drop(h, range->offset, range->size);
+    } else {
+        return SQLITE_NOTFOUND;
+    }
+    return SQLITE_OK;
 }
 
 static int sim_sector_size(sqlite3_file *file)

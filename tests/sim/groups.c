@@ -220,7 +220,7 @@ void groups_sent(struct cluster *c, size_t node, const struct msg *m)
 
 static void check_hash(struct sim_group *g, size_t node, struct kv *kv)
 {
-    if (kv_applied_index(kv) % CLUSTER_HASH_INTERVAL == 0) {
+    if (!g->cluster->is_large && kv_applied_index(kv) % CLUSTER_HASH_INTERVAL == 0) {
         (void)cluster_check_state(g->cluster, node, g->number, kv);
     }
 }

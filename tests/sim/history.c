@@ -220,7 +220,9 @@ static void judge_session(struct history *h, const struct history_op *op, const 
     bool deletes_many =
         is_write(op) && result->count > 1; /* answered only after its keys are collected (kv/write/large_delete.h) */
     bool takes_slices = deletes_many || op->kind == HISTORY_ALL; /* a large read stays at its revision meanwhile */
-    bool overtaken = takes_slices && result->revision < *session_revision;
+    /* Only requests that overlap a cold read may overtake it. */
+    bool waits = op->may_wait_for_disk && result->revision >= op->session_floor;
+    bool overtaken = (takes_slices || waits) && result->revision < *session_revision;
     bool in_session = (h->partitioned ? op->serializable : !op->physical) && !overtaken;
     if (in_session && result->revision < *session_revision) {
         history_fail(h, op, "this client's answers go back from revision %" PRId64 " to %" PRId64, *session_revision,

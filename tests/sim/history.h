@@ -70,6 +70,8 @@ struct history_op {
     int64_t past_revision; /* get: the revision that was requested; 0: the newest */
     bool serializable;
     int64_t floor_revision; /* the newest revision in any answer when this was sent */
+    int64_t session_floor;  /* the same for this client's answers */
+    bool may_wait_for_disk;
     uint64_t invoke_us, return_us;
     int64_t revision;
     int deleted;

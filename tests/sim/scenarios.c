@@ -34,6 +34,7 @@ static const struct {
     {scenarios_load, &scenarios_load_count},
     {scenarios_clones, &scenarios_clones_count},
     {scenarios_catch_up, &scenarios_catch_up_count},
+    {scenarios_cold, &scenarios_cold_count},
 };
 
 static const struct scenario *scenario_of(size_t number)

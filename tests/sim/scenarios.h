@@ -14,6 +14,7 @@
  *     scenarios_pauses.c   how long clients wait if a node is killed in a split, merge, move or transaction
  *     scenarios_limits.c   the time limits of membership changes, hung disks, frozen leaders and floods
  *     scenarios_load.c     bounded files at full load, and goodput under overload
+ *     scenarios_cold.c     reads that miss the page cache, beside clients of hot keys
  *     scenarios_repeats.c  clients that repeat calls and require a leader, as etcd's Go client does
  *     scenarios_wide.c     leases with more keys than one revision can number
  *     scenarios_revisions.c  late answers about revisions
@@ -53,6 +54,8 @@ void scenario_play(struct cluster *c, size_t number);
 
 /* In one seed of four, the cluster is in the middle of a change to TLS. */
 void scenarios_tls_draw(struct cluster *c);
+/* One seed in five has a page cache so small that most reads miss it, and pages may vanish before their retry. */
+void scenarios_cold_draw(struct cluster *c);
 
 extern const struct scenario scenarios_tls[];
 extern const size_t scenarios_tls_count;
@@ -62,6 +65,8 @@ extern const struct scenario scenarios_limits[];
 extern const size_t scenarios_limits_count;
 extern const struct scenario scenarios_load[];
 extern const size_t scenarios_load_count;
+extern const struct scenario scenarios_cold[];
+extern const size_t scenarios_cold_count;
 extern const struct scenario scenarios_repeats[];
 extern const size_t scenarios_repeats_count;
 extern const struct scenario scenarios_wide[];

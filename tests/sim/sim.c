@@ -255,6 +255,7 @@ static void run_seed(uint64_t seed, struct outcome *out)
         damage_begin(c);
     }
     liveness_draw(c);
+    scenarios_cold_draw(c);
     versions_begin(c);
     members_begin(c);
     runner_run(c->runner, opt.length_s * 1000000);

@@ -5,7 +5,7 @@ SIM_O := $(patsubst tests/%.c,$(OUT)/tests/%.o,$(wildcard tests/sim/*.c))
 
 # Tests of the simulator's own parts.
 $(OUT)/tests/unit/sim/test_disk: $(OUT)/tests/unit/sim/test_disk.o $(OUT)/tests/lib/suite.o $(OUT)/tests/sim/disk.o \
-		$(OUT)/tests/sim/disk_vfs.o $(OUT)/libbase.a
+		$(OUT)/tests/sim/disk_cache.o $(OUT)/tests/sim/disk_vfs.o $(OUT)/libbase.a
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
 
 $(OUT)/tests/unit/sim/test_linearizable: $(OUT)/tests/unit/sim/test_linearizable.o $(OUT)/tests/lib/suite.o \

@@ -179,9 +179,11 @@ static void take_row(struct cluster *c, const struct kv_history *from)
                             .version = from->version,
                             .lease = from->lease,
                             .seen_us = runner_exact_us(c->runner)};
-    bool named = model_key_of(from->key, &row.key);
+    if (!model_key_of(from->key, &row.key)) {
+        ASSERT(w->has_other_keys);
+        return;
+    }
     const uint64_t *place = map_get(&w->places, row.change, 0);
-    ASSERT(named);
     if (place == NULL) {
         map_put(&w->places, row.change, 0, w->row_count);
         ARRAY_RESERVE(w->rows, w->row_capacity, w->row_count + 1);

@@ -158,6 +158,7 @@ struct whole {
     uint64_t cancels_one_in; /* of the operator's turns during a transfer */
     uint32_t written_keys;   /* clients write only the first so many keys */
     uint32_t first_key;      /* clients and watchers use no key before this one */
+    bool has_other_keys;     /* a scenario writes keys that these clients do not use, and checks them itself */
     bool pauses;             /* clients and watchers ask for nothing, except by whole_ask */
     bool reads_back;         /* as soon as a put is acknowledged, clients at other nodes read a key */
     bool asks_progress;      /* watchers do */
