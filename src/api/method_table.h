@@ -170,6 +170,8 @@
       holdfast__v1__get_times_request, holdfast__v1__get_times_response)                                               \
     X(GET_BACKUP_STATE, "/holdfast.v1.Cluster/GetBackupState", UNARY, RULE_BACKUP, "backup/state",                     \
       client_get_backup_state_ops, holdfast__v1__get_backup_state_request, holdfast__v1__get_backup_state_response)    \
+    X(EXPORT_KEYS, "/holdfast.v1.Cluster/ExportKeys", SERVER_STREAM, RULE_BACKUP, NULL, client_export_keys_ops,        \
+      holdfast__v1__export_keys_request, etcdserverpb__range_stream_response)                                          \
     X(REPORT_BACKUP, "/holdfast.v1.Cluster/ReportBackup", UNARY, RULE_BACKUP, "backup/report",                         \
       client_report_backup_ops, holdfast__v1__report_backup_request, holdfast__v1__report_backup_response)             \
     X(HEALTH_CHECK, "/grpc.health.v1.Health/Check", UNARY, RULE_OPEN, NULL, client_health_check_ops,                   \

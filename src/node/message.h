@@ -927,6 +927,10 @@ struct snapshot_frozen {
  * keeps the request until kv.db holds everything that was applied when it came. The answer is CLIENT_SNAPSHOT to a
  * client, and RAFT_SNAPSHOT_READY for a member. With partitions, a request without member, at_watermark or fill_id gets
  * ERR_MOVED.
+ *
+ * A copy with a hash_revision is an *export* of the keys at that revision (kv_export.h). Its chunks are responses of
+ * ExportKeys, and have that revision in hash.revision. With at_watermark, the first chunk only says that the table is
+ * frozen, and the others wait for a SNAPSHOT_ACK.
  */
 struct snapshot_request {
     struct msg base;
@@ -938,11 +942,17 @@ struct snapshot_request {
     int64_t hash_revision; /* 0: the newest */
     bool at_watermark;     /* from multi: hash only this group, at a revision up to its watermark */
     enum kv_hash_form hash_form;
-    int64_t revision; /* set by apply: the newest revision when the request came */
+    uint64_t bytes_per_second; /* limits an export's reads of kv.db; 0: no limit */
+    int64_t revision;          /* set by apply: the newest revision when the request came */
     /* The multi actor sets this to the id of its request. CLIENT_REPLY then tells it that the copy waits for
      * SNAPSHOT_FILL. 0: the copy needs no keys of other groups. */
     uint64_t fill_id;
 };
+
+static inline bool snapshot_request_is_export(const struct snapshot_request *m)
+{
+    return m->snapshot && m->hash_revision != 0;
+}
 
 /* multi -> snapshot of group 0: the next keys of all groups, for a client's copy. Answered by CLIENT_REPLY. */
 struct snapshot_fill {

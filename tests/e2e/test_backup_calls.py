@@ -25,6 +25,12 @@ def call(client, method, **fields):
                        getattr(messages, method + "Response"))
 
 
+def export(client, revision, **fields):
+    request = rpc.proto("holdfast").ExportKeysRequest(revision=revision, **fields)
+    return client.channel.unary_stream("/holdfast.v1.Cluster/ExportKeys", response_deserializer=client.rpc.RangeStreamResponse.FromString)(
+        request.SerializeToString(), timeout=120, metadata=getattr(client, "metadata", None))
+
+
 def report(client, service_id=1, **fields):
     return call(client, "ReportBackup", service_id=service_id, report=fields)
 
@@ -205,7 +211,7 @@ class Calls(unittest.TestCase):
             return next(stream)
 
         calls = [lambda c: c.range(*ALL), snapshot, lambda c: c.ask("Maintenance", "Hash"), lambda c: c.ask("Maintenance", "HashKV"),
-                 lambda c: call(c, "GetBackupState"), report]
+                 lambda c: call(c, "GetBackupState"), lambda c: list(export(c, revision)), report]
         for client, expected in ((root, None), (saver, None), (app, users.DENIED)):
             self.assertEqual([users.refusal(one, client) for one in calls], [expected] * len(calls))
             self.assertEqual(watch(client).canceled, client is app)

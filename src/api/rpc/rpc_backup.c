@@ -37,6 +37,18 @@ enum err rpc_get_backup_state_decode(struct view in, struct query *out)
     return OK;
 }
 
+enum err rpc_export_keys_decode(struct view in, int64_t *revision, uint64_t *bytes_per_second)
+{
+    Holdfast__V1__ExportKeysRequest *request = holdfast__v1__export_keys_request__unpack(NULL, in.size, in.data);
+    if (request == NULL) {
+        return ERR_MALFORMED;
+    }
+    *revision = request->revision;
+    *bytes_per_second = request->bytes_per_second;
+    holdfast__v1__export_keys_request__free_unpacked(request, NULL);
+    return *revision > 0 ? OK : ERR_INVALID;
+}
+
 static bool copy_text(const char *text, char *out, size_t size_max)
 {
     struct view view = view_of_text(text);

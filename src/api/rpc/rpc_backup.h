@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rpc_backup.h: the messages of GetTimes, GetBackupState and ReportBackup (holdfast.proto). Pure functions. */
+/* rpc_backup.h: the messages of GetTimes, GetBackupState, ExportKeys and ReportBackup (holdfast.proto). Pure
+ * functions. */
 #ifndef HOLDFAST_API_RPC_BACKUP_H
 #define HOLDFAST_API_RPC_BACKUP_H
 
@@ -18,6 +19,8 @@ struct report_request {
 /* ERR_MALFORMED */
 MUST_USE enum err rpc_get_times_decode(struct view in, struct query *out);
 MUST_USE enum err rpc_get_backup_state_decode(struct view in, struct query *out);
+/* Also ERR_INVALID: the revision is not positive. */
+MUST_USE enum err rpc_export_keys_decode(struct view in, int64_t *revision, uint64_t *bytes_per_second);
 /* Also ERR_INVALID: there is no service_id, or one with `idle`, a number is out of range, or a text is too long or no
  * UTF-8. */
 MUST_USE enum err rpc_report_backup_decode(struct view in, struct report_request *out);

@@ -75,6 +75,7 @@ enum multi_kind {
     MULTI_METRICS = CLIENT_METRICS,
     MULTI_SNAPSHOT = APPLY_SNAPSHOT,
     MULTI_SNAPSHOT_CANCEL = APPLY_SNAPSHOT_CANCEL,
+    MULTI_SNAPSHOT_ACK = SNAPSHOT_ACK,
     MULTI_HASHED = CLIENT_SNAPSHOT,
     MULTI_STATE = CLIENT_STATE,
     MULTI_BARRIER = CLIENT_BARRIER,
@@ -121,7 +122,7 @@ static void take_read(struct multi_actor *a, struct read_request *request)
 
 static void take_snapshot(struct multi_actor *a, struct snapshot_request *request)
 {
-    if (!request->snapshot) {
+    if (!request->snapshot || snapshot_request_is_export(request)) {
         multi_hash_take(a, request);
         return;
     }
@@ -186,8 +187,11 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         multi_backup_cancel(a, ((const struct snapshot_ack *)m)->number);
         multi_hash_cancel(a, ((const struct snapshot_ack *)m)->number);
         break;
+    case MULTI_SNAPSHOT_ACK:
+        multi_hash_ack(a, (const struct snapshot_ack *)m);
+        break;
     case MULTI_HASHED:
-        multi_hash_answer(a, (const struct client_snapshot *)m);
+        multi_hash_answer(a, (struct client_snapshot *)m);
         break;
     case MULTI_METRICS: {
         struct node_metrics *metrics = (struct node_metrics *)m;

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_hash.c: Hash and HashKV in a partitioned cluster.
+ * multi_hash.c: Hash, HashKV and ExportKeys in a partitioned cluster.
  *
  *  1. Find the least watermark of all groups (request/gather.h). If the client has named a revision, it must not be
  *     later.
  *  2. The snapshot actors of all groups hash their keys at the revision.
  *  3. The sum is the hash of all keys. So members can be compared as in a cluster with one group.
  *  4. Ask all groups again. If keys have gone to another group meanwhile, they may be in two hashes or in none.
+ *
+ * For an export, the groups only freeze their tables in step 2, so that no later compaction affects it. Instead of
+ * step 3, they stream their keys after step 4, one group at a time.
  */
 #include "multi_state.h"
 
@@ -16,7 +19,7 @@
 struct hash_part {
     struct request request;
     struct multi_hash *hash;
-    struct actor *apply;
+    struct actor *apply, *snapshot;
 };
 
 struct multi_hash {
@@ -30,6 +33,11 @@ struct multi_hash {
     size_t waiting;       /* parts without an answer */
     struct hash_part parts[PARTITIONS_MAX];
     struct kv_hash hashes[PARTITIONS_MAX];
+
+    /* An export after step 4. */
+    struct hash_part *streaming;
+    uint64_t owed_bytes; /* of its chunks, which the client has not acknowledged */
+    uint64_t old_bytes;  /* likewise, of earlier groups */
 };
 
 /* Forget step 2. The snapshot actors need not answer. */
@@ -62,7 +70,8 @@ static void release(struct multi_actor *a, struct multi_hash *h)
 static void conclude(struct multi_actor *a, struct multi_hash *h, enum err error)
 {
     struct client_snapshot *m = answer_snapshot_new(h->request->number, error);
-    if (error == OK) {
+    m->last = snapshot_request_is_export(h->request);
+    if (error == OK && !m->last) {
         m->revision = h->revision;
         kv_hash_join(h->hashes, h->part_count, &m->hash);
     }
@@ -115,10 +124,12 @@ static void ask_hashes(struct multi_actor *a, struct multi_hash *h, int64_t revi
             return;
         }
         struct hash_part *p = &h->parts[h->part_count++];
-        *p = (struct hash_part){.hash = h, .apply = group->apply};
+        *p = (struct hash_part){.hash = h, .apply = group->apply, .snapshot = group->snapshot};
         struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
         m->group = group->group;
         m->number = request_open(&a->requester, &p->request);
+        m->snapshot = h->request->snapshot;
+        m->bytes_per_second = h->request->bytes_per_second;
         m->hash_revision = revision;
         m->at_watermark = true;
         m->hash_form = h->request->hash_form == KV_HASH_REVISIONS ? KV_HASH_REVISIONS : KV_HASH_STATE;
@@ -126,6 +137,72 @@ static void ask_hashes(struct multi_actor *a, struct multi_hash *h, int64_t revi
     }
     h->waiting = h->part_count;
 }
+
+/* ---- the stream of an export ------------------------------------------------------------------------- */
+
+static void acknowledge(const struct hash_part *p, uint64_t bytes)
+{
+    struct snapshot_ack *m = MSG_NEW(struct snapshot_ack, SNAPSHOT_ACK, NULL);
+    ASSERT(p->request.id != 0);
+    m->number = p->request.id;
+    m->bytes = bytes;
+    ACTOR_SEND(p->snapshot, m);
+}
+
+static void stream_part(struct multi_actor *a, struct multi_hash *h, struct hash_part *p)
+{
+    if (p == h->parts + h->part_count) {
+        conclude(a, h, OK);
+        return;
+    }
+    h->streaming = p;
+    h->old_bytes += h->owed_bytes;
+    h->owed_bytes = 0;
+    acknowledge(p, 0);
+}
+
+/* A relay server of holdfast 0.4 takes the request for that of a copy. It answers with ERR_MOVED, or with a chunk of
+ * its file. */
+static void take_chunk(struct multi_actor *a, struct hash_part *p, struct client_snapshot *m)
+{
+    struct multi_hash *h = p->hash;
+    if (m->error == ERR_MOVED || (m->error == OK && m->hash.revision != h->request->hash_revision)) {
+        conclude(a, h, ERR_NOT_AGREED);
+    } else if (m->error != OK) {
+        conclude(a, h, m->error);
+    } else if (h->streaming == NULL) {
+        ASSERT(h->waiting > 0);
+        if (--h->waiting == 0) {
+            ask_watermarks(a, h);
+        }
+    } else if (m->last) {
+        ASSERT(p == h->streaming && m->content.size == 0);
+        request_forget(&a->requester, &p->request);
+        stream_part(a, h, p + 1);
+    } else {
+        ASSERT(p == h->streaming);
+        struct client_snapshot *chunk = answer_snapshot_new(h->request->number, OK);
+        h->owed_bytes += m->content.size;
+        chunk->content = m->content;
+        m->content = (struct bytes){0};
+        answer_send(a->links, chunk->number, &chunk->base);
+    }
+}
+
+void multi_hash_ack(struct multi_actor *a, const struct snapshot_ack *m)
+{
+    struct multi_hash *h = id_map_find(&a->hashes, m->number);
+    if (h == NULL) {
+        return;
+    }
+    ASSERT(h->streaming != NULL && m->bytes <= h->old_bytes + h->owed_bytes);
+    uint64_t old = MIN(m->bytes, h->old_bytes);
+    h->old_bytes -= old;
+    h->owed_bytes -= m->bytes - old;
+    acknowledge(h->streaming, m->bytes - old);
+}
+
+/* ---- answers ----------------------------------------------------------------------------------------- */
 
 static void take_watermarks(void *self, struct gather *gather, const struct client_reply *failed)
 {
@@ -140,10 +217,12 @@ static void take_watermarks(void *self, struct gather *gather, const struct clie
     } else if (h->part_count == 0) {
         h->revision = gather_least_revision(gather);
         ask_hashes(a, h, wanted > 0 ? wanted : h->revision);
-    } else if (gather_map_version(gather) <= h->map_version) {
-        conclude(a, h, OK);
-    } else {
+    } else if (gather_map_version(gather) > h->map_version) {
         repeat(a, h, ERR_LEADER_CHANGED);
+    } else if (snapshot_request_is_export(h->request)) {
+        stream_part(a, h, h->parts);
+    } else {
+        conclude(a, h, OK);
     }
 }
 
@@ -161,14 +240,18 @@ void multi_hash_take(struct multi_actor *a, struct snapshot_request *request)
     ask_watermarks(a, h);
 }
 
-void multi_hash_answer(struct multi_actor *a, const struct client_snapshot *m)
+void multi_hash_answer(struct multi_actor *a, struct client_snapshot *m)
 {
     struct request *request = requester_find(&a->requester, m->number);
     if (request == NULL) {
         return;
     }
-    const struct hash_part *p = CONTAINER_OF(request, struct hash_part, request);
+    struct hash_part *p = CONTAINER_OF(request, struct hash_part, request);
     struct multi_hash *h = p->hash;
+    if (snapshot_request_is_export(h->request)) {
+        take_chunk(a, p, m);
+        return;
+    }
     request_forget(&a->requester, request);
     h->hashes[p - h->parts] = m->hash;
     if (m->error == ERR_COMPACTED && h->request->hash_revision == 0) {

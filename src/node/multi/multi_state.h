@@ -100,10 +100,12 @@ uint64_t multi_timeout_us(const struct multi_actor *a);
 
 /* ---- multi_hash.c -------------------------------------------------------------------------------------- */
 
-/* APPLY_SNAPSHOT for a hash; the message moves. */
+/* APPLY_SNAPSHOT for a hash or an export; the message moves. */
 void multi_hash_take(struct multi_actor *a, struct snapshot_request *request);
-/* CLIENT_SNAPSHOT of a group's snapshot actor. */
-void multi_hash_answer(struct multi_actor *a, const struct client_snapshot *m);
+/* CLIENT_SNAPSHOT of a group's snapshot actor. It may take the content. */
+void multi_hash_answer(struct multi_actor *a, struct client_snapshot *m);
+/* The client has sent chunks of an export. */
+void multi_hash_ack(struct multi_actor *a, const struct snapshot_ack *m);
 /* The client has gone. */
 void multi_hash_cancel(struct multi_actor *a, uint64_t number);
 void multi_hashes_free(struct multi_actor *a);

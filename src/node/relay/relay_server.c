@@ -113,7 +113,7 @@ static int64_t revision_needed(const struct msg *m)
 {
     if (m->kind == APPLY_SNAPSHOT) {
         const struct snapshot_request *request = (const struct snapshot_request *)m;
-        if (request->snapshot) {
+        if (request->snapshot && !snapshot_request_is_export(request)) {
             return INT64_MAX;
         }
         return request->at_watermark ? request->hash_revision : 0;

@@ -220,13 +220,18 @@ static void code_watch_ack(struct codec *c, struct msg *base)
     FIELD(c, m->items[0].cost);
 }
 
+/* Holdfast 0.4 decodes an export as a request for a copy, and ignores its last three fields (multi_hash.c). */
 static void code_snapshot_request(struct codec *c, struct msg *base)
 {
     struct snapshot_request *m = (struct snapshot_request *)base;
     FIELD(c, m->snapshot);
     FIELD(c, m->hash_revision);
     FIELD(c, m->at_watermark);
-    FIELD(c, m->hash_form);
+    if (snapshot_request_is_export(m)) {
+        FIELD(c, m->bytes_per_second);
+    } else {
+        FIELD(c, m->hash_form);
+    }
 }
 
 static void code_snapshot_ack(struct codec *c, struct msg *base)

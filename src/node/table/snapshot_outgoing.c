@@ -2,6 +2,8 @@
 /* snapshot_outgoing.c: see snapshot_outgoing.h. */
 #include "snapshot_outgoing.h"
 
+#include "api/rpc/rpc_kv.h"
+#include "kv_export.h"
 #include "node/request/answers.h"
 #include "snapshot_slots.h"
 #include "stream_digest.h"
@@ -9,7 +11,8 @@
 #define RECEIVERS_MAX       16 /* waiting or being served; further requests are rejected */
 #define CHUNKS_PER_ROUND    8  /* to one receiver */
 #define CLIENT_STALL_US     (60 * UINT64_C(1000000))
-#define CLIENT_CHUNK_BYTES  UINT64_C(32768) /* as etcd */
+#define EXPORT_ALIVE_US     UINT64_C(1000000) /* between two chunks without keys */
+#define CLIENT_CHUNK_BYTES  UINT64_C(32768)   /* as etcd */
 #define CLIENT_WINDOW_BYTES (UINT64_C(512) << 10)
 #define BURST_US            UINT64_C(100000) /* the rate limit lets this much time's bytes go at once */
 #define KEEP_ALIVE_US       UINT64_C(50000)  /* between two empty chunks for a member that waits */
@@ -24,16 +27,23 @@ struct receiver {
     uint64_t fill_id;           /* as in its request. If it is not 0, the receiver has a slot to itself */
     struct snapshot_slot *slot; /* NULL: waits for the next snapshot */
     uint64_t chunk_bytes;
-    uint64_t window_bytes; /* 0 for a member until raft wants chunks */
+    uint64_t window_bytes; /* 0 for a member until raft wants chunks, and for a group's export until its turn */
     uint64_t offset;       /* bytes sent */
     uint64_t outstanding;  /* bytes sent and not acknowledged */
     uint64_t heard_us;     /* client: when it last acknowledged something, or had nothing to acknowledge */
-    uint64_t told_us;      /* member: when it last got a chunk */
+    uint64_t told_us;      /* member, export: when it last got a chunk */
     bool ended;            /* member: the digest was sent */
 
     struct stream_digest digest;
     uint64_t digested;                /* bytes; less than offset when a member resumes an earlier transfer */
     uint8_t sum[STREAM_DIGEST_BYTES]; /* once the whole file is digested */
+
+    struct {
+        struct kv_export_settings settings; /* revision 0: the receiver gets the file */
+        struct kv_export *keys;             /* once the table is frozen */
+        uint64_t bytes_per_second;
+        uint64_t next_us; /* when the rate limit allows the next slice */
+    } export;
 };
 
 struct snapshot_outgoing {
@@ -51,6 +61,11 @@ struct snapshot_outgoing {
 static bool is_receiver(const struct receiver *r)
 {
     return r->number != 0 || r->member != 0;
+}
+
+static bool is_export(const struct receiver *r)
+{
+    return r->export.settings.revision != 0;
 }
 
 /* Finds a client's call (member 0) or a member (number 0). Both 0: finds a free place. */
@@ -84,12 +99,14 @@ static bool is_served(const struct receiver *r)
 static bool waits_for_verification(const struct receiver *r)
 {
     const struct kv_snapshot_facts *facts = snapshot_slot_facts(r->slot);
-    return !facts->verified && r->offset + r->chunk_bytes >= facts->bytes;
+    bool is_at_end = is_export(r) ? kv_export_is_done(r->export.keys) : r->offset + r->chunk_bytes >= facts->bytes;
+    return !facts->verified && is_at_end;
 }
 
 static void receiver_end(struct receiver *r)
 {
     stream_digest_free(&r->digest);
+    kv_export_close(&r->export.keys);
     *r = (struct receiver){0};
 }
 
@@ -135,9 +152,11 @@ static void slot_fail(struct snapshot_outgoing *o, struct snapshot_slot *slot, e
 /* Begins a snapshot for the first receiver that waits, and for all that can share it. */
 static void slot_begin(struct snapshot_outgoing *o, struct snapshot_slot *slot, uint64_t now_us)
 {
-    snapshot_slot_begin(slot, first_receiver_of(o, NULL)->fill_id, now_us);
-    for (struct receiver *r = o->receivers; r < o->receivers + RECEIVERS_MAX; r++) {
-        if (is_receiver(r) && r->slot == NULL && r->fill_id == slot->fill_id) {
+    struct receiver *first = first_receiver_of(o, NULL);
+    snapshot_slot_begin(slot, first->fill_id, now_us);
+    first->slot = slot;
+    for (struct receiver *r = o->receivers; !is_export(first) && r < o->receivers + RECEIVERS_MAX; r++) {
+        if (is_receiver(r) && r->slot == NULL && r->fill_id == slot->fill_id && !is_export(r)) {
             r->slot = slot;
         }
     }
@@ -167,6 +186,71 @@ static bool slot_work(struct snapshot_outgoing *o, struct snapshot_slot *slot, u
         return true;
     }
     return more;
+}
+
+/* ---- exports -------------------------------------------------------------------------------------- */
+
+/* pairs NULL: the end of the stream. Returns the size of the chunk. */
+static size_t export_send(struct snapshot_outgoing *o, const struct receiver *r, const struct result *pairs)
+{
+    const struct range_piece piece = {.pairs = pairs};
+    struct client_snapshot *m = answer_snapshot_new(r->number, OK);
+    size_t size = pairs != NULL ? rpc_range_stream_size(&piece) : 0;
+    m->hash.revision = r->export.settings.revision;
+    m->last = pairs == NULL;
+    if (!m->last) {
+        m->content = (struct bytes){.data = mem_alloc(size), .size = size};
+        rpc_range_stream_write(&piece, m->content.data);
+    }
+    answer_send(o->links, m->number, &m->base);
+    return size;
+}
+
+static void export_begin(struct snapshot_outgoing *o, struct receiver *r)
+{
+    enum err error = kv_export_open(r->slot->snapshot, &r->export.settings, &r->export.keys);
+    if (error != OK) {
+        receiver_reject(o, r, error);
+    } else if (r->export.settings.at_watermark) {
+        r->window_bytes = 0;
+        (void)export_send(o, r, &(struct result){0});
+    }
+}
+
+/* Reads a slice, if one is left, and sends its keys. Without keys, it sends an empty chunk now and then. */
+static void export_slice(struct snapshot_outgoing *o, struct receiver *r, uint64_t now_us)
+{
+    struct result *pairs = result_create();
+    uint64_t read_bytes = 0;
+    enum err error = kv_export_is_done(r->export.keys) ? OK : kv_export_step(r->export.keys, pairs, &read_bytes);
+    if (error != OK) {
+        result_free(&pairs);
+        slot_fail(o, r->slot, error);
+        return;
+    }
+    if (r->export.bytes_per_second > 0) {
+        r->export.next_us = MAX(r->export.next_us, now_us - MIN(now_us, BURST_US));
+        r->export.next_us += read_bytes * 1000000 / r->export.bytes_per_second;
+    }
+    if (pairs->kv_count > 0 || now_us >= r->told_us + EXPORT_ALIVE_US) {
+        r->outstanding += export_send(o, r, pairs);
+        r->told_us = now_us;
+    }
+    result_free(&pairs);
+}
+
+/* Returns as snapshot_outgoing_work. */
+static uint64_t export_work(struct snapshot_outgoing *o, struct receiver *r, uint64_t now_us)
+{
+    if (kv_export_is_done(r->export.keys) && !waits_for_verification(r)) {
+        (void)export_send(o, r, NULL);
+        receiver_end(r);
+    } else if (now_us < r->export.next_us) {
+        return r->export.next_us;
+    } else {
+        export_slice(o, r, now_us);
+    }
+    return now_us;
 }
 
 /* ---- sending -------------------------------------------------------------------------------------- */
@@ -298,6 +382,13 @@ static uint64_t receiver_work(struct snapshot_outgoing *o, struct receiver *r, u
         if (r->ended || r->outstanding >= r->window_bytes) {
             return stalled_at_us;
         }
+        if (is_export(r)) {
+            uint64_t next_us = export_work(o, r, now_us);
+            if (next_us > now_us) {
+                return next_us;
+            }
+            continue;
+        }
         if (waits_for_verification(r)) {
             (void)keep_alive(o, r, now_us);
             break;
@@ -350,6 +441,11 @@ void snapshot_outgoing_on_request(struct snapshot_outgoing *o, const struct snap
                               .chunk_bytes = is_member ? PEER_SNAPSHOT_CHUNK_BYTES : CLIENT_CHUNK_BYTES,
                               .window_bytes = is_member ? 0 : CLIENT_WINDOW_BYTES,
                               .digest.is_page_sum = m->is_page_sum};
+    if (snapshot_request_is_export(m)) {
+        wanted.export.settings = (struct kv_export_settings){
+            .revision = m->hash_revision, .at_watermark = m->at_watermark, .superseded_max = KV_EXPORT_SUPERSEDED_MAX};
+        wanted.export.bytes_per_second = m->bytes_per_second;
+    }
     snapshot_outgoing_cancel(o, 0, m->member); /* raft has given an earlier transfer up */
     struct receiver *r = receiver_find(o, 0, 0);
     if (r != NULL) {
@@ -374,6 +470,8 @@ void snapshot_outgoing_on_frozen(struct snapshot_outgoing *o, const struct snaps
         }
         if (r->member != 0) {
             report_ready(o, r, OK);
+        } else if (is_export(r)) {
+            export_begin(o, r);
         } else if (snapshot_slot_facts(slot)->partitioned) { /* invariant 6 */
             receiver_reject(o, r, ERR_MOVED);
         }
@@ -394,6 +492,7 @@ void snapshot_outgoing_on_ack(struct snapshot_outgoing *o, const struct snapshot
     if (is_served(r)) {
         ASSERT(m->bytes <= r->outstanding);
         r->outstanding -= m->bytes;
+        r->window_bytes = CLIENT_WINDOW_BYTES;
         r->heard_us = now_us;
     }
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * snapshot_outgoing.h: the part of the snapshot actor that streams kv.db to clients and members. All receivers that
- * waited when a snapshot began share its slot (snapshot_slots.h), and each reads at its own pace.
+ * waited when a snapshot began share its slot (snapshot_slots.h), and each reads at its own pace. An *export*
+ * (kv_export.h) streams the keys instead of the file, and has a slot to itself.
  *
  * Invariants
  *  1. A receiver gets a snapshot that began after its request.

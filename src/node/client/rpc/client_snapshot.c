@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_snapshot.c: Hash, HashKV and Snapshot. The request goes to the snapshot actor with the call's stream number,
- * and the replies have the same number.
+ * client_snapshot.c: Hash, HashKV, Snapshot and ExportKeys. The request goes to the snapshot actor with the call's
+ * stream number, and the replies have the same number.
  *
  * These calls are long-lived: hashing a large store takes time, and only the client's own deadline ends it. Chunks of a
  * snapshot are acknowledged when the socket has taken them. So a client that does not read uses at most
@@ -16,15 +16,19 @@
  */
 #include "client_methods.h"
 
+#include "api/rpc/rpc_backup.h"
 #include "api/rpc/rpc_maintenance.h"
 
 #define SNAPSHOT_DRAIN_BYTES ((uint64_t)64 * 1024)
 #define SNAPSHOT_ALIVE_US    UINT64_C(1000000)
+/* An export sends a chunk every second. It falls silent while it waits for a slot, and if its replica is stopped. */
+#define EXPORT_SILENCE_US (300 * UINT64_C(1000000))
 
 struct snapshot_state {
     bool snapshot; /* false: a hash */
     bool to_multi; /* the request went to the multi actor */
     int64_t hash_revision;
+    uint64_t bytes_per_second; /* of an export */
     /* bytes of chunks in the client's queue that the snapshot actor has no acknowledgement for */
     uint64_t unacknowledged;
     uint64_t remaining; /* as of the last chunk */
@@ -58,6 +62,7 @@ static void send_request(struct client_actor *a, struct client_call *call)
     m->snapshot = state->snapshot;
     m->hash_revision = state->hash_revision;
     m->hash_form = hash_form_of(a);
+    m->bytes_per_second = state->bytes_per_second;
     ACTOR_SEND(keeper_of_requests(a), m);
 }
 
@@ -95,12 +100,14 @@ static void cancel(struct client_actor *a, uint64_t number)
     ACTOR_SEND(keeper_of_requests(a), m);
 }
 
-static void acknowledge(struct client_actor *a, uint64_t number, uint64_t bytes)
+/* The chunks of an export pass through the multi actor, but those of a snapshot come from group 0. */
+static void acknowledge(struct client_actor *a, const struct client_call *call, uint64_t bytes)
 {
+    const struct snapshot_state *state = call->state;
     struct snapshot_ack *m = MSG_NEW(struct snapshot_ack, SNAPSHOT_ACK, NULL);
-    m->number = number;
+    m->number = call->stream_number;
     m->bytes = bytes;
-    ACTOR_SEND(a->links->snapshot, m);
+    ACTOR_SEND(state->to_multi && call->ops == &client_export_keys_ops ? keeper_of_requests(a) : a->links->snapshot, m);
 }
 
 static void snapshot_closed(struct client_actor *a, struct client_call *call)
@@ -213,7 +220,7 @@ static void snapshot_drained(struct client_actor *a, struct client_call *call)
 {
     struct snapshot_state *state = call->state;
     if (state->unacknowledged > 0) {
-        acknowledge(a, call->stream_number, state->unacknowledged);
+        acknowledge(a, call, state->unacknowledged);
         state->unacknowledged = 0;
     }
 }
@@ -225,3 +232,65 @@ const struct call_ops client_snapshot_ops = {.long_lived = true,
                                              .snapshot = snapshot_chunk,
                                              .drained = snapshot_drained,
                                              .closed = snapshot_closed};
+
+/* ---- export --------------------------------------------------------------------------------------- */
+
+static const struct rpc_error export_no_revision = {GRPC_INVALID_ARGUMENT, "holdfast: an export needs a revision"};
+static const struct rpc_error export_no_space = {GRPC_FAILED_PRECONDITION,
+                                                 "holdfast: a member has too little disk space for an export"};
+
+static void export_message(struct client_actor *a, struct client_call *call, struct view message)
+{
+    struct snapshot_state state = {.snapshot = true};
+    enum err error = rpc_export_keys_decode(message, &state.hash_revision, &state.bytes_per_second);
+    if (error == ERR_INVALID) {
+        call_fail(a, call, export_no_revision);
+        return;
+    }
+    if (error != OK) {
+        call_fail_with(a, call, error);
+        return;
+    }
+    if (client_refuse_outages(a, call, "a backup needs all keys, but")) {
+        return;
+    }
+    call->state = mem_dup(&state, sizeof(state));
+    call_set_timer(a, call, a->now_us + EXPORT_SILENCE_US);
+    send_request(a, call);
+}
+
+static void export_chunk(struct client_actor *a, struct client_call *call, const struct client_snapshot *m)
+{
+    struct snapshot_state *state = call->state;
+    if (m->error == ERR_DISK_FULL) {
+        call_fail(a, call, export_no_space);
+    } else if (m->error != OK) {
+        take_refusal(a, call, m->error);
+    } else if (m->last) {
+        call_finish(a, call);
+    } else {
+        call_set_timer(a, call, UINT64_MAX);
+        call_send(a, call, bytes_view(&m->content));
+        state->unacknowledged += m->content.size;
+        call_want_drained(a, call, SNAPSHOT_DRAIN_BYTES);
+    }
+}
+
+static void export_drained(struct client_actor *a, struct client_call *call)
+{
+    snapshot_drained(a, call);
+    call_set_timer(a, call, a->now_us + EXPORT_SILENCE_US);
+}
+
+static void export_is_silent(struct client_actor *a, struct client_call *call)
+{
+    call_fail_with(a, call, ERR_TIMEOUT);
+}
+
+const struct call_ops client_export_keys_ops = {.long_lived = true,
+                                                .message = export_message,
+                                                .new_map = send_request,
+                                                .timer = export_is_silent,
+                                                .snapshot = export_chunk,
+                                                .drained = export_drained,
+                                                .closed = snapshot_closed};

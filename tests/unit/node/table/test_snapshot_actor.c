@@ -246,6 +246,99 @@ static void the_end_of_a_corrupt_table_is_not_sent(void)
     tear_down(&c);
 }
 
+static void ask_export(struct copies *c, uint64_t bytes_per_second, bool at_watermark)
+{
+    struct snapshot_request *m = MSG_NEW(struct snapshot_request, SNAPSHOT_BEGIN, NULL);
+    m->number = REQUEST_ID(0, 1);
+    m->snapshot = true;
+    m->hash_revision = kv_revision(c->kv.kv);
+    m->at_watermark = at_watermark;
+    m->bytes_per_second = bytes_per_second;
+    ACTOR_SEND(c->snapshot, m);
+}
+
+static void set_up_export(struct copies *c, int keys)
+{
+    char value[1000] = {0};
+    memset(value, 'x', sizeof(value) - 1);
+    set_up(c, 0);
+    fixture_agree_on(&c->kv, FEATURE_LEVEL_NEWEST);
+    for (int i = 0; i < keys; i++) {
+        char key[24];
+        (void)snprintf(key, sizeof(key), "key-%06d", i);
+        fixture_put(&c->kv, key, value);
+    }
+    fixture_flush(&c->kv);
+}
+
+/* Takes the chunks that come without more time or acknowledgements, and returns their size. */
+static uint64_t take_export(struct copies *c, struct received *r)
+{
+    uint64_t bytes = 0;
+    work(c);
+    for (struct client_snapshot *m; (m = take(c)) != NULL;) {
+        CU_ASSERT_FALSE(r->ended);
+        bytes += m->content.size;
+        r->error = m->error;
+        r->ended = m->last || m->error != OK;
+        MSG_FREE(m);
+    }
+    return bytes;
+}
+
+static void the_export_of_a_group_waits_for_its_turn_and_for_its_client(void)
+{
+    struct copies c;
+    struct received r = {0};
+    set_up_export(&c, 2500);
+    ask_export(&c, 0, true);
+    CU_ASSERT_EQUAL(take_export(&c, &r), 2); /* a response without keys */
+    c.now_us += UINT64_C(3600000000);
+    CU_ASSERT_EQUAL(take_export(&c, &r), 0);
+    uint64_t bytes = 0, all_bytes = 0;
+    for (int i = 0; i < 10 && !r.ended; i++) {
+        tell(&c, 1, SNAPSHOT_ACK, bytes);
+        bytes = take_export(&c, &r);
+        CU_ASSERT(bytes < WINDOW_BYTES + WINDOW_BYTES / 2);
+        all_bytes += bytes;
+    }
+    CU_ASSERT(r.ended && r.error == OK && all_bytes > 2500 * 1000 && all_bytes < 2500 * 1100);
+    tear_down(&c);
+}
+
+/* The file has about 3 MB, and is read twice. */
+static void an_export_reads_at_its_rate(void)
+{
+    struct copies c;
+    struct received r = {0};
+    set_up_export(&c, 2500);
+    ask_export(&c, 1000000, false);
+    while (!r.ended && c.now_us < 10000000) {
+        tell(&c, 1, SNAPSHOT_ACK, take_export(&c, &r));
+        c.now_us += 10000;
+    }
+    CU_ASSERT(r.ended && r.error == OK && c.now_us > 5000000);
+    tear_down(&c);
+}
+
+static void an_export_that_lacks_a_row_does_not_end_well(void)
+{
+    struct copies c;
+    struct received r = {0};
+    char path[2 * TEST_PATH_MAX];
+    set_up_export(&c, 100);
+    (void)snprintf(path, sizeof(path), "%s/group-0/kv-0.db", c.kv.directory);
+    CU_ASSERT_TRUE(test_sqlite3("-bail", path, "DELETE FROM history_rows WHERE change >> 20 = 50", NULL, 0));
+    c.actors.scan_turns[true] = credits_create(1); /* as above */
+    CU_ASSERT_TRUE(credits_take(c.actors.scan_turns[true], 1));
+    ask_export(&c, 0, false);
+    (void)take_export(&c, &r);
+    CU_ASSERT_EQUAL(r.error, ERR_CORRUPT);
+    credits_give(c.actors.scan_turns[true], 1);
+    credits_destroy(c.actors.scan_turns[true]);
+    tear_down(&c);
+}
+
 static void hashes_of_two_members(void)
 {
     struct copies c;
@@ -646,7 +739,9 @@ static void a_copy_is_removed_in_slices_unless_something_waits(void)
     tear_down(&c);
 }
 
-SUITE("node: copy actor", TEST(a_member_goes_on_where_it_is), TEST(a_member_of_another_copy_is_refused),
+SUITE("node: copy actor", TEST(the_export_of_a_group_waits_for_its_turn_and_for_its_client),
+      TEST(an_export_reads_at_its_rate), TEST(an_export_that_lacks_a_row_does_not_end_well),
+      TEST(a_member_goes_on_where_it_is), TEST(a_member_of_another_copy_is_refused),
       TEST(another_snapshot_does_not_replace_a_complete_one), TEST(a_copy_of_another_size_begins_anew),
       TEST(raft_hears_that_the_next_table_may_come), TEST(a_copy_in_chunks), TEST(who_does_not_read_costs_a_window),
       TEST(who_does_not_read_is_given_up), TEST(hashes_of_two_members), TEST(one_group_does_not_answer_for_the_store),

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""ExportKeys returns what a range returns, whatever is written, compacted or split meanwhile, and at any node."""
+import os
+import unittest
+
+import grpc
+
+import archive
+import cluster as e2e
+import ctl
+import groups
+from test_backup_calls import export
+
+PARTITIONS = 'partitions = ({ name = "a"; to = "k2"; nodes = ("n1"); }, { name = "b"; from = "k2"; to = "k3"; nodes = ("n2"); },' \
+             ' { name = "c"; from = "k3"; });'
+
+
+def pairs(responses):
+    return [(kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version, kv.lease)
+            for response in responses for kv in response.range_response.kvs]
+
+
+def compact(client, revision):
+    """Waits until the rows are deleted, unless the machine is so slow that the node's own timeout comes first."""
+    try:
+        client.call("/etcdserverpb.KV/Compact", client.rpc.CompactionRequest(revision=revision, physical=True),
+                    client.rpc.CompactionResponse, 120)
+    except grpc.RpcError as error:
+        if "request timed out" not in error.details():
+            raise
+
+
+class Export(unittest.TestCase):
+    def start(self, count, extra=""):
+        self.cluster = e2e.Cluster(count, extra=extra)
+        self.addCleanup(self.cluster.close)
+        self.addCleanup(self.cluster.check_logs)
+        self.client = self.cluster.start()["n1"].client
+        e2e.wait_until(lambda: self.client.put("k", ""), "a put")
+
+    def fill(self, size):
+        return [e2e.wait_until(lambda i=i: self.client.put(f"k{i * 37 % 400}", os.urandom(size)), "a put")
+                for i in range(400)][-1].header.revision
+
+    def check_beside_compactions(self):
+        """The keys are larger than all buffers, so the export is still running."""
+        self.fill(10)
+        self.fill(100000)
+        revision = self.client.delete("k19", "k21").header.revision
+        keys = archive.dump(self.client)
+        self.client.put("k1", "later")
+        stream = export(self.client, revision)
+        first = next(stream)
+        for _ in range(2):
+            compact(self.client, self.fill(10))
+        self.assertEqual(sorted(pairs([first, *stream])), keys)
+        self.assertEqual(self.refusal(revision), grpc.StatusCode.OUT_OF_RANGE)
+
+    def refusal(self, revision):
+        with self.assertRaises(grpc.RpcError) as caught:
+            list(export(self.client, revision))
+        return caught.exception.code()
+
+    def check_revisions(self):
+        self.assertEqual(self.refusal(0), grpc.StatusCode.INVALID_ARGUMENT)
+        self.assertEqual(self.refusal(2 ** 63 - 1), grpc.StatusCode.OUT_OF_RANGE)
+
+    def check_cancellations(self):
+        """There are four slots."""
+        revision = self.fill(100)
+        for _ in range(6):
+            stream = export(self.client, revision, bytes_per_second=1)
+            next(stream)
+            stream.cancel()
+        self.assertEqual(sorted(pairs(export(self.client, revision))), archive.dump(self.client))
+
+    def test_one_group(self):
+        self.start(1, "kv = { read_hold_s = 1; };")
+        self.check_beside_compactions()
+        self.check_revisions()
+        self.check_cancellations()
+
+    def test_partitions_with_and_without_a_replica(self):
+        self.start(2, "kv = { read_hold_s = 1; };" + PARTITIONS)
+        e2e.wait_until(lambda: [list(p.replicas) for p in groups.partitions(self.cluster["n1"]).values()][:2] == [["n1"], ["n2"]],
+                       "the replicas are placed")
+        self.check_beside_compactions()
+        self.check_revisions()
+        self.check_cancellations()
+
+    def test_splits_and_merges(self):
+        """The rows of an earlier revision move to another group, and a running export keeps them."""
+        self.start(1)
+        self.fill(10)
+        revision, keys = self.fill(30000), archive.dump(self.client)
+        self.client.delete("k3", "k35")
+        for words in (["split", "k2", "--name", "b"], ["split", "k31", "--name", "c"], ["merge", "b", "c"]):
+            stream = export(self.client, revision)
+            first = next(stream)
+            rest = list(stream) if words[0] == "merge" else stream  # a merge stops a replica
+            code, _, err = ctl.ctl(self.cluster["n1"].client_address, "partition", *words)
+            self.assertEqual(code, 0, err)
+            self.assertEqual(sorted(pairs([first, *rest])), keys)
+            self.fill(10)
+        self.assertEqual(sorted(pairs(export(self.client, revision))), keys)
+
+
+if __name__ == "__main__":
+    e2e.main()
