@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The backup service where it meets other features: new nodes, relays, recovery, compaction, and an archive that fails."""
+import contextlib
 import json
 import os
+import signal
 import tempfile
 import time
 import unittest
@@ -11,6 +13,7 @@ import cluster as e2e
 import groups
 import s3_server
 import test_backup_calls
+import test_export_keys
 import test_times
 import users
 
@@ -51,6 +54,7 @@ class Service(unittest.TestCase):
         self.put("z")
         self.assertEqual([list(p.replicas) for p in groups.partitions(new).values()], [["n1"], ["n1"]])
         self.assertEqual(c.backup("verify", node=new)[0], 0)
+        self.assertNotIn("reads in key order", new.log_text())
         empty = c.empty_node()
         self.assertEqual(c.restored(empty)["keys"], 402)
         self.ctl("check", "-f", empty.config_path)
@@ -167,20 +171,56 @@ class Service(unittest.TestCase):
         empty = c.empty_node()
         self.assertEqual([c.restored(empty, "--plan", *words)["keys"] for words in (["--rev", str(good)], [])], [7, 2])
 
-    def test_a_copy_that_compaction_overtakes_begins_again_at_full_speed(self):
-        """At its pace, the copy would take more than two minutes."""
-        c = self.begin(1, "bytes_per_second = 262144; verify_every_s = 0;")
+    def begin_copy(self, *settings):
+        """The first full copy gets ten parts."""
+        c = self.begin(1, *settings)
         node = c.start()["n1"]
         for i in range(400):
             node.client.put(f"k{i}", bytes(100000))
         c.start_service(node)
-        node.wait_log("holdfastctl: full copy:")
-        revision = node.client.put("a", "1").header.revision
-        self.ctl("compact", str(revision))
-        node.kill9()  # so the copy has to ask for its revision again
-        node.start()
+        return c
+
+    @contextlib.contextmanager
+    def paused_copy(self, c, attempt=0):
+        """Stops the process of a full copy when it has stored a part."""
+        service = c.services["n1"].pid
+        e2e.wait_until(lambda: len(list(c.archive.glob("*/full/*/000000-*.zst"))) > attempt, "a part", 120, 0.01)
+        with open(f"/proc/{service}/task/{service}/children", encoding="ascii") as file:
+            children = [int(pid) for pid in file.read().split()]
+        with contextlib.ExitStack() as stack:
+            for pid in children:
+                os.kill(pid, signal.SIGSTOP)
+                stack.callback(os.kill, pid, signal.SIGCONT)
+            self.assertEqual(list(c.archive.glob("*/full/*/*.last.zst")), [])
+            yield
+
+    def test_a_copy_outlasts_compactions(self):
+        """The compacted rows are gone before the copy goes on."""
+        c = self.begin_copy("bytes_per_second = 8388608; verify_every_s = 0;", "kv = { read_hold_s = 1; };")
+        client = c["n1"].client
+        keys = archive.dump(client)
+        with self.paused_copy(c):
+            for value in "12":
+                revision = [client.put(f"k{i}", value) for i in range(400)][-1].header.revision
+                e2e.wait_until(lambda end=revision: list(c.archive.glob(f"*/changes/*-*-{end:013}-*")), "the changes")
+                test_export_keys.compact(client, revision)
         c.wait_archived(revision)
-        self.assertRegex(node.log_text(), "the full copy has failed.*compacted")
+        self.assertNotIn("the full copy has failed", c["n1"].log_text())
+        empty = c.empty_node()
+        c.restored(empty, "--rev", "401")
+        empty.start()
+        self.addCleanup(empty.kill9)
+        self.assertEqual(e2e.wait_until(lambda: archive.dump(empty.client), "the restored keys"), keys)
+
+    def test_a_range_replaces_exports_that_keep_breaking_off(self):
+        c = self.begin_copy("bytes_per_second = 8388608;")
+        for attempt in range(4):  # the range goes on where it was
+            with self.paused_copy(c, attempt):
+                c["n1"].kill9()
+                self.assertEqual("reads in key order" in c["n1"].log_text(), attempt == 3)
+                c["n1"].start()
+                c["n1"].wait_healthy()
+        self.wait_verified()
 
     def test_undo_refuses_a_time_after_the_end_of_the_archive(self):
         c = self.begin(1).start_all()

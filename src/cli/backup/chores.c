@@ -16,6 +16,8 @@
 #define SURVEY_PAUSE_TIMES  200
 #define SURVEY_PAUSE_MS_MIN UINT64_C(20000)
 #define SURVEY_PAUSE_MS_MAX UINT64_C(3600000)
+/* An export breaks off when a node's disk fills up, or an upload takes a minute. A range read can be resumed. */
+#define BROKEN_EXPORTS_MAX 3
 _Static_assert(sizeof(struct survey) <= JOB_RESULT_MAX, "a job returns it");
 
 static const enum trouble trouble_of[CHORE_KINDS] = {[CHORE_SURVEY] = TROUBLE_SURVEY,
@@ -200,6 +202,9 @@ static void end_job(struct chores *c, enum err error, const struct problem *prob
     } else {
         take_failure(c, error);
     }
+    if (c->kind == CHORE_COPY) {
+        c->broken_exports = error == ERR_STOPPED ? c->broken_exports + 1 : 0;
+    }
     c->ended_ms[c->kind] = grpc_channel_clock_ms();
     buffer_free(&c->copy_order.state);
 }
@@ -254,8 +259,11 @@ static void make_order(struct chores *c)
     if (c->kind == CHORE_COPY) {
         /* Two copies of one point must differ in their names. */
         int64_t begun_ms = a->cluster_ms + (a->cluster_ms == c->copy_order.begun_ms);
-        c->copy_order =
-            (struct copy_order){.folder = a->folder, .point = a->end, .begun_ms = begun_ms, .hurries = c->copies_hurry};
+        c->copy_order = (struct copy_order){.folder = a->folder,
+                                            .point = a->end,
+                                            .begun_ms = begun_ms,
+                                            .hurries = c->copies_hurry,
+                                            .by_range = c->broken_exports >= BROKEN_EXPORTS_MAX};
         buffer_append(&c->copy_order.state, a->state.records.data, a->state.records.size);
     }
 }

@@ -51,6 +51,7 @@ struct chores {
      * compacts every five minutes, and does not wait for a backup.
      */
     bool copies_hurry;
+    unsigned broken_exports; /* in a row */
     uint64_t due_ms[CHORE_KINDS];
     uint64_t ended_ms[CHORE_KINDS]; /* when the last job of each kind ended */
     /* the wait before a failed chore is tried again; 0: its last job has not failed */

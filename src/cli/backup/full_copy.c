@@ -4,6 +4,7 @@
 
 #include "net/grpc.h"
 #include "cli/output/progress.h"
+#include "holdfast.pb-c.h"
 
 #include <poll.h>
 
@@ -17,11 +18,11 @@ struct copy {
     struct bucket *bucket;
     struct archive_file file; /* the next part */
     struct buffer records;
-    struct buffer next_key; /* where the stream continues after a break */
+    struct buffer next_key; /* where a range continues after a break */
     struct progress progress;
     struct grpc_call *call;
     unsigned tries;
-    bool complete;
+    bool by_range, has_keys, complete;
     enum err error; /* only an error that another try would not solve */
     struct problem *problem;
 };
@@ -52,12 +53,20 @@ static void on_message(void *context, struct view message)
         record_append_pair(&c->records, kv);
         buffer_key_after(&c->next_key, cli_view(&kv->key));
         c->tries = 0;
+        c->has_keys = true;
     }
     cli_free(response);
     progress_add(&c->progress, message.size);
     if (c->error != OK) {
         grpc_call_cancel(&c->call);
     }
+}
+
+static void use_range(struct copy *c, const char *reason)
+{
+    ASSERT(!c->has_keys);
+    log_event(LOG_NOTICE, "full copy reads in key order", "reason=\"%s\"", reason);
+    c->by_range = true;
 }
 
 static void on_done(void *context, const struct grpc_answer *answer)
@@ -69,6 +78,11 @@ static void on_done(void *context, const struct grpc_answer *answer)
                 answer->transport ? "the connection broke" : answer->message);
     if (!answer->transport && answer->status == GRPC_OUT_OF_RANGE) {
         c->error = ERR_COMPACTED;
+    }
+    bool is_refused =
+        !answer->transport && (answer->status == GRPC_UNIMPLEMENTED || answer->status == GRPC_FAILED_PRECONDITION);
+    if (is_refused && !c->by_range && !c->has_keys) {
+        use_range(c, answer->message);
     }
 }
 
@@ -82,9 +96,12 @@ static void read_keys(struct copy *c)
     request.key = cli_binary(view_of(key.data, key.size));
     request.range_end = all_keys_bound();
     request.revision = c->order->point.revision;
-    const struct grpc_stream_settings settings = {.method = METHOD_RANGE_STREAM,
-                                                  .background = !c->order->hurries,
-                                                  .request = &request.base,
+    Holdfast__V1__ExportKeysRequest export = HOLDFAST__V1__EXPORT_KEYS_REQUEST__INIT;
+    export.revision = request.revision;
+    export.bytes_per_second = c->progress.bytes_per_second;
+    const struct grpc_stream_settings settings = {.method = c->by_range ? METHOD_RANGE_STREAM : METHOD_EXPORT_KEYS,
+                                                  .background = c->by_range && !c->order->hurries,
+                                                  .request = c->by_range ? &request.base : &export.base,
                                                   .message = on_message,
                                                   .done = on_done,
                                                   .context = c};
@@ -101,6 +118,29 @@ static void read_keys(struct copy *c)
     buffer_free(&key);
 }
 
+/* Continues after each break, as long as that is possible and makes progress. */
+static void read_all_keys(struct copy *c)
+{
+    for (;;) {
+        bool was_by_range = c->by_range;
+        read_keys(c);
+        if (c->complete || c->error != OK) {
+            return;
+        }
+        if (c->has_keys && !c->by_range) {
+            c->error = ERR_STOPPED;
+            return;
+        }
+        if (++c->tries == TRIES_MAX) {
+            c->error = ERR_CLOSED;
+            return;
+        }
+        if (c->by_range == was_by_range) {
+            (void)poll(NULL, 0, RETRY_PAUSE_MS);
+        }
+    }
+}
+
 enum err full_copy_write(const struct cli_arguments *arguments, const struct config_backup *settings,
                          struct bucket *bucket, const struct copy_order *order, struct problem *problem)
 {
@@ -115,13 +155,10 @@ enum err full_copy_write(const struct cli_arguments *arguments, const struct con
     ASSERT(order->begun_ms > 0 && order->point.revision > 0);
     buffer_append(&c.records, order->state.data, order->state.size);
     buffer_u8(&c.next_key, 0);
-    for (read_keys(&c); !c.complete && c.error == OK; read_keys(&c)) {
-        if (++c.tries == TRIES_MAX) {
-            c.error = ERR_CLOSED;
-            break;
-        }
-        (void)poll(NULL, 0, RETRY_PAUSE_MS);
+    if (order->by_range) {
+        use_range(&c, "the last exports broke off");
     }
+    read_all_keys(&c);
     c.file.last = true;
     write_part(&c);
     if (c.error == OK) {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* streams.c: the two streams of the backup service, a watch and a range over all keys. It replaces grpc_channel.c. */
+/* streams.c: the two streams of the backup service, a watch and an export or range of all keys. It replaces
+ * grpc_channel.c. */
 #include "world.h"
 
 #include "cli/connection/grpc_channel.h"
@@ -19,6 +20,7 @@ struct grpc_call {
     bool open, created, wants_progress;
     int64_t revision;    /* of the range; the next one of the watch */
     size_t key;          /* the next one of the range */
+    size_t first_key;    /* an export has an order of its own */
     int64_t gathered_ms; /* when the node has collected the events of the next revision; 0: it has not begun */
 };
 
@@ -70,12 +72,17 @@ static void end_call(struct grpc_call *call, const struct grpc_answer *answer)
 
 static void serve_range(struct model *c, struct grpc_call *call)
 {
-    if (call->revision < c->kv->compact_revision) {
+    bool is_export = call->settings.method == METHOD_EXPORT_KEYS;
+    if (is_export && pick(0, call->key == 0 ? 3 : 100) == 0) { /* a node is old, or short of space */
+        end_call(call, &(struct grpc_answer){.status = GRPC_FAILED_PRECONDITION, .message = "no export"});
+        return;
+    }
+    if (call->revision < c->kv->compact_revision && !(is_export && call->key > 0)) {
         end_call(call, &(struct grpc_answer){.status = GRPC_OUT_OF_RANGE, .message = "compacted"});
         return;
     }
     const struct contents *contents = &model_at(c, call->revision)->contents;
-    while (call->key < KEYS && contents->keys[call->key].value == 0) {
+    while (call->key < KEYS && contents->keys[(call->first_key + call->key) % KEYS].value == 0) {
         call->key++;
     }
     if (call->key == KEYS) {
@@ -86,7 +93,7 @@ static void serve_range(struct model *c, struct grpc_call *call)
     Mvccpb__KeyValue *kv = &pair.kv;
     Etcdserverpb__RangeResponse range = ETCDSERVERPB__RANGE_RESPONSE__INIT;
     Etcdserverpb__RangeStreamResponse response = ETCDSERVERPB__RANGE_STREAM_RESPONSE__INIT;
-    fill_pair(&pair, contents, call->key++);
+    fill_pair(&pair, contents, (call->first_key + call->key++) % KEYS);
     range.kvs = &kv;
     range.n_kvs = 1;
     response.range_response = &range;
@@ -202,6 +209,11 @@ struct grpc_call *grpc_channel_stream(struct grpc_channel *channel, const struct
     *call = (struct grpc_call){.settings = *settings, .open = true};
     if (settings->method == METHOD_WATCH) {
         call->revision = ((const Etcdserverpb__WatchRequest *)settings->request)->create_request->start_revision;
+        return call;
+    }
+    if (settings->method == METHOD_EXPORT_KEYS) {
+        call->revision = ((const Holdfast__V1__ExportKeysRequest *)settings->request)->revision;
+        call->first_key = (size_t)pick(0, KEYS - 1);
         return call;
     }
     const Etcdserverpb__RangeRequest *request = (const Etcdserverpb__RangeRequest *)settings->request;
