@@ -44,6 +44,13 @@ MUST_USE enum err host_file_size(const char *path, uint64_t *out);
  * ERR_IO. */
 MUST_USE enum err host_reserve_set(const char *path, uint64_t bytes);
 
+/*
+ * Keeps a large temporary file from filling the page cache. Call it after each HOST_EVICT_BYTES that were read or
+ * written: it drops the file's clean pages and starts to write the others. ERR_IO, ERR_DISK_FULL: a writeback failed.
+ */
+#define HOST_EVICT_BYTES (UINT64_C(16) << 20)
+MUST_USE enum err host_file_evict(int fd);
+
 struct host_reader {
     int64_t pid; /* 0: not found */
     bool self;   /* it is this process */

@@ -45,6 +45,8 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
 /* One clause of SQL per line. */
 /* clang-format off */
 
+#define KV_LEASE_INDEX "CREATE INDEX current_lease ON current(lease) WHERE lease <> 0;"
+
 /* From format 2 to 3, once the cluster has agreed on feature level 1. */
 #define KV_UPGRADE_2 "ALTER TABLE members ADD COLUMN draining INTEGER NOT NULL DEFAULT 0;"
 
@@ -391,7 +393,7 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " deadline_us INTEGER NOT NULL," \
     " granted_us INTEGER NOT NULL);" \
     \
-    "CREATE INDEX current_lease ON current(lease) WHERE lease <> 0;" \
+    KV_LEASE_INDEX \
     \
     "CREATE VIEW leases_readable AS" \
     " SELECT printf('%016x', lease_id) AS lease_hex," \
