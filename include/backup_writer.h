@@ -19,17 +19,11 @@ MUST_USE enum err backup_writer_open(const char *folder, uint64_t cluster_id, st
                                      struct problem *problem);
 void backup_writer_close(struct backup_writer **w); /* NULL is fine */
 
-/* *out: borrowed until the next call. ERR_NOT_FOUND: there is no further pair. It may give leases and rows to the
- * writer. */
-typedef enum err backup_pair_fn(void *context, struct key_value *out);
-/*
- * Writes the first keys, each of which comes once. That is much faster than backup_writer_put if they are not in the
- * order of their revisions. It needs room for another copy of them in TMPDIR. Other errors of `next` are returned.
- */
-MUST_USE enum err backup_writer_fill(struct backup_writer *w, backup_pair_fn *next, void *context);
-
-/* Each of these replaces or removes what has the same key, id or name. All bytes are borrowed for the call. */
+/* Each of these replaces or removes what has the same key, id or name. Keys may come in any order. All bytes are
+ * borrowed for the call. */
 MUST_USE enum err backup_writer_put(struct backup_writer *w, const struct key_value *pair);
+/* Like backup_writer_put, but cheaper. Each key may come only once, so it suits the keys of a full backup. */
+MUST_USE enum err backup_writer_put_once(struct backup_writer *w, const struct key_value *pair);
 MUST_USE enum err backup_writer_delete(struct backup_writer *w, struct view key);
 MUST_USE enum err backup_writer_lease(struct backup_writer *w, int64_t id, int64_t ttl_s); /* ttl_s 0: it has ended */
 /* value NULL: the system row is removed. */
@@ -37,10 +31,16 @@ MUST_USE enum err backup_writer_row(struct backup_writer *w, struct view name, c
 /* Removes all leases and system rows. */
 MUST_USE enum err backup_writer_forget_state(struct backup_writer *w);
 
-/* Completes the file. A key whose lease was not given gets one that ends a second after the restore. */
-MUST_USE enum err backup_writer_finish(struct backup_writer *w, int64_t revision);
+typedef void backup_progress_fn(void *context, uint64_t bytes);
+/*
+ * Writes the keys, which have waited in temporary files in the folder, and completes the file. A key whose lease was
+ * not given gets one that ends a second after the restore. `progress` is called for each step, and may sleep.
+ * ERR_TOO_LARGE: a revision has more keys than a change id can number.
+ */
+MUST_USE enum err backup_writer_finish(struct backup_writer *w, int64_t revision, backup_progress_fn *progress,
+                                       void *context);
 
-/* ---- a file with history. Use these in place of fill, put, delete and finish, which keep only the newest state of
+/* ---- a file with history. Use these in place of put, delete and finish, which keep only the newest state of
  * each key. */
 
 /* Changes must ascend, and fit into a change id (kv_table.h). A put with version 0 gets the next version of its key.

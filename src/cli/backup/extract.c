@@ -7,6 +7,8 @@
 #include "cli/output/progress.h"
 #include "kv_snapshot.h"
 #include "scratch.h"
+#include "store/host_files.h"
+#include "store/read_hook.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -17,11 +19,6 @@
  * backup.bytes_per_second.
  */
 #define REREAD_SPEEDUP 2
-/*
- * For the speed limit, each change counts as this many bytes in addition to its size. Otherwise the limit would hardly
- * slow down many small changes.
- */
-#define CHANGE_COST_BYTES 2048
 
 struct extraction {
     const struct extract_order *order;
@@ -38,6 +35,11 @@ struct extraction {
     struct buffer bytes;
     struct reader records;
     bool whole; /* all of this file applies, because the target is not before its end */
+
+    /* The work on the temporary file. */
+    struct progress phase;
+    uint64_t cached_bytes; /* since the file was last evicted from the page cache */
+    enum err evict_error;
 };
 
 /* ---- records ------------------------------------------------------------------------------------- */
@@ -65,7 +67,10 @@ static enum err take_record(struct extraction *x, const struct record *r)
         return OK;
     case RECORD_PUT: {
         const struct key_value pair = pair_of(r);
-        return is_wanted(x, r) ? backup_writer_put(x->writer, &pair) : OK;
+        if (!is_wanted(x, r)) {
+            return OK;
+        }
+        return (listed_is_copy(x->entry) ? backup_writer_put_once : backup_writer_put)(x->writer, &pair);
     }
     case RECORD_DELETE:
         return is_wanted(x, r) ? backup_writer_delete(x->writer, r->name) : OK;
@@ -109,12 +114,11 @@ static enum err open_entry(struct extraction *x)
     return error == ERR_NOT_FOUND ? ERR_IO : error;
 }
 
-/* ERR_NOT_FOUND: the route has no further record. With only_copy, the route counts only up to the end of its full
- * copy. */
-static enum err next_record(struct extraction *x, bool only_copy, struct record *r)
+/* ERR_NOT_FOUND: the route has no further record. */
+static enum err next_record(struct extraction *x, struct record *r)
 {
     while (x->records.size == 0) {
-        if (x->left == 0 || (only_copy && !listed_is_copy(next_entry(x)))) {
+        if (x->left == 0) {
             return ERR_NOT_FOUND;
         }
         enum err error = fetch_next(x);
@@ -134,21 +138,6 @@ static enum err next_record(struct extraction *x, bool only_copy, struct record 
     return OK;
 }
 
-static enum err next_pair_of_copy(void *context, struct key_value *out)
-{
-    struct extraction *x = context;
-    struct record r = {0};
-    enum err error = OK;
-    while (error == OK && (error = next_record(x, true, &r)) == OK) {
-        if (r.kind == RECORD_PUT && is_wanted(x, &r)) {
-            *out = pair_of(&r);
-            return OK;
-        }
-        error = take_record(x, &r);
-    }
-    return error;
-}
-
 static enum err fetch_all(struct extraction *x)
 {
     enum err error = OK;
@@ -161,25 +150,36 @@ static enum err fetch_all(struct extraction *x)
 
 /* ---- the temporary file -------------------------------------------------------------------------- */
 
+static void begin_phase(struct extraction *x, const char *what)
+{
+    x->phase = (struct progress){.what = what, .bytes_per_second = x->progress.bytes_per_second * REREAD_SPEEDUP};
+}
+
+/* A paced extraction runs beside a node, which has better use for the page cache. Others read the file again soon. */
+static void count_bytes(void *context, uint64_t bytes)
+{
+    struct extraction *x = context;
+    progress_add(&x->phase, bytes);
+    x->cached_bytes += bytes;
+    if (x->order->paced && x->cached_bytes >= HOST_EVICT_BYTES && x->evict_error == OK) {
+        x->cached_bytes = 0;
+        x->evict_error = scratch_evict();
+    }
+}
+
 /* ERR_CORRUPT: the file of x->entry is damaged, missing or foreign. */
 static enum err write_file(struct extraction *x, const struct extracted *out)
 {
-    struct progress sorting = {.what = "sorting the keys",
-                               .bytes_per_second = x->progress.bytes_per_second * REREAD_SPEEDUP};
     struct record r = {0};
     enum err error = backup_writer_open(out->folder, out->cluster_id, &x->writer, x->problem);
     if (error != OK) {
         return error == ERR_DISK_FULL ? error : ERR_IO;
     }
-    progress_follow_sqlite(&sorting);
-    error = backup_writer_fill(x->writer, next_pair_of_copy, x);
-    progress_follow_sqlite(NULL);
-    while (error == OK && (error = next_record(x, false, &r)) == OK) {
-        progress_pace(&x->progress, CHANGE_COST_BYTES);
+    while (error == OK && (error = next_record(x, &r)) == OK) {
         error = take_record(x, &r);
     }
     if (error == ERR_NOT_FOUND) {
-        error = backup_writer_finish(x->writer, MAX(x->target.revision, x->order->same_revision));
+        error = backup_writer_finish(x->writer, MAX(x->target.revision, x->order->same_revision), count_bytes, x);
     }
     backup_writer_close(&x->writer);
     return error;
@@ -187,8 +187,6 @@ static enum err write_file(struct extraction *x, const struct extracted *out)
 
 static enum err hash_file(struct extraction *x, const char *folder, struct kv_hash *out)
 {
-    struct progress hashing = {.what = "checking the restored keys",
-                               .bytes_per_second = x->progress.bytes_per_second * REREAD_SPEEDUP};
     struct kv_hasher *hasher = NULL;
     enum err error = kv_hasher_open(folder, 0, 0, &hasher, x->problem);
     if (error != OK) {
@@ -196,11 +194,9 @@ static enum err hash_file(struct extraction *x, const char *folder, struct kv_ha
         return error;
     }
     error = kv_hasher_begin(hasher, 0, false, KV_HASH_REVISIONS);
-    progress_follow_sqlite(&hashing);
     for (bool done = false; error == OK && !done;) {
         error = kv_hasher_step(hasher, HASH_ROWS, &done);
     }
-    progress_follow_sqlite(NULL);
     if (error == OK) {
         kv_hasher_result(hasher, out);
     }
@@ -231,11 +227,15 @@ static enum err write_and_check(struct extraction *x, struct extracted *out)
     if (error != OK) {
         return error;
     }
+    read_hook_set(count_bytes, x);
+    begin_phase(x, "sorting the keys");
     error = write_file(x, out);
-    if (error != OK) {
-        return error;
+    if (error == OK) {
+        begin_phase(x, "checking the restored keys");
+        error = check_file(x, out);
     }
-    return check_file(x, out);
+    read_hook_set(NULL, NULL);
+    return x->evict_error != OK ? x->evict_error : error;
 }
 
 /* ERR_CORRUPT: the file of x->entry is damaged, missing or foreign. */

@@ -3,6 +3,7 @@
 #include "scratch.h"
 
 #include "backup_writer.h"
+#include "store/host_files.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -25,9 +26,9 @@ static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
 
 static struct {
     char path[PATH_MAX], file[PATH_MAX + sizeof("/" BACKUP_WRITER_FILE)];
-    int fd;
+    int fd, file_fd;
     struct sigaction before[ARRAY_COUNT(signals)];
-} own = {.fd = -1};
+} own = {.fd = -1, .file_fd = -1};
 
 /*
  * Removes the files in a scratch folder. It also runs in a signal handler, so it uses only calls that are safe there.
@@ -105,6 +106,15 @@ const char *scratch_file(void)
     return own.file;
 }
 
+/* The descriptor stays open, because closing it would release SQLite's locks (trap 57). */
+enum err scratch_evict(void)
+{
+    if (own.file_fd < 0) {
+        own.file_fd = openat(own.fd, BACKUP_WRITER_FILE, O_RDONLY | O_CLOEXEC);
+    }
+    return own.file_fd >= 0 ? host_file_evict(own.file_fd) : ERR_IO;
+}
+
 /* Freeing a large file at once would hold up the syncs of a node on the same disk. */
 static void shrink(void)
 {
@@ -123,6 +133,10 @@ void scratch_remove(void)
 {
     if (own.fd < 0) {
         return;
+    }
+    if (own.file_fd >= 0) {
+        (void)close(own.file_fd);
+        own.file_fd = -1;
     }
     shrink();
     empty(own.fd);

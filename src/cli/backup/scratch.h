@@ -14,6 +14,8 @@
 MUST_USE enum err scratch_make(const char **out, struct problem *problem);
 /* The path of the file, which is BACKUP_WRITER_FILE in the folder. Borrowed likewise. */
 const char *scratch_file(void);
+/* As host_file_evict, for that file. */
+MUST_USE enum err scratch_evict(void);
 void scratch_remove(void); /* harmless if there is none */
 
 #endif

@@ -77,6 +77,17 @@ bool progress_is_due(uint64_t *told_ms)
     return due;
 }
 
+static void pace(struct progress *p, uint64_t bytes)
+{
+    if (p->bytes_per_second > 0) {
+        uint64_t now_us = grpc_channel_clock_ms() * 1000;
+        p->free_us = MAX(p->free_us, now_us - BURST_US) + bytes * 1000000 / p->bytes_per_second;
+        if (p->free_us >= now_us + 1000) {
+            (void)poll(NULL, 0, (int)((p->free_us - now_us) / 1000));
+        }
+    }
+}
+
 void progress_add(struct progress *p, uint64_t bytes)
 {
     p->bytes += bytes;
@@ -89,18 +100,7 @@ void progress_add(struct progress *p, uint64_t bytes)
         }
         fprintf(stderr, "\n");
     }
-    progress_pace(p, bytes);
-}
-
-void progress_pace(struct progress *p, uint64_t bytes)
-{
-    if (p->bytes_per_second > 0) {
-        uint64_t now_us = grpc_channel_clock_ms() * 1000;
-        p->free_us = MAX(p->free_us, now_us - BURST_US) + bytes * 1000000 / p->bytes_per_second;
-        if (p->free_us >= now_us + 1000) {
-            (void)poll(NULL, 0, (int)((p->free_us - now_us) / 1000));
-        }
-    }
+    pace(p, bytes);
 }
 
 static void count_read(void *context, uint64_t bytes)

@@ -22,8 +22,6 @@ bool progress_is_due(uint64_t *told_ms);
 /* Counts the bytes, sleeps if the work is too fast, and updates the live line. Without one, it prints a line to stderr
  * every CLI_PROGRESS_MS. */
 void progress_add(struct progress *p, uint64_t bytes);
-/* Only sleeps, for other work that costs as much as these bytes. */
-void progress_pace(struct progress *p, uint64_t bytes);
 /* From now on, `p` counts all bytes that SQLite reads from files. So a single long statement shows progress too. NULL
  * ends that. */
 void progress_follow_sqlite(struct progress *p);

@@ -2,38 +2,38 @@
 /*
  * backup_writer.c: see backup_writer.h. It creates an empty table, and kv_fill.h writes the keys into it. This file
  * adds what an archive or another store needs beyond that: sorting, replacing and deleting keys, and a history.
+ *
+ * The table `history` is ordered by revision, and `current` by key. In another order, each row would read and write
+ * several pages. So keys without a history pass through sorters, and all I/O is sequential. Each put has an *id*: its
+ * revision and its number of arrival.
+ *
+ *  1. `latest` keeps the last put or deletion of each key. The values of backup_writer_put_once skip it, and go
+ *     directly to `values`.
+ *  2. The ids of the remaining puts go to `wanted`, and their values to `values` unless they are there already.
+ *  3. The items of `values` that are wanted fill `history`, in the order of their ids. Their keys go to `keys`.
+ *  4. `keys` fills `current`.
  */
 #include "backup_writer.h"
 
 #include "feature.h"
+#include "sorter.h"
 #include "store/kv/kv_fill.h"
 #include "store/kv/kv_schema.h"
 #include "store/vfs_file.h"
 
-#include <byteswap.h>
+#include <endian.h>
 #include <errno.h>
+#include <string.h>
 
-#define SORT_CACHE    "PRAGMA cache_size=-16384" /* KiB; the sort takes as much again */
-#define HISTORY_CACHE "PRAGMA cache_size=-98304" /* KiB; changes reach the table `current` in any order */
+#define VALUES_SORT_BYTES ((size_t)32 << 20)
+#define KEYS_SORT_BYTES   ((size_t)8 << 20)
+#define ID_BYTES          16
+#define HISTORY_CACHE     "PRAGMA cache_size=-98304" /* KiB; changes reach the table `current` in any order */
 
-enum statement {
-    DROP_VALUE,
-    DROP_KEY,
-    DROP_LEASE,
-    ADD_LEASE,
-    DROP_ROW,
-    ADD_ROW,
-    FIND_KEY,
-    FIND_JUMP,
-    ADD_CHANGE,
-    SET_KEY,
-    STATEMENTS
-};
+enum statement { DROP_LEASE, ADD_LEASE, DROP_ROW, ADD_ROW, FIND_KEY, FIND_JUMP, ADD_CHANGE, SET_KEY, STATEMENTS };
 
 /* No statement here touches the tails of values (kv_tails.h), because this writer stores each value whole. */
 static const char *const texts[STATEMENTS] = {
-    [DROP_VALUE] = "DELETE FROM history_rows WHERE change = (SELECT change FROM current WHERE key = ?2)",
-    [DROP_KEY] = "DELETE FROM current WHERE key = ?2",
     [DROP_LEASE] = "DELETE FROM leases WHERE lease_id = ?1",
     [ADD_LEASE] = "REPLACE INTO leases(lease_id, ttl_s, deadline_us, granted_us) VALUES(?1, ?2, 0, 0)",
     [DROP_ROW] = "DELETE FROM system WHERE name = ?1",
@@ -49,6 +49,13 @@ struct backup_writer {
     struct kv_fill fill;
     sqlite3_stmt *statements[STATEMENTS];
     bool has_history;
+
+    char *folder;
+    struct sorter *latest, *wanted, *values, *keys;
+    uint64_t put_count;
+    struct buffer item;
+    backup_progress_fn *progress;
+    void *context;
 };
 
 static enum err run(struct backup_writer *w, enum statement which)
@@ -106,6 +113,11 @@ enum err backup_writer_open(const char *folder, uint64_t cluster_id, struct back
                             struct problem *problem)
 {
     struct backup_writer *w = mem_zalloc(sizeof(*w));
+    w->folder = mem_strdup(folder);
+    w->latest = sorter_create(&(struct sorter_settings){w->folder, KEYS_SORT_BYTES, .has_repeats = true});
+    w->wanted = sorter_create(&(struct sorter_settings){w->folder, KEYS_SORT_BYTES, .has_repeats = false});
+    w->values = sorter_create(&(struct sorter_settings){w->folder, VALUES_SORT_BYTES, .has_repeats = false});
+    w->keys = sorter_create(&(struct sorter_settings){w->folder, KEYS_SORT_BYTES, .has_repeats = false});
     enum err error = begin(w, folder, cluster_id, problem);
     if (error != OK) {
         problem_set(problem, "a file cannot be made in %s: %s", folder, err_text(error));
@@ -126,125 +138,189 @@ void backup_writer_close(struct backup_writer **w)
     }
     kv_fill_free(&(*w)->fill);
     (void)sqlite3_close((*w)->db);
+    sorter_free(&(*w)->latest);
+    sorter_free(&(*w)->wanted);
+    sorter_free(&(*w)->values);
+    sorter_free(&(*w)->keys);
+    buffer_free(&(*w)->item);
+    mem_free((*w)->folder);
     mem_free(*w);
     *w = NULL;
 }
 
-/* ---- the first keys ------------------------------------------------------------------------------ */
+/* ---- keys without a history ---------------------------------------------------------------------- */
 
-/*
- * The table `history` is ordered by revision, and `current` by key. In another order, each row would read and write
- * several pages. So SQLite sorts the pairs. It calls next_pair() for each one, and gets a blob that begins with the
- * revision, highest byte first.
- */
-#define SORTED_PAIRS                                                                                                 \
-    "WITH RECURSIVE pairs(pair) AS (SELECT next_pair() UNION ALL SELECT next_pair() FROM pairs WHERE pair NOT NULL)" \
-    " SELECT pair FROM pairs WHERE pair NOT NULL ORDER BY pair"
-
-struct source {
-    backup_pair_fn *next;
-    void *context;
-    enum err error;
-    struct buffer blob;
-};
-
-static void next_pair(sqlite3_context *context, int count, sqlite3_value **values)
+/* Both numbers are big-endian, so that ids sort as bytes. */
+static void append_id(struct backup_writer *w, const struct key_value *pair)
 {
-    struct source *s = sqlite3_user_data(context);
-    struct key_value pair = {0};
-    UNUSED(count);
-    UNUSED(values);
-    enum err error = s->next(s->context, &pair);
-    if (error == OK) {
-        s->blob.size = 0;
-        buffer_u64(&s->blob, bswap_64((uint64_t)pair.mod_revision));
-        buffer_u64(&s->blob, (uint64_t)pair.create_revision);
-        buffer_u64(&s->blob, (uint64_t)pair.version);
-        buffer_u64(&s->blob, (uint64_t)pair.lease);
-        buffer_view(&s->blob, pair.key);
-        buffer_view(&s->blob, pair.value);
-        sqlite3_result_blob64(context, s->blob.data, s->blob.size, SQLITE_TRANSIENT);
-    } else if (error != ERR_NOT_FOUND) {
-        s->error = error;
-        sqlite3_result_error_code(context, SQLITE_ERROR);
-    }
+    const uint64_t id[] = {htobe64((uint64_t)pair->mod_revision), htobe64(w->put_count++)};
+    _Static_assert(sizeof(id) == ID_BYTES, "two numbers");
+    ASSERT(pair->mod_revision > 0);
+    buffer_append(&w->item, id, sizeof(id));
 }
 
-static struct key_value pair_of(struct view blob)
+static int64_t revision_of(struct view id)
 {
-    struct reader in = {.data = blob.data, .size = blob.size};
-    struct key_value pair = {.mod_revision = (int64_t)bswap_64(reader_u64(&in))};
-    pair.create_revision = (int64_t)reader_u64(&in);
-    pair.version = (int64_t)reader_u64(&in);
-    pair.lease = (int64_t)reader_u64(&in);
-    pair.key = reader_view(&in);
-    pair.value = reader_view(&in);
+    uint64_t revision = 0;
+    memcpy(&revision, id.data, sizeof(revision));
+    return (int64_t)be64toh(revision);
+}
+
+/* Leaves out the mod revision. */
+static void append_pair(struct buffer *out, const struct key_value *pair)
+{
+    buffer_u64(out, (uint64_t)pair->create_revision);
+    buffer_u64(out, (uint64_t)pair->version);
+    buffer_u64(out, (uint64_t)pair->lease);
+    buffer_view(out, pair->key);
+    buffer_view(out, pair->value);
+}
+
+static struct key_value read_pair(struct reader *in)
+{
+    struct key_value pair = {.create_revision = (int64_t)reader_u64(in)};
+    pair.version = (int64_t)reader_u64(in);
+    pair.lease = (int64_t)reader_u64(in);
+    pair.key = reader_view(in);
+    pair.value = reader_view(in);
     return pair;
 }
 
-static int sort_and_add(struct backup_writer *w, sqlite3 *sorter, struct source *source)
+/* Returns the id followed by the pair, borrowed until the next call. */
+static struct view item_of(struct backup_writer *w, const struct key_value *pair)
 {
-    sqlite3_stmt *sorted = NULL;
-    int rc = sqlite3_exec(sorter, SORT_CACHE, NULL, NULL, NULL);
-    if (rc != SQLITE_OK) {
-        return rc;
-    }
-    rc = sqlite3_create_function(sorter, "next_pair", 0, SQLITE_UTF8, source, next_pair, NULL, NULL);
-    if (rc != SQLITE_OK) {
-        return rc;
-    }
-    rc = sqlite3_prepare_v2(sorter, SORTED_PAIRS, -1, &sorted, NULL);
-    while (rc == SQLITE_OK && sqlite3_step(sorted) == SQLITE_ROW) {
-        const struct key_value pair = pair_of(db_column_view(sorted, 0));
-        errno = 0;
-        rc = kv_fill_add_value(&w->fill, &pair);
-    }
-    int sort_rc = sqlite3_finalize(sorted);
-    return rc != SQLITE_OK ? rc : sort_rc;
+    w->item.size = 0;
+    append_id(w, pair);
+    append_pair(&w->item, pair);
+    return view_of(w->item.data, w->item.size);
 }
 
-enum err backup_writer_fill(struct backup_writer *w, backup_pair_fn *next, void *context)
+static enum err add_value(struct backup_writer *w, struct view item)
 {
-    struct source source = {.next = next, .context = context};
-    sqlite3 *sorter = NULL;
-    errno = 0;
-    int rc = sqlite3_open_v2("", &sorter, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
-    if (rc == SQLITE_OK) {
-        rc = sort_and_add(w, sorter, &source);
-    }
-    enum err error = source.error != OK ? source.error : vfs_error(rc);
-    (void)sqlite3_close(sorter);
-    buffer_free(&source.blob);
-    if (error != OK) {
-        return error;
-    }
-    errno = 0;
-    return vfs_error(kv_fill_keys_from_values(&w->fill));
+    return sorter_add(w->values, view_of(item.data, ID_BYTES), view_of(item.data + ID_BYTES, item.size - ID_BYTES));
 }
 
-/* ---- changes ------------------------------------------------------------------------------------- */
-
-static enum err run_on_key(struct backup_writer *w, enum statement which, struct view key)
+enum err backup_writer_put_once(struct backup_writer *w, const struct key_value *pair)
 {
-    db_bind_blob(w->statements[which], 2, key);
-    return run(w, which);
+    struct view item = item_of(w, pair);
+    enum err error = add_value(w, item);
+    return error == OK ? sorter_add(w->latest, pair->key, view_of(item.data, ID_BYTES)) : error;
 }
 
 enum err backup_writer_put(struct backup_writer *w, const struct key_value *pair)
 {
-    enum err error = run_on_key(w, DROP_VALUE, pair->key);
-    if (error != OK) {
-        return error;
-    }
-    errno = 0;
-    return vfs_error(kv_fill_add(&w->fill, pair));
+    return sorter_add(w->latest, pair->key, item_of(w, pair));
 }
 
 enum err backup_writer_delete(struct backup_writer *w, struct view key)
 {
-    enum err error = run_on_key(w, DROP_VALUE, key);
-    return error == OK ? run_on_key(w, DROP_KEY, key) : error;
+    return sorter_add(w->latest, key, view_of(NULL, 0));
 }
+
+static enum err next_item(struct backup_writer *w, struct sorter *sorter, struct view *key, struct view *value)
+{
+    enum err error = sorter_next(sorter, key, value);
+    if (error == OK) {
+        w->progress(w->context, key->size + value->size);
+    }
+    return error;
+}
+
+/* Step 2. Like the other steps, it returns ERR_NOT_FOUND when it is done. */
+static enum err choose_values(struct backup_writer *w)
+{
+    struct view key, item;
+    enum err error = OK;
+    while (error == OK && (error = next_item(w, w->latest, &key, &item)) == OK) {
+        if (item.size >= ID_BYTES) {
+            error = sorter_add(w->wanted, view_of(item.data, ID_BYTES), view_of(NULL, 0));
+        }
+        if (error == OK && item.size > ID_BYTES) {
+            error = add_value(w, item);
+        }
+    }
+    return error;
+}
+
+/* *change: that of the row before, and then that of this one. */
+static enum err write_value(struct backup_writer *w, struct view id, struct view item, uint64_t *change)
+{
+    struct reader in = {.data = item.data, .size = item.size};
+    struct key_value pair = read_pair(&in);
+    if (in.failed || id.size != ID_BYTES) {
+        return ERR_IO;
+    }
+    *change = MAX(*change + 1, change_id(revision_of(id), 0));
+    if (change_revision(*change) != revision_of(id)) {
+        return ERR_TOO_LARGE;
+    }
+    errno = 0;
+    enum err error = vfs_error(kv_fill_add_value(&w->fill, *change, &pair));
+    const struct view key = pair.key;
+    pair.key = pair.value = view_of(NULL, 0);
+    w->item.size = 0;
+    buffer_u64(&w->item, *change);
+    append_pair(&w->item, &pair);
+    return error == OK ? sorter_add(w->keys, key, view_of(w->item.data, w->item.size)) : error;
+}
+
+/* Step 3. It reads both sorters to their ends, where they check their files. */
+static enum err write_values(struct backup_writer *w)
+{
+    struct view wanted, nothing, id, item;
+    uint64_t change = 0;
+    enum err of_wanted = sorter_next(w->wanted, &wanted, &nothing), error = OK;
+    while (error == OK && (error = next_item(w, w->values, &id, &item)) == OK) {
+        if (of_wanted == OK && view_equal(id, wanted)) {
+            error = write_value(w, id, item, &change);
+            of_wanted = sorter_next(w->wanted, &wanted, &nothing);
+        }
+    }
+    if (error != ERR_NOT_FOUND) {
+        return error;
+    }
+    return of_wanted == OK ? ERR_IO : of_wanted;
+}
+
+/* Step 4. */
+static enum err write_keys(struct backup_writer *w)
+{
+    struct view key, item;
+    enum err error = OK;
+    while (error == OK && (error = next_item(w, w->keys, &key, &item)) == OK) {
+        struct reader in = {.data = item.data, .size = item.size};
+        uint64_t change = reader_u64(&in);
+        struct key_value pair = read_pair(&in);
+        pair.key = key;
+        errno = 0;
+        error = vfs_error(kv_fill_add_key(&w->fill, change, &pair));
+    }
+    return error;
+}
+
+static enum err write_sorted(struct backup_writer *w)
+{
+    enum err error = choose_values(w);
+    sorter_free(&w->latest);
+    if (error != ERR_NOT_FOUND) {
+        return error;
+    }
+    error = write_values(w);
+    sorter_free(&w->values);
+    sorter_free(&w->wanted);
+    if (error != ERR_NOT_FOUND) {
+        return error;
+    }
+    error = execute(w, "DROP INDEX current_lease"); /* SQLite sorts its entries when it creates it again */
+    if (error != OK) {
+        return error;
+    }
+    error = write_keys(w);
+    sorter_free(&w->keys);
+    return error == ERR_NOT_FOUND ? execute(w, KV_LEASE_INDEX) : error;
+}
+
+/* ---- leases and system rows ---------------------------------------------------------------------- */
 
 enum err backup_writer_lease(struct backup_writer *w, int64_t id, int64_t ttl_s)
 {
@@ -348,10 +424,17 @@ enum err backup_writer_finish_history(struct backup_writer *w, int64_t revision,
     return vfs_error(kv_fill_commit(&w->fill, revision, compact_revision));
 }
 
-enum err backup_writer_finish(struct backup_writer *w, int64_t revision)
+enum err backup_writer_finish(struct backup_writer *w, int64_t revision, backup_progress_fn *progress, void *context)
 {
     uint64_t count = 0;
-    enum err error = backup_writer_missing_leases(w, KV_FILL_ENDED_TTL_S, &count);
+    ASSERT(!w->has_history);
+    w->progress = progress;
+    w->context = context;
+    enum err error = write_sorted(w);
+    if (error != OK) {
+        return error;
+    }
+    error = backup_writer_missing_leases(w, KV_FILL_ENDED_TTL_S, &count);
     if (error != OK) {
         return error;
     }

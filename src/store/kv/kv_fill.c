@@ -6,15 +6,11 @@
 #include "kv_schema.h"
 
 /* The parameters of both statements that add a key. Only the one for `history` has the value. */
-enum parameter { FIRST_CHANGE = 1, KEY, CREATE_REVISION, VERSION, LEASE, VALUE };
+enum parameter { CHANGE = 1, KEY, CREATE_REVISION, VERSION, LEASE, VALUE };
 
-/* NEXT_CHANGE finds `next`, the first change of the key's revision that no row has yet. */
-#define HISTORY_CELLS "next, ?2, ?3, ?4, ?5, 0, 0, 0, ?6"
-#define NEXT_CHANGE \
-    " FROM (SELECT coalesce(max(change) + 1, ?1) AS next FROM history WHERE change BETWEEN ?1 AND ?1 + 1048575)"
-_Static_assert(CHANGE_SUB_MAX == 1048575, "NEXT_CHANGE contains this number");
-#define CURRENT_CELLS            "?2, last_insert_rowid(), ?3, ?4, ?5, 1, 0"
-#define CURRENT_CELLS_OF_HISTORY "key, change, create_revision, version, lease, 1, 0"
+#define HISTORY_CELLS "?1, ?2, ?3, ?4, ?5, 0, 0, 0, ?6"
+#define CURRENT_CELLS "?2, ?1, ?3, ?4, ?5, 1, 0"
+#define NEXT_CHANGE   "SELECT coalesce(max(change) + 1, ?1) FROM history WHERE change BETWEEN ?1 AND ?2"
 
 static int execute(struct kv_fill *f, const char *sql)
 {
@@ -31,10 +27,10 @@ static int execute_made(struct kv_fill *f, char *sql)
 
 int kv_fill_begin(struct kv_fill *f, sqlite3 *db, bool has_checksums)
 {
-    const char *add_value = "INSERT INTO history SELECT " HISTORY_CELLS NEXT_CHANGE;
+    const char *add_value = "INSERT INTO history VALUES(" HISTORY_CELLS ")";
     const char *add_key = "REPLACE INTO current VALUES(" CURRENT_CELLS ")";
     if (has_checksums) {
-        add_value = "INSERT INTO history_rows SELECT " KV_WITH_CHECKSUM(HISTORY_CELLS) ", 0" NEXT_CHANGE;
+        add_value = "INSERT INTO history_rows VALUES(" KV_WITH_CHECKSUM(HISTORY_CELLS) ", 0)";
         add_key = "REPLACE INTO current VALUES(" KV_WITH_CHECKSUM(CURRENT_CELLS) ")";
     }
     *f = (struct kv_fill){.db = db, .has_checksums = has_checksums};
@@ -50,6 +46,10 @@ int kv_fill_begin(struct kv_fill *f, sqlite3 *db, bool has_checksums)
     if (rc != SQLITE_OK) {
         return rc;
     }
+    rc = sqlite3_prepare_v2(db, NEXT_CHANGE, -1, &f->next_change, NULL);
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
     return sqlite3_prepare_v2(db, add_key, -1, &f->add_key, NULL);
 }
 
@@ -57,12 +57,13 @@ void kv_fill_free(struct kv_fill *f)
 {
     (void)sqlite3_finalize(f->add_value);
     (void)sqlite3_finalize(f->add_key);
+    (void)sqlite3_finalize(f->next_change);
     *f = (struct kv_fill){0};
 }
 
-static int insert(sqlite3_stmt *statement, const struct key_value *pair)
+static int insert(sqlite3_stmt *statement, uint64_t change, const struct key_value *pair)
 {
-    db_bind_u64(statement, FIRST_CHANGE, change_id(pair->mod_revision, 0));
+    db_bind_u64(statement, CHANGE, change);
     db_bind_blob(statement, KEY, pair->key);
     db_bind_i64(statement, CREATE_REVISION, pair->create_revision);
     db_bind_i64(statement, VERSION, pair->version);
@@ -71,26 +72,27 @@ static int insert(sqlite3_stmt *statement, const struct key_value *pair)
     return sqlite3_reset(statement);
 }
 
-int kv_fill_add_value(struct kv_fill *f, const struct key_value *pair)
+int kv_fill_add_value(struct kv_fill *f, uint64_t change, const struct key_value *pair)
 {
     db_bind_blob(f->add_value, VALUE, pair->value);
-    return insert(f->add_value, pair);
+    return insert(f->add_value, change, pair);
+}
+
+int kv_fill_add_key(struct kv_fill *f, uint64_t change, const struct key_value *pair)
+{
+    return insert(f->add_key, change, pair);
 }
 
 int kv_fill_add(struct kv_fill *f, const struct key_value *pair)
 {
-    int rc = kv_fill_add_value(f, pair);
-    if (rc != SQLITE_OK) {
-        return rc;
+    db_bind_u64(f->next_change, 1, change_id(pair->mod_revision, 0));
+    db_bind_u64(f->next_change, 2, change_id(pair->mod_revision, CHANGE_SUB_MAX));
+    uint64_t change = sqlite3_step(f->next_change) == SQLITE_ROW ? db_column_u64(f->next_change, 0) : 0;
+    int rc = sqlite3_reset(f->next_change);
+    if (rc == SQLITE_OK) {
+        rc = kv_fill_add_value(f, change, pair);
     }
-    return insert(f->add_key, pair);
-}
-
-int kv_fill_keys_from_values(struct kv_fill *f)
-{
-    ASSERT(f->has_checksums);
-    return execute(
-        f, "INSERT INTO current SELECT " KV_WITH_CHECKSUM(CURRENT_CELLS_OF_HISTORY) " FROM history ORDER BY key");
+    return rc == SQLITE_OK ? kv_fill_add_key(f, change, pair) : rc;
 }
 
 int kv_fill_missing_leases(struct kv_fill *f, int64_t ttl_s, uint64_t *count)

@@ -25,7 +25,7 @@
 struct kv_fill {
     sqlite3 *db;        /* borrowed */
     bool has_checksums; /* the table has the format KV_FORMAT_CHECKSUMS or a later one */
-    sqlite3_stmt *add_value, *add_key;
+    sqlite3_stmt *add_value, *add_key, *next_change;
 };
 
 /* Begins the transaction, and gives the connection the SQL function `checksum` (kv_rows.h). */
@@ -35,10 +35,10 @@ void kv_fill_free(struct kv_fill *f);
 
 /* Adds a key whose value is not in `history`. The keys of one revision are numbered in the order of the calls. */
 int kv_fill_add(struct kv_fill *f, const struct key_value *pair);
-/* Adds only the row of `history`. After the last such row, call kv_fill_keys_from_values. */
-int kv_fill_add_value(struct kv_fill *f, const struct key_value *pair);
-/* Fills the empty table `current` from `history`. That is faster than kv_fill_add if the keys come out of order. */
-int kv_fill_keys_from_values(struct kv_fill *f);
+/* The two halves of kv_fill_add, for a caller that numbers the changes itself and writes each table in its order: the
+ * row of `history`, and that of `current`. Neither uses pair->mod_revision. */
+int kv_fill_add_value(struct kv_fill *f, uint64_t change, const struct key_value *pair);
+int kv_fill_add_key(struct kv_fill *f, uint64_t change, const struct key_value *pair);
 
 /* Adds the leases that keys have and that the table lacks, with this TTL. *count: how many there were. */
 int kv_fill_missing_leases(struct kv_fill *f, int64_t ttl_s, uint64_t *count);

@@ -38,6 +38,11 @@ const char *scratch_file(void)
     return "scratch/file";
 }
 
+enum err scratch_evict(void)
+{
+    return OK;
+}
+
 void scratch_remove(void)
 {
     mem_free(own_file());
@@ -85,15 +90,10 @@ enum err backup_writer_delete(struct backup_writer *w, struct view key)
     return OK;
 }
 
-enum err backup_writer_fill(struct backup_writer *w, backup_pair_fn *next, void *context)
+enum err backup_writer_put_once(struct backup_writer *w, const struct key_value *pair)
 {
-    struct key_value pair;
-    enum err error = OK;
-    while (error == OK && (error = next(context, &pair)) == OK) {
-        ASSERT(own_file()->image.contents.keys[index_of(pair.key)].value == 0);
-        error = backup_writer_put(w, &pair);
-    }
-    return error == ERR_NOT_FOUND ? OK : error;
+    ASSERT(own_file()->image.contents.keys[index_of(pair->key)].value == 0);
+    return backup_writer_put(w, pair);
 }
 
 enum err backup_writer_row(struct backup_writer *w, struct view name, const struct view *value)
@@ -111,9 +111,11 @@ enum err backup_writer_forget_state(struct backup_writer *w)
     return OK;
 }
 
-enum err backup_writer_finish(struct backup_writer *w, int64_t revision)
+enum err backup_writer_finish(struct backup_writer *w, int64_t revision, backup_progress_fn *progress, void *context)
 {
     UNUSED(w);
+    UNUSED(progress);
+    UNUSED(context);
     struct backup *b = own_file();
     b->image.revision = revision;
     for (size_t i = 0; i < KEYS; i++) {
