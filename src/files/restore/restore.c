@@ -39,9 +39,16 @@ static enum err write_piece(void *context, uint64_t offset, struct view bytes)
     return vfs_file_write(context, offset, bytes.data, bytes.size);
 }
 
-static enum err copy_table(const struct backup *b, const char *data_dir)
+/* As backup_read_all. ERR_CHECKSUM: the file has changed since it was checked. */
+static enum err read_unchanged(const struct backup *b, backup_piece_fn *piece, void *context)
 {
     uint8_t sha256[SHA256_BYTES];
+    enum err error = backup_read_all(b, piece, context, sha256);
+    return error != OK || b->facts.own || memcmp(sha256, b->sha256, sizeof(sha256)) == 0 ? error : ERR_CHECKSUM;
+}
+
+static enum err copy_table(const struct backup *b, const char *data_dir)
+{
     struct vfs_file *file = NULL;
     char *path = NULL;
     char *folder = NULL;
@@ -61,11 +68,11 @@ static enum err copy_table(const struct backup *b, const char *data_dir)
     if (error != OK) {
         goto out;
     }
-    error = backup_read_all(b, write_piece, file, sha256);
+    error = read_unchanged(b, write_piece, file);
     if (error != OK) {
         goto out;
     }
-    error = b->facts.own || memcmp(sha256, b->sha256, sizeof(sha256)) == 0 ? vfs_file_sync(file) : ERR_CHECKSUM;
+    error = vfs_file_sync(file);
 out:
     vfs_file_close(&file); /* before SQLite opens it (trap 57) */
     mem_free(path);
@@ -200,7 +207,11 @@ static enum err adapt_table(const struct backup *b, const struct restore_setting
         goto out;
     }
     kv_writer_close(&writer); /* restore_groups changes the table on a connection of its own */
-    error = restore_groups(s->data_dir, &b->facts.partitions, &kv->configuration, batch, problem);
+    error = restore_groups(b, s->data_dir, &kv->configuration, batch, problem);
+    if (error != OK) {
+        goto out;
+    }
+    error = b->facts.own ? OK : read_unchanged(b, NULL, NULL);
     if (error != OK) {
         goto out;
     }
@@ -269,8 +280,7 @@ enum err restore_check_bump(const struct backup *b, int64_t bump_revision, struc
 static enum err check_room(const struct backup *b, const char *data_dir, struct problem *problem)
 {
     uint64_t free_bytes = 0;
-    uint64_t copies = b->facts.partitions.count > 1 ? 2 : 1; /* while the keys of a partition move to its table */
-    uint64_t needed = copies * b->facts.bytes + RESTORE_ROOM_BYTES;
+    uint64_t needed = b->facts.bytes + RESTORE_ROOM_BYTES;
     enum err error = host_free_bytes(data_dir, &free_bytes);
     if (error == OK && free_bytes < needed) {
         problem_set(problem, "data_dir %s has %" PRIu64 " bytes free, the restore needs %" PRIu64, data_dir, free_bytes,
@@ -310,7 +320,7 @@ static enum err make_all(struct backup *b, const struct restore_settings *s, str
     if (error != OK) {
         return error;
     }
-    error = copy_table(b, s->data_dir);
+    error = b->facts.partitions.count > 0 ? restore_groups_begin(b, s->data_dir, problem) : copy_table(b, s->data_dir);
     if (error != OK) {
         return error;
     }

@@ -3,6 +3,7 @@
 #include "restore_groups.h"
 
 #include "feature.h"
+#include "files/backup/backup.h"
 #include "store/kv/kv_rows.h"
 #include "store/kv/kv_schema.h"
 #include "store/vfs_file.h"
@@ -10,6 +11,14 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+
+#define CACHE_KIB 32768 /* of all groups together */
+
+/* A table that is being filled. An interrupted restore begins again, so it needs no journal. */
+struct target {
+    sqlite3 *db;
+    sqlite3_stmt *insert;
+};
 
 /*
  * Makes the first partition map of the new cluster from the backup's map. The groups other than 0 are numbered again
@@ -58,37 +67,29 @@ static enum err begin_table(const char *data_dir, const struct partition *p, con
     return error;
 }
 
-/* The statements that move the keys of a partition from the table of group 0 to its own. ?1 and ?2 are its bounds, ?3
- * is its group as a u32, and ?4 the path of its table. %s is the table with the rows of history. Such a backup has one
- * of these rows for each key, and no tails. An interrupted restore begins again, so no journals are needed. */
-static const char *const moves[] = {
-    "ATTACH ?4 AS other",
+/* The statements that register the leases of a partition's keys, in its table and in that of group 0. ?1 is its group
+ * as a u32, and ?2 the path of its table. */
+static const char *const links[] = {
+    "ATTACH ?2 AS other",
     "PRAGMA main.journal_mode=OFF",
     "PRAGMA other.journal_mode=OFF",
     "BEGIN",
-    "INSERT INTO other.current SELECT * FROM main.current WHERE key >= ?1 AND key < ?2",
-    "INSERT INTO other.current SELECT * FROM main.current WHERE key >= ?1 AND length(?2) = 0",
-    "INSERT INTO other.%s SELECT * FROM main.%s WHERE change IN (SELECT change FROM other.current)",
     ("INSERT INTO other.leases(lease_id, ttl_s, deadline_us, granted_us) "
      "SELECT DISTINCT lease, 1, 1 << 62, 0 FROM other.current WHERE lease <> 0"),
     ("INSERT INTO other.system SELECT * FROM main.system WHERE name = CAST('" KV_EVENTS_FROM_ROW "' AS BLOB)"),
-    ("INSERT INTO main.system(name, value) SELECT CAST(printf('" KV_LEASE_ROW_PREFIX "%%u', lease_id) AS BLOB), ?3 "
-     "FROM other.leases WHERE true ON CONFLICT(name) DO UPDATE SET value = CAST(value || ?3 AS BLOB)"),
-    "DELETE FROM main.%s WHERE change IN (SELECT change FROM other.current)",
-    "DELETE FROM main.current WHERE key IN (SELECT key FROM other.current)",
+    ("INSERT INTO main.system(name, value) SELECT CAST(printf('" KV_LEASE_ROW_PREFIX "%u', lease_id) AS BLOB), ?1 "
+     "FROM other.leases WHERE true ON CONFLICT(name) DO UPDATE SET value = CAST(value || ?1 AS BLOB)"),
     "COMMIT",
-    "PRAGMA main.incremental_vacuum",
 };
 
-static int run_move(sqlite3 *db, const char *sql, const struct partition *p, const char *path)
+static int run_link(sqlite3 *db, const char *sql, const struct partition *p, const char *path)
 {
     const uint8_t group[] = {(uint8_t)p->group, (uint8_t)(p->group >> 8), 0, 0};
-    const struct view blobs[] = {bytes_view(&p->from), bytes_view(&p->to), view_of(group, sizeof(group))};
     sqlite3_stmt *s = NULL;
     int rc = sqlite3_prepare_v2(db, sql, -1, &s, NULL);
     for (int i = 1; rc == SQLITE_OK && i <= sqlite3_bind_parameter_count(s); i++) {
-        if (i <= (int)ARRAY_COUNT(blobs)) {
-            db_bind_blob(s, i, blobs[i - 1]);
+        if (i == 1) {
+            db_bind_blob(s, i, view_of(group, sizeof(group)));
         } else {
             db_bind_text(s, i, path);
         }
@@ -117,7 +118,7 @@ static enum err connect_to(const char *data_dir, uint32_t group, sqlite3 **db)
     return vfs_error(sqlite3_exec(*db, "PRAGMA trusted_schema=OFF", NULL, NULL, NULL));
 }
 
-static enum err move_keys(const char *data_dir, const struct partition *p, const char *history)
+static enum err link_leases(const char *data_dir, const struct partition *p)
 {
     char *to = NULL;
     sqlite3 *db = NULL;
@@ -126,17 +127,15 @@ static enum err move_keys(const char *data_dir, const struct partition *p, const
         return error;
     }
     error = connect_to(data_dir, 0, &db);
-    for (size_t i = 0; error == OK && i < ARRAY_COUNT(moves); i++) {
-        char *sql = sqlite3_mprintf(moves[i], history, history);
-        error = vfs_error(sql == NULL ? SQLITE_NOMEM : run_move(db, sql, p, to));
-        sqlite3_free(sql);
+    for (size_t i = 0; error == OK && i < ARRAY_COUNT(links); i++) {
+        error = vfs_error(run_link(db, links[i], p, to));
     }
     (void)sqlite3_close(db);
     mem_free(to);
     return error;
 }
 
-/* The moves have added rows to `leases` and `system`, and have changed only such new rows. These have no checksum
+/* The links have added rows to `leases` and `system`, and have changed only such new rows. These have no checksum
  * yet. */
 static enum err renew_checksums(const char *data_dir, uint32_t group)
 {
@@ -155,23 +154,174 @@ out:
     return error;
 }
 
-enum err restore_groups(const char *data_dir, const struct partition_map *saved, const struct configuration *cluster,
+/* ---- rows ---------------------------------------------------------------------------------------- */
+
+static enum err target_open(struct target *t, const char *data_dir, uint32_t group, size_t cache_kib)
+{
+    char sql[DB_FORMATTED_SQL_MAX];
+    (void)snprintf(sql, sizeof(sql), "PRAGMA journal_mode=OFF; PRAGMA cache_size=-%zu; BEGIN", cache_kib);
+    enum err error = connect_to(data_dir, group, &t->db);
+    return error == OK ? vfs_error(sqlite3_exec(t->db, sql, NULL, NULL, NULL)) : error;
+}
+
+static int target_execute(const struct target *t, const char *sql)
+{
+    return sqlite3_exec(t->db, sql, NULL, NULL, NULL);
+}
+
+/* Commits, unless there was an error. Returns the first error. */
+static enum err target_close(struct target *t, enum err error)
+{
+    errno = 0;
+    if (error == OK) {
+        error = vfs_error(target_execute(t, "COMMIT"));
+    }
+    (void)sqlite3_close(t->db);
+    return error;
+}
+
+/* Empties the table, and prepares the insertion of rows. */
+static int target_prepare(struct target *t, const char *table, int columns)
+{
+    struct buffer sql = {0};
+    const char *insert = NULL;
+    sqlite3_stmt *empty = NULL;
+    buffer_printf(&sql, "DELETE FROM %s; INSERT INTO %s VALUES(?", table, table);
+    for (int i = 1; i < columns; i++) {
+        buffer_printf(&sql, ", ?");
+    }
+    buffer_append(&sql, ")", sizeof(")"));
+    int rc = sqlite3_prepare_v2(t->db, (const char *)sql.data, -1, &empty, &insert);
+    if (rc == SQLITE_OK) {
+        (void)sqlite3_step(empty);
+        rc = sqlite3_finalize(empty);
+    }
+    if (rc == SQLITE_OK) {
+        rc = sqlite3_prepare_v2(t->db, insert, -1, &t->insert, NULL);
+    }
+    buffer_free(&sql);
+    return rc;
+}
+
+static int target_insert(const struct target *t, sqlite3_stmt *row)
+{
+    int rc = SQLITE_OK;
+    for (int i = 0; rc == SQLITE_OK && i < sqlite3_column_count(row); i++) {
+        rc = sqlite3_bind_value(t->insert, i + 1, sqlite3_column_value(row, i));
+    }
+    if (rc != SQLITE_OK) {
+        return rc;
+    }
+    (void)sqlite3_step(t->insert);
+    return sqlite3_reset(t->insert);
+}
+
+/*
+ * Copies a table of the backup in one pass, with the checksums of its rows. With a map, there is a target for each
+ * partition, and a row goes to that of the key in key_column. Otherwise there is one target.
+ */
+static enum err copy_rows(const struct backup *b, const char *table, const struct partition_map *map, int key_column,
+                          struct target *targets)
+{
+    char sql[DB_FORMATTED_SQL_MAX];
+    sqlite3_stmt *rows = NULL;
+    size_t count = map != NULL ? map->count : 1;
+    (void)snprintf(sql, sizeof(sql), "SELECT * FROM %s", table);
+    errno = 0;
+    int rc = sqlite3_prepare_v2(b->db.handle, sql, -1, &rows, NULL);
+    for (size_t i = 0; rc == SQLITE_OK && i < count; i++) {
+        rc = target_prepare(&targets[i], table, sqlite3_column_count(rows));
+    }
+    while (rc == SQLITE_OK && (rc = sqlite3_step(rows)) == SQLITE_ROW) {
+        rc = target_insert(&targets[map != NULL ? partition_map_find(map, db_column_view(rows, key_column)) : 0], rows);
+    }
+    enum err error = vfs_error(rc == SQLITE_DONE ? SQLITE_OK : rc);
+    for (size_t i = 0; i < count; i++) {
+        (void)sqlite3_finalize(targets[i].insert);
+        targets[i].insert = NULL;
+    }
+    (void)sqlite3_finalize(rows);
+    return error;
+}
+
+/* Such a backup has one row of history for each key, and no tails. */
+static enum err distribute_keys(const struct backup *b, const char *data_dir, const struct partition_map *map)
+{
+    enum { KEY_OF_CURRENT = 0, KEY_OF_HISTORY = 1 };
+    struct target *targets = mem_zalloc(map->count * sizeof(*targets));
+    enum err error = OK;
+    for (size_t i = 0; error == OK && i < map->count; i++) {
+        error = target_open(&targets[i], data_dir, map->items[i].group, CACHE_KIB / map->count);
+        if (error == OK) { /* SQLite sorts the entries when it creates the index again */
+            error = vfs_error(target_execute(&targets[i], "DROP INDEX current_lease"));
+        }
+    }
+    if (error == OK) {
+        error = copy_rows(b, kv_history_table(b->db.format >= KV_FORMAT_CHECKSUMS), map, KEY_OF_HISTORY, targets);
+    }
+    if (error == OK) {
+        error = copy_rows(b, "current", map, KEY_OF_CURRENT, targets);
+    }
+    for (size_t i = 0; i < map->count; i++) {
+        if (error == OK) {
+            error = vfs_error(target_execute(&targets[i], KV_LEASE_INDEX));
+        }
+        error = target_close(&targets[i], error);
+    }
+    mem_free(targets);
+    return error;
+}
+
+static enum err copy_other_tables(const struct backup *b, struct target *t)
+{
+    sqlite3_stmt *names = NULL;
+    enum err error = vfs_error(sqlite3_prepare_v2(t->db,
+                                                  "SELECT name FROM sqlite_schema WHERE type = 'table'"
+                                                  " AND name NOT IN ('current', 'history', 'history_rows')",
+                                                  -1, &names, NULL));
+    while (error == OK && sqlite3_step(names) == SQLITE_ROW) {
+        error = copy_rows(b, (const char *)sqlite3_column_text(names, 0), NULL, 0, t);
+    }
+    int rc = sqlite3_finalize(names);
+    return error == OK ? vfs_error(rc) : error;
+}
+
+/* ---- the whole ----------------------------------------------------------------------------------- */
+
+enum err restore_groups_begin(const struct backup *b, const char *data_dir, struct problem *problem)
+{
+    struct target t = {0};
+    ASSERT(b->facts.partitions.count > 0 && b->db.format >= DB_FORMAT_0_1);
+    struct kv_batch *batch = kv_batch_create_first(b->facts.cluster_id, (unsigned)(b->db.format - DB_FORMAT_0_1));
+    enum err error = kv_writer_write_once(data_dir, 0, 0, batch, problem);
+    kv_batch_free(&batch);
+    if (error != OK) {
+        return error;
+    }
+    error = target_open(&t, data_dir, 0, CACHE_KIB);
+    return target_close(&t, error == OK ? copy_other_tables(b, &t) : error);
+}
+
+enum err restore_groups(const struct backup *b, const char *data_dir, const struct configuration *cluster,
                         struct kv_batch *first, struct problem *problem)
 {
     struct partition_map map;
     struct buffer encoded = {0};
     enum err error = OK;
-    first_map(saved, &cluster->members[0], &map);
+    first_map(&b->facts.partitions, &cluster->members[0], &map);
     kv_batch_add_system(first, view_of_text(KV_RANGES_ROW), view_of_text("1"), false);
     for (const struct partition *p = map.items; error == OK && p < map.items + map.count; p++) {
         if (p->group == 0) {
             add_range(first, p);
         } else {
             error = begin_table(data_dir, p, cluster, first, problem);
-            if (error == OK) {
-                error = move_keys(data_dir, p, kv_history_table(cluster->feature_level >= FEATURE_LEVEL_0_3));
-            }
         }
+    }
+    if (error == OK) {
+        error = distribute_keys(b, data_dir, &map);
+    }
+    for (const struct partition *p = map.items; error == OK && p < map.items + map.count; p++) {
+        error = p->group != 0 ? link_leases(data_dir, p) : OK;
     }
     for (size_t i = 0;
          error == OK && cluster->feature_level >= FEATURE_LEVEL_0_3 && i < partition_map_group_count(&map); i++) {
