@@ -7,11 +7,16 @@
  *   2. the length, and the SHA-256 that `snapshot save` writes at the end
  *   3. SQLite's integrity_check, then a scan of all rows with their checksums (kv_check.h)
  *
+ * The integrity check and the search for each key's value read in no useful order. So a large snapshot whose digest is
+ * correct gets only the scan, which finds a missing value by sums (kv_references.h). A member that installs a snapshot
+ * has the same guarantee.
+ *
  * SQLite opens the file as immutable: it takes no locks, looks for no journal and writes nothing. So a backup may lie
  * on a read-only file system.
  */
 #include "backup.h"
 
+#include "store/kv/kv_rows.h"
 #include "store/kv/kv_scan.h"
 #include "kv_table.h"
 #include "store/vfs_file.h"
@@ -309,26 +314,36 @@ static enum err scan_rows(struct backup *b, struct problem *problem)
     return error;
 }
 
+static bool scan_suffices(struct backup *b)
+{
+    uint64_t lacks_checksums = 1;
+    return b->facts.has_digest && b->facts.bytes > KV_STRUCTURE_FAST_BYTES && b->db.format >= KV_FORMAT_CHECKSUMS &&
+           number_of(b, "SELECT lacks_checksums FROM meta", &lacks_checksums) == OK && lacks_checksums == 0;
+}
+
 static enum err check_content(struct backup *b, struct problem *problem)
 {
     static const struct {
         const char *sql, *words;
+        bool is_slow;
     } checks[] = {
-        {"SELECT count(*) FROM sqlite_master WHERE type = 'trigger'", "triggers, which holdfast never makes"},
+        {"SELECT count(*) FROM sqlite_master WHERE type = 'trigger'", "triggers, which holdfast never makes", false},
         {"SELECT count(*) FROM current c LEFT JOIN history h ON h.change = c.change"
          " WHERE c.deleted = 0 AND (h.change IS NULL OR h.key <> c.key OR h.deleted <> 0)",
-         "keys without a value"},
-        {"SELECT count(*) FROM history WHERE change >> 20 > (SELECT revision FROM meta)",
-         "changes newer than its revision"},
+         "keys without a value", true},
+        {"SELECT count(*) FROM history WHERE change >= (SELECT (revision + 1) << 20 FROM meta)",
+         "changes newer than its revision", false},
     };
     char found[256] = "";
-    enum err error = text_of(b, "PRAGMA integrity_check(1)", found, sizeof(found));
-    if (error == OK && strcmp(found, "ok") != 0) {
+    b->facts.only_scanned = scan_suffices(b);
+    bool checks_all = !b->facts.only_scanned;
+    enum err error = checks_all ? text_of(b, "PRAGMA integrity_check(1)", found, sizeof(found)) : OK;
+    if (error == OK && checks_all && strcmp(found, "ok") != 0) {
         error = ERR_CORRUPT;
     }
     for (size_t i = 0; error == OK && i < ARRAY_COUNT(checks); i++) {
         uint64_t count = 0;
-        error = number_of(b, checks[i].sql, &count);
+        error = checks_all || !checks[i].is_slow ? number_of(b, checks[i].sql, &count) : OK;
         if (error == OK && count > 0) {
             problem_set(problem, "%s is damaged: it has %s (%" PRIu64 ")", b->path, checks[i].words, count);
             return ERR_CORRUPT;
