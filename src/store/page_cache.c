@@ -6,12 +6,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 /* cachestat(2), which the headers of Debian 12 lack. It has this number on amd64 and arm64. */
 #define CACHESTAT_CALL 451
 enum { CACHESTAT_CACHED_PAGES = 0, CACHESTAT_FIELDS = 5 };
+
+#define MINCORE_PAGES_MAX 128
 
 struct page_cache page_cache_of(sqlite3_file *file)
 {
@@ -83,4 +86,57 @@ void page_cache_drop(struct page_cache *c, uint64_t offset, uint64_t size)
     } else {
         (void)posix_fadvise(c->fd, (off_t)offset, (off_t)size, POSIX_FADV_DONTNEED);
     }
+}
+
+static bool is_resident(int fd, uint64_t offset, uint64_t size)
+{
+    unsigned char pages[MINCORE_PAGES_MAX];
+    uint64_t page_bytes = (uint64_t)getpagesize(), within = offset % page_bytes;
+    uint64_t count = MIN((within + size - 1) / page_bytes + 1, (uint64_t)MINCORE_PAGES_MAX);
+    void *map = mmap(NULL, count * page_bytes, PROT_NONE, MAP_SHARED, fd, (off_t)(offset - within));
+    if (map == MAP_FAILED) {
+        return true;
+    }
+    bool is_known = mincore(map, count * page_bytes, pages) == 0;
+    (void)munmap(map, count * page_bytes);
+    for (size_t i = 0; is_known && i < count; i++) {
+        if ((pages[i] & 1) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool page_cache_has(struct page_cache *c, uint64_t offset, uint64_t size)
+{
+    if (page_cache_lacks(c, offset, size)) {
+        return false;
+    }
+    return !c->lacks_cachestat || is_resident(c->fd, offset, size);
+}
+
+/* O_DIRECT is set on the connection's own descriptor, because a second one could never be closed (trap 57). The kernel
+ * writes dirty pages back before it reads, so the result is never older than the cache. */
+int page_cache_read_disk(struct page_cache *c, void *out, int size, uint64_t offset)
+{
+    ASSERT(((uintptr_t)out | (uint64_t)size | offset) % PAGE_CACHE_ALIGNMENT == 0);
+    int flags = c->fd < 0 || c->lacks_direct ? -1 : fcntl(c->fd, F_GETFL);
+    if (flags >= 0 && fcntl(c->fd, F_SETFL, flags | O_DIRECT) == 0) {
+        errno = 0;
+        int rc = c->file->pMethods->xRead(c->file, out, size, (sqlite3_int64)offset);
+        bool is_unsupported = rc == SQLITE_IOERR_READ && errno == EINVAL;
+        int restored = fcntl(c->fd, F_SETFL, flags);
+        ASSERT(restored == 0);
+        if (!is_unsupported) {
+            return rc;
+        }
+    }
+    c->lacks_direct = true;
+    bool was_cached = page_cache_has(c, offset, (uint64_t)size);
+    page_cache_drop(c, offset, (uint64_t)size);
+    int rc = c->file->pMethods->xRead(c->file, out, size, (sqlite3_int64)offset);
+    if (!was_cached) {
+        page_cache_drop(c, offset, (uint64_t)size);
+    }
+    return rc;
 }

@@ -19,7 +19,7 @@
 struct page_cache {
     sqlite3_file *file; /* borrowed */
     int fd;             /* -1: not a real file */
-    bool lacks_nowait, lacks_cachestat;
+    bool lacks_nowait, lacks_cachestat, lacks_direct;
 };
 
 /* file: of the base VFS (vfs_shim.h). */
@@ -34,6 +34,14 @@ bool page_cache_lacks(struct page_cache *c, uint64_t offset, uint64_t size);
 void page_cache_fetch(struct page_cache *c, uint64_t offset, uint64_t size);
 /* Evicts these bytes, unless they are dirty. */
 void page_cache_drop(struct page_cache *c, uint64_t offset, uint64_t size);
+/* Whether all of these bytes are cached. Unlike page_cache_lacks it works on every kernel, at a higher cost. */
+bool page_cache_has(struct page_cache *c, uint64_t offset, uint64_t size);
+
+#define PAGE_CACHE_ALIGNMENT 4096
+
+/* Like xRead, but reads the disk and leaves the cache as it is. Without direct I/O, it evicts the bytes and reads them
+ * through the cache. out, size and offset: multiples of PAGE_CACHE_ALIGNMENT. No other thread may use this file. */
+int page_cache_read_disk(struct page_cache *c, void *out, int size, uint64_t offset);
 
 /* A VFS without real files can model a page cache by implementing these file controls. */
 enum page_cache_control { PAGE_CACHE_CONTROL_LACKS = 0x68660001, PAGE_CACHE_CONTROL_FETCH, PAGE_CACHE_CONTROL_DROP };
