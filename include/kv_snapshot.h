@@ -59,7 +59,8 @@ void kv_hasher_abandon(struct kv_hasher *h);
 
 #define KV_SNAPSHOT_SLOTS        4 /* for clients and members */
 #define KV_HASH_SLOT             KV_SNAPSHOT_SLOTS
-#define KV_FROZEN_SLOTS          (KV_SNAPSHOT_SLOTS + 1)
+#define KV_SCAN_SLOT             (KV_SNAPSHOT_SLOTS + 1)
+#define KV_FROZEN_SLOTS          (KV_SNAPSHOT_SLOTS + 2)
 #define KV_SNAPSHOT_SHRINK_BYTES (UINT64_C(2) << 20)
 
 /* A table that stays readable as of one commit. Its writer saves the old version of each page that it changes, in

@@ -36,6 +36,7 @@ struct saved_pages {
     struct vfs_file *file; /* NULL: abandoned */
     uint64_t file_bytes, bytes_max;
     uint32_t page_count;
+    uint32_t uncut_count; /* the least size of the database since the freeze, in pages */
     uint8_t *saved;       /* a bit for each page that is in the side file or in `record` */
     struct record record; /* not written yet */
     uint8_t data[RECORD_PAGES_MAX][DB_PAGE_BYTES];
@@ -136,7 +137,7 @@ static enum err freeze(struct saved_pages *s, struct db *db, const char *path)
     if (error != OK) {
         return error;
     }
-    s->page_count = (uint32_t)page_count;
+    s->page_count = s->uncut_count = (uint32_t)page_count;
     s->saved = mem_zalloc(s->page_count / CHAR_BIT + 1);
     error = db_checkpoint(db);
     if (error != OK) {
@@ -192,10 +193,10 @@ static enum err save_for_frame(struct saved_pages *s, const uint8_t *frame_heade
     if (error != OK || page_count == 0) {
         return error;
     }
-    if (page_count < s->page_count) { /* the next checkpoint will cut pages of the image off */
-        return ERR_IO;
+    for (; error == OK && s->uncut_count > page_count; s->uncut_count--) { /* the next checkpoint will cut these off */
+        error = save(s, s->uncut_count - 1, s->database, (uint64_t)(s->uncut_count - 1) * DB_PAGE_BYTES);
     }
-    return s->record.count > 0 ? write_record(s) : OK;
+    return error == OK && s->record.count > 0 ? write_record(s) : error;
 }
 
 enum err saved_pages_on_frame(struct saved_pages *s, const uint8_t *frame_header)
@@ -292,6 +293,11 @@ enum err saved_pages_overlay(struct saved_pages_reader *r, uint32_t first, uint3
         }
     }
     return error == ERR_TRUNCATED ? ERR_IO : error;
+}
+
+uint64_t saved_pages_bytes(const struct saved_pages_reader *r)
+{
+    return r->known_bytes;
 }
 
 void saved_pages_close(struct saved_pages_reader **r)

@@ -48,6 +48,8 @@ MUST_USE enum err saved_pages_open(const char *path, uint32_t page_count, struct
 /* Turns `count` pages that were just read from the database file into those of the image. `first` counts from 0.
  * ERR_DISK_FULL, ERR_IO: the image is lost. */
 MUST_USE enum err saved_pages_overlay(struct saved_pages_reader *r, uint32_t first, uint32_t count, uint8_t *pages);
+/* The size of the side file at the last saved_pages_overlay. */
+uint64_t saved_pages_bytes(const struct saved_pages_reader *r);
 /* NULL is fine. */
 void saved_pages_close(struct saved_pages_reader **r);
 

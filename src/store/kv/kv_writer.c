@@ -752,7 +752,13 @@ enum err kv_writer_prepare_restart(struct kv_writer *w, bool *pinned)
 enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more)
 {
     *more = false;
-    return is_frozen(w) ? OK : db_give_back(&w->db, scarce, more); /* a snapshot reads the file to its old end */
+    for (size_t slot = 0; slot < KV_FROZEN_SLOTS; slot++) {
+        /* Each page that moves would have to be saved. Only a scrub takes too long to wait for. */
+        if (w->frozen[slot] != NULL && slot != KV_SCAN_SLOT) {
+            return OK;
+        }
+    }
+    return db_give_back(&w->db, scarce, more);
 }
 
 void kv_writer_release_idle(struct kv_writer *w)
