@@ -36,6 +36,8 @@ struct kv_scan *kv_scan_create(const char *data_dir, uint32_t group, uint64_t ge
 /* Reads one slice. *bytes: about how much that was. ERR_CORRUPT: kv_scan_damage says why. ERR_IO, ERR_BUSY_FILE. After
  * an error or the end, do not step again. */
 MUST_USE enum err kv_scan_step(struct kv_scan *s, uint64_t *bytes, bool *done);
+/* The size of the table. Errors are those of kv_scan_step. */
+MUST_USE enum err kv_scan_file_bytes(struct kv_scan *s, uint64_t *out);
 /* An estimate of what is done, below 1000. */
 uint32_t kv_scan_permille(const struct kv_scan *s);
 /* How many times over the scan has read the file's initial size in rows. It is above 1 only if new keys keep arriving

@@ -101,6 +101,19 @@ MUST_USE enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void 
 MUST_USE enum err kv_snapshot_verify(struct kv_snapshot *s);
 /* Whether kv_snapshot_read has passed the pages of the next slice. They stay in memory only for a few megabytes. */
 bool kv_snapshot_verify_is_due(const struct kv_snapshot *s);
+
+struct kv_scrub_progress {
+    uint64_t read_bytes;  /* from the disk, so far */
+    uint64_t saved_bytes; /* the size of the writer's file of saved pages */
+    uint32_t permille;    /* below 1000 */
+    bool done;
+};
+/* Call it first, to verify what the disk has instead of sending it. structure_bytes_max: as in kv_check.h. */
+void kv_snapshot_begin_scrub(struct kv_snapshot *s, uint64_t structure_bytes_max);
+/* Does one slice. ERR_CORRUPT is only a suspicion, because the saved pages may be the cause; a kv_scan of the table
+ * decides. ERR_INVALID: rows lack checksums, so only such a scan can verify them. */
+MUST_USE enum err kv_snapshot_scrub(struct kv_snapshot *s, struct kv_scrub_progress *out);
+
 /* The files of the slot stay until kv_snapshot_remove. NULL is fine. */
 void kv_snapshot_close(struct kv_snapshot **s);
 

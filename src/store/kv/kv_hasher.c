@@ -8,17 +8,19 @@
  * still there. Members differ in how many superseded rows their compaction has removed already, and this makes the hash
  * independent of that. Up to meta.compact_progress all superseded rows are gone.
  *
+ * A frozen image is read in the order of the file. So are the superseded rows, in batches (kv_lookups.h).
+ *
  * KV_HASH_STATE and KV_HASH_REVISIONS count the newest row of each key at the revision, unless it is a deletion.
  *
  * KV_HASH_HISTORY counts more. With C as the compact revision, it counts every row after C, and the newest row of each
  * key at or before C, unless that is a deletion from before C. (A watch may still read a deletion at exactly C.)
  *
  * Invariants
- *  1. A row is subtracted at most once, because only one row supersedes it, and only after it was added, because it is
- *     older.
+ *  1. A row is subtracted at most once, because only one row supersedes it. It is also added, because it is older.
  *  2. Only data that all members share is hashed: no log index, no links between rows, no compaction progress.
  */
 #include "kv_image.h"
+#include "kv_lookups.h"
 #include "kv_meta.h"
 #include "kv_schema.h"
 
@@ -32,6 +34,10 @@ struct kv_hasher {
     struct kv_snapshot *snapshot; /* owns `db`; NULL: db is &own */
     enum kv_hash_form form;
     struct kv_cursor meta, system, rows, row;
+    struct table_leaves *leaves; /* NULL: the rows are read in the order of their changes */
+    uint32_t leaf_rows_left;
+    bool has_all_rows; /* only superseded ones are left to subtract */
+    struct kv_lookups superseded;
     bool held;
     bool scanning;
     uint64_t compact_change; /* the last change of the compact revision */
@@ -51,12 +57,14 @@ static struct kv_hasher *create(struct kv_snapshot *snapshot)
     h->meta = (struct kv_cursor){.db = h->db, .table = TABLE_META};
     h->system = (struct kv_cursor){.db = h->db, .table = TABLE_SYSTEM};
     h->rows = h->row = (struct kv_cursor){.db = h->db, .table = TABLE_HISTORY};
+    h->superseded = (struct kv_lookups){.db = h->db, .reads_values = true};
     return h;
 }
 
 struct kv_hasher *kv_hasher_of_snapshot(struct kv_snapshot *snapshot)
 {
     ASSERT(snapshot != NULL);
+    kv_image_sweep(snapshot)->fills_cache = false; /* SQLite will not check the file */
     return create(snapshot);
 }
 
@@ -90,6 +98,8 @@ static void release(struct kv_hasher *h)
         kv_cursor_end(&h->rows);
         h->scanning = false;
     }
+    table_leaves_close(&h->leaves);
+    kv_lookups_clear(&h->superseded);
     if (h->held) {
         (void)sqlite3_exec(h->db->handle, "COMMIT", NULL, NULL, NULL); /* a read transaction has nothing to lose */
         h->held = false;
@@ -140,7 +150,16 @@ static enum err begin_reading(struct kv_hasher *h, int64_t revision, bool at_wat
     }
     h->compact_revision = state.compact_revision;
     h->progress = state.compact_progress;
-    return kv_cursor_seek(&h->rows, (union kv_cell){0});
+    if (h->snapshot == NULL) { /* the WAL may have rows */
+        return kv_cursor_seek(&h->rows, (union kv_cell){0});
+    }
+    h->superseded.table = kv_history_table(state.has_checksums);
+    h->superseded.sweep = kv_image_sweep(h->snapshot);
+    error = table_leaves_open(h->db, h->superseded.table, &h->leaves);
+    if (error == OK) {
+        table_leaves_use_sweep(h->leaves, h->superseded.sweep);
+    }
+    return error;
 }
 
 enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermark, enum kv_hash_form form)
@@ -155,6 +174,8 @@ enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermar
     h->compact_change = change_id(h->compact_revision, (uint32_t)CHANGE_SUB_MAX);
     h->sum = 0;
     h->count = 0;
+    h->leaf_rows_left = 0;
+    h->has_all_rows = false;
     h->scanning = true;
     return OK;
 }
@@ -181,35 +202,92 @@ static bool counts(const struct kv_hasher *h, const struct kv_history *row)
     return row->change > h->compact_change || !row->deleted || change_revision(row->change) == h->compact_revision;
 }
 
-/* Subtracts a superseded row from the hash, if it still exists. */
-static enum err take_back(struct kv_hasher *h, uint64_t change)
+/* Subtracts the next superseded row that still exists, if the next page has one. */
+static enum err subtract_next(struct kv_hasher *h, uint64_t *bytes)
 {
-    enum err error = kv_cursor_find(&h->row, (union kv_cell){change});
+    uint64_t change = 0;
+    struct view key = {0};
+    enum err error = kv_lookups_next(&h->superseded, &change, &key);
+    if (error != OK || change == 0) {
+        *bytes += DB_PAGE_BYTES;
+        return error == ERR_NOT_FOUND ? OK : error;
+    }
+    error = kv_cursor_find(&h->row, (union kv_cell){change});
     const struct kv_history row = kv_cursor_history(&h->row);
     if (error == OK && counts(h, &row)) {
         h->sum -= row_checksum(h, &row);
         h->count--;
+        *bytes += row.value.size;
     }
     kv_cursor_end(&h->row);
-    return error == ERR_NOT_FOUND ? OK : error;
+    return error == ERR_NOT_FOUND ? ERR_MALFORMED : error;
 }
 
-/* ERR_NOT_FOUND: the row is after the revision. */
-static enum err take_row(struct kv_hasher *h)
+static void add_row(struct kv_hasher *h, const struct kv_history *row)
 {
-    const struct kv_history row = kv_cursor_history(&h->rows);
-    if (change_revision(row.change) > h->revision) {
-        return ERR_NOT_FOUND;
-    }
-    if (!kv_bounds_have(&h->bounds, row.key)) {
-        return OK;
-    }
-    if (counts(h, &row)) {
-        h->sum += row_checksum(h, &row);
+    if (counts(h, row)) {
+        h->sum += row_checksum(h, row);
         h->count++;
     }
-    bool supersedes = h->form != KV_HASH_HISTORY || row.change <= h->compact_change;
-    return supersedes && row.change > h->progress && row.previous_change != 0 ? take_back(h, row.previous_change) : OK;
+    bool supersedes = h->form != KV_HASH_HISTORY || row->change <= h->compact_change;
+    if (supersedes && row->change > h->progress && row->previous_change != 0) {
+        kv_lookups_add(&h->superseded, row->previous_change);
+    }
+}
+
+/* Moves h->rows to the first row of the next leaf. After an inner page, leaf_rows_left stays 0. */
+static enum err enter_leaf(struct kv_hasher *h)
+{
+    struct table_leaf leaf = {0};
+    kv_cursor_end(&h->rows);
+    enum err error = table_leaves_next(h->leaves, &leaf);
+    if (error != OK || leaf.row_count == 0) {
+        return error;
+    }
+    error = kv_cursor_seek(&h->rows, (union kv_cell){leaf.first_row_id});
+    if (error == OK) {
+        error = kv_cursor_next(&h->rows);
+    }
+    h->leaf_rows_left = leaf.row_count;
+    bool is_hidden = error == ERR_NOT_FOUND || (error == OK && h->rows.cells[0].number != leaf.first_row_id);
+    return is_hidden ? ERR_MALFORMED : error;
+}
+
+/* *has_row: h->rows is at a new row. ERR_NOT_FOUND at the end. */
+static enum err next_row(struct kv_hasher *h, bool *has_row)
+{
+    *has_row = true;
+    if (h->leaves == NULL) {
+        return kv_cursor_next(&h->rows);
+    }
+    if (h->leaf_rows_left > 1) {
+        h->leaf_rows_left--;
+        enum err error = kv_cursor_next(&h->rows);
+        return error == ERR_NOT_FOUND ? ERR_MALFORMED : error;
+    }
+    h->leaf_rows_left = 0;
+    enum err error = enter_leaf(h);
+    *has_row = h->leaf_rows_left > 0;
+    return error;
+}
+
+static enum err add_next(struct kv_hasher *h, uint64_t *bytes)
+{
+    bool has_row = false;
+    enum err error = next_row(h, &has_row);
+    if (error != OK || !has_row) {
+        *bytes += DB_PAGE_BYTES;
+        h->has_all_rows = error == ERR_NOT_FOUND;
+        return h->has_all_rows ? OK : error;
+    }
+    const struct kv_history row = kv_cursor_history(&h->rows);
+    *bytes += row.value.size;
+    if (change_revision(row.change) > h->revision) {
+        h->has_all_rows = h->leaves == NULL;
+    } else if (kv_bounds_have(&h->bounds, row.key)) {
+        add_row(h, &row);
+    }
+    return OK;
 }
 
 enum err kv_hasher_step(struct kv_hasher *h, uint64_t rows_max, bool *done)
@@ -217,19 +295,21 @@ enum err kv_hasher_step(struct kv_hasher *h, uint64_t rows_max, bool *done)
     enum err error = OK;
     ASSERT(h->scanning);
     uint64_t bytes = 0;
-    for (uint64_t i = 0; error == OK && i < rows_max && bytes < KV_HASHER_STEP_BYTES; i++) {
-        error = kv_cursor_next(&h->rows);
-        if (error == OK) {
-            bytes += kv_cursor_history(&h->rows).value.size;
-            error = take_row(h);
-        }
+    *done = false;
+    for (uint64_t i = 0; error == OK && !*done && i < rows_max && bytes < KV_HASHER_STEP_BYTES; i++) {
+        error = h->has_all_rows || kv_lookups_are_due(&h->superseded) ? subtract_next(h, &bytes) : add_next(h, &bytes);
+        *done = error == OK && h->has_all_rows && h->superseded.count == 0;
     }
-    if (error != OK) {
-        release(h);
-        error = h->snapshot != NULL ? kv_image_error(h->snapshot, error) : error;
+    if (error == OK && !*done) {
+        return OK;
     }
-    *done = error == ERR_NOT_FOUND;
-    return *done ? OK : error;
+    release(h);
+    if (error == ERR_MALFORMED) {
+        error = db_damaged(h->db, "a page of history does not fit into its tree");
+    }
+    error = h->snapshot != NULL ? kv_image_error(h->snapshot, error) : error;
+    *done = error == OK;
+    return error;
 }
 
 void kv_hash_join(const struct kv_hash *parts, size_t count, struct kv_hash *out)

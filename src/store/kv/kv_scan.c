@@ -18,12 +18,13 @@
  * This holds only for the keys that the table serves. A split or merge adds or removes the rows of other keys in steps.
  *
  * These lookups are random reads. A table that does not change needs none, because sums show the same
- * (kv_references.h). Its `history` is then read in the order of the file. If anything does not add up, phase 3 runs
- * again with lookups, which name what is wrong.
+ * (kv_references.h). The leaves of `history`, `current` and the index are then read together, in one pass in the order
+ * of the file. If anything does not add up, phase 3 runs again with lookups, which name what is wrong.
  */
 #include "kv_scan.h"
 
 #include "kv_damage.h"
+#include "kv_lookups.h"
 #include "kv_meta.h"
 #include "kv_references.h"
 #include "kv_schema.h"
@@ -44,7 +45,8 @@
 #define SCAN_CACHE_KIB    1024
 #define SCAN_ROWS_WEIGHT  4 /* for the progress: phase 3 takes so many times as long as phase 1 */
 
-enum phase { DISK, STRUCTURE, SYSTEM, LEASES, HISTORY, CURRENT, LEASE_INDEX, WHOLE_FILE, DONE };
+enum phase { DISK, STRUCTURE, SYSTEM, LEASES, LEAVES, HISTORY, CURRENT, LEASE_INDEX, WHOLE_FILE, DONE };
+enum tree { TREE_HISTORY, TREE_CURRENT, TREE_LEASE_INDEX, TREE_COUNT };
 
 struct kv_scan {
     struct db *db, own; /* db is &own, unless the caller has the connection */
@@ -58,9 +60,11 @@ struct kv_scan {
     uint64_t last_change;   /* later rows were written during the scan */
     uint64_t file_bytes, disk_bytes, row_bytes;
     bool had_checksums;
-    bool by_sums; /* `references` replaces the lookups */
+    bool by_sums; /* the phase LEAVES replaces the three after it */
     struct kv_references references;
-    struct table_leaves *leaves; /* of `history` */
+    struct table_leaves *leaves[TREE_COUNT]; /* NULL: not begun, or done */
+    struct kv_lookups uncertain;             /* rows that compaction may have deleted */
+    struct sweep *sweep;                     /* of the connection, or NULL */
 
     struct kv_state state; /* read again for each slice, as are the bounds */
     struct kv_bounds bounds;
@@ -126,11 +130,24 @@ static enum err check_small_tables(struct kv_scan *s)
     return error == OK && has_system ? db_check_structure(s->db, "partitions") : error;
 }
 
+/* Whether the database file alone has all rows, and keeps them during the scan. */
+static bool is_unchanging(const struct kv_scan *s)
+{
+    if (s->db != &s->own) {
+        return true;
+    }
+    sqlite3_file *wal = s->db->shim->wal;
+    sqlite3_int64 wal_bytes = 0;
+    return s->structure_bytes_max == KV_STRUCTURE_STOPPED &&
+           (wal == NULL ||
+            (wal->pMethods->xFileSize(wal, &wal_bytes) == SQLITE_OK && wal_bytes <= DB_WAL_HEADER_BYTES));
+}
+
 static enum err check_structure(struct kv_scan *s)
 {
     int64_t format = 0, pages = 0;
     s->had_checksums = s->state.has_checksums && !s->state.lacks_checksums;
-    s->by_sums = s->db != &s->own && s->had_checksums; /* without checksums, only lookups find a wrong key */
+    s->by_sums = is_unchanging(s) && s->had_checksums; /* without checksums, only lookups find a wrong key */
     s->last_change = change_id(s->state.revision, CHANGE_SUB_MAX);
     enum err error = db_number(s->db, "PRAGMA user_version", &format);
     if (error != OK) {
@@ -195,10 +212,6 @@ static enum err has_history(struct kv_scan *s, struct view key, uint64_t change)
 
 static enum err check_current(struct kv_scan *s, const struct kv_current *row)
 {
-    if (s->by_sums) {
-        kv_references_add_current(&s->references, row, kv_bounds_have(&s->bounds, row->key));
-        return OK;
-    }
     enum err error = kv_bounds_have(&s->bounds, row->key) ? has_history(s, row->key, row->change) : OK;
     if (error != OK || row->lease == 0) {
         return error;
@@ -219,15 +232,6 @@ static enum err check_history(struct kv_scan *s, const struct kv_history *row)
         return error;
     }
     return has_history(s, row->key, row->previous_change);
-}
-
-static enum err check_indexed(struct kv_scan *s, struct view key, int64_t lease)
-{
-    if (s->by_sums) {
-        kv_references_add_indexed(&s->references, key, lease);
-        return OK;
-    }
-    return kv_rows_check_indexed(&s->rows[TABLE_CURRENT], key, lease);
 }
 
 /* Adds a row whose key and value have this size to the progress, and to the cost of the slice. */
@@ -275,16 +279,64 @@ static enum err check_rows(struct kv_scan *s, enum kv_table table, uint64_t *byt
     return error;
 }
 
-static void restart_with_lookups(struct kv_scan *s)
+/* The two searches do not filter what they find, so they return damaged entries, too. from_key: borrowed until
+ * db_done. */
+static enum err seek_index(struct kv_scan *s, struct view from_key)
 {
-    log_event(LOG_DEBUG, "sums of rows differ", "file=\"%s\"", s->db->settings.name);
-    s->by_sums = false;
-    s->phase = HISTORY;
+    enum err error = db_prepare_once(
+        s->db,
+        "SELECT lease, key FROM current INDEXED BY current_lease WHERE lease <> 0 AND lease = ?1 AND key >= ?2 "
+        "UNION ALL "
+        "SELECT lease, key FROM current INDEXED BY current_lease WHERE lease <> 0 AND lease > ?1",
+        &s->index_from);
+    if (error == OK) {
+        db_bind_u64(s->index_from, 1, s->from_number);
+        db_bind_blob(s->index_from, 2, from_key);
+    }
+    return error;
 }
 
-/* A corrupt key in an inner page hides rows only from a search. So the first and the last row are searched, which
- * reads no other pages. ERR_MALFORMED: SQLite does not see the leaf's rows. */
-static enum err check_leaf(struct kv_scan *s, const struct table_leaf *leaf, uint64_t *bytes)
+/* Reads the next entry, and moves the start of the next slice behind it. ERR_NOT_FOUND at the end. */
+static enum err next_indexed(struct kv_scan *s, struct view *key, int64_t *lease, uint64_t *bytes)
+{
+    bool row = false;
+    enum err error = db_step(s->db, s->index_from, &row);
+    if (error != OK || !row) {
+        return error != OK ? error : ERR_NOT_FOUND;
+    }
+    int64_t before = (int64_t)s->from_number;
+    *key = db_column_view(s->index_from, 1);
+    *lease = sqlite3_column_int64(s->index_from, 0);
+    bool in_order =
+        *lease != before ? *lease > before : view_compare(*key, view_of(s->from_key.data, s->from_key.size)) >= 0;
+    s->from_number = (uint64_t)*lease;
+    buffer_key_after(&s->from_key, *key);
+    count_row(s, key->size, bytes);
+    return in_order ? OK : db_damaged(s->db, "the index of leases is out of order");
+}
+
+/* Checks the index of leases; errors are those of check_rows. */
+static enum err check_index(struct kv_scan *s, uint64_t *bytes)
+{
+    struct bytes from_key = bytes_copy(view_of(s->from_key.data, s->from_key.size));
+    struct view key = {0};
+    int64_t lease = 0;
+    enum err error = seek_index(s, bytes_view(&from_key));
+    while (error == OK && *bytes < SCAN_ROWS_BYTES && (error = next_indexed(s, &key, &lease, bytes)) == OK) {
+        error = kv_rows_check_indexed(&s->rows[TABLE_CURRENT], key, lease);
+    }
+    db_done(s->index_from);
+    bytes_free(&from_key);
+    return error;
+}
+
+/* ---- 3. the rows, by sums -------------------------------------------------------------------------- */
+
+/* Each leaf is read by a search for its first row, because a corrupt key in an inner page hides rows only from a
+ * search. ERR_MALFORMED: SQLite does not see the leaf's rows. */
+
+/* Row ids in inner pages have no checksum, so the last row is searched, too. That reads no other pages. */
+static enum err sum_history(struct kv_scan *s, const struct table_leaf *leaf, uint64_t *bytes)
 {
     struct kv_cursor *c = &s->rows[TABLE_HISTORY];
     enum err error = kv_cursor_seek(c, (union kv_cell){leaf->first_row_id});
@@ -295,8 +347,8 @@ static enum err check_leaf(struct kv_scan *s, const struct table_leaf *leaf, uin
         } else if (i == 0 || i == leaf->row_count - 1) {
             error = has_history(s, row.key, row.change);
         }
-        if (kv_bounds_have(&s->bounds, row.key)) {
-            kv_references_add_history(&s->references, &row, &s->state);
+        if (kv_bounds_have(&s->bounds, row.key) && kv_references_add_history(&s->references, &row, &s->state)) {
+            kv_lookups_add(&s->uncertain, row.previous_change);
         }
         count_row(s, row.key.size + row.value.size, bytes);
     }
@@ -304,55 +356,123 @@ static enum err check_leaf(struct kv_scan *s, const struct table_leaf *leaf, uin
     return error == ERR_NOT_FOUND ? ERR_MALFORMED : error;
 }
 
-/* ERR_NOT_FOUND: `history` is done. */
-static enum err check_next_leaf(struct kv_scan *s, uint64_t *bytes)
+/* Also reads the row after the leaf, which is in an inner page. */
+static enum err sum_current(struct kv_scan *s, const struct table_leaf *leaf, uint64_t *bytes)
 {
-    struct table_leaf leaf = {0};
-    enum err error = s->leaves == NULL ? table_leaves_open(s->db, kv_history_table(true), &s->leaves) : OK;
-    if (error == OK) {
-        error = table_leaves_next(s->leaves, &leaf);
+    struct kv_cursor *c = &s->rows[TABLE_CURRENT];
+    uint32_t i = 0;
+    enum err error = kv_cursor_seek(c, (union kv_cell){.bytes = leaf->first_key});
+    for (; error == OK && i <= leaf->row_count && (error = kv_cursor_next(c)) == OK; i++) {
+        const struct kv_current row = kv_cursor_current(c);
+        error = i > 0 || view_compare(row.key, leaf->first_key) == 0 ? OK : ERR_MALFORMED;
+        kv_references_add_current(&s->references, &row, kv_bounds_have(&s->bounds, row.key));
+        count_row(s, row.key.size, bytes);
     }
-    if (error == OK && leaf.row_count > 0) {
-        error = check_leaf(s, &leaf, bytes);
-    } else {
-        *bytes += DB_PAGE_BYTES;
-    }
-    if (error == ERR_MALFORMED) {
-        restart_with_lookups(s);
-        return OK;
+    kv_cursor_end(c);
+    if (error == ERR_NOT_FOUND) {
+        return i == leaf->row_count ? OK : ERR_MALFORMED;
     }
     return error;
 }
 
-/* Checks the index of leases; errors are those of check_rows. The two searches do not filter what they find, so they
- * return damaged entries, too. */
-static enum err check_index(struct kv_scan *s, uint64_t *bytes)
+/* Like sum_current. */
+static enum err sum_index(struct kv_scan *s, const struct table_leaf *leaf, uint64_t *bytes)
 {
-    struct bytes from_key = bytes_copy(view_of(s->from_key.data, s->from_key.size));
-    bool row = true;
-    enum err error = db_prepare_once(
-        s->db,
-        "SELECT lease, key FROM current INDEXED BY current_lease WHERE lease <> 0 AND lease = ?1 AND key >= ?2 "
-        "UNION ALL "
-        "SELECT lease, key FROM current INDEXED BY current_lease WHERE lease <> 0 AND lease > ?1",
-        &s->index_from);
-    if (error == OK) {
-        db_bind_u64(s->index_from, 1, s->from_number);
-        db_bind_blob(s->index_from, 2, bytes_view(&from_key));
-    }
-    while (error == OK && *bytes < SCAN_ROWS_BYTES && (error = db_step(s->db, s->index_from, &row)) == OK && row) {
-        struct view key = db_column_view(s->index_from, 1);
-        int64_t lease = sqlite3_column_int64(s->index_from, 0), before = (int64_t)s->from_number;
-        bool in_order =
-            lease != before ? lease > before : view_compare(key, view_of(s->from_key.data, s->from_key.size)) >= 0;
-        error = in_order ? check_indexed(s, key, lease) : db_damaged(s->db, "the index of leases is out of order");
-        s->from_number = (uint64_t)lease;
-        buffer_key_after(&s->from_key, key);
-        count_row(s, key.size, bytes);
+    struct view key = {0};
+    int64_t lease = 0;
+    uint32_t i = 0;
+    s->from_number = (uint64_t)leaf->first_number;
+    s->from_key.size = 0;
+    enum err error = seek_index(s, leaf->first_key);
+    for (; error == OK && i <= leaf->row_count && (error = next_indexed(s, &key, &lease, bytes)) == OK; i++) {
+        bool is_first = lease == leaf->first_number && view_compare(key, leaf->first_key) == 0;
+        error = i > 0 || is_first ? OK : ERR_MALFORMED;
+        kv_references_add_indexed(&s->references, key, lease);
     }
     db_done(s->index_from);
-    bytes_free(&from_key);
-    return error == OK && !row ? ERR_NOT_FOUND : error;
+    if (error == ERR_NOT_FOUND) {
+        return i == leaf->row_count ? OK : ERR_MALFORMED;
+    }
+    return error;
+}
+
+static enum err open_trees(struct kv_scan *s)
+{
+    const char *const names[TREE_COUNT] = {kv_history_table(true), "current", "current_lease"};
+    s->uncertain = (struct kv_lookups){.db = s->db, .table = names[TREE_HISTORY], .sweep = s->sweep};
+    for (size_t i = 0; i < TREE_COUNT; i++) {
+        enum err error = table_leaves_open(s->db, names[i], &s->leaves[i]);
+        if (error != OK) {
+            return error;
+        }
+        table_leaves_use_sweep(s->leaves[i], s->sweep);
+    }
+    return OK;
+}
+
+/* The tree whose next leaf comes first in the file. TREE_COUNT: all are done. */
+static enum tree next_tree(const struct kv_scan *s)
+{
+    enum tree next = TREE_COUNT;
+    for (enum tree i = 0; i < TREE_COUNT; i++) {
+        if (s->leaves[i] != NULL &&
+            (next == TREE_COUNT || table_leaves_offset(s->leaves[i]) < table_leaves_offset(s->leaves[next]))) {
+            next = i;
+        }
+    }
+    return next;
+}
+
+static enum err sum_next_leaf(struct kv_scan *s, enum tree tree, uint64_t *bytes)
+{
+    struct table_leaf leaf = {0};
+    enum err error = table_leaves_next(s->leaves[tree], &leaf);
+    if (error == ERR_NOT_FOUND) {
+        table_leaves_close(&s->leaves[tree]);
+        return OK;
+    }
+    if (error != OK || leaf.row_count == 0) {
+        *bytes += DB_PAGE_BYTES;
+        return error;
+    }
+    if (tree == TREE_HISTORY) {
+        return sum_history(s, &leaf, bytes);
+    }
+    return tree == TREE_CURRENT ? sum_current(s, &leaf, bytes) : sum_index(s, &leaf, bytes);
+}
+
+static enum err sum_next_uncertain(struct kv_scan *s, uint64_t *bytes)
+{
+    uint64_t change = 0;
+    struct view key = {0};
+    enum err error = kv_lookups_next(&s->uncertain, &change, &key);
+    if (change != 0) {
+        kv_references_add_found(&s->references, key, change);
+    }
+    *bytes += change != 0 ? SCAN_SEARCH_BYTES : DB_PAGE_BYTES;
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
+/* ERR_NOT_FOUND: the phase is done. If by_sums is still set then, no row is missing. */
+static enum err check_leaves(struct kv_scan *s, uint64_t *bytes)
+{
+    enum tree tree = next_tree(s);
+    enum err error = OK;
+    if (s->uncertain.db == NULL) {
+        error = open_trees(s);
+    } else if (tree != TREE_COUNT && !kv_lookups_are_due(&s->uncertain)) {
+        error = sum_next_leaf(s, tree, bytes);
+    } else if (s->uncertain.count > 0) {
+        error = sum_next_uncertain(s, bytes);
+    } else {
+        error = kv_references_balance(&s->references) ? ERR_NOT_FOUND : ERR_MALFORMED;
+    }
+    if (error != ERR_MALFORMED) {
+        return error;
+    }
+    log_event(LOG_DEBUG, "sums of rows differ", "file=\"%s\"", s->db->settings.name);
+    s->by_sums = false;
+    return ERR_NOT_FOUND;
 }
 
 /* ---- the whole ------------------------------------------------------------------------------------- */
@@ -384,10 +504,12 @@ static enum err work(struct kv_scan *s, uint64_t *bytes)
         return has_system ? check_rows(s, TABLE_SYSTEM, bytes) : ERR_NOT_FOUND;
     case LEASES:
         return check_rows(s, TABLE_LEASES, bytes);
+    case LEAVES:
+        return s->by_sums ? check_leaves(s, bytes) : ERR_NOT_FOUND;
     case CURRENT:
         return check_rows(s, TABLE_CURRENT, bytes);
     case HISTORY:
-        return s->by_sums ? check_next_leaf(s, bytes) : check_rows(s, TABLE_HISTORY, bytes);
+        return check_rows(s, TABLE_HISTORY, bytes);
     case LEASE_INDEX:
         return check_index(s, bytes);
     case WHOLE_FILE:
@@ -401,12 +523,9 @@ static enum err work(struct kv_scan *s, uint64_t *bytes)
 
 static void next_phase(struct kv_scan *s)
 {
-    s->phase++;
+    s->phase = s->phase == LEAVES && s->by_sums ? WHOLE_FILE : s->phase + 1;
     s->from_number = (uint64_t)INT64_MIN;
     s->from_key.size = 0;
-    if (s->phase == WHOLE_FILE && s->by_sums && !kv_references_balance(&s->references)) {
-        restart_with_lookups(s);
-    }
 }
 
 static enum err read_slice(struct kv_scan *s, uint64_t *bytes)
@@ -476,15 +595,35 @@ struct kv_scan *kv_scan_create(const char *data_dir, uint32_t group, uint64_t ge
     return s;
 }
 
+enum err kv_scan_file_bytes(struct kv_scan *s, uint64_t *out)
+{
+    int64_t pages = 0;
+    enum err error = s->db->handle == NULL ? connect_own(s) : OK;
+    if (error == OK) {
+        error = db_number(s->db, "PRAGMA page_count", &pages);
+    }
+    *out = (uint64_t)pages * DB_PAGE_BYTES;
+    return error;
+}
+
+void kv_scan_use_sweep(struct kv_scan *s, struct sweep *sweep)
+{
+    ASSERT(s->phase == STRUCTURE);
+    s->sweep = sweep;
+}
+
+bool kv_scan_needs_lookups(const struct kv_scan *s)
+{
+    return s->phase > STRUCTURE && !s->by_sums;
+}
+
 uint64_t kv_scan_offset(const struct kv_scan *s)
 {
-    if (s->phase < HISTORY) {
+    if (s->phase < LEAVES || (s->phase == LEAVES && s->uncertain.db == NULL)) {
         return 0;
     }
-    if (s->phase > HISTORY || !s->by_sums) {
-        return s->file_bytes;
-    }
-    return s->leaves != NULL ? table_leaves_offset(s->leaves) : 0;
+    enum tree tree = next_tree(s);
+    return s->phase == LEAVES && tree != TREE_COUNT ? table_leaves_offset(s->leaves[tree]) : s->file_bytes;
 }
 
 uint32_t kv_scan_permille(const struct kv_scan *s)
@@ -521,8 +660,10 @@ void kv_scan_close(struct kv_scan **s)
     }
     kv_cursor_free(&freed->system);
     kv_bounds_free(&freed->bounds);
-    table_leaves_close(&freed->leaves);
-    kv_references_free(&freed->references);
+    for (size_t i = 0; i < TREE_COUNT; i++) {
+        table_leaves_close(&freed->leaves[i]);
+    }
+    kv_lookups_clear(&freed->uncertain);
     buffer_free(&freed->from_key);
     mem_free(freed->data_dir);
     mem_free(freed);

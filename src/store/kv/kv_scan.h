@@ -3,12 +3,16 @@
 #ifndef HOLDFAST_STORE_KV_SCAN_H
 #define HOLDFAST_STORE_KV_SCAN_H
 
-#include "store/db.h"
+#include "store/sweep.h"
 #include "kv_check.h"
 
 /* A scan of a table that does not change, on a connection that the caller keeps open until kv_scan_close. It does not
  * bypass the kernel's cache. */
 struct kv_scan *kv_scan_on(struct db *db, uint64_t structure_bytes_max);
+/* Call it before the first step if the connection reads from a sweep, which is borrowed. */
+void kv_scan_use_sweep(struct kv_scan *s, struct sweep *sweep);
+/* Whether the remaining steps make random reads for each row: the sums differ, or rows lack checksums. */
+bool kv_scan_needs_lookups(const struct kv_scan *s);
 /* How far such a scan has come in the file. The size of the file: the remaining slices read in no order. */
 uint64_t kv_scan_offset(const struct kv_scan *s);
 

@@ -2,9 +2,10 @@
 /*
  * kv_snapshot.c: reads a frozen KV table (store/saved_pages.h) as the bytes of a file, and verifies its rows.
  *
- * The verification is a scan on a connection whose reads this module serves from the frozen image. The scan follows
- * the stream at a short distance, and takes its pages from the blocks that the stream has just read. So `history`, the
- * bulk of the file, is read once. The pages of the other tables are read again, one by one.
+ * The verification is a scan on a connection whose reads this module serves from the frozen image. The scan follows the
+ * stream at a short distance, and takes its pages from the blocks that the stream has just read. So the file is read
+ * once, and past the page cache (store/sweep.h). A scrub is the same, with a stream that comes from the disk and goes
+ * nowhere. By invariant 1, it also notices if a page that the scan took from the cache differs from the disk.
  *
  * Invariants
  *  1. Every read of a page gives the same bytes, or fails. So what is sent is what the scan has verified, even if the
@@ -26,32 +27,18 @@
 #include <stdio.h>
 #include <string.h>
 
-#ifndef HOLDFAST_SMALL_BOUNDS
-#define BLOCK_PAGES 32
-#define BLOCKS_KEPT 32
-#else /* the simulator: small files */
-#define BLOCK_PAGES 1
-#define BLOCKS_KEPT 4
-#endif
-#define BLOCK_BYTES         ((uint64_t)BLOCK_PAGES * DB_PAGE_BYTES)
-#define SCAN_DISTANCE_BYTES (BLOCKS_KEPT / 4 * BLOCK_BYTES)
+#define SCAN_DISTANCE_BYTES (SWEEP_BLOCKS_KEPT / 4 * SWEEP_BLOCK_BYTES)
 #define SCAN_CACHE_KIB      2048
 #define SLOT_NAME_MAX       64
 #define HEADER_VERSIONS_AT  18 /* two bytes of SQLite's header: 2 in WAL mode, otherwise 1 */
-
-struct block {
-    uint64_t offset;
-    uint8_t *data; /* NULL: unused */
-};
 
 struct kv_snapshot {
     struct db db;
     struct saved_pages_reader *saved;
     struct kv_snapshot_facts facts;
-    enum err read_error; /* the first one; SQLite would hide its reason */
+    struct sweep sweep; /* it keeps the first error, whose reason SQLite would hide */
 
-    uint32_t *checksums; /* for each page; 0: not read yet */
-    struct block blocks[BLOCKS_KEPT];
+    uint32_t *checksums;    /* for each page; 0: not read yet */
     uint64_t stream_offset; /* the furthest that kv_snapshot_read has come */
 
     struct kv_scan *scan; /* NULL: it has passed */
@@ -128,37 +115,18 @@ static void leave_wal_mode(uint8_t *header)
     }
 }
 
-static enum err read_pages(struct kv_snapshot *s, uint64_t offset, uint64_t size, uint8_t *out)
+static enum err turn_into_image(void *context, uint64_t offset, uint64_t size, uint8_t *pages)
 {
-    ASSERT(offset % DB_PAGE_BYTES == 0 && size % DB_PAGE_BYTES == 0);
+    struct kv_snapshot *s = context;
     uint32_t first = (uint32_t)(offset / DB_PAGE_BYTES), count = (uint32_t)(size / DB_PAGE_BYTES);
-    if (s->read_error != OK) {
-        return s->read_error;
-    }
-    sqlite3_file *file = s->db.shim->database;
-    int rc = file->pMethods->xRead(file, out, (int)size, (sqlite3_int64)offset);
-    if (rc != SQLITE_OK && rc != SQLITE_IOERR_SHORT_READ) { /* the last pages may have been only in the WAL */
-        s->read_error = rc == SQLITE_IOERR_CORRUPTFS ? ERR_CORRUPT : ERR_IO;
-        return s->read_error;
-    }
-    s->read_error = saved_pages_overlay(s->saved, first, count, out);
-    for (uint32_t i = 0; s->read_error == OK && i < count; i++) {
-        s->read_error = compare_with_earlier_read(s, first + i, out + (size_t)i * DB_PAGE_BYTES);
+    enum err error = saved_pages_overlay(s->saved, first, count, pages);
+    for (uint32_t i = 0; error == OK && i < count; i++) {
+        error = compare_with_earlier_read(s, first + i, pages + (size_t)i * DB_PAGE_BYTES);
     }
     if (offset == 0) {
-        leave_wal_mode(out);
+        leave_wal_mode(pages);
     }
-    return s->read_error;
-}
-
-static struct block *block_for(struct kv_snapshot *s, uint64_t offset)
-{
-    return &s->blocks[offset / BLOCK_BYTES % BLOCKS_KEPT];
-}
-
-static bool block_has(const struct block *b, uint64_t offset)
-{
-    return b->data != NULL && b->offset == offset - offset % BLOCK_BYTES;
+    return error;
 }
 
 enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, size_t size)
@@ -166,20 +134,16 @@ enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, siz
     uint64_t end = offset + size;
     ASSERT(end <= s->facts.bytes);
     s->stream_offset = MAX(s->stream_offset, end);
-    for (uint64_t at = offset; s->read_error == OK && at < end;) {
-        struct block *b = block_for(s, at);
-        if (!block_has(b, at)) {
-            b->data = b->data != NULL ? b->data : mem_alloc(BLOCK_BYTES);
-            b->offset = at - at % BLOCK_BYTES;
-            if (read_pages(s, b->offset, MIN(BLOCK_BYTES, s->facts.bytes - b->offset), b->data) != OK) {
-                break;
-            }
+    enum err error = s->sweep.error;
+    for (uint64_t at = offset; error == OK && at < end;) {
+        uint64_t piece = MIN(end - at, DB_PAGE_BYTES - at % DB_PAGE_BYTES);
+        error = sweep_load(&s->sweep, at - at % SWEEP_BLOCK_BYTES, SWEEP_BLOCK_BYTES);
+        if (error == OK) {
+            error = sweep_read(&s->sweep, at, (uint8_t *)out + (at - offset), piece);
         }
-        uint64_t piece = MIN(end, b->offset + BLOCK_BYTES) - at;
-        memcpy((uint8_t *)out + (at - offset), b->data + (at - b->offset), piece);
         at += piece;
     }
-    return s->read_error;
+    return error;
 }
 
 /* ---- the connection of the scan -------------------------------------------------------------------- */
@@ -187,21 +151,11 @@ enum err kv_snapshot_read(struct kv_snapshot *s, uint64_t offset, void *out, siz
 static int image_read(void *context, void *out, int size, sqlite3_int64 offset)
 {
     struct kv_snapshot *s = context;
-    uint64_t at = (uint64_t)offset, within = at % DB_PAGE_BYTES;
-    if (at >= s->facts.bytes || within + (uint64_t)size > DB_PAGE_BYTES) {
+    uint64_t at = (uint64_t)offset;
+    if (at >= s->facts.bytes || at % DB_PAGE_BYTES + (uint64_t)size > DB_PAGE_BYTES) {
         return SQLITE_CORRUPT; /* the header has a wrong page size or page count */
     }
-    const struct block *b = block_for(s, at);
-    if (block_has(b, at)) {
-        memcpy(out, b->data + (at - b->offset), (size_t)size);
-        return SQLITE_OK;
-    }
-    uint8_t page[DB_PAGE_BYTES];
-    if (read_pages(s, at - within, sizeof(page), page) != OK) {
-        return SQLITE_IOERR_READ;
-    }
-    memcpy(out, page + within, (size_t)size);
-    return SQLITE_OK;
+    return sweep_read(&s->sweep, at, out, (size_t)size) == OK ? SQLITE_OK : SQLITE_IOERR_READ;
 }
 
 static enum err read_facts(struct kv_snapshot *s)
@@ -258,6 +212,11 @@ enum err kv_snapshot_open(const char *data_dir, const struct kv_frozen *frozen, 
     struct kv_snapshot *s = mem_zalloc(sizeof(*s));
     s->facts.bytes = (uint64_t)frozen->page_count * DB_PAGE_BYTES;
     s->checksums = mem_zalloc(frozen->page_count * sizeof(*s->checksums));
+    s->sweep = (struct sweep){.db = &s->db,
+                              .bytes = s->facts.bytes,
+                              .fills_cache = s->facts.bytes <= KV_STRUCTURE_FAST_BYTES,
+                              .on_read = turn_into_image,
+                              .context = s};
     enum err error = open_files(s, data_dir, frozen);
     if (error == OK) {
         error = read_facts(s);
@@ -268,6 +227,7 @@ enum err kv_snapshot_open(const char *data_dir, const struct kv_frozen *frozen, 
         return error;
     }
     s->scan = kv_scan_on(&s->db, KV_STRUCTURE_FAST_BYTES);
+    kv_scan_use_sweep(s->scan, &s->sweep);
     *out = s;
     return OK;
 }
@@ -282,9 +242,14 @@ struct db *kv_image_db(struct kv_snapshot *s)
     return &s->db;
 }
 
+struct sweep *kv_image_sweep(struct kv_snapshot *s)
+{
+    return &s->sweep;
+}
+
 enum err kv_image_error(const struct kv_snapshot *s, enum err error)
 {
-    return s->read_error != OK ? s->read_error : error;
+    return s->sweep.error != OK ? s->sweep.error : error;
 }
 
 bool kv_snapshot_verify_is_due(const struct kv_snapshot *s)
@@ -294,12 +259,12 @@ bool kv_snapshot_verify_is_due(const struct kv_snapshot *s)
 
 enum err kv_snapshot_verify(struct kv_snapshot *s)
 {
-    ASSERT(!s->facts.verified && s->read_error == OK);
+    ASSERT(!s->facts.verified && s->sweep.error == OK);
     uint64_t bytes = 0;
     bool done = false;
     enum err error = kv_scan_step(s->scan, &bytes, &done);
-    if (s->read_error != OK) {
-        return s->read_error;
+    if (s->sweep.error != OK) {
+        return s->sweep.error;
     }
     s->facts.verified_bytes += bytes;
     if (done) {
@@ -307,6 +272,38 @@ enum err kv_snapshot_verify(struct kv_snapshot *s)
         kv_scan_close(&s->scan);
     }
     return error;
+}
+
+void kv_snapshot_begin_scrub(struct kv_snapshot *s, uint64_t structure_bytes_max)
+{
+    ASSERT(s->stream_offset == 0 && s->facts.verified_bytes == 0);
+    sweep_insist_on_disk(&s->sweep);
+    s->sweep.fills_cache = s->facts.bytes <= structure_bytes_max;
+    kv_scan_close(&s->scan);
+    s->scan = kv_scan_on(&s->db, structure_bytes_max);
+    kv_scan_use_sweep(s->scan, &s->sweep);
+}
+
+enum err kv_snapshot_scrub(struct kv_snapshot *s, struct kv_scrub_progress *out)
+{
+    ASSERT(s->sweep.reads_disk);
+    enum err error = OK;
+    if (s->stream_offset < s->facts.bytes && !kv_snapshot_verify_is_due(s)) {
+        error = sweep_load(&s->sweep, s->stream_offset, SWEEP_BLOCK_BYTES);
+        s->stream_offset = MIN(s->stream_offset + SWEEP_BLOCK_BYTES, s->facts.bytes);
+    } else {
+        error = kv_snapshot_verify(s);
+    }
+    *out = (struct kv_scrub_progress){
+        .read_bytes = s->sweep.read_bytes,
+        .saved_bytes = saved_pages_bytes(s->saved),
+        .permille = (uint32_t)(999 * s->stream_offset / s->facts.bytes),
+        .done = error == OK && s->facts.verified && s->stream_offset == s->facts.bytes,
+    };
+    if (error != OK || s->scan == NULL || !kv_scan_needs_lookups(s->scan)) {
+        return error;
+    }
+    return kv_scan_had_checksums(s->scan) ? ERR_CORRUPT : ERR_INVALID;
 }
 
 void kv_snapshot_close(struct kv_snapshot **s)
@@ -317,11 +314,9 @@ void kv_snapshot_close(struct kv_snapshot **s)
         return;
     }
     kv_scan_close(&freed->scan);
+    sweep_free(&freed->sweep);
     db_close(&freed->db);
     saved_pages_close(&freed->saved);
-    for (size_t i = 0; i < BLOCKS_KEPT; i++) {
-        mem_free(freed->blocks[i].data);
-    }
     mem_free(freed->checksums);
     mem_free(freed);
 }

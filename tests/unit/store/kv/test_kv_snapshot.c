@@ -181,28 +181,12 @@ static void count_read(void *context, uint64_t bytes)
     *(uint64_t *)context += bytes;
 }
 
-/* Also when compactions have scattered the rows, and one is in progress. SQLite's own check, which only a small file
- * gets, is in the last slice and is not counted. */
-static void the_file_is_read_once(void)
+/* SQLite's own check, which only a small file gets, is in the last slice and is not counted. */
+static uint64_t percent_read(struct fixture *f)
 {
-    struct fixture f;
     uint64_t read_bytes = 0, before_last_slice = 0;
-    start(&f);
-    fill(&f, 0, 5000);
-    for (int round = 0; round < 2; round++) {
-        for (int from = 50 * round; from < 5000; from += 100) {
-            fill(&f, from, from + 50);
-        }
-        compact(&f, INT32_MAX);
-    }
-    CU_ASSERT(fixture_delete(&f, "key-01", "key-02") > 0);
-    fill(&f, 1000, 3000);
-    kv_writer_set_compact_bounds(f.writer,
-                                 &(struct kv_compact_bounds){.window_max = 500, .look_rows = 500, .rows_max = 100});
-    compact(&f, 3);
-    CU_ASSERT_TRUE(kv_writer_compacting(f.writer));
-    kv_release(f.kv);
-    struct kv_snapshot *s = fixture_freeze(&f, 1);
+    kv_release(f->kv);
+    struct kv_snapshot *s = fixture_freeze(f, 1);
     const struct kv_snapshot_facts *facts = kv_snapshot_facts(s);
     uint8_t page[PAGE];
     read_hook_set(count_read, &read_bytes);
@@ -216,8 +200,33 @@ static void the_file_is_read_once(void)
         }
     }
     read_hook_set(NULL, NULL);
-    CU_ASSERT(before_last_slice >= facts->bytes && before_last_slice < facts->bytes + facts->bytes / 10);
+    uint64_t percent = 100 * before_last_slice / facts->bytes;
     kv_snapshot_close(&s);
+    kv_writer_thaw(f->writer, 1);
+    return percent;
+}
+
+/* Also when compactions have scattered the rows. One in progress adds a pass over the rows that it will delete. */
+static void the_file_is_read_once(void)
+{
+    struct fixture f;
+    start(&f);
+    fill(&f, 0, 5000);
+    for (int round = 0; round < 2; round++) {
+        for (int from = 50 * round; from < 5000; from += 100) {
+            fill(&f, from, from + 50);
+        }
+        compact(&f, INT32_MAX);
+    }
+    uint64_t percent = percent_read(&f);
+    CU_ASSERT(percent >= 100 && percent < 110);
+    CU_ASSERT(fixture_delete(&f, "key-01", "key-02") > 0);
+    fill(&f, 1000, 3000);
+    kv_writer_set_compact_bounds(f.writer,
+                                 &(struct kv_compact_bounds){.window_max = 500, .look_rows = 500, .rows_max = 100});
+    compact(&f, 3);
+    CU_ASSERT_TRUE(kv_writer_compacting(f.writer));
+    CU_ASSERT(percent_read(&f) < 200);
     fixture_end(&f);
 }
 
@@ -226,7 +235,7 @@ static void corruption_after_the_verification_is_not_sent(void)
     struct fixture f;
     struct bytes file = {0};
     start(&f);
-    fill(&f, 0, 200);
+    fill(&f, 0, 5000); /* more than stays in memory */
     kv_release(f.kv);
     struct kv_snapshot *s = fixture_freeze(&f, 1);
     while (!kv_snapshot_facts(s)->verified) {
