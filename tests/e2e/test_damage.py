@@ -118,6 +118,28 @@ class Repairs(Case):
         self.assertAlmostEqual(damage.metric(leader, "scan_completed_timestamp_seconds"), time.time(), delta=e2e.LIMIT_S)
         e2e.wait_until(lambda: damage.metric(leader, "comparison_completed_timestamp_seconds") > 0, "the members have compared")
 
+    def test_a_large_table_is_scanned_as_an_image(self):
+        cluster = self.start(extra=NO_SCANS)
+        for i in range(20):
+            cluster["n1"].client.put(f"large/{i}", bytes(2**20))
+        cluster.wait_equal_revision()
+        node = cluster["n2"]
+        damage.stop(node)
+        node.start()
+        node.wait_healthy()
+        self.assertEqual(self.results(cluster), {"n1": "sound", "n2": "sound", "n3": "sound"})
+        self.assertNotIn("row by row", node.log_text())
+        side_file = f"{node.data_dir}/group-0/snapshot-5.pages"
+        e2e.wait_until(lambda: not os.path.exists(side_file), "the image is removed")
+
+        damage.hide(damage.stop(node), "current")
+        node.start()
+        node.wait_healthy()
+        ctl.ctl(cluster["n1"].client_address, "check")
+        damage.wait_metric(node, "repairs_total", 1)
+        self.assertIn("row by row", node.log_text())
+        self.assertEqual(value_at(node), [VALUE])
+
     def test_a_damaged_header_and_a_file_that_is_cut_short(self):
         cluster = self.start(extra=NO_SCANS)
         node = cluster["n2"]

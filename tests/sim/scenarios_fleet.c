@@ -434,7 +434,7 @@ static bool has_four_replicas(const struct cluster *c, size_t group)
 
 static void delay_copies(struct cluster *c, struct actor *to, const struct msg *m)
 {
-    if (m->kind == SNAPSHOT_FROZEN && ((const struct snapshot_frozen *)m)->frozen.slot != KV_HASH_SLOT) {
+    if (m->kind == SNAPSHOT_FROZEN && ((const struct snapshot_frozen *)m)->frozen.slot < KV_SNAPSHOT_SLOTS) {
         runner_pause_actor(to, runner_exact_us(c->runner) + UINT64_C(15000000));
     }
 }

@@ -33,6 +33,7 @@ static void started(void *self, uint64_t now_us)
     a->incoming.group = a->links->group;
     snapshot_outgoing_remove_unused(a->outgoing);
     snapshot_slot_remove_unused(&a->hash.slot);
+    snapshot_slot_remove_unused(&a->scan.slot);
     actor_set_deadline(actor_self(), now_us); /* for the first scan */
 }
 
@@ -50,6 +51,8 @@ static void on_frozen(struct snapshot_actor *a, const struct snapshot_frozen *m)
 {
     if (m->frozen.slot == KV_HASH_SLOT) {
         table_hash_on_frozen(&a->hash, m);
+    } else if (m->frozen.slot == KV_SCAN_SLOT) {
+        table_scan_on_frozen(&a->scan, m, a->generation);
     } else {
         snapshot_outgoing_on_frozen(a->outgoing, m);
     }
@@ -144,7 +147,7 @@ static void flush(void *self, uint64_t now_us)
     uint64_t hash_at_us = table_hash_work(&a->hash, now_us);
     uint64_t at_us = snapshot_outgoing_work(a->outgoing, now_us);
     if (!a->lacks_table) {
-        at_us = MIN(table_scan_work(&a->scan, a->data_dir, a->generation, now_us), at_us);
+        at_us = MIN(table_scan_work(&a->scan, a->generation, now_us), at_us);
     }
     actor_set_deadline(actor_self(), MIN(hash_at_us, at_us));
 }
@@ -162,6 +165,7 @@ static void stop(void *self, uint64_t now_us)
     UNUSED(now_us);
     snapshot_outgoing_remove_unused(a->outgoing);
     snapshot_slot_remove_unused(&a->hash.slot);
+    snapshot_slot_remove_unused(&a->scan.slot);
     actor_stopped(actor_self());
 }
 
@@ -171,7 +175,7 @@ static void destroy(void *self)
     table_hash_free(&a->hash);
     snapshot_outgoing_destroy(a->outgoing);
     kv_incoming_close(&a->incoming.file);
-    table_scan_drop(&a->scan);
+    table_scan_free(&a->scan);
     mem_free(a);
 }
 
@@ -194,6 +198,7 @@ struct actor *snapshot_actor_create(const struct config *config, const struct kv
     a->lacks_table = meta->damaged;
     a->scan.links = actors;
     a->hash.slot = (struct snapshot_slot){.links = actors, .data_dir = a->data_dir, .number = KV_HASH_SLOT};
+    a->scan.slot = (struct snapshot_slot){.links = actors, .data_dir = a->data_dir, .number = KV_SCAN_SLOT};
     a->hash.scan = &a->scan;
     a->outgoing = snapshot_outgoing_create(actors, a->data_dir, &a->scan);
     take_rates(a, config, 0);
