@@ -2,24 +2,15 @@
 /* table_leaves.c: see table_leaves.h. Pages count from 1. */
 #include "table_leaves.h"
 
+#include "btree_page.h"
+
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { TYPE_INDEX_INNER = 2, TYPE_TABLE_INNER = 5, TYPE_INDEX_LEAF = 10, TYPE_TABLE_LEAF = 13 };
-enum { CELL_COUNT_AT = 3, RIGHT_CHILD_AT = 8, LEAF_CELLS_AT = 8, INNER_CELLS_AT = 12 };
 enum { SERIAL_INT48 = 5, SERIAL_INT64 = 6, SERIAL_ONE = 9, SERIAL_BLOB = 12 };
 
-#define VARINT_BYTES_MAX  9
-#define PAGE_NUMBER_BYTES 4
-#define DEPTH_UNKNOWN     UINT32_MAX
-
-/* How much of a row stays in its leaf. */
-#define TABLE_LOCAL_MAX (DB_PAGE_BYTES - 35)
-#define INDEX_LOCAL_MAX ((DB_PAGE_BYTES - 12) * 64 / 255 - 23)
-#define LOCAL_MIN       ((DB_PAGE_BYTES - 12) * 32 / 255 - 23)
-#define OVERFLOW_BYTES  (DB_PAGE_BYTES - PAGE_NUMBER_BYTES)
-
+#define DEPTH_UNKNOWN       UINT32_MAX
 #define INDEX_ROW_BYTES_MAX (UINT64_C(64) << 20)
 #define EXPECTED_PAGES_MAX  8 /* of one row; further ones are less likely to be adjacent */
 
@@ -44,40 +35,12 @@ struct table_leaves {
     uint32_t leaf_depth;
     bool is_index;
 
-    uint8_t *is_leaf;                                   /* a bit for each page */
-    uint32_t done_count, loaded_count;                  /* of pages, from the start of the file */
-    struct buffer first_row;                            /* of an index leaf */
-    uint8_t page[DB_PAGE_BYTES + 2 * VARINT_BYTES_MAX]; /* zeros at the end, for a corrupt cell there */
+    uint8_t *is_leaf;                  /* a bit for each page */
+    uint32_t done_count, loaded_count; /* of pages, from the start of the file */
+    struct buffer first_row;           /* of an index leaf */
+    uint8_t data[BTREE_BUFFER_BYTES];
+    struct btree_page page; /* in `data` */
 };
-
-static uint32_t big_endian(const uint8_t *at, size_t size)
-{
-    uint32_t number = 0;
-    for (size_t i = 0; i < size; i++) {
-        number = number << CHAR_BIT | at[i];
-    }
-    return number;
-}
-
-static uint64_t read_varint(const uint8_t **at)
-{
-    uint64_t number = 0;
-    for (int i = 1; i < VARINT_BYTES_MAX; i++) {
-        uint8_t byte = *(*at)++;
-        number = number << 7 | (byte & 0x7f);
-        if (byte < 0x80) {
-            return number;
-        }
-    }
-    return number << CHAR_BIT | *(*at)++;
-}
-
-/* As SQLite, this ignores the high bits of a pointer. */
-static const uint8_t *cell_at(const struct table_leaves *t, size_t pointer_at)
-{
-    ASSERT(pointer_at + 2 <= DB_PAGE_BYTES);
-    return t->page + big_endian(t->page + pointer_at, 2) % DB_PAGE_BYTES;
-}
 
 static uint64_t offset_of(uint32_t number)
 {
@@ -89,8 +52,19 @@ static enum err read_page(struct table_leaves *t, uint32_t number)
     if (number == 0 || number > t->page_count) {
         return ERR_MALFORMED;
     }
-    int rc = t->file->pMethods->xRead(t->file, t->page, DB_PAGE_BYTES, (sqlite3_int64)offset_of(number));
+    int rc = t->file->pMethods->xRead(t->file, t->data, DB_PAGE_BYTES, (sqlite3_int64)offset_of(number));
     return rc == SQLITE_OK || rc == SQLITE_IOERR_SHORT_READ ? OK : ERR_IO;
+}
+
+/* Fills t->page. ERR_MALFORMED: it is no page of this tree. */
+static enum err read_tree_page(struct table_leaves *t, uint32_t number, bool is_root)
+{
+    enum err error = read_page(t, number);
+    if (error == OK) {
+        error = btree_page_read(t->data, number, &t->page);
+    }
+    t->is_index = is_root ? t->page.is_index : t->is_index;
+    return error == OK && t->page.is_index != t->is_index ? ERR_MALFORMED : error;
 }
 
 /* ---- the inner pages ------------------------------------------------------------------------------- */
@@ -104,19 +78,18 @@ static void push(struct table_leaves *t, struct tree_page page)
 
 static enum err push_children(struct table_leaves *t, const struct tree_page *parent)
 {
-    size_t end = INNER_CELLS_AT + 2 * (size_t)big_endian(t->page + CELL_COUNT_AT, 2);
-    if (t->page[0] != (t->is_index ? TYPE_INDEX_INNER : TYPE_TABLE_INNER) || end > DB_PAGE_BYTES ||
-        t->child_count > t->page_count) {
+    if (t->page.is_leaf || t->child_count > t->page_count) {
         return ERR_MALFORMED;
     }
     struct tree_page child = {.depth = parent->depth + 1, .ids_end = parent->ids_at};
-    for (size_t at = INNER_CELLS_AT; at <= end; at += 2) {
-        const uint8_t *cell = at < end ? cell_at(t, at) : t->page + RIGHT_CHILD_AT;
-        child.number = big_endian(cell, PAGE_NUMBER_BYTES);
-        cell += PAGE_NUMBER_BYTES;
-        uint64_t last_row_id = at < end ? read_varint(&cell) : UINT64_MAX;
+    for (size_t i = 0; i <= t->page.cell_count; i++) {
+        struct btree_cell cell = {.child = t->page.right_child, .row_id = UINT64_MAX};
+        if (i < t->page.cell_count && btree_cell_read(&t->page, i, &cell) != OK) {
+            return ERR_MALFORMED;
+        }
+        child.number = cell.child;
         child.ids_at = child.ids_end;
-        while (child.ids_end < parent->ids_end && t->ids[child.ids_end] <= last_row_id) {
+        while (child.ids_end < parent->ids_end && t->ids[child.ids_end] <= cell.row_id) {
             child.ids_end++;
         }
         if (t->ids == NULL || child.ids_at < child.ids_end) {
@@ -140,14 +113,11 @@ static enum err walk(struct table_leaves *t)
             return ERR_MALFORMED;
         }
         if (p.depth != t->leaf_depth) {
-            enum err error = read_page(t, p.number);
+            enum err error = read_tree_page(t, p.number, p.depth == 0);
             if (error != OK) {
                 return error;
             }
-            if (p.depth == 0) {
-                t->is_index = t->page[0] == TYPE_INDEX_INNER || t->page[0] == TYPE_INDEX_LEAF;
-            }
-            if (t->leaf_depth != DEPTH_UNKNOWN || (t->page[0] != TYPE_TABLE_LEAF && t->page[0] != TYPE_INDEX_LEAF)) {
+            if (t->leaf_depth != DEPTH_UNKNOWN || !t->page.is_leaf) {
                 return push_children(t, &p);
             }
             t->leaf_depth = p.depth;
@@ -159,49 +129,17 @@ static enum err walk(struct table_leaves *t)
 
 /* ---- the rows of a leaf ---------------------------------------------------------------------------- */
 
-struct cell {
-    uint64_t row_id, size;
-    struct view local;
-    uint32_t overflow_page; /* the first one; 0: none */
-};
-
-/* The number of rows in t->page. ERR_MALFORMED: it is no leaf of this tree. */
-static enum err count_rows(const struct table_leaves *t, uint32_t *out)
-{
-    *out = big_endian(t->page + CELL_COUNT_AT, 2);
-    bool fits = t->page[0] == (t->is_index ? TYPE_INDEX_LEAF : TYPE_TABLE_LEAF) && (*out > 0 || t->leaf_depth == 0) &&
-                LEAF_CELLS_AT + 2 * *out <= DB_PAGE_BYTES;
-    return fits ? OK : ERR_MALFORMED;
-}
-
-static enum err read_cell(const struct table_leaves *t, size_t index, struct cell *out)
-{
-    const uint8_t *at = cell_at(t, LEAF_CELLS_AT + 2 * index);
-    out->size = read_varint(&at);
-    out->row_id = t->is_index ? 0 : read_varint(&at);
-    uint64_t local_max = t->is_index ? INDEX_LOCAL_MAX : TABLE_LOCAL_MAX;
-    bool overflows = out->size > local_max;
-    uint64_t local = overflows ? LOCAL_MIN + (out->size - LOCAL_MIN) % OVERFLOW_BYTES : out->size;
-    local = local <= local_max ? local : LOCAL_MIN;
-    if ((uint64_t)(at - t->page) + local + (overflows ? PAGE_NUMBER_BYTES : 0) > DB_PAGE_BYTES) {
-        return ERR_MALFORMED;
-    }
-    out->local = view_of(at, local);
-    out->overflow_page = overflows ? big_endian(at + local, PAGE_NUMBER_BYTES) : 0;
-    return OK;
-}
-
 /* Fills t->first_row, and overwrites t->page. */
-static enum err read_whole_row(struct table_leaves *t, const struct cell *cell)
+static enum err read_whole_row(struct table_leaves *t, const struct btree_cell *cell)
 {
-    static const uint8_t padding[3 * VARINT_BYTES_MAX] = {0}; /* for a corrupt header */
-    enum err error = cell->size <= INDEX_ROW_BYTES_MAX ? OK : ERR_MALFORMED;
+    static const uint8_t padding[3 * BTREE_VARINT_BYTES_MAX] = {0}; /* for a corrupt header */
+    enum err error = cell->row_bytes <= INDEX_ROW_BYTES_MAX ? OK : ERR_MALFORMED;
     t->first_row.size = 0;
     buffer_append(&t->first_row, cell->local.data, cell->local.size);
-    for (uint32_t next = cell->overflow_page; error == OK && t->first_row.size < cell->size;) {
+    for (uint32_t next = cell->overflow_page; error == OK && t->first_row.size < cell->row_bytes;) {
         error = read_page(t, next);
-        next = big_endian(t->page, PAGE_NUMBER_BYTES);
-        buffer_append(&t->first_row, t->page + PAGE_NUMBER_BYTES, OVERFLOW_BYTES);
+        next = btree_number(t->data, BTREE_PAGE_NUMBER_BYTES);
+        buffer_append(&t->first_row, t->data + BTREE_PAGE_NUMBER_BYTES, BTREE_OVERFLOW_BYTES);
     }
     buffer_append(&t->first_row, padding, sizeof(padding));
     return error;
@@ -210,7 +148,7 @@ static enum err read_whole_row(struct table_leaves *t, const struct cell *cell)
 static enum err decode_first_key(const struct table_leaves *t, uint64_t size, struct table_leaf *out)
 {
     const uint8_t *row = t->first_row.data, *types = row;
-    uint64_t at = read_varint(&types), type = read_varint(&types);
+    uint64_t at = btree_varint(&types), type = btree_varint(&types);
     if (type < SERIAL_BLOB) {
         uint64_t bytes = type < SERIAL_INT48 ? type : 0;
         bytes = type == SERIAL_INT48 || type == SERIAL_INT64 ? 2 * type - 4 : bytes;
@@ -222,7 +160,7 @@ static enum err decode_first_key(const struct table_leaves *t, uint64_t size, st
             number = number << CHAR_BIT | row[at];
         }
         out->first_number = (int64_t)number;
-        type = read_varint(&types);
+        type = btree_varint(&types);
     }
     if (type < SERIAL_BLOB || at > size || (type - SERIAL_BLOB) / 2 > size - at) {
         return ERR_MALFORMED;
@@ -233,15 +171,16 @@ static enum err decode_first_key(const struct table_leaves *t, uint64_t size, st
 
 static enum err read_leaf(struct table_leaves *t, uint32_t number, struct table_leaf *out)
 {
-    struct cell first = {0}, last = {0};
-    enum err error = read_page(t, number);
-    if (error == OK) {
-        error = count_rows(t, &out->row_count);
-    }
-    if (error != OK || out->row_count == 0) {
+    struct btree_cell first = {0}, last = {0};
+    enum err error = read_tree_page(t, number, false);
+    if (error != OK) {
         return error;
     }
-    if (read_cell(t, 0, &first) != OK || read_cell(t, out->row_count - 1, &last) != OK) {
+    if (!t->page.is_leaf || t->page.cell_count == 0) { /* only a root may be empty */
+        return t->page.is_leaf && t->leaf_depth == 0 ? OK : ERR_MALFORMED;
+    }
+    out->row_count = t->page.cell_count;
+    if (btree_cell_read(&t->page, 0, &first) != OK || btree_cell_read(&t->page, out->row_count - 1, &last) != OK) {
         return ERR_MALFORMED;
     }
     out->first_row_id = first.row_id;
@@ -250,7 +189,7 @@ static enum err read_leaf(struct table_leaves *t, uint32_t number, struct table_
         return OK;
     }
     error = read_whole_row(t, &first);
-    return error == OK ? decode_first_key(t, first.size, out) : error;
+    return error == OK ? decode_first_key(t, first.row_bytes, out) : error;
 }
 
 /* ---- reading ahead --------------------------------------------------------------------------------- */
@@ -258,17 +197,16 @@ static enum err read_leaf(struct table_leaves *t, uint32_t number, struct table_
 /* Overflow pages may be anywhere in the file, so those of many rows are read at once. Errors are left to read_leaf. */
 static void expect_overflow(struct table_leaves *t, uint32_t number)
 {
-    struct cell cell;
-    uint32_t row_count = 0;
-    if (read_page(t, number) != OK || count_rows(t, &row_count) != OK) {
+    struct btree_cell cell;
+    if (read_tree_page(t, number, false) != OK) {
         return;
     }
-    for (size_t i = 0; i < row_count && read_cell(t, i, &cell) == OK; i++) {
+    for (size_t i = 0; i < t->page.cell_count && btree_cell_read(&t->page, i, &cell) == OK; i++) {
         if (cell.overflow_page == 0 ||
             (t->ids != NULL && bsearch(&cell.row_id, t->ids, t->id_count, sizeof(*t->ids), db_compare_u64) == NULL)) {
             continue;
         }
-        uint64_t pages = MIN((cell.size - cell.local.size - 1) / OVERFLOW_BYTES + 1, (uint64_t)EXPECTED_PAGES_MAX);
+        uint64_t pages = MIN(cell.overflow_count, (uint64_t)EXPECTED_PAGES_MAX);
         if (t->sweep != NULL) {
             sweep_expect(t->sweep, offset_of(cell.overflow_page), pages * DB_PAGE_BYTES);
         } else {

@@ -5,7 +5,8 @@
  *   1. The file is read from the disk. Afterwards the kernel's cache has what the disk has.
  *   2. SQLite checks the small tables. The members and the numbers of leases and system rows are compared with `meta`.
  *   3. Each row of each table is read with its checksum.
- *   4. SQLite checks the structure of the whole file, unless it is large.
+ *   4. SQLite checks the structure of the whole file, unless it is large. If a large file does not change, phase 1
+ *      checks that instead (store/page_audit.h), and SQLite only confirms a finding.
  *
  * A damaged page can hide a row that is sound itself. So phase 3 checks that the rows exist to which each visible row
  * refers:
@@ -28,6 +29,7 @@
 #include "kv_meta.h"
 #include "kv_references.h"
 #include "kv_schema.h"
+#include "store/page_audit.h"
 #include "store/page_cache.h"
 #include "store/table_leaves.h"
 
@@ -59,6 +61,7 @@ struct kv_scan {
     struct buffer from_key; /* ... and a key */
     uint64_t last_change;   /* later rows were written during the scan */
     uint64_t file_bytes, disk_bytes, row_bytes;
+    struct page_audit *audit; /* NULL: phase 1 only reads */
     bool had_checksums;
     bool by_sums; /* the phase LEAVES replaces the three after it */
     struct kv_references references;
@@ -87,10 +90,16 @@ static enum err read_disk(struct kv_scan *s, uint64_t *bytes)
     }
     *bytes = MIN(s->file_bytes - s->disk_bytes, (uint64_t)SCAN_DISK_BYTES);
     if (rc == SQLITE_OK && *bytes > 0) {
-        void *room = mem_alloc(*bytes);
-        struct page_cache cache = page_cache_of(s->db->shim->database);
-        page_cache_drop(&cache, s->disk_bytes, *bytes);
+        uint8_t *room = mem_alloc(*bytes);
+        if (s->db == &s->own) {
+            struct page_cache cache = page_cache_of(s->db->shim->database);
+            page_cache_drop(&cache, s->disk_bytes, *bytes);
+        }
         rc = file->pMethods->xRead(file, room, (int)*bytes, (sqlite3_int64)s->disk_bytes);
+        for (uint64_t at = 0; s->audit != NULL && rc == SQLITE_OK && at + DB_PAGE_BYTES <= *bytes;
+             at += DB_PAGE_BYTES) {
+            page_audit_add(s->audit, room + at);
+        }
         mem_free(room);
     }
     if (rc == SQLITE_IOERR_CORRUPTFS) {
@@ -160,7 +169,7 @@ static enum err check_structure(struct kv_scan *s)
     if (error != OK) {
         return error;
     }
-    if (s->structure_bytes_max == KV_STRUCTURE_STOPPED) {
+    if (s->structure_bytes_max == KV_STRUCTURE_STOPPED && s->db == &s->own) {
         error = kv_damage_check_wal(s->db, s->state.applied_index);
         if (error != OK) {
             return error;
@@ -477,14 +486,28 @@ static enum err check_leaves(struct kv_scan *s, uint64_t *bytes)
 
 /* ---- the whole ------------------------------------------------------------------------------------- */
 
-/* This comes last, because it reads in no useful order, and the kernel has cached the file by now. */
+/* Whether the audit and phase 3 have together shown all that SQLite's check would. Phase 3 does not search the rows of
+ * `leases`, so it would miss a wrong row id in an inner page there. */
+static enum err check_audit(struct kv_scan *s, bool *is_sound)
+{
+    *is_sound = false;
+    if (s->audit == NULL || !s->by_sums || s->file_bytes <= KV_STRUCTURE_SLOW_BYTES) {
+        return OK;
+    }
+    enum err error = page_audit_finish(s->audit, s->db, is_sound);
+    return error == OK ? db_check_structure(s->db, "leases") : error;
+}
+
+/* This comes last, because it reads in no useful order, and the kernel has cached a small file by now. */
 static enum err check_whole_file(struct kv_scan *s, uint64_t *bytes)
 {
-    if (s->file_bytes > s->structure_bytes_max) {
-        return ERR_NOT_FOUND;
+    bool is_sound = false;
+    enum err error = check_audit(s, &is_sound);
+    if (error != OK || is_sound || s->file_bytes > s->structure_bytes_max) {
+        return error != OK ? error : ERR_NOT_FOUND;
     }
     *bytes += s->file_bytes;
-    enum err error = db_check_structure(s->db, NULL);
+    error = db_check_structure(s->db, NULL);
     return error == OK ? ERR_NOT_FOUND : error;
 }
 
@@ -576,7 +599,8 @@ struct kv_scan *kv_scan_on(struct db *db, uint64_t structure_bytes_max)
 {
     struct kv_scan *s = mem_zalloc(sizeof(*s));
     s->db = db != NULL ? db : &s->own;
-    s->phase = db != NULL ? STRUCTURE : DISK;
+    s->audit = structure_bytes_max == KV_STRUCTURE_STOPPED ? mem_zalloc(sizeof(*s->audit)) : NULL;
+    s->phase = db != NULL && s->audit == NULL ? STRUCTURE : DISK;
     s->structure_bytes_max = structure_bytes_max;
     s->meta = (struct kv_cursor){.db = s->db, .table = TABLE_META};
     s->system = (struct kv_cursor){.db = s->db, .table = TABLE_SYSTEM};
@@ -665,6 +689,7 @@ void kv_scan_close(struct kv_scan **s)
     }
     kv_lookups_clear(&freed->uncertain);
     buffer_free(&freed->from_key);
+    mem_free(freed->audit);
     mem_free(freed->data_dir);
     mem_free(freed);
 }

@@ -7,7 +7,8 @@
 #include "kv_check.h"
 
 /* A scan of a table that does not change, on a connection that the caller keeps open until kv_scan_close. It does not
- * bypass the kernel's cache. */
+ * bypass the kernel's cache. With KV_STRUCTURE_STOPPED it checks the structure of a file of any size, in one more
+ * sequential pass. */
 struct kv_scan *kv_scan_on(struct db *db, uint64_t structure_bytes_max);
 /* Call it before the first step if the connection reads from a sweep, which is borrowed. */
 void kv_scan_use_sweep(struct kv_scan *s, struct sweep *sweep);

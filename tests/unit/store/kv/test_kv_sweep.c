@@ -6,7 +6,10 @@
 #include "../../kv/fixture.h"
 #include "../store_test.h"
 #include "kv_check.h"
+#include "long_run.h"
 #include "store/kv/kv_image.h"
+#include "store/kv/kv_schema.h"
+#include "store/page_audit.h"
 #include "store/read_hook.h"
 
 #include <fcntl.h>
@@ -261,8 +264,8 @@ static void the_file_shrinks_during_a_scrub(void)
     fixture_end(&f);
 }
 
-/* Reads that follow no order would exceed SQLite's cache, and be repeated. */
-static void a_stopped_table_needs_no_lookups(void)
+/* Lookups would exceed SQLite's cache and repeat reads, and its integrity check would read each page once more. */
+static void a_stopped_table_is_read_in_order(void)
 {
     struct fixture f;
     struct reads reads = {0};
@@ -277,11 +280,59 @@ static void a_stopped_table_needs_no_lookups(void)
         CU_ASSERT_EQUAL_FATAL(kv_scan_step(s, &bytes, &done), OK);
     }
     read_hook_set(NULL, NULL);
-    CU_ASSERT(before_last_slice < 3 * file_bytes / PAGE);
+    CU_ASSERT(reads.count < 3 * file_bytes / PAGE && reads.count - before_last_slice < 100);
     kv_scan_close(&s);
+    fixture_end(&f);
+}
+
+/* *sqlite_agrees: its check finds nothing. The free list has a check of its own in every scan. */
+static bool passes_audit(const struct fixture *f, const struct bytes *file, bool *sqlite_agrees)
+{
+    struct db db = {0};
+    struct problem problem;
+    struct page_audit audit = {0};
+    char path[2 * TEST_PATH_MAX];
+    bool is_sound = false;
+    test_file_write(f->directory, "group-0/kv-0.db", bytes_view(file));
+    for (size_t at = 0; at < file->size; at += PAGE) {
+        page_audit_add(&audit, file->data + at);
+    }
+    (void)snprintf(path, sizeof(path), "%s/group-0/kv-0.db", f->directory);
+    is_sound = kv_connect(&db, path, "kv.db", 1024, &problem) == OK &&
+               page_audit_finish(&audit, &db, &is_sound) == OK && is_sound &&
+               db_check_structure(&db, "sqlite_schema") == OK;
+    *sqlite_agrees = is_sound && db_check_structure(&db, NULL) == OK;
+    db_close(&db);
+    return is_sound;
+}
+
+/* The flips hit page headers, the first cell pointers, links between overflow pages and the pointer map. */
+static void the_audit_finds_what_sqlite_finds(void)
+{
+    struct fixture f;
+    struct bytes file = {0};
+    uint64_t random = 1, found = 0;
+    bool sqlite_agrees = false;
+    start_scattered(&f, &(struct shape){.keys = 40, .key_bytes = KEY_MAX, .value_bytes = 9000});
+    fixture_close(&f);
+    CU_ASSERT_TRUE_FATAL(test_file_read(f.directory, "group-0/kv-0.db", &file));
+    CU_ASSERT_TRUE(passes_audit(&f, &file, &sqlite_agrees) && sqlite_agrees);
+    for (uint64_t i = 0; i < short_or_long(400, 4000); i++) {
+        size_t page = 2 + random_below(&random, file.size / PAGE - 2);
+        size_t at = i % 8 == 0 ? PAGE + random_below(&random, 5 * page) : page * PAGE + random_below(&random, 14);
+        uint8_t bit = (uint8_t)(1U << random_below(&random, 8));
+        file.data[at] ^= bit;
+        bool is_sound = passes_audit(&f, &file, &sqlite_agrees);
+        CU_ASSERT(!is_sound || sqlite_agrees);
+        found += !is_sound;
+        file.data[at] ^= bit;
+    }
+    CU_ASSERT(found > 100);
+    bytes_free(&file);
     fixture_end(&f);
 }
 
 SUITE("store: sequential reads of kv.db", TEST(no_row_costs_a_read), TEST(the_page_cache_stays_as_it_is),
       TEST(a_scrub_reads_cached_pages_from_the_disk), TEST(the_order_of_reading_changes_no_result),
-      TEST(the_file_shrinks_during_a_scrub), TEST(a_stopped_table_needs_no_lookups))
+      TEST(the_file_shrinks_during_a_scrub), TEST(a_stopped_table_is_read_in_order),
+      TEST(the_audit_finds_what_sqlite_finds))

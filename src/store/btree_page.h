@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* btree_page.h: decodes the B-tree pages of SQLite (sqlite.org/fileformat2.html, section 1.6). They may be corrupt. */
+#ifndef HOLDFAST_STORE_BTREE_PAGE_H
+#define HOLDFAST_STORE_BTREE_PAGE_H
+
+#include "db.h"
+
+#define BTREE_VARINT_BYTES_MAX  9
+#define BTREE_PAGE_NUMBER_BYTES 4
+#define BTREE_OVERFLOW_BYTES    (DB_PAGE_BYTES - BTREE_PAGE_NUMBER_BYTES) /* of a row, in each overflow page */
+/* The size of a buffer for a page. The extra bytes are for a corrupt cell at its end. */
+#define BTREE_BUFFER_BYTES (DB_PAGE_BYTES + BTREE_PAGE_NUMBER_BYTES + 2 * BTREE_VARINT_BYTES_MAX)
+
+struct btree_page {
+    const uint8_t *data; /* borrowed */
+    bool is_leaf, is_index;
+    uint32_t cell_count;
+    uint32_t right_child;
+    size_t pointers_at, content_at, first_free_at, fragment_bytes;
+};
+
+struct btree_cell {
+    size_t at, bytes; /* its place in the page */
+    uint32_t child;   /* in an inner page */
+    uint64_t row_id;  /* in a table */
+    uint64_t row_bytes;
+    struct view local;      /* the start of the row */
+    uint32_t overflow_page; /* the first one */
+    uint64_t overflow_count;
+};
+
+uint32_t btree_number(const uint8_t *at, size_t size);
+/* Moves *at behind the number. */
+uint64_t btree_varint(const uint8_t **at);
+/* data: BTREE_BUFFER_BYTES. number: of the page, from 1. ERR_MALFORMED. */
+MUST_USE enum err btree_page_read(const uint8_t *data, uint32_t number, struct btree_page *out);
+/* ERR_MALFORMED: the cell does not fit into the page. */
+MUST_USE enum err btree_cell_read(const struct btree_page *page, size_t index, struct btree_cell *out);
+
+#endif

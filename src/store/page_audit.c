@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* page_audit.c: see page_audit.h. sqlite.org/fileformat2.html describes the pages, which count from 1. */
+#include "page_audit.h"
+
+#include "btree_page.h"
+
+#include <string.h>
+
+enum { MAP_FIRST_PAGE = 2, MAP_ENTRY_BYTES = 5, MAP_ENTRIES = DB_PAGE_BYTES / MAP_ENTRY_BYTES };
+enum map_type { MAP_ROOT = 1, MAP_FREE, MAP_FIRST_OVERFLOW, MAP_LATER_OVERFLOW, MAP_TREE_PAGE };
+enum { FREE_BLOCK_BYTES_MIN = 4, HEADER_RESERVED_AT = 20, HEADER_LAST_ROOT_AT = 52 };
+
+#define LOCK_PAGE ((1U << 30) / DB_PAGE_BYTES + 1) /* SQLite never uses it */
+_Static_assert((LOCK_PAGE - MAP_FIRST_PAGE) % (MAP_ENTRIES + 1) != 0, "it displaces no page of the pointer map");
+
+static uint64_t hash_of(uint32_t page, uint32_t type, uint32_t parent)
+{
+    const uint32_t words[] = {page, type, parent};
+    return checksum64(view_of(words, sizeof(words)));
+}
+
+/* False: the bytes are outside of the content, or already in use. */
+static bool claim(const struct btree_page *page, uint8_t *used, size_t at, size_t bytes, size_t *claimed)
+{
+    if (at < page->content_at || at + bytes > DB_PAGE_BYTES || memchr(used + at, 1, bytes) != NULL) {
+        return false;
+    }
+    memset(used + at, 1, bytes);
+    *claimed += bytes;
+    return true;
+}
+
+static bool claim_free_blocks(const struct btree_page *page, uint8_t *used, size_t *claimed)
+{
+    for (size_t at = page->first_free_at; at != 0;) {
+        if (at > DB_PAGE_BYTES - FREE_BLOCK_BYTES_MIN) {
+            return false;
+        }
+        size_t next = btree_number(page->data + at, 2), bytes = btree_number(page->data + at + 2, 2);
+        if (bytes < FREE_BLOCK_BYTES_MIN || !claim(page, used, at, bytes, claimed) ||
+            (next != 0 && next < at + bytes + FREE_BLOCK_BYTES_MIN)) {
+            return false;
+        }
+        at = next;
+    }
+    return true;
+}
+
+static bool add_tree_page(struct page_audit *a, const uint8_t *bytes)
+{
+    uint8_t data[BTREE_BUFFER_BYTES] = {0}, used[DB_PAGE_BYTES] = {0};
+    struct btree_page page;
+    struct btree_cell cell = {0};
+    size_t claimed = 0;
+    memcpy(data, bytes, DB_PAGE_BYTES);
+    if (btree_page_read(data, a->page_count, &page) != OK ||
+        page.pointers_at + 2 * (size_t)page.cell_count > page.content_at) {
+        return false;
+    }
+    for (size_t i = 0; i < page.cell_count; i++) {
+        int64_t row_id_before = (int64_t)cell.row_id;
+        if (btree_cell_read(&page, i, &cell) != OK || !claim(&page, used, cell.at, cell.bytes, &claimed) ||
+            (i > 0 && !page.is_index && (int64_t)cell.row_id <= row_id_before)) {
+            return false;
+        }
+        a->balance -= page.is_leaf ? 0 : hash_of(cell.child, MAP_TREE_PAGE, a->page_count);
+        a->balance -= cell.overflow_count == 0 ? 0 : hash_of(cell.overflow_page, MAP_FIRST_OVERFLOW, a->page_count);
+        a->overflow_balance += cell.overflow_count;
+    }
+    a->balance -= page.is_leaf ? 0 : hash_of(page.right_child, MAP_TREE_PAGE, a->page_count);
+    return claim_free_blocks(&page, used, &claimed) && page.content_at + claimed + page.fragment_bytes == DB_PAGE_BYTES;
+}
+
+static bool add_mapped_page(struct page_audit *a, const uint8_t *page, const uint8_t *entry)
+{
+    uint32_t parent = btree_number(entry + 1, BTREE_PAGE_NUMBER_BYTES);
+    if (entry[0] == MAP_FREE) {
+        a->free_count++;
+        return parent == 0;
+    }
+    a->balance += hash_of(a->page_count, entry[0], parent);
+    if (entry[0] != MAP_FIRST_OVERFLOW && entry[0] != MAP_LATER_OVERFLOW) {
+        return add_tree_page(a, page);
+    }
+    uint32_t next = btree_number(page, BTREE_PAGE_NUMBER_BYTES);
+    a->balance -= next == 0 ? 0 : hash_of(next, MAP_LATER_OVERFLOW, a->page_count);
+    a->overflow_balance--;
+    return true;
+}
+
+void page_audit_add(struct page_audit *a, const uint8_t page[DB_PAGE_BYTES])
+{
+    uint32_t number = ++a->page_count;
+    if (a->has_failed || number == LOCK_PAGE) {
+        return;
+    }
+    if (number == 1) {
+        a->last_root = btree_number(page + HEADER_LAST_ROOT_AT, BTREE_PAGE_NUMBER_BYTES); /* 0: no pointer map */
+        a->has_failed = a->last_root == 0 || page[HEADER_RESERVED_AT] != 0 || !add_tree_page(a, page);
+        return;
+    }
+    size_t position = (number - MAP_FIRST_PAGE) % (MAP_ENTRIES + 1);
+    if (position == 0) {
+        memcpy(a->map, page, DB_PAGE_BYTES);
+    } else {
+        a->has_failed = !add_mapped_page(a, page, a->map + (position - 1) * MAP_ENTRY_BYTES);
+    }
+}
+
+enum err page_audit_finish(struct page_audit *a, struct db *db, bool *is_sound)
+{
+    sqlite3_stmt *roots = NULL;
+    int64_t page_count = 0, free_count = 0;
+    uint32_t last_root = 0;
+    bool row = false;
+    enum err error = db_prepare(db, "SELECT rootpage FROM sqlite_schema WHERE rootpage > 0", &roots);
+    while (error == OK && (error = db_step(db, roots, &row)) == OK && row) {
+        uint32_t root = (uint32_t)sqlite3_column_int64(roots, 0);
+        a->balance -= hash_of(root, MAP_ROOT, 0);
+        last_root = MAX(last_root, root);
+    }
+    db_done(roots);
+    if (error == OK) {
+        error = db_number(db, "PRAGMA page_count", &page_count);
+    }
+    if (error == OK) {
+        error = db_number(db, "PRAGMA freelist_count", &free_count);
+    }
+    *is_sound = error == OK && !a->has_failed && a->balance == 0 && a->overflow_balance == 0 &&
+                a->last_root == last_root && a->page_count == page_count && a->free_count == (uint64_t)free_count;
+    return error;
+}
