@@ -106,14 +106,17 @@ static bool is_only_on_disk(struct sweep *s, uint64_t offset)
 
 void sweep_expect(struct sweep *s, uint64_t offset, uint64_t size)
 {
-    uint64_t end = MIN(offset + size, s->bytes), at = offset;
-    while (at < end && is_only_on_disk(s, at)) {
-        at += DB_PAGE_BYTES;
-    }
-    if (at > offset) {
-        page_cache_fetch(&s->cache, offset, at - offset);
-        evict_later(s, offset, at - offset);
-        s->read_bytes += at - offset;
+    uint64_t end = MIN(offset + size, s->bytes);
+    for (uint64_t at = offset; at < end; at += DB_PAGE_BYTES) {
+        uint64_t from = at;
+        while (at < end && is_only_on_disk(s, at)) {
+            at += DB_PAGE_BYTES;
+        }
+        if (at > from) {
+            page_cache_fetch(&s->cache, from, at - from);
+            evict_later(s, from, at - from);
+            s->read_bytes += at - from;
+        }
     }
 }
 

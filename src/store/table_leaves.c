@@ -13,6 +13,7 @@ enum { SERIAL_INT48 = 5, SERIAL_INT64 = 6, SERIAL_ONE = 9, SERIAL_BLOB = 12 };
 #define DEPTH_UNKNOWN       UINT32_MAX
 #define INDEX_ROW_BYTES_MAX (UINT64_C(64) << 20)
 #define EXPECTED_PAGES_MAX  8 /* of one row; further ones are less likely to be adjacent */
+#define EXPECTED_GAP_PAGES  8 /* reading such a gap is cheaper than a second read */
 
 struct tree_page {
     uint32_t number, depth;
@@ -37,7 +38,9 @@ struct table_leaves {
 
     uint8_t *is_leaf;                  /* a bit for each page */
     uint32_t done_count, loaded_count; /* of pages, from the start of the file */
-    struct buffer first_row;           /* of an index leaf */
+    uint64_t *expected;                /* overflow pages of one block's leaves */
+    size_t expected_count, expected_capacity;
+    struct buffer first_row; /* of an index leaf */
     uint8_t data[BTREE_BUFFER_BYTES];
     struct btree_page page; /* in `data` */
 };
@@ -194,9 +197,11 @@ static enum err read_leaf(struct table_leaves *t, uint32_t number, struct table_
 
 /* ---- reading ahead --------------------------------------------------------------------------------- */
 
-/* Overflow pages may be anywhere in the file, so those of many rows are read at once. Errors are left to read_leaf. */
-static void expect_overflow(struct table_leaves *t, uint32_t number)
+/* Notes the overflow pages of a leaf's rows, guessing that they are adjacent. skips_first: the first ones have been
+ * fetched, so begin with the pages that those name. Errors are left to read_leaf. */
+static void note_overflow(struct table_leaves *t, uint32_t number, bool skips_first)
 {
+    uint8_t next[BTREE_PAGE_NUMBER_BYTES];
     struct btree_cell cell;
     if (read_tree_page(t, number, false) != OK) {
         return;
@@ -206,13 +211,42 @@ static void expect_overflow(struct table_leaves *t, uint32_t number)
             (t->ids != NULL && bsearch(&cell.row_id, t->ids, t->id_count, sizeof(*t->ids), db_compare_u64) == NULL)) {
             continue;
         }
+        if (skips_first) {
+            sqlite3_int64 offset = (sqlite3_int64)offset_of(cell.overflow_page);
+            if (--cell.overflow_count == 0 || cell.overflow_page > t->page_count ||
+                t->file->pMethods->xRead(t->file, next, sizeof(next), offset) != SQLITE_OK) {
+                continue;
+            }
+            cell.overflow_page = MAX(btree_number(next, sizeof(next)), UINT32_C(1));
+        }
         uint64_t pages = MIN(cell.overflow_count, (uint64_t)EXPECTED_PAGES_MAX);
-        if (t->sweep != NULL) {
-            sweep_expect(t->sweep, offset_of(cell.overflow_page), pages * DB_PAGE_BYTES);
-        } else {
-            page_cache_fetch(&t->cache, offset_of(cell.overflow_page), pages * DB_PAGE_BYTES);
+        ARRAY_RESERVE(t->expected, t->expected_capacity, t->expected_count + pages);
+        for (uint64_t page = cell.overflow_page; page < cell.overflow_page + pages && page <= t->page_count; page++) {
+            t->expected[t->expected_count++] = page;
         }
     }
+}
+
+/* Overflow pages may be anywhere in the file, so those of many rows are read at once. */
+static void fetch_overflow(struct table_leaves *t)
+{
+    if (t->expected_count == 0) {
+        return;
+    }
+    qsort(t->expected, t->expected_count, sizeof(*t->expected), db_compare_u64);
+    for (size_t i = 0; i < t->expected_count;) {
+        uint64_t first = t->expected[i], last = first;
+        while (i < t->expected_count && t->expected[i] <= last + 1 + EXPECTED_GAP_PAGES &&
+               t->expected[i] < first + SWEEP_BLOCK_PAGES) {
+            last = t->expected[i++];
+        }
+        if (t->sweep != NULL) {
+            sweep_expect(t->sweep, offset_of((uint32_t)first), (last - first + 1) * DB_PAGE_BYTES);
+        } else {
+            page_cache_fetch(&t->cache, offset_of((uint32_t)first), (last - first + 1) * DB_PAGE_BYTES);
+        }
+    }
+    t->expected_count = 0;
 }
 
 /* Loads the block whose first leaf this is. A pass over all rows also needs the pages around its leaves. */
@@ -231,10 +265,15 @@ static enum err load_block(struct table_leaves *t, uint32_t first)
     } else if (sweep_load(t->sweep, offset, size) != OK) {
         return ERR_IO;
     }
-    for (uint32_t number = first; t->reads_values && !t->is_index && number <= last; number++) {
-        if (is_leaf(t, number)) {
-            expect_overflow(t, number);
+    bool has_overflow = t->reads_values && !t->is_index;
+    for (int round = 0; round < 2 && has_overflow; round++) {
+        for (uint32_t number = first; number <= last; number++) {
+            if (is_leaf(t, number)) {
+                note_overflow(t, number, round > 0);
+            }
         }
+        has_overflow = t->expected_count > 0;
+        fetch_overflow(t);
     }
     return OK;
 }
@@ -313,6 +352,7 @@ void table_leaves_close(struct table_leaves **t)
     if (freed != NULL) {
         mem_free(freed->stack);
         mem_free(freed->is_leaf);
+        mem_free(freed->expected);
         buffer_free(&freed->first_row);
         mem_free(freed);
     }

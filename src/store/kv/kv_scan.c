@@ -94,6 +94,7 @@ static enum err read_disk(struct kv_scan *s, uint64_t *bytes)
         if (s->db == &s->own) {
             struct page_cache cache = page_cache_of(s->db->shim->database);
             page_cache_drop(&cache, s->disk_bytes, *bytes);
+            page_cache_fetch(&cache, s->disk_bytes, *bytes); /* otherwise the kernel would read the next slice, too */
         }
         rc = file->pMethods->xRead(file, room, (int)*bytes, (sqlite3_int64)s->disk_bytes);
         for (uint64_t at = 0; s->audit != NULL && rc == SQLITE_OK && at + DB_PAGE_BYTES <= *bytes;
