@@ -32,7 +32,6 @@ struct backup_facts {
     bool own;                 /* from backup_open_own */
     bool has_digest;          /* written by `snapshot save` */
     bool has_checksums;       /* all its rows have one; not so before holdfast 0.3 */
-    bool only_scanned;        /* a large snapshot: its rows were checked, but not SQLite's structure */
     bool plain_copy;          /* copied from a data directory by something else than SQLite */
     int64_t revision;         /* 1 when empty */
     int64_t compact_revision; /* 0: never */
@@ -47,7 +46,7 @@ struct backup;
 
 /*
  * Open a backup and check all of it: kind, format, length, digest, SQLite's structure, the checksum of every row,
- * and that no row is missing. See `only_scanned` for the exception.
+ * and that no row is missing.
  *
  * path     borrowed
  * problem  on error: one sentence that says what is wrong with the file and what to do

@@ -130,9 +130,9 @@ class Run:
         said = json.loads(out)
         return said | {"requests": said["all"]}  # with those that completed after the duration
 
-    def rate(self, load: Callable[[], dict[str, float]], keys_per_request: int = 1) -> Row:
+    def rate(self, load: Callable[[], dict[str, float]], keys_per_request: int = 1, machines: Sequence[Machine] = ()) -> Row:
         with self.bystander() as row:
-            meter = Meter(self.system)
+            meter = Meter(self.system, machines)
             said = load()
             used = meter.stop()
             keys = (said["requests"] - said["failed"]) * keys_per_request
@@ -150,6 +150,11 @@ class Run:
             self.get(self.system.addresses, "--duration", f"{self.options.warm_up}s")
         say(f"after the warm-up, {min(machine.used_share() for machine in self.system.machines):.0%} of a node's memory is in use")
         return self.rate(lambda: self.get(self.system.addresses, "--duration", f"{self.options.seconds}s"))
+
+    def gets_at_one_node(self) -> Row:
+        """Three busy disks and their readers can saturate a small machine's CPUs. This leaves CPU time for one."""
+        node, machine = self.system.leader()
+        return self.rate(lambda: self.get([node.client_address], "--duration", f"{self.options.seconds}s"), machines=[machine])
 
     def lists(self, clients: int = LISTS) -> Row:
         with self.go_load("cold-list", clients) as turn:
@@ -306,7 +311,8 @@ def started_in_group(words: Sequence[str], output: IO[str]) -> Iterator[subproce
 
 Step = tuple[str, Callable[[Run], Row]]
 LOADS: dict[str, Step] = {
-    "idle": ("no load", Run.idle), "gets": (f"{CLIENTS} readers", Run.gets), "lists": (f"{LISTS} lists", Run.lists),
+    "idle": ("no load", Run.idle), "gets": (f"{CLIENTS} readers", Run.gets),
+    "node": (f"{CLIENTS} readers of one node", Run.gets_at_one_node), "lists": (f"{LISTS} lists", Run.lists),
     "list": ("one list", lambda run: run.lists(1)), "swap": ("compare-and-put", Run.swaps)}
 RESTARTS: dict[str, Step] = {
     "crash": ("restart after `kill -9`", Run.crash), "reboot": ("restart without page cache", lambda run: run.crash(evict=True))}

@@ -20,7 +20,7 @@ struct client_load {
     uint64_t timeout_us_min, timeout_us_max;
     uint32_t put_of_100, delete_of_100;                               /* of plain keys */
     uint32_t txn_of_100, shared_of_100, lease_of_100, compact_of_100; /* the other requests read */
-    bool has_cold_reads; /* they may miss the page cache */
+    bool has_cold_reads;                                              /* they may miss the page cache */
     bool keepers;                                                     /* each client keeps a lease */
     uint32_t serializable_of_100, past_of_100, all_of_100;            /* of reads */
     size_t value_bytes_max;

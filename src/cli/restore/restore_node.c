@@ -47,8 +47,7 @@ void restore_print_backup(const char *path, const struct backup_facts *f, const 
         printf("checked        the SHA-256 of each file of the archive that was needed\n");
         return;
     }
-    printf("checked        %s, that every key has its value, and %s\n",
-           f->only_scanned ? "the checksum of every row" : "its structure",
+    printf("checked        its structure, that every key has its value, and %s\n",
            f->has_digest ? "its SHA-256" : "its length (a copy by SQLite has no SHA-256)");
     if (f->plain_copy) {
         printf("               a plain copy of a node's file: if the node ran meanwhile, newer writes are missing\n");

@@ -7,9 +7,9 @@
  *   2. the length, and the SHA-256 that `snapshot save` writes at the end
  *   3. SQLite's integrity_check, then a scan of all rows with their checksums (kv_check.h)
  *
- * The integrity check and the search for each key's value read in no useful order. So a large snapshot whose digest is
- * correct gets only the scan, which finds a missing value by sums (kv_references.h). A member that installs a snapshot
- * has the same guarantee.
+ * The integrity check and the search for each key's value read in no useful order. So in a large file the scan
+ * replaces both, as for a stopped node: it checks the structure in one more sequential pass, and finds a missing value
+ * by sums (kv_references.h).
  *
  * SQLite opens the file as immutable: it takes no locks, looks for no journal and writes nothing. So a backup may lie
  * on a read-only file system.
@@ -297,9 +297,9 @@ static enum err read_facts(struct backup *b)
     return read_system(b);
 }
 
-static enum err scan_rows(struct backup *b, struct problem *problem)
+static enum err scan_rows(struct backup *b, bool checks_structure, struct problem *problem)
 {
-    struct kv_scan *scan = kv_scan_on(&b->db, 0);
+    struct kv_scan *scan = kv_scan_on(&b->db, checks_structure ? KV_STRUCTURE_STOPPED : 0);
     enum err error = OK;
     uint64_t bytes = 0;
     for (bool done = false; error == OK && !done;) {
@@ -317,7 +317,7 @@ static enum err scan_rows(struct backup *b, struct problem *problem)
 static bool scan_suffices(struct backup *b)
 {
     uint64_t lacks_checksums = 1;
-    return b->facts.has_digest && b->facts.bytes > KV_STRUCTURE_FAST_BYTES && b->db.format >= KV_FORMAT_CHECKSUMS &&
+    return b->facts.bytes > KV_STRUCTURE_FAST_BYTES && b->db.format >= KV_FORMAT_CHECKSUMS &&
            number_of(b, "SELECT lacks_checksums FROM meta", &lacks_checksums) == OK && lacks_checksums == 0;
 }
 
@@ -335,8 +335,7 @@ static enum err check_content(struct backup *b, struct problem *problem)
          "changes newer than its revision", false},
     };
     char found[256] = "";
-    b->facts.only_scanned = scan_suffices(b);
-    bool checks_all = !b->facts.only_scanned;
+    bool checks_all = !scan_suffices(b);
     enum err error = checks_all ? text_of(b, "PRAGMA integrity_check(1)", found, sizeof(found)) : OK;
     if (error == OK && checks_all && strcmp(found, "ok") != 0) {
         error = ERR_CORRUPT;
@@ -435,7 +434,7 @@ static enum err open_and_check(struct backup *b, const char *path, struct proble
         problem_set(problem, "%s is damaged: %s", b->path, sqlite3_errmsg(b->db.handle));
         return error;
     }
-    return checks_all ? scan_rows(b, problem) : OK;
+    return checks_all ? scan_rows(b, scan_suffices(b), problem) : OK;
 }
 
 static enum err open_backup(const char *path, bool own, struct backup **out, struct problem *problem)

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A large snapshot is checked in two passes, which still find a missing value. Real files. */
+/* A large snapshot is checked in three passes, which find a missing value and a wrong pointer map. Real files. */
 #include "../../store/store_test.h"
 #include "backup_writer.h"
 #include "base/sha256.h"
 #include "kv_check.h"
 #include "restore.h"
+#include "store/db.h"
 #include "store/read_hook.h"
 
 #define VALUE_BYTES ((size_t)1 << 20)
@@ -46,12 +47,25 @@ static off_t append_digest(const char *path)
     return size;
 }
 
+/* Page 2 has five bytes for each of the following pages, the last of which belongs to the number of its parent. */
+static void flip_pointer_map(const char *path)
+{
+    enum { PARENT_AT = DB_PAGE_BYTES + 5 * 500 + 4 };
+    FILE *file = fopen(path, "r+");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(file);
+    CU_ASSERT_EQUAL(fseek(file, PARENT_AT, SEEK_SET), 0);
+    int flipped = fgetc(file) ^ 1;
+    CU_ASSERT_EQUAL(fseek(file, PARENT_AT, SEEK_SET), 0);
+    CU_ASSERT_EQUAL(fputc(flipped, file), flipped);
+    CU_ASSERT_EQUAL(fclose(file), 0);
+}
+
 static void count_bytes(void *context, uint64_t count)
 {
     *(uint64_t *)context += count;
 }
 
-static void a_large_snapshot_is_only_scanned(void)
+static void a_large_snapshot_is_checked_sequentially(void)
 {
     char folder[TEST_PATH_MAX], path[2 * TEST_PATH_MAX];
     struct problem problem = {""};
@@ -64,14 +78,20 @@ static void a_large_snapshot_is_only_scanned(void)
     read_hook_set(count_bytes, &read_bytes);
     CU_ASSERT_EQUAL_FATAL(backup_open(path, &b, &problem), OK);
     read_hook_set(NULL, NULL);
-    CU_ASSERT(backup_facts(b)->only_scanned && read_bytes < (uint64_t)size * 5 / 2);
+    CU_ASSERT(read_bytes < (uint64_t)size * 7 / 2);
     backup_close(&b);
 
     CU_ASSERT_EQUAL(truncate(path, size), 0);
+    flip_pointer_map(path);
+    (void)append_digest(path);
+    CU_ASSERT_EQUAL(backup_open(path, &b, &problem), ERR_CORRUPT);
+
+    CU_ASSERT_EQUAL(truncate(path, size), 0);
+    flip_pointer_map(path);
     CU_ASSERT_TRUE(test_sqlite3("-bail", path, "DELETE FROM history_rows WHERE change >> 20 = 50", NULL, 0));
     (void)append_digest(path);
     CU_ASSERT_EQUAL(backup_open(path, &b, &problem), ERR_CORRUPT);
     test_folder_remove(folder);
 }
 
-SUITE("files: checks of a backup", TEST(a_large_snapshot_is_only_scanned))
+SUITE("files: checks of a backup", TEST(a_large_snapshot_is_checked_sequentially))
