@@ -95,7 +95,7 @@ static bool is_resident(int fd, uint64_t offset, uint64_t size)
     uint64_t count = MIN((within + size - 1) / page_bytes + 1, (uint64_t)MINCORE_PAGES_MAX);
     void *map = mmap(NULL, count * page_bytes, PROT_NONE, MAP_SHARED, fd, (off_t)(offset - within));
     if (map == MAP_FAILED) {
-        return true;
+        return false;
     }
     bool is_known = mincore(map, count * page_bytes, pages) == 0;
     (void)munmap(map, count * page_bytes);
@@ -104,7 +104,7 @@ static bool is_resident(int fd, uint64_t offset, uint64_t size)
             return false;
         }
     }
-    return true;
+    return is_known;
 }
 
 bool page_cache_has(struct page_cache *c, uint64_t offset, uint64_t size)
