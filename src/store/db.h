@@ -156,8 +156,8 @@ char *db_path_with(const char *path, const char *suffix);
 MUST_USE enum err db_files_remove(const char *path);
 
 /*
- * Maps an SQLite result code to an error. ERR_BUSY_FILE, ERR_COLD and ERR_DISK_FULL leave the handle usable, and any other error
- * marks it as failed. Errors are logged, except that the first two are not, and damage is only noted as by db_damaged.
+ * Maps an SQLite result code to an error. ERR_BUSY_FILE, ERR_COLD and ERR_DISK_FULL leave the handle usable, and any
+ * other error marks it as failed. The first two are not logged, and damage is only noted as by db_damaged.
  */
 MUST_USE enum err db_error(struct db *db, int rc, const char *what);
 /* The error for each further call on a failed handle: ERR_CORRUPT if damage made it fail, otherwise ERR_IO. So damage

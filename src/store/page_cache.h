@@ -33,8 +33,8 @@ bool page_cache_lacks(struct page_cache *c, uint64_t offset, uint64_t size);
 void page_cache_fetch(struct page_cache *c, uint64_t offset, uint64_t size);
 /* Evicts these bytes, unless they are dirty. */
 void page_cache_drop(struct page_cache *c, uint64_t offset, uint64_t size);
-/* Whether all of these bytes are known to be cached. Unlike page_cache_lacks it works on every kernel, at a higher cost.
- * It is false if a sandbox forbids the question, so that a pass over the file still bypasses the cache. */
+/* Whether all of these bytes are known to be cached. Unlike page_cache_lacks it works on every kernel, at a higher
+ * cost. It is false if a sandbox forbids the question, so that a pass over the file still bypasses the cache. */
 bool page_cache_has(struct page_cache *c, uint64_t offset, uint64_t size);
 
 #define PAGE_CACHE_ALIGNMENT 4096

@@ -313,7 +313,7 @@ void table_leaves_use_sweep(struct table_leaves *t, struct sweep *sweep)
 
 void table_leaves_select(struct table_leaves *t, const uint64_t *row_ids, size_t count, bool reads_values)
 {
-    ASSERT(t->child_count == 1 && t->stack_count == 1 && count > 0);
+    ASSERT(t->child_count == 1 && t->stack_count == 1 && (count > 0) == (row_ids != NULL));
     t->ids = row_ids;
     t->id_count = t->stack[0].ids_end = count;
     t->reads_values = reads_values;

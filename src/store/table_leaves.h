@@ -29,8 +29,8 @@ struct table_leaf {
 MUST_USE enum err table_leaves_open(struct db *db, const char *table, struct table_leaves **out);
 /* Call it first if the connection reads from a sweep, which is borrowed. The leaves are then loaded into it. */
 void table_leaves_use_sweep(struct table_leaves *t, struct sweep *sweep);
-/* Call it first to list only the leaves where these rows would be. row_ids: ascending, borrowed. reads_values: the
- * caller will need their overflow pages. */
+/* Call it first to list only the leaves where these rows would be. row_ids: ascending, borrowed; NULL: all rows.
+ * reads_values: the caller will need their overflow pages. */
 void table_leaves_select(struct table_leaves *t, const uint64_t *row_ids, size_t count, bool reads_values);
 /* Reads one page. An inner page gives a row_count of 0. ERR_NOT_FOUND at the end; ERR_MALFORMED: the page does not
  * fit into the tree; ERR_IO. */

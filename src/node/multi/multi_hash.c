@@ -163,7 +163,7 @@ static void stream_part(struct multi_actor *a, struct multi_hash *h, struct hash
 
 /* A relay server of holdfast 0.4 takes the request for that of a copy. It answers with ERR_MOVED, or with a chunk of
  * its file. */
-static void take_chunk(struct multi_actor *a, struct hash_part *p, struct client_snapshot *m)
+static void on_chunk(struct multi_actor *a, struct hash_part *p, struct client_snapshot *m)
 {
     struct multi_hash *h = p->hash;
     if (m->error == ERR_MOVED || (m->error == OK && m->hash.revision != h->request->hash_revision)) {
@@ -249,7 +249,7 @@ void multi_hash_answer(struct multi_actor *a, struct client_snapshot *m)
     struct hash_part *p = CONTAINER_OF(request, struct hash_part, request);
     struct multi_hash *h = p->hash;
     if (snapshot_request_is_export(h->request)) {
-        take_chunk(a, p, m);
+        on_chunk(a, p, m);
         return;
     }
     request_forget(&a->requester, request);

@@ -61,22 +61,16 @@ static void kv_export_check(const struct kv_export *e)
 
 /* ---- superseded rows ------------------------------------------------------------------------------- */
 
-static int compare_changes(const void *left, const void *right)
-{
-    uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
-    return (a > b) - (a < b);
-}
-
 static void sort_superseded(struct kv_export *e)
 {
     if (e->count > 0) {
-        qsort(e->superseded, e->count, sizeof(e->superseded[0]), compare_changes);
+        qsort(e->superseded, e->count, sizeof(e->superseded[0]), db_compare_u64);
     }
 }
 
 static bool is_superseded(const struct kv_export *e, uint64_t change)
 {
-    return e->count > 0 && bsearch(&change, e->superseded, e->count, sizeof(change), compare_changes) != NULL;
+    return e->count > 0 && bsearch(&change, e->superseded, e->count, sizeof(change), db_compare_u64) != NULL;
 }
 
 static bool is_in_round(const struct kv_export *e, uint64_t change)
@@ -154,6 +148,16 @@ static enum err emit_leaf(struct kv_export *e, struct result *pairs, uint64_t *r
     return error == ERR_NOT_FOUND ? ERR_MALFORMED : error;
 }
 
+static enum err begin_pass(struct kv_export *e)
+{
+    enum err error = table_leaves_open(e->db, kv_history_table(true), &e->leaves);
+    if (error == OK) {
+        table_leaves_use_sweep(e->leaves, kv_image_sweep(e->snapshot));
+        table_leaves_select(e->leaves, NULL, 0, e->pass == EMIT);
+    }
+    return error;
+}
+
 static void next_pass(struct kv_export *e)
 {
     table_leaves_close(&e->leaves);
@@ -190,7 +194,7 @@ static enum err work(struct kv_export *e, struct result *pairs, uint64_t *read_b
 {
     uint64_t file_bytes = kv_snapshot_facts(e->snapshot)->bytes;
     if (e->leaves == NULL) {
-        return table_leaves_open(e->db, kv_history_table(true), &e->leaves);
+        return begin_pass(e);
     }
     if (e->read_offset < MIN(table_leaves_offset(e->leaves) + AHEAD_BYTES, file_bytes)) {
         uint64_t offset = e->read_offset, size = MIN(file_bytes - offset, SLICE_BYTES);
@@ -206,7 +210,8 @@ static enum err work(struct kv_export *e, struct result *pairs, uint64_t *read_b
 
 enum err kv_export_step(struct kv_export *e, struct result *pairs, uint64_t *read_bytes)
 {
-    uint64_t row_bytes = 0;
+    const struct sweep *sweep = kv_image_sweep(e->snapshot);
+    uint64_t row_bytes = 0, swept_before = sweep->read_bytes;
     ASSERT(e->pass != DONE);
     *read_bytes = 0;
     enum err error = db_execute(e->db, "BEGIN");
@@ -217,6 +222,7 @@ enum err kv_export_step(struct kv_export *e, struct result *pairs, uint64_t *rea
     if (error != OK) {
         return kv_image_error(e->snapshot, error == ERR_MALFORMED ? ERR_CORRUPT : error);
     }
+    *read_bytes = MAX(*read_bytes, sweep->read_bytes - swept_before); /* with distant overflow pages */
     kv_export_check(e);
     return OK;
 }

@@ -21,7 +21,7 @@
 
 #define SNAPSHOT_DRAIN_BYTES ((uint64_t)64 * 1024)
 #define SNAPSHOT_ALIVE_US    UINT64_C(1000000)
-/* An export sends a chunk every second. It falls silent while it waits for a slot, and if its replica is stopped. */
+/* An export sends a chunk about every second, unless it waits for a slot or its replica is stopped. */
 #define EXPORT_SILENCE_US (300 * UINT64_C(1000000))
 
 struct snapshot_state {
