@@ -203,7 +203,7 @@ static void end_job(struct chores *c, enum err error, const struct problem *prob
         take_failure(c, error);
     }
     if (c->kind == CHORE_COPY) {
-        c->broken_exports = error == ERR_STOPPED ? c->broken_exports + 1 : 0;
+        c->broken_exports = error == OK ? 0 : c->broken_exports + (error == ERR_STOPPED);
     }
     c->ended_ms[c->kind] = grpc_channel_clock_ms();
     buffer_free(&c->copy_order.state);

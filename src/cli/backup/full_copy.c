@@ -22,7 +22,7 @@ struct copy {
     struct progress progress;
     struct grpc_call *call;
     unsigned tries;
-    bool by_range, has_keys, complete;
+    bool by_range, has_begun, has_keys, complete;
     enum err error; /* only an error that another try would not solve */
     struct problem *problem;
 };
@@ -55,6 +55,7 @@ static void on_message(void *context, struct view message)
         c->tries = 0;
         c->has_keys = true;
     }
+    c->has_begun = true;
     cli_free(response);
     progress_add(&c->progress, message.size);
     if (c->error != OK) {
@@ -127,7 +128,7 @@ static void read_all_keys(struct copy *c)
         if (c->complete || c->error != OK) {
             return;
         }
-        if (c->has_keys && !c->by_range) {
+        if (c->has_begun && !c->by_range) {
             c->error = ERR_STOPPED;
             return;
         }
@@ -156,7 +157,7 @@ enum err full_copy_write(const struct cli_arguments *arguments, const struct con
     buffer_append(&c.records, order->state.data, order->state.size);
     buffer_u8(&c.next_key, 0);
     if (order->by_range) {
-        use_range(&c, "the last exports broke off");
+        use_range(&c, "the last exports were interrupted");
     }
     read_all_keys(&c);
     c.file.last = true;
