@@ -33,6 +33,7 @@ static void started(void *self, uint64_t now_us)
     a->incoming.group = a->links->group;
     snapshot_outgoing_remove_unused(a->outgoing);
     snapshot_slot_remove_unused(&a->hash.slot);
+    table_scan_drop(&a->scan); /* holdfast 0.4 would not remove its file after a rollback */
     snapshot_slot_remove_unused(&a->scan.slot);
     actor_set_deadline(actor_self(), now_us); /* for the first scan */
 }
