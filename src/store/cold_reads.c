@@ -2,9 +2,7 @@
 /* cold_reads.c: see cold_reads.h. sqlite.org/fileformat2.html describes the pages, which count from 1. */
 #include "cold_reads.h"
 
-#include "db.h"
-
-#include <limits.h>
+#include "btree_page.h"
 
 #define CAREFUL_READS       1024                          /* after a miss */
 #define GAP_BYTES_MAX       (UINT64_C(4) * DB_PAGE_BYTES) /* reading such a gap is cheaper than a second read */
@@ -16,8 +14,6 @@
 /* A pointer map page has the type and the parent of each page up to the next one. */
 enum { MAP_FIRST_PAGE = 2, MAP_ENTRY_BYTES = 5, MAP_ENTRIES = DB_PAGE_BYTES / MAP_ENTRY_BYTES };
 enum { MAP_FIRST_OVERFLOW = 3, MAP_LATER_OVERFLOW = 4, MAP_TREE_PAGE = 5 };
-enum { TYPE_INDEX_INNER = 2, TYPE_TABLE_INNER = 5 };
-enum { CELL_COUNT_AT = 3, RIGHT_CHILD_AT = 8, INNER_CELLS_AT = 12 };
 
 /* What to fetch for one miss. The first extent has the page that was missed. */
 struct guess {
@@ -58,15 +54,6 @@ static bool join(struct extent *items, size_t count, struct extent added)
 
 /* ---- guessing -------------------------------------------------------------------------------------- */
 
-static uint32_t big_endian(const uint8_t *at, size_t size)
-{
-    uint32_t number = 0;
-    for (size_t i = 0; i < size; i++) {
-        number = number << CHAR_BIT | at[i];
-    }
-    return number;
-}
-
 static void add_page(struct guess *g, uint64_t page)
 {
     const struct extent added = {.offset = (page - 1) * DB_PAGE_BYTES, .size = DB_PAGE_BYTES};
@@ -102,7 +89,7 @@ static void add_overflow(struct guess *g, const uint8_t *map, uint64_t map_page,
     uint64_t chain_end = page;
     for (uint64_t other = first; other <= last; other++) {
         const uint8_t *entry = map_entry(map, map_page, other);
-        uint64_t parent = big_endian(entry + 1, 4);
+        uint64_t parent = btree_number(entry + 1, BTREE_PAGE_NUMBER_BYTES);
         if ((entry[0] == MAP_FIRST_OVERFLOW && parent == page) ||
             (entry[0] == MAP_LATER_OVERFLOW && parent == chain_end)) {
             add_page(g, other);
@@ -111,28 +98,29 @@ static void add_overflow(struct guess *g, const uint8_t *map, uint64_t map_page,
     }
 }
 
-static void add_siblings(struct guess *g, const uint8_t *parent, uint64_t page, uint32_t wanted)
+static void add_siblings(struct guess *g, const uint8_t *data, uint32_t number, uint64_t page, uint32_t wanted)
 {
-    size_t cells = big_endian(parent + CELL_COUNT_AT, 2);
-    bool is_inner = parent[0] == TYPE_INDEX_INNER || parent[0] == TYPE_TABLE_INNER;
-    if (!is_inner || INNER_CELLS_AT + 2 * cells > DB_PAGE_BYTES) {
+    struct btree_page parent;
+    if (btree_page_read(data, number, &parent) != OK || parent.is_leaf) {
         return;
     }
     bool is_behind = false;
-    for (size_t i = 0; i <= cells && wanted > 0; i++) {
-        size_t at = i < cells ? big_endian(parent + INNER_CELLS_AT + 2 * i, 2) : RIGHT_CHILD_AT;
-        uint64_t child = at + 4 <= DB_PAGE_BYTES ? big_endian(parent + at, 4) : 0;
+    for (size_t i = 0; i <= parent.cell_count && wanted > 0; i++) {
+        struct btree_cell cell = {.child = parent.right_child};
+        if (i < parent.cell_count && btree_cell_read(&parent, i, &cell) != OK) {
+            return;
+        }
         if (is_behind) {
-            add_page(g, child);
+            add_page(g, cell.child);
             wanted--;
         }
-        is_behind = is_behind || child == page;
+        is_behind = is_behind || cell.child == page;
     }
 }
 
 static void add_related(struct cold_reads *c, struct guess *g, uint64_t page)
 {
-    uint8_t map[DB_PAGE_BYTES], parent[DB_PAGE_BYTES];
+    uint8_t map[DB_PAGE_BYTES], parent[BTREE_BUFFER_BYTES] = {0};
     uint64_t map_page = page < MAP_FIRST_PAGE ? page : page - (page - MAP_FIRST_PAGE) % (MAP_ENTRIES + 1);
     if (map_page == page || !peek(c, g, map_page, map)) {
         return;
@@ -140,9 +128,10 @@ static void add_related(struct cold_reads *c, struct guess *g, uint64_t page)
     add_overflow(g, map, map_page, page);
 
     const uint8_t *entry = map_entry(map, map_page, page);
+    uint32_t parent_page = btree_number(entry + 1, BTREE_PAGE_NUMBER_BYTES);
     uint32_t leaves = c->on_miss == MISS_IS_NOTED ? MIN(c->scan_misses, (uint32_t)LEAVES_AHEAD_MAX) : LEAVES_AHEAD_MAX;
-    if (c->is_scanning && entry[0] == MAP_TREE_PAGE && peek(c, g, big_endian(entry + 1, 4), parent)) {
-        add_siblings(g, parent, page, leaves);
+    if (c->is_scanning && entry[0] == MAP_TREE_PAGE && peek(c, g, parent_page, parent)) {
+        add_siblings(g, parent, parent_page, page, leaves);
     }
 }
 

@@ -10,7 +10,7 @@
 
 #define APPLY_READ_ROWS_MAX    500             /* in one slice of a read */
 #define APPLY_LONG_SLICES      16              /* a read of more slices ends when its client leaves, not by a timeout */
-#define APPLY_READS_ACTIVE_MAX 64              /* large reads that advance together; further ones queue */
+#define APPLY_READS_ACTIVE_MAX 64              /* large reads that advance together, besides cold ones; others queue */
 #define APPLY_CHARGE_BYTES     65536           /* an answer is charged in steps of at least this size */
 #define APPLY_READS_QUEUED_MAX 65536           /* in all queues; reads of clients that have disconnected count too */
 #define APPLY_ROUND_US         UINT64_C(500)   /* then large reads yield to new messages */

@@ -95,16 +95,17 @@ static void start_reads(struct fetch_actor *a, uint64_t now_us)
 {
     struct step_queue *q = NULL;
     while (!extent_loader_is_full(a->loader) && (q = next_queue(a)) != NULL) {
-        struct job_step step = pop(q);
+        struct job_step step = q->items[q->first];
         if (step.at == 0 && step.job->deadline_us < now_us) {
-            respond(step.job);
+            respond(pop(q).job);
             continue;
         }
         step.is_duplicate = !extent_loader_start(a->loader, step.job->path, step.job->extents.items[step.at]);
         push(&a->in_flight, step);
-        if (!is_last(step)) {
-            step.at++;
-            push(q, step);
+        if (is_last(step)) {
+            (void)pop(q);
+        } else {
+            q->items[q->first].at++;
         }
     }
 }

@@ -6,8 +6,8 @@
  * Out   to that apply actor: APPLY_FETCHED, exactly once for each job
  *
  * It only loads pages into the kernel's cache, from which apply then reads them itself. So it cannot make a response
- * wrong. Jobs of the same urgency take turns, one read each. There is at most one job for
- * each read in progress and one for each group's entries.
+ * wrong. Jobs of the same urgency are served in order, so that few pages wait in the cache for the rest of their job.
+ * There is at most one job for each read in progress and one for each group's entries.
  */
 #ifndef HOLDFAST_FETCH_ACTOR_H
 #define HOLDFAST_FETCH_ACTOR_H
