@@ -498,7 +498,7 @@ static void run_round(struct apply_reads *r, struct kv *kv, uint64_t now_us)
 {
     struct pending_reads *queue = &r->active;
     struct pending_read *items = &queue->items[queue->first];
-    struct pending_read unfinished[APPLY_READS_ACTIVE_MAX];
+    struct pending_read unfinished[APPLY_READS_ACTIVE_MAX] = {0};
     size_t count = MIN(queue->count, ARRAY_COUNT(unfinished)), tried = 0, left = 0;
     uint64_t at_us = actor_stopwatch_us();
     uint64_t until_us = at_us + MAX(APPLY_ROUND_US, r->round_cut_us != 0 ? at_us - r->round_cut_us : 0);

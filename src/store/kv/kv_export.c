@@ -175,7 +175,10 @@ static void next_pass(struct kv_export *e)
 
 static enum err next_leaf(struct kv_export *e, uint64_t *read_bytes)
 {
+    const struct sweep *sweep = kv_image_sweep(e->snapshot);
+    uint64_t swept_before = sweep->read_bytes;
     enum err error = table_leaves_next(e->leaves, &e->leaf);
+    *read_bytes += sweep->read_bytes - swept_before; /* distant overflow pages */
     if (error == ERR_NOT_FOUND) {
         next_pass(e);
         return OK;
@@ -210,8 +213,7 @@ static enum err work(struct kv_export *e, struct result *pairs, uint64_t *read_b
 
 enum err kv_export_step(struct kv_export *e, struct result *pairs, uint64_t *read_bytes)
 {
-    const struct sweep *sweep = kv_image_sweep(e->snapshot);
-    uint64_t row_bytes = 0, swept_before = sweep->read_bytes;
+    uint64_t row_bytes = 0;
     ASSERT(e->pass != DONE);
     *read_bytes = 0;
     enum err error = db_execute(e->db, "BEGIN");
@@ -222,7 +224,6 @@ enum err kv_export_step(struct kv_export *e, struct result *pairs, uint64_t *rea
     if (error != OK) {
         return kv_image_error(e->snapshot, error == ERR_MALFORMED ? ERR_CORRUPT : error);
     }
-    *read_bytes = MAX(*read_bytes, sweep->read_bytes - swept_before); /* with distant overflow pages */
     kv_export_check(e);
     return OK;
 }
