@@ -33,11 +33,11 @@ struct pending_read {
     struct read_request *request;
     struct kv_read *read;   /* NULL: not begun */
     uint32_t slices;        /* done so far, up to APPLY_LONG_SLICES */
+    bool fetch_has_failed;  /* its last fetch_job has, so the next slice reads the disk itself and sees the error */
     uint64_t charged;       /* bytes of its result taken from answer_bytes */
     uint64_t held_since_us; /* as in struct parked_read */
     uint64_t job_number;    /* of its last fetch_job */
     uint64_t extents;       /* in all its jobs */
-    bool fetch_has_failed;  /* so the next slice reads from the disk itself, and SQLite sees the error */
     struct read_pace pace;
 };
 
