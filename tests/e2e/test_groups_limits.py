@@ -141,7 +141,7 @@ class Groups(unittest.TestCase):
             one.wait_log("a replica waits because the process may open no more files")
             one.client.put("z", "2")
         self.assertEqual(len(groups.at_rest(one, version).partitions), 2)
-        one.wait_log(f"connections={allowed - 14} ")
+        one.wait_log(f"connections={allowed - 15} ")
         self.assertEqual(one.client.range("z").kvs[0].value, b"2")
         cluster.stop()
 
