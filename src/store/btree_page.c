@@ -88,3 +88,17 @@ enum err btree_cell_read(const struct btree_page *page, size_t index, struct btr
     }
     return OK;
 }
+
+uint64_t btree_map_page(uint64_t page)
+{
+    ASSERT(page > 0);
+    return page < BTREE_MAP_FIRST_PAGE ? page : page - (page - BTREE_MAP_FIRST_PAGE) % (BTREE_MAP_ENTRIES + 1);
+}
+
+struct btree_map_entry btree_map_read(const uint8_t map[DB_PAGE_BYTES], uint64_t page)
+{
+    uint64_t map_page = btree_map_page(page);
+    ASSERT(page > map_page);
+    const uint8_t *entry = map + (page - map_page - 1) * BTREE_MAP_ENTRY_BYTES;
+    return (struct btree_map_entry){.role = entry[0], .parent = btree_number(entry + 1, BTREE_PAGE_NUMBER_BYTES)};
+}

@@ -29,6 +29,17 @@ struct btree_cell {
     uint64_t overflow_count;
 };
 
+/* A page of the pointer map has the type and the parent of each page up to the next one (section 1.8). */
+enum btree_role { BTREE_ROOT = 1, BTREE_FREE, BTREE_FIRST_OVERFLOW, BTREE_LATER_OVERFLOW, BTREE_CHILD };
+#define BTREE_MAP_FIRST_PAGE  2
+#define BTREE_MAP_ENTRY_BYTES 5
+#define BTREE_MAP_ENTRIES     (DB_PAGE_BYTES / BTREE_MAP_ENTRY_BYTES)
+
+struct btree_map_entry {
+    uint32_t role; /* an enum btree_role, unless the page is corrupt */
+    uint32_t parent;
+};
+
 uint32_t btree_number(const uint8_t *at, size_t size);
 /* Moves *at behind the number. */
 uint64_t btree_varint(const uint8_t **at);
@@ -36,5 +47,9 @@ uint64_t btree_varint(const uint8_t **at);
 MUST_USE enum err btree_page_read(const uint8_t *data, uint32_t number, struct btree_page *out);
 /* ERR_MALFORMED: the cell does not fit into the page. */
 MUST_USE enum err btree_cell_read(const struct btree_page *page, size_t index, struct btree_cell *out);
+/* The page of the pointer map that describes this page. Page 1 and the map's own pages have none, and get themselves. */
+uint64_t btree_map_page(uint64_t page);
+/* map: the contents of btree_map_page(page). */
+struct btree_map_entry btree_map_read(const uint8_t map[DB_PAGE_BYTES], uint64_t page);
 
 #endif

@@ -11,10 +11,6 @@
 #define LEAVES_AHEAD_MAX    32
 #define GUESSED_EXTENTS_MAX (LEAVES_AHEAD_MAX + 4)
 
-/* A pointer map page has the type and the parent of each page up to the next one. */
-enum { MAP_FIRST_PAGE = 2, MAP_ENTRY_BYTES = 5, MAP_ENTRIES = DB_PAGE_BYTES / MAP_ENTRY_BYTES };
-enum { MAP_FIRST_OVERFLOW = 3, MAP_LATER_OVERFLOW = 4, MAP_TREE_PAGE = 5 };
-
 /* What to fetch for one miss. The first extent has the page that was missed. */
 struct guess {
     struct extent items[GUESSED_EXTENTS_MAX];
@@ -75,23 +71,16 @@ static bool peek(struct cold_reads *c, struct guess *g, uint64_t page, uint8_t *
     return rc == SQLITE_OK;
 }
 
-static const uint8_t *map_entry(const uint8_t *map, uint64_t map_page, uint64_t page)
-{
-    ASSERT(page > map_page && page <= map_page + MAP_ENTRIES);
-    return map + (page - map_page - 1) * MAP_ENTRY_BYTES;
-}
-
 static void add_overflow(struct guess *g, const uint8_t *map, uint64_t map_page, uint64_t page)
 {
-    bool is_in_tree = map_entry(map, map_page, page)[0] == MAP_TREE_PAGE;
+    bool is_in_tree = btree_map_read(map, page).role == BTREE_CHILD;
     uint64_t first = is_in_tree ? page - MIN(page - map_page - 1, (uint64_t)OVERFLOW_NEAR) : page;
-    uint64_t last = MIN(page + (is_in_tree ? OVERFLOW_NEAR : OVERFLOW_AHEAD), map_page + MAP_ENTRIES);
+    uint64_t last = MIN(page + (is_in_tree ? OVERFLOW_NEAR : OVERFLOW_AHEAD), map_page + BTREE_MAP_ENTRIES);
     uint64_t chain_end = page;
     for (uint64_t other = first; other <= last; other++) {
-        const uint8_t *entry = map_entry(map, map_page, other);
-        uint64_t parent = btree_number(entry + 1, BTREE_PAGE_NUMBER_BYTES);
-        if ((entry[0] == MAP_FIRST_OVERFLOW && parent == page) ||
-            (entry[0] == MAP_LATER_OVERFLOW && parent == chain_end)) {
+        const struct btree_map_entry entry = btree_map_read(map, other);
+        if ((entry.role == BTREE_FIRST_OVERFLOW && entry.parent == page) ||
+            (entry.role == BTREE_LATER_OVERFLOW && entry.parent == chain_end)) {
             add_page(g, other);
             chain_end = other;
         }
@@ -121,17 +110,16 @@ static void add_siblings(struct guess *g, const uint8_t *data, uint32_t number, 
 static void add_related(struct cold_reads *c, struct guess *g, uint64_t page)
 {
     uint8_t map[DB_PAGE_BYTES], parent[BTREE_BUFFER_BYTES] = {0};
-    uint64_t map_page = page < MAP_FIRST_PAGE ? page : page - (page - MAP_FIRST_PAGE) % (MAP_ENTRIES + 1);
+    uint64_t map_page = btree_map_page(page);
     if (map_page == page || !peek(c, g, map_page, map)) {
         return;
     }
     add_overflow(g, map, map_page, page);
 
-    const uint8_t *entry = map_entry(map, map_page, page);
-    uint32_t parent_page = btree_number(entry + 1, BTREE_PAGE_NUMBER_BYTES);
+    const struct btree_map_entry entry = btree_map_read(map, page);
     uint32_t leaves = c->on_miss == MISS_IS_NOTED ? MIN(c->scan_misses, (uint32_t)LEAVES_AHEAD_MAX) : LEAVES_AHEAD_MAX;
-    if (c->is_scanning && entry[0] == MAP_TREE_PAGE && peek(c, g, parent_page, parent)) {
-        add_siblings(g, parent, parent_page, page, leaves);
+    if (c->is_scanning && entry.role == BTREE_CHILD && peek(c, g, entry.parent, parent)) {
+        add_siblings(g, parent, entry.parent, page, leaves);
     }
 }
 

@@ -6,12 +6,11 @@
 
 #include <string.h>
 
-enum { MAP_FIRST_PAGE = 2, MAP_ENTRY_BYTES = 5, MAP_ENTRIES = DB_PAGE_BYTES / MAP_ENTRY_BYTES };
-enum map_type { MAP_ROOT = 1, MAP_FREE, MAP_FIRST_OVERFLOW, MAP_LATER_OVERFLOW, MAP_TREE_PAGE };
 enum { FREE_BLOCK_BYTES_MIN = 4, HEADER_RESERVED_AT = 20, HEADER_LAST_ROOT_AT = 52 };
 
 #define LOCK_PAGE ((1U << 30) / DB_PAGE_BYTES + 1) /* SQLite never uses it */
-_Static_assert((LOCK_PAGE - MAP_FIRST_PAGE) % (MAP_ENTRIES + 1) != 0, "it displaces no page of the pointer map");
+_Static_assert((LOCK_PAGE - BTREE_MAP_FIRST_PAGE) % (BTREE_MAP_ENTRIES + 1) != 0,
+               "it displaces no page of the pointer map");
 
 static uint64_t hash_of(uint32_t page, uint32_t type, uint32_t parent)
 {
@@ -63,27 +62,27 @@ static bool add_tree_page(struct page_audit *a, const uint8_t *bytes)
             (i > 0 && !page.is_index && (int64_t)cell.row_id <= row_id_before)) {
             return false;
         }
-        a->balance -= page.is_leaf ? 0 : hash_of(cell.child, MAP_TREE_PAGE, a->page_count);
-        a->balance -= cell.overflow_count == 0 ? 0 : hash_of(cell.overflow_page, MAP_FIRST_OVERFLOW, a->page_count);
+        a->balance -= page.is_leaf ? 0 : hash_of(cell.child, BTREE_CHILD, a->page_count);
+        a->balance -= cell.overflow_count == 0 ? 0 : hash_of(cell.overflow_page, BTREE_FIRST_OVERFLOW, a->page_count);
         a->overflow_balance += cell.overflow_count;
     }
-    a->balance -= page.is_leaf ? 0 : hash_of(page.right_child, MAP_TREE_PAGE, a->page_count);
+    a->balance -= page.is_leaf ? 0 : hash_of(page.right_child, BTREE_CHILD, a->page_count);
     return claim_free_blocks(&page, used, &claimed) && page.content_at + claimed + page.fragment_bytes == DB_PAGE_BYTES;
 }
 
-static bool add_mapped_page(struct page_audit *a, const uint8_t *page, const uint8_t *entry)
+static bool add_mapped_page(struct page_audit *a, const uint8_t *page)
 {
-    uint32_t parent = btree_number(entry + 1, BTREE_PAGE_NUMBER_BYTES);
-    if (entry[0] == MAP_FREE) {
+    const struct btree_map_entry entry = btree_map_read(a->map, a->page_count);
+    if (entry.role == BTREE_FREE) {
         a->free_count++;
-        return parent == 0;
+        return entry.parent == 0;
     }
-    a->balance += hash_of(a->page_count, entry[0], parent);
-    if (entry[0] != MAP_FIRST_OVERFLOW && entry[0] != MAP_LATER_OVERFLOW) {
+    a->balance += hash_of(a->page_count, entry.role, entry.parent);
+    if (entry.role != BTREE_FIRST_OVERFLOW && entry.role != BTREE_LATER_OVERFLOW) {
         return add_tree_page(a, page);
     }
     uint32_t next = btree_number(page, BTREE_PAGE_NUMBER_BYTES);
-    a->balance -= next == 0 ? 0 : hash_of(next, MAP_LATER_OVERFLOW, a->page_count);
+    a->balance -= next == 0 ? 0 : hash_of(next, BTREE_LATER_OVERFLOW, a->page_count);
     a->overflow_balance--;
     return true;
 }
@@ -99,15 +98,14 @@ void page_audit_add(struct page_audit *a, const uint8_t page[DB_PAGE_BYTES])
         a->has_failed = a->last_root == 0 || page[HEADER_RESERVED_AT] != 0 || !add_tree_page(a, page);
         return;
     }
-    size_t position = (number - MAP_FIRST_PAGE) % (MAP_ENTRIES + 1);
-    if (position == 0) {
+    if (btree_map_page(number) == number) {
         memcpy(a->map, page, DB_PAGE_BYTES);
     } else {
-        a->has_failed = !add_mapped_page(a, page, a->map + (position - 1) * MAP_ENTRY_BYTES);
+        a->has_failed = !add_mapped_page(a, page);
     }
 }
 
-enum err page_audit_finish(struct page_audit *a, struct db *db, bool *is_sound)
+enum err page_audit_finish(struct page_audit *a, struct db *db, bool *is_intact)
 {
     sqlite3_stmt *roots = NULL;
     int64_t page_count = 0, free_count = 0;
@@ -116,7 +114,7 @@ enum err page_audit_finish(struct page_audit *a, struct db *db, bool *is_sound)
     enum err error = db_prepare(db, "SELECT rootpage FROM sqlite_schema WHERE rootpage > 0", &roots);
     while (error == OK && (error = db_step(db, roots, &row)) == OK && row) {
         uint32_t root = (uint32_t)sqlite3_column_int64(roots, 0);
-        a->balance -= hash_of(root, MAP_ROOT, 0);
+        a->balance -= hash_of(root, BTREE_ROOT, 0);
         last_root = MAX(last_root, root);
     }
     db_done(roots);
@@ -126,7 +124,7 @@ enum err page_audit_finish(struct page_audit *a, struct db *db, bool *is_sound)
     if (error == OK) {
         error = db_number(db, "PRAGMA freelist_count", &free_count);
     }
-    *is_sound = error == OK && !a->has_failed && a->balance == 0 && a->overflow_balance == 0 &&
-                a->last_root == last_root && a->page_count == page_count && a->free_count == (uint64_t)free_count;
+    *is_intact = error == OK && !a->has_failed && a->balance == 0 && a->overflow_balance == 0 &&
+                 a->last_root == last_root && a->page_count == page_count && a->free_count == (uint64_t)free_count;
     return error;
 }

@@ -489,22 +489,22 @@ static enum err check_leaves(struct kv_scan *s, uint64_t *bytes)
 
 /* Whether the audit and phase 3 have together shown all that SQLite's check would. Phase 3 does not search the rows of
  * `leases`, so it would miss a wrong row id in an inner page there. */
-static enum err check_audit(struct kv_scan *s, bool *is_sound)
+static enum err check_audit(struct kv_scan *s, bool *is_intact)
 {
-    *is_sound = false;
+    *is_intact = false;
     if (s->audit == NULL || !s->by_sums || s->file_bytes <= KV_STRUCTURE_SLOW_BYTES) {
         return OK;
     }
-    enum err error = page_audit_finish(s->audit, s->db, is_sound);
+    enum err error = page_audit_finish(s->audit, s->db, is_intact);
     return error == OK ? db_check_structure(s->db, "leases") : error;
 }
 
 /* This comes last, because it reads in no useful order, and the kernel has cached a small file by now. */
 static enum err check_whole_file(struct kv_scan *s, uint64_t *bytes)
 {
-    bool is_sound = false;
-    enum err error = check_audit(s, &is_sound);
-    if (error != OK || is_sound || s->file_bytes > s->structure_bytes_max) {
+    bool is_intact = false;
+    enum err error = check_audit(s, &is_intact);
+    if (error != OK || is_intact || s->file_bytes > s->structure_bytes_max) {
         return error != OK ? error : ERR_NOT_FOUND;
     }
     *bytes += s->file_bytes;

@@ -292,18 +292,18 @@ static bool passes_audit(const struct fixture *f, const struct bytes *file, bool
     struct problem problem;
     struct page_audit audit = {0};
     char path[2 * TEST_PATH_MAX];
-    bool is_sound = false;
+    bool is_intact = false;
     test_file_write(f->directory, "group-0/kv-0.db", bytes_view(file));
     for (size_t at = 0; at < file->size; at += PAGE) {
         page_audit_add(&audit, file->data + at);
     }
     (void)snprintf(path, sizeof(path), "%s/group-0/kv-0.db", f->directory);
-    is_sound = kv_connect(&db, path, "kv.db", 1024, &problem) == OK &&
-               page_audit_finish(&audit, &db, &is_sound) == OK && is_sound &&
-               db_check_structure(&db, "sqlite_schema") == OK;
-    *sqlite_agrees = is_sound && db_check_structure(&db, NULL) == OK;
+    is_intact = kv_connect(&db, path, "kv.db", 1024, &problem) == OK &&
+                page_audit_finish(&audit, &db, &is_intact) == OK && is_intact &&
+                db_check_structure(&db, "sqlite_schema") == OK;
+    *sqlite_agrees = is_intact && db_check_structure(&db, NULL) == OK;
     db_close(&db);
-    return is_sound;
+    return is_intact;
 }
 
 /* The flips hit page headers, the first cell pointers, links between overflow pages and the pointer map. */
@@ -322,9 +322,9 @@ static void the_audit_finds_what_sqlite_finds(void)
         size_t at = i % 8 == 0 ? PAGE + random_below(&random, 5 * page) : page * PAGE + random_below(&random, 14);
         uint8_t bit = (uint8_t)(1U << random_below(&random, 8));
         file.data[at] ^= bit;
-        bool is_sound = passes_audit(&f, &file, &sqlite_agrees);
-        CU_ASSERT(!is_sound || sqlite_agrees);
-        found += !is_sound;
+        bool is_intact = passes_audit(&f, &file, &sqlite_agrees);
+        CU_ASSERT(!is_intact || sqlite_agrees);
+        found += !is_intact;
         file.data[at] ^= bit;
     }
     CU_ASSERT(found > 100);
