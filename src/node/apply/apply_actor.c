@@ -364,8 +364,25 @@ static bool has_backlog(const struct apply_actor *a)
     return a->block_count > 0 && !cold_entries_hold(&a->cold, kv_applied_index(a->kv) + 1);
 }
 
-/* Apply entries until none is left, the overlay is full, the pace calls for a pause, pages are missing, or the turn is
- * over. */
+/* Whether the next entry, which has this index, must wait for the pace, for space in the overlay or for its pages. */
+static bool must_pause(struct apply_actor *a, uint64_t index, uint64_t now_us)
+{
+    if (now_us < apply_pace_due_us(&a->pace, a->blocks[a->block_first].arrived_us)) {
+        return true;
+    }
+    if (make_room(a)) {
+        return lacks_pages(a, index);
+    }
+    seal_if_due(a, now_us);
+    if (!a->overlay_full_logged && !kv_awaits_flush(a->kv)) {
+        log_event(LOG_WARNING, "apply waits", "reason=\"kv.db does not keep up with the log\" applied=%" PRIu64,
+                  kv_applied_index(a->kv));
+        a->overlay_full_logged = true;
+    }
+    return true;
+}
+
+/* Apply entries until none is left, one must pause, or the turn is over. */
 static void apply_waiting(struct apply_actor *a, uint64_t now_us)
 {
     uint64_t begun_us = actor_stopwatch_us();
@@ -378,22 +395,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
         }
         struct apply_entries *block = a->blocks[a->block_first].message;
         while (a->entry_at < block->entries->count) {
-            if (now_us < apply_pace_due_us(&a->pace, a->blocks[a->block_first].arrived_us)) {
-                watch_sender_flush(&a->watchers, a->kv);
-                return;
-            }
-            if (!make_room(a)) {
-                seal_if_due(a, now_us);
-                if (!a->overlay_full_logged && !kv_awaits_flush(a->kv)) {
-                    log_event(LOG_WARNING, "apply waits",
-                              "reason=\"kv.db does not keep up with the log\" applied=%" PRIu64,
-                              kv_applied_index(a->kv));
-                    a->overlay_full_logged = true;
-                }
-                watch_sender_flush(&a->watchers, a->kv);
-                return;
-            }
-            if (lacks_pages(a, block->entries->items[a->entry_at].index)) {
+            if (must_pause(a, block->entries->items[a->entry_at].index, now_us)) {
                 watch_sender_flush(&a->watchers, a->kv);
                 return;
             }

@@ -533,6 +533,7 @@ void reads_work(struct apply_reads *r, struct kv *kv, uint64_t now_us)
     queue->count = left;
     if (left == 0) {
         queue->first = 0;
+        r->round_cut_us = 0;
     } else {
         run_round(r, kv, now_us);
     }

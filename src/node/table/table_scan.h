@@ -38,7 +38,7 @@ struct table_scan {
     struct kv_scan *live;
     struct kv_scrub_progress progress; /* of the image */
     bool is_suspect;                   /* the live scan follows a suspicion */
-    bool fast;                         /* the scan under way is fast, or else the next one will be */
+    bool fast;                         /* the running scan is fast, or else the next one will be */
     uint64_t next_us;                  /* of the next slice or scan */
     uint64_t told_us;
 };
