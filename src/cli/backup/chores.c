@@ -178,6 +178,7 @@ static void take_success(struct chores *c)
     if (c->kind == CHORE_SURVEY) {
         end_survey(c, same_chain);
     } else if (c->kind == CHORE_COPY) {
+        c->broken_exports = 0;
         end_copy(c, same_chain);
     } else if (c->kind == CHORE_PRUNE) {
         c->wants_prune = false;
@@ -191,6 +192,7 @@ static void take_failure(struct chores *c, enum err error)
 {
     c->wants_copy = c->wants_copy || (c->kind == CHORE_VERIFY && error == ERR_CORRUPT);
     c->copies_hurry = c->copies_hurry || (c->kind == CHORE_COPY && error == ERR_COMPACTED);
+    c->broken_exports += c->kind == CHORE_COPY && error == ERR_STOPPED;
     c->pause_ms[c->kind] = MIN(MAX(2 * c->pause_ms[c->kind], RETRY_MS_MIN), RETRY_MS_MAX);
 }
 
@@ -201,9 +203,6 @@ static void end_job(struct chores *c, enum err error, const struct problem *prob
         take_success(c);
     } else {
         take_failure(c, error);
-    }
-    if (c->kind == CHORE_COPY) {
-        c->broken_exports = error == OK ? 0 : c->broken_exports + (error == ERR_STOPPED);
     }
     c->ended_ms[c->kind] = grpc_channel_clock_ms();
     buffer_free(&c->copy_order.state);

@@ -321,7 +321,8 @@ static bool scan_suffices(struct backup *b)
            number_of(b, "SELECT lacks_checksums FROM meta", &lacks_checksums) == OK && lacks_checksums == 0;
 }
 
-static enum err check_content(struct backup *b, struct problem *problem)
+/* is_thorough: also run the checks that read in no useful order. */
+static enum err check_content(struct backup *b, bool is_thorough, struct problem *problem)
 {
     static const struct {
         const char *sql, *words;
@@ -335,14 +336,13 @@ static enum err check_content(struct backup *b, struct problem *problem)
          "changes newer than its revision", false},
     };
     char found[256] = "";
-    bool checks_all = !scan_suffices(b);
-    enum err error = checks_all ? text_of(b, "PRAGMA integrity_check(1)", found, sizeof(found)) : OK;
-    if (error == OK && checks_all && strcmp(found, "ok") != 0) {
+    enum err error = is_thorough ? text_of(b, "PRAGMA integrity_check(1)", found, sizeof(found)) : OK;
+    if (error == OK && is_thorough && strcmp(found, "ok") != 0) {
         error = ERR_CORRUPT;
     }
     for (size_t i = 0; error == OK && i < ARRAY_COUNT(checks); i++) {
         uint64_t count = 0;
-        error = checks_all || !checks[i].is_slow ? number_of(b, checks[i].sql, &count) : OK;
+        error = is_thorough || !checks[i].is_slow ? number_of(b, checks[i].sql, &count) : OK;
         if (error == OK && count > 0) {
             problem_set(problem, "%s is damaged: it has %s (%" PRIu64 ")", b->path, checks[i].words, count);
             return ERR_CORRUPT;
@@ -423,8 +423,9 @@ static enum err open_and_check(struct backup *b, const char *path, struct proble
     if (error != OK) {
         return error;
     }
+    bool scan_checks_structure = checks_all && scan_suffices(b);
     if (checks_all) {
-        error = check_content(b, problem);
+        error = check_content(b, !scan_checks_structure, problem);
         if (error != OK) {
             return error;
         }
@@ -434,7 +435,7 @@ static enum err open_and_check(struct backup *b, const char *path, struct proble
         problem_set(problem, "%s is damaged: %s", b->path, sqlite3_errmsg(b->db.handle));
         return error;
     }
-    return checks_all ? scan_rows(b, scan_suffices(b), problem) : OK;
+    return checks_all ? scan_rows(b, scan_checks_structure, problem) : OK;
 }
 
 static enum err open_backup(const char *path, bool own, struct backup **out, struct problem *problem)
