@@ -18,6 +18,9 @@
 #define WRITE_BYTES    ((size_t)1 << 20)
 #define READ_BYTES_MAX ((size_t)1 << 20)
 #define RUNS_IN_MEMORY 512 /* so many read buffers fit into memory_bytes */
+#define BUFFERS_AHEAD  2   /* of each run, in the page cache, so that the disk works while the merge does */
+/* Linux silently cuts a larger request to read ahead, down to the limits of the device. */
+#define READ_AHEAD_BYTES_MAX (UINT64_C(128) << 10)
 
 struct header {
     uint32_t key_size, value_size;
@@ -25,6 +28,7 @@ struct header {
 
 struct run {
     uint64_t offset, end; /* the part of the file that is not read yet */
+    uint64_t ahead;       /* the kernel was asked to read up to here */
     struct buffer bytes;
     size_t at; /* in `bytes` */
 
@@ -139,6 +143,17 @@ static void run_file_free(struct run_file *f)
 
 /* ---- merging runs ---------------------------------------------------------------------------------- */
 
+static void read_ahead(const struct run_file *f, struct run *r)
+{
+    uint64_t until = MIN(r->offset + BUFFERS_AHEAD * f->read_bytes, r->end);
+    r->ahead = MAX(r->ahead, r->offset);
+    while (r->ahead < until) {
+        uint64_t size = MIN(until - r->ahead, READ_AHEAD_BYTES_MAX);
+        (void)posix_fadvise(f->fd, (off_t)r->ahead, (off_t)size, POSIX_FADV_WILLNEED);
+        r->ahead += size;
+    }
+}
+
 static enum err refill(const struct run_file *f, struct run *r)
 {
     size_t size = MIN(r->end - r->offset, f->read_bytes);
@@ -149,10 +164,7 @@ static enum err refill(const struct run_file *f, struct run *r)
     uint64_t behind = r->offset - MIN(r->offset, (uint64_t)getpagesize()); /* only whole pages are dropped */
     r->offset += size;
     (void)posix_fadvise(f->fd, (off_t)behind, (off_t)(r->offset - behind), POSIX_FADV_DONTNEED);
-    if (r->offset < r->end) {
-        (void)posix_fadvise(f->fd, (off_t)r->offset, (off_t)MIN(r->end - r->offset, f->read_bytes),
-                            POSIX_FADV_WILLNEED);
-    }
+    read_ahead(f, r);
     return OK;
 }
 
@@ -296,6 +308,8 @@ static enum err next_of_memory(struct sorter *s, struct view *key, struct view *
 
 /* ---- the whole ------------------------------------------------------------------------------------- */
 
+/* An eviction waits for the writeback that the one before has started. So a run from memory is evicted only at its end,
+ * and the disk writes it while the next items are added. */
 static enum err write_run(struct sorter *s, struct run_file *to,
                           enum err (*next)(struct sorter *s, struct view *key, struct view *value))
 {
@@ -303,7 +317,7 @@ static enum err write_run(struct sorter *s, struct run_file *to,
     enum err error = begin_run(to, s->settings.folder);
     for (uint64_t evicted = to->bytes; error == OK && (error = next(s, &key, &value)) == OK;) {
         error = write_item(to, key, value);
-        if (error == OK && to->bytes - evicted >= HOST_EVICT_BYTES) {
+        if (error == OK && to->bytes - evicted > s->settings.memory_bytes) {
             evicted = to->bytes;
             error = host_file_evict(to->fd);
         }
