@@ -26,6 +26,8 @@
 /* ---- a backup file ------------------------------------------------------------------------------- */
 
 #define BACKUP_NAMES_MAX 1023
+/* A restore keeps larger files out of the page cache, because a drill or an undo may run beside a node. */
+#define RESTORE_CACHED_BYTES_MAX (UINT64_C(256) << 20)
 
 struct backup_facts {
     uint64_t bytes;           /* of the database, without the digest */

@@ -6,6 +6,7 @@
 #include "vfs_file.h"
 
 #include "host_files.h"
+#include "read_hook.h"
 
 #include <errno.h>
 #include <sqlite3.h>
@@ -177,6 +178,12 @@ enum err vfs_file_truncate(struct vfs_file *file, uint64_t size)
 enum err vfs_file_sync(struct vfs_file *file)
 {
     return vfs_error(file->methods->pMethods->xSync(file->methods, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY));
+}
+
+enum err vfs_file_evict(struct vfs_file *file)
+{
+    int fd = read_hook_descriptor(file->methods);
+    return fd < 0 ? OK : host_file_evict(fd);
 }
 
 enum err vfs_file_exists(const char *path, bool *out)

@@ -45,6 +45,8 @@ MUST_USE enum err vfs_file_rewrite(const char *path);
 MUST_USE enum err vfs_file_store(const char *path, struct view bytes);
 /* fdatasync. ERR_IO */
 MUST_USE enum err vfs_file_sync(struct vfs_file *file);
+/* As host_file_evict. It does nothing before read_hook_install, or in the simulator. */
+MUST_USE enum err vfs_file_evict(struct vfs_file *file);
 
 /* Seconds since 1970, by the clock of the VFS. */
 uint64_t vfs_time_s(void);

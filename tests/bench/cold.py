@@ -283,17 +283,17 @@ class Run:
         return self.maintain("verify", lambda node: [e2e.HOLDFASTCTL, "backup", "verify", "-f", node.config_path])
 
     def restore(self) -> Row:
-        """On a new machine of the same kind."""
+        """Into another directory on the leader's disk."""
         if not self.has_backup:
             return {"duration (s)": "no backup"}
-        with contextlib.ExitStack() as stack:
-            machine, node = Machine(stack, self.system.image, self.case.memory_mib), e2e.Node(self.system.cluster, "restored")
-            machine.store.unlink()
-            machine.disk.evict()
-            machine.disk.limit(self.system.speed)
-            machine.host(node)
-            self.configure(node, [node])
-            return self.watch("restore", [*machine.words, e2e.HOLDFASTCTL, "backup", "restore", "-f", node.config_path], [machine])
+        restored = e2e.Node(self.system.cluster, "restored")
+
+        def command(node: e2e.Node) -> list[str]:
+            restored.data_dir = f"{node.data_dir}-restored"
+            self.configure(restored, [restored])
+            return [e2e.HOLDFASTCTL, "backup", "restore", "-f", restored.config_path]
+
+        return self.maintain("restore", command)
 
 
 @contextlib.contextmanager

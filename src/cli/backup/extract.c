@@ -155,13 +155,14 @@ static void begin_phase(struct extraction *x, const char *what)
     x->phase = (struct progress){.what = what, .bytes_per_second = x->progress.bytes_per_second * REREAD_SPEEDUP};
 }
 
-/* A paced extraction runs beside a node, which has better use for the page cache. Others read the file again soon. */
+/* A paced extraction always runs beside a node, which has better use for the page cache. */
 static void count_bytes(void *context, uint64_t bytes)
 {
     struct extraction *x = context;
     progress_add(&x->phase, bytes);
     x->cached_bytes += bytes;
-    if (x->order->paced && x->cached_bytes >= HOST_EVICT_BYTES && x->evict_error == OK) {
+    bool spares_cache = x->order->paced || x->progress.bytes > RESTORE_CACHED_BYTES_MAX;
+    if (spares_cache && x->cached_bytes >= HOST_EVICT_BYTES && x->evict_error == OK) {
         x->cached_bytes = 0;
         x->evict_error = scratch_evict();
     }

@@ -34,9 +34,21 @@
 
 /* ---- the table ----------------------------------------------------------------------------------- */
 
+struct table_copy {
+    struct vfs_file *from, *to;
+    uint64_t evict_at; /* the offset after which both files leave the page cache next */
+};
+
 static enum err write_piece(void *context, uint64_t offset, struct view bytes)
 {
-    return vfs_file_write(context, offset, bytes.data, bytes.size);
+    struct table_copy *copy = context;
+    enum err error = vfs_file_write(copy->to, offset, bytes.data, bytes.size);
+    if (error != OK || offset < copy->evict_at) {
+        return error;
+    }
+    copy->evict_at = offset + HOST_EVICT_BYTES;
+    error = vfs_file_evict(copy->from);
+    return error == OK ? vfs_file_evict(copy->to) : error;
 }
 
 /* As backup_read_all. ERR_CHECKSUM: the file has changed since it was checked. */
@@ -49,7 +61,7 @@ static enum err read_unchanged(const struct backup *b, backup_piece_fn *piece, v
 
 static enum err copy_table(const struct backup *b, const char *data_dir)
 {
-    struct vfs_file *file = NULL;
+    struct table_copy copy = {.from = b->file, .evict_at = RESTORE_CACHED_BYTES_MAX};
     char *path = NULL;
     char *folder = NULL;
     enum err error = vfs_path(data_dir, "group-0", &folder);
@@ -64,17 +76,17 @@ static enum err copy_table(const struct backup *b, const char *data_dir)
     if (error != OK) {
         goto out;
     }
-    error = vfs_file_open_write(path, &file);
+    error = vfs_file_open_write(path, &copy.to);
     if (error != OK) {
         goto out;
     }
-    error = read_unchanged(b, write_piece, file);
+    error = read_unchanged(b, write_piece, &copy);
     if (error != OK) {
         goto out;
     }
-    error = vfs_file_sync(file);
+    error = vfs_file_sync(copy.to);
 out:
-    vfs_file_close(&file); /* before SQLite opens it (trap 57) */
+    vfs_file_close(&copy.to); /* before SQLite opens it (trap 57) */
     mem_free(path);
     mem_free(folder);
     return error;
