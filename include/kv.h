@@ -108,8 +108,8 @@ struct kv_read *kv_read_start(struct kv *kv, struct query **query);
  * error. */
 MUST_USE enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bool *done);
 /* Like kv_read_step, but it does not wait for the disk. ERR_COLD: the caller owns *missing, and should step again when
- * those pages are cached. */
-MUST_USE enum err kv_read_try(struct kv *kv, struct kv_read *read, uint64_t rows_max, bool *done,
+ * those pages are cached. After its first miss, it looks ahead until it has about misses_wanted extents. */
+MUST_USE enum err kv_read_try(struct kv *kv, struct kv_read *read, uint64_t rows_max, size_t misses_wanted, bool *done,
                               struct extents *missing);
 /*
  * A range whose answer is too large to be held at once is returned in parts, all as of its first revision. kv_read_step

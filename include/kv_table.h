@@ -229,11 +229,12 @@ bool kv_reader_is_open(const struct kv_reader *r);
 MUST_USE enum err kv_reader_mark_damaged(const struct kv_reader *r, const char **reason);
 /* Sets how the following reads treat uncached pages, and returns the previous setting. */
 enum on_miss kv_reader_on_miss(struct kv_reader *r, enum on_miss on_miss);
-/* Like kv_reader_on_miss with MISS_IS_NOTED. waits: how often the same query has waited for the disk before. */
-void kv_reader_begin_attempt(struct kv_reader *r, uint32_t waits);
+/* Like kv_reader_on_miss with MISS_IS_NOTED. waits: how often the same query has waited for the disk before.
+ * misses_wanted: the extents that are enough for this attempt; SIZE_MAX: as many as the reader can note. */
+void kv_reader_begin_attempt(struct kv_reader *r, uint32_t waits, size_t misses_wanted);
 /* Returns to MISS_WAITS. The caller owns the extents, which are empty if no read has missed. */
 struct extents kv_reader_end_attempt(struct kv_reader *r);
-/* Whether the attempt has noted any miss, and as many as it can. */
+/* Whether the attempt has noted any miss, and whether it should stop looking for more. */
 bool kv_reader_has_missed(const struct kv_reader *r);
 bool kv_reader_has_enough_misses(const struct kv_reader *r);
 /* Whether reads have missed the cache lately. */

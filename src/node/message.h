@@ -1232,7 +1232,7 @@ enum fetch_urgency { FETCH_FOR_ENTRIES, FETCH_FOR_SHORT_READ, FETCH_FOR_LONG_REA
 struct fetch_job {
     struct msg base;
     enum fetch_urgency urgency;
-    uint64_t number;      /* identifies the read that waits */
+    uint64_t number;      /* identifies the read that waits; 0: none */
     uint64_t deadline_us; /* do not begin after this time */
     char *path;
     struct extents extents;

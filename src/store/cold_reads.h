@@ -23,12 +23,13 @@
 #endif
 #define COLD_NOTED_BYTES_MAX (UINT64_C(2) << 20) /* so that fetched pages are still cached when they are used */
 
-/* A zeroed struct is ready for use. The owner of the connection sets the first four fields. */
+/* A zeroed struct is ready for use. The owner of the connection sets the first five fields. */
 struct cold_reads {
     bool is_enabled;
     enum on_miss on_miss;
     bool is_scanning;     /* SQLite is stepping from one row to the next */
     uint32_t scan_misses; /* so far, of a scan with MISS_IS_NOTED; a longer scan reads further ahead */
+    size_t misses_wanted; /* with MISS_IS_NOTED: looking ahead ends once so many extents are noted */
 
     struct extents noted;
     uint64_t misses; /* extents that were noted or fetched */

@@ -246,6 +246,11 @@ static void cold_lists(struct cluster *c)
     read_beside_others(c, 32, 40);
 }
 
+static void cold_list_alone(struct cluster *c)
+{
+    read_beside_others(c, 1, 400);
+}
+
 static void cold_compares(struct cluster *c)
 {
     fill_store(c, 0);
@@ -255,6 +260,7 @@ static void cold_compares(struct cluster *c)
 const struct scenario scenarios_cold[] = {
     {"cold_gets", 3, 3, 3, POLICY_HEAL_NEVER, 1000, 0, false, prepare_one_group, cold_gets},
     {"cold_lists", 3, 3, 3, POLICY_HEAL_NEVER, 1000, 0, false, prepare_one_group, cold_lists},
+    {"cold_list_alone", 3, 3, 3, POLICY_HEAL_NEVER, 1000, 0, false, prepare_one_group, cold_list_alone},
     {"cold_compares", 3, 3, 3, POLICY_HEAL_NEVER, 1000, 0, false, prepare_one_group, cold_compares},
     {"cold_lists_with_partitions", 3, 3, 3, POLICY_HEAL_NEVER, 1000, 0, false, prepare_partitions, cold_lists},
 };

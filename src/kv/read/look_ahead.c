@@ -148,7 +148,7 @@ size_t kv_look_ahead(struct kv *kv, const struct entry *const *entries, size_t c
                      struct extents *missing)
 {
     size_t cached = 0;
-    kv_reader_begin_attempt(kv->reader, 0);
+    kv_reader_begin_attempt(kv->reader, 0, SIZE_MAX);
     for (size_t i = 0; i < count && !kv_reader_has_enough_misses(kv->reader); i++) {
         look_at_entry(kv, entries[i], entries[i]->origin == origin);
         cached += !kv_reader_has_missed(kv->reader);

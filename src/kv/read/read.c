@@ -378,16 +378,19 @@ enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bo
     return error;
 }
 
-enum err kv_read_try(struct kv *kv, struct kv_read *read, uint64_t rows_max, bool *done, struct extents *missing)
+enum err kv_read_try(struct kv *kv, struct kv_read *read, uint64_t rows_max, size_t misses_wanted, bool *done,
+                     struct extents *missing)
 {
     if (read->query->kind == QUERY_TRANSFER || read->futile_attempts == FUTILE_ATTEMPTS_MAX) {
         read->futile_attempts = 0;
         return kv_read_step(kv, read, rows_max, done);
     }
-    kv_reader_begin_attempt(kv->reader, read->cold_attempts);
+    /* A transaction looks at all its operations only a few times, so it cannot leave misses for later. */
+    bool looks_at_txn = read->query->kind == QUERY_TXN && read->cold_attempts < TXN_LOOKS_MAX;
+    kv_reader_begin_attempt(kv->reader, read->cold_attempts, looks_at_txn ? SIZE_MAX : misses_wanted);
     enum err error = kv_read_step(kv, read, rows_max, done);
     if (error == ERR_COLD) {
-        if (read->txn != NULL && read->cold_attempts < TXN_LOOKS_MAX && ranges_have_txn(kv, read->txn->body)) {
+        if (looks_at_txn && read->txn != NULL && ranges_have_txn(kv, read->txn->body)) {
             look_ahead_txn(kv, read->txn->body, true);
         }
         read->cold_attempts++;

@@ -11,6 +11,8 @@
 #define APPLY_READ_ROWS_MAX    500             /* in one slice of a read */
 #define APPLY_LONG_SLICES      16              /* a read of more slices ends when its client leaves, not by a timeout */
 #define APPLY_READS_ACTIVE_MAX 64              /* large reads that advance together, besides cold ones; others queue */
+#define APPLY_MISSES_AHEAD     32              /* all cold reads together look this far ahead ... */
+#define APPLY_MISSES_AHEAD_MIN 2               /* ... but each at least this far */
 #define APPLY_CHARGE_BYTES     65536           /* an answer is charged in steps of at least this size */
 #define APPLY_READS_QUEUED_MAX 65536           /* in all queues; reads of clients that have disconnected count too */
 #define APPLY_ROUND_US         UINT64_C(500)   /* then large reads yield to new messages */
@@ -139,17 +141,42 @@ static void note_slices(struct apply_reads *r, struct pending_read *pending, siz
     }
 }
 
-/* The extents move. */
+/* Each miss costs system calls, now and in the next slice, and entries wait meanwhile. Many reads keep the disk busy
+ * with few misses each. */
+static size_t misses_wanted(const struct apply_reads *r)
+{
+    return MAX(APPLY_MISSES_AHEAD / MAX(r->cold.count + r->active.count, (size_t)1), (size_t)APPLY_MISSES_AHEAD_MIN);
+}
+
+/* The extents move. number 0: no read waits for the job. */
+static void send_job(const struct apply_reads *r, const struct kv *kv, const struct pending_read *pending,
+                     struct extents extents, uint64_t number)
+{
+    enum fetch_urgency urgency = pending->extents < APPLY_LONG_SLICES ? FETCH_FOR_SHORT_READ : FETCH_FOR_LONG_READ;
+    struct fetch_job *job = fetch_job_create(urgency, kv_file_path(kv), extents);
+    job->number = number;
+    job->deadline_us = pending->request->deadline_us;
+    ACTOR_SEND(r->links->fetch, job);
+}
+
+/* The extents move. A long read that has the disk to itself does not wait for the last quarter of them, so the disk
+ * works during its next slice. */
 static void await_pages(struct apply_reads *r, const struct kv *kv, struct pending_read *pending,
                         struct extents missing)
 {
     note_slices(r, pending, missing.count); /* a disk read takes as long as a slice */
     pending->extents += missing.count;
-    enum fetch_urgency urgency = pending->extents < APPLY_LONG_SLICES ? FETCH_FOR_SHORT_READ : FETCH_FOR_LONG_READ;
-    struct fetch_job *job = fetch_job_create(urgency, kv_file_path(kv), missing);
-    job->number = pending->job_number = ++r->job_count;
-    job->deadline_us = pending->request->deadline_us;
-    ACTOR_SEND(r->links->fetch, job);
+    struct extents rest = {0};
+    if (pending->extents >= APPLY_LONG_SLICES && r->cold.count == 0 && missing.count >= 4) {
+        rest.count = missing.count / 4;
+        missing.count -= rest.count;
+        rest.items = mem_dup(missing.items + missing.count, rest.count * sizeof(*rest.items));
+    }
+    pending->job_number = ++r->job_count;
+    send_job(r, kv, pending, missing, pending->job_number);
+    if (rest.count > 0) {
+        send_job(r, kv, pending, rest, 0);
+    }
     reads_push(&r->cold, *pending);
 }
 
@@ -167,7 +194,7 @@ static bool read_work(struct apply_reads *r, struct kv *kv, struct pending_read 
     struct extents missing = {0};
     enum err error = r->links->fetch == NULL || pending->fetch_has_failed
                          ? kv_read_step(kv, pending->read, APPLY_READ_ROWS_MAX, &done)
-                         : kv_read_try(kv, pending->read, APPLY_READ_ROWS_MAX, &done, &missing);
+                         : kv_read_try(kv, pending->read, APPLY_READ_ROWS_MAX, misses_wanted(r), &done, &missing);
     pending->fetch_has_failed = false;
     if (error != OK && error != ERR_COLD) {
         apply_fail(kv, r->links, error, "read");
@@ -462,7 +489,7 @@ static void read_drop(struct apply_reads *r, struct pending_read *pending)
     MSG_FREE(pending->request);
 }
 
-/* Jobs finish roughly in order, so the search is short. False: the read has been refused meanwhile. */
+/* Jobs finish roughly in order, so the search is short. False: no read waits for the job. */
 static bool remove_cold(struct pending_reads *queue, uint64_t job_number, struct pending_read *out)
 {
     for (size_t i = 0; i < queue->count && queue->items[queue->first + i].job_number <= job_number; i++) {
@@ -478,6 +505,8 @@ static bool remove_cold(struct pending_reads *queue, uint64_t job_number, struct
     return false;
 }
 
+/* The read continues in the next round, so that entries and cached reads overtake it. Only a short read for which that
+ * round has no place continues at once. */
 void reads_on_fetched(struct apply_reads *r, struct kv *kv, const struct fetch_job *job, uint64_t now_us)
 {
     struct pending_read pending;
@@ -487,7 +516,10 @@ void reads_on_fetched(struct apply_reads *r, struct kv *kv, const struct fetch_j
     pending.fetch_has_failed = job->has_failed;
     if (pending.request->deadline_us < now_us) {
         read_drop(r, &pending);
-    } else if (pending.slices == APPLY_LONG_SLICES || !read_work(r, kv, &pending)) {
+        return;
+    }
+    bool is_urgent = pending.slices < APPLY_LONG_SLICES && r->active.count >= APPLY_READS_ACTIVE_MAX;
+    if (!is_urgent || !read_work(r, kv, &pending)) {
         reads_push(&r->active, pending);
     }
 }

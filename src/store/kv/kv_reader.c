@@ -141,11 +141,13 @@ enum on_miss kv_reader_on_miss(struct kv_reader *r, enum on_miss on_miss)
     return before;
 }
 
-void kv_reader_begin_attempt(struct kv_reader *r, uint32_t waits)
+void kv_reader_begin_attempt(struct kv_reader *r, uint32_t waits, size_t misses_wanted)
 {
     struct cold_reads *cold = &r->db.shim->cold;
     ASSERT(cold->on_miss == MISS_WAITS && cold->noted.count == 0);
+    ASSERT(misses_wanted > 0);
     cold->on_miss = MISS_IS_NOTED;
+    cold->misses_wanted = misses_wanted;
     cold->scan_misses = waits;
     cold_reads_count_hit(cold); /* otherwise a reader that no longer reads would stay cold */
 }
@@ -166,7 +168,8 @@ bool kv_reader_has_missed(const struct kv_reader *r)
 
 bool kv_reader_has_enough_misses(const struct kv_reader *r)
 {
-    return cold_reads_are_full(&r->db.shim->cold);
+    const struct cold_reads *cold = &r->db.shim->cold;
+    return cold->on_miss == MISS_IS_NOTED && (cold->noted.count >= cold->misses_wanted || cold_reads_are_full(cold));
 }
 
 bool kv_reader_is_cold(const struct kv_reader *r)

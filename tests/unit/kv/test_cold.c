@@ -105,7 +105,7 @@ static uint64_t run_query(struct kv *kv, const struct query *q, const struct kv_
     for (bool done = false; !done;) {
         struct extents missing = {0};
         kv_release(kv);
-        enum err error = kv_read_try(kv, read, 50, &done, &missing);
+        enum err error = kv_read_try(kv, read, 50, (size_t)1 << (interruptions % 8), &done, &missing);
         CU_ASSERT_EQUAL_FATAL(error, missing.count > 0 ? ERR_COLD : OK);
         interruptions += missing.count > 0;
         mem_free(missing.items);
@@ -263,5 +263,39 @@ static void a_read_finishes_although_its_pages_never_stay_cached(void)
     twins_end(&t);
 }
 
+/* The most extents that one slice asks for, while every other lookup misses. */
+static size_t most_misses(struct twins *t, size_t misses_wanted)
+{
+    const struct query all = fixture_everything();
+    struct query *moved = query_create(&all);
+    struct kv_read *read = kv_read_start(t->cold.kv, &moved);
+    size_t most = 0;
+    kv_release(t->cold.kv);
+    kv_release_idle(t->cold.kv);
+    fault_vfs_miss(2);
+    for (bool done = false; !done;) {
+        struct extents missing = {0};
+        enum err error = kv_read_try(t->cold.kv, read, 50, misses_wanted, &done, &missing);
+        CU_ASSERT_EQUAL_FATAL(error, missing.count > 0 ? ERR_COLD : OK);
+        most = MAX(most, missing.count);
+        mem_free(missing.items);
+    }
+    fault_vfs_miss(0);
+    struct result *result = kv_read_finish(&read);
+    result_free(&result);
+    return most;
+}
+
+/* One miss can bring the next leaves along, so the limit is not exact. */
+static void a_list_looks_ahead_only_as_far_as_wanted(void)
+{
+    struct twins t;
+    twins_start(&t, 1, 0);
+    size_t few = most_misses(&t, 1), many = most_misses(&t, 32);
+    CU_ASSERT_TRUE(few > 0);
+    CU_ASSERT_TRUE(2 * few < many);
+    twins_end(&t);
+}
+
 SUITE("kv: reads that miss the page cache", TEST(misses_change_no_response),
-      TEST(a_read_finishes_although_its_pages_never_stay_cached))
+      TEST(a_read_finishes_although_its_pages_never_stay_cached), TEST(a_list_looks_ahead_only_as_far_as_wanted))
