@@ -140,10 +140,12 @@ void relay_calls_request(struct relay_actor *a, struct msg *m)
 }
 
 /* Passes a waiting request to this node's replica, to which the route leads by now. A write returns to its client actor
- * to be sent again, because the replica must get a client's writes in the order of their numbers. */
+ * to be sent again, because the replica must get a client's writes in the order of their numbers. An export is
+ * rejected, because its acknowledgements would still come here, and the replica would wait for them forever. */
 static void give_to_replica(const struct relay_actor *a, const struct relay_route *route, struct msg *m)
 {
-    if (m->kind == RAFT_PROPOSE) {
+    bool is_export = m->kind == APPLY_SNAPSHOT && snapshot_request_is_export((const struct snapshot_request *)m);
+    if (m->kind == RAFT_PROPOSE || is_export) {
         retired_refuse(a->links, m, ERR_LEADER_CHANGED);
     } else {
         actor_send_base(group_actor_of(&route->used, relay_role_of(m)), &m);

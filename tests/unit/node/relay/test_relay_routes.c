@@ -13,13 +13,14 @@ static struct node_actors links;
 static struct actor *relay;
 static uint64_t now_us;
 static struct raft_message newest; /* the first part of the newest session */
+static enum err export_error;
 
-/* Replaces retired.c, which needs the real runner. No request is refused here. */
+/* Replaces retired.c, which needs the real runner. Only exports are rejected here. */
 void retired_refuse(const struct node_actors *actors, struct msg *m, enum err error)
 {
     UNUSED(actors);
-    UNUSED(error);
-    CU_FAIL("the relay has refused a message");
+    CU_ASSERT_EQUAL(m->kind, APPLY_SNAPSHOT);
+    export_error = error;
     msg_free_base(&m);
 }
 
@@ -213,7 +214,25 @@ static void a_route_that_waits_for_its_writes_avoids_a_leaving_server(void)
     end();
 }
 
+/* Its acknowledgements would go to the relay, so the replica would keep the image frozen forever. */
+static void a_waiting_export_is_not_passed_to_a_new_replica(void)
+{
+    begin(4);
+    struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
+    m->group = 1;
+    m->number = 7;
+    m->snapshot = true;
+    m->hash_revision = 5;
+    ACTOR_SEND(relay, m);
+    (void)server_after_round();
+    CU_ASSERT_EQUAL(export_error, OK);
+    tell_map(true);
+    (void)server_with_leader(1);
+    CU_ASSERT_EQUAL(export_error, ERR_LEADER_CHANGED);
+    end();
+}
+
 SUITE("relay routes", TEST(a_route_that_waits_for_its_writes_avoids_a_leaving_server),
       TEST(a_route_waits_for_a_leader_to_return_to), TEST(busy_routes_spread_over_the_followers),
       TEST(a_busy_route_keeps_its_server_until_that_leads), TEST(the_leader_serves_a_busy_route_if_the_followers_fail),
-      TEST(a_route_returns_to_the_leader_once))
+      TEST(a_route_returns_to_the_leader_once), TEST(a_waiting_export_is_not_passed_to_a_new_replica))
