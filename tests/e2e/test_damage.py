@@ -140,6 +140,19 @@ class Repairs(Case):
         self.assertIn("row by row", node.log_text())
         self.assertEqual(value_at(node), [VALUE])
 
+    def test_a_clean_exit_removes_the_image_of_a_scrub(self):
+        """After a rollback, holdfast 0.4 would leave it there."""
+        cluster = self.start(1, "store = { scan_bytes_per_second = 1000; };")
+        node = cluster["n1"]
+        for i in range(20):
+            node.client.put(f"large/{i}", bytes(2**20))
+        damage.stop(node)
+        node.start()
+        side_file = f"{node.data_dir}/group-0/snapshot-5.pages"
+        e2e.wait_until(lambda: os.path.exists(side_file), "the scrub has frozen an image")
+        damage.stop(node)
+        self.assertFalse(os.path.exists(side_file))
+
     def test_a_damaged_header_and_a_file_that_is_cut_short(self):
         cluster = self.start(extra=NO_SCANS)
         node = cluster["n2"]

@@ -33,7 +33,6 @@ static void started(void *self, uint64_t now_us)
     a->incoming.group = a->links->group;
     snapshot_outgoing_remove_unused(a->outgoing);
     snapshot_slot_remove_unused(&a->hash.slot);
-    table_scan_drop(&a->scan); /* holdfast 0.4 would not remove its file after a rollback */
     snapshot_slot_remove_unused(&a->scan.slot);
     actor_set_deadline(actor_self(), now_us); /* for the first scan */
 }
@@ -166,7 +165,7 @@ static void stop(void *self, uint64_t now_us)
     UNUSED(now_us);
     snapshot_outgoing_remove_unused(a->outgoing);
     snapshot_slot_remove_unused(&a->hash.slot);
-    snapshot_slot_remove_unused(&a->scan.slot);
+    table_scan_stop(&a->scan); /* holdfast 0.4 would not remove its file after a rollback */
     actor_stopped(actor_self());
 }
 

@@ -40,6 +40,14 @@ void table_scan_drop(struct table_scan *s)
     s->next_us = 0;
 }
 
+void table_scan_stop(struct table_scan *s)
+{
+    table_scan_drop(s);
+    s->fast = false;
+    s->bytes_per_second = 0;
+    snapshot_slot_remove_unused(&s->slot);
+}
+
 void table_scan_free(struct table_scan *s)
 {
     snapshot_slot_close(&s->slot);

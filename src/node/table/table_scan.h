@@ -52,6 +52,8 @@ void table_scan_set_pace(struct table_scan *s, const struct config *config, uint
 void table_scan_hurry(struct table_scan *s);
 /* Gives up the scan under way. It begins again with the next call of table_scan_work. */
 void table_scan_drop(struct table_scan *s);
+/* Ends a running scan and removes its file. No other scan begins. */
+void table_scan_stop(struct table_scan *s);
 /* Sends no message, and leaves the files. */
 void table_scan_free(struct table_scan *s);
 
