@@ -87,6 +87,7 @@ struct kv_snapshot_facts {
     uint64_t bytes;          /* of the file */
     uint64_t verified_bytes; /* grows with each slice of the verification, to roughly `bytes` */
     bool verified;           /* all rows are intact. Until then, no receiver may get the end of the file */
+    bool sums_differ;        /* `history` may have a stale row that `current` hides, so an export could be wrong */
     bool has_checksums;
     bool partitioned; /* the source is one group of a cluster with partitions */
 };

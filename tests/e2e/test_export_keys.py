@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """ExportKeys returns what a range returns, whatever is written, compacted or split meanwhile, and at any node."""
+import contextlib
 import os
+import shutil
+import sqlite3
 import unittest
 
 import grpc
@@ -8,6 +11,7 @@ import grpc
 import archive
 import cluster as e2e
 import ctl
+import damage
 import groups
 from test_backup_calls import export
 
@@ -79,6 +83,28 @@ class Export(unittest.TestCase):
         self.check_beside_compactions()
         self.check_revisions()
         self.check_cancellations()
+
+    def test_a_stale_row_fails_the_export(self):
+        """A lost write can bring back a row that compaction has deleted. Its checksum is right, and ranges never see it."""
+        self.start(1)
+        node, earlier = self.cluster["n1"], f"{self.cluster.directory}/earlier.db"
+        damage.wait_metric(node, "replicas_without_checksums", 0)
+        self.client.put("stale", "old")
+        shutil.copy(damage.stop(node), earlier)
+        node.start()
+        node.wait_healthy()
+        node.client.put("stale", "new")
+        revision = node.client.put("k", "").header.revision
+        compact(node.client, revision)
+        with contextlib.closing(sqlite3.connect(damage.stop(node))) as db, db:
+            db.execute("ATTACH ? AS earlier", [earlier])
+            added = db.execute("INSERT INTO main.history_rows SELECT * FROM earlier.history_rows WHERE key = ?", [b"stale"])
+            self.assertEqual(added.rowcount, 1)
+        node.start()
+        node.wait_healthy()
+        self.client = node.client
+        self.assertEqual(self.client.range("stale").kvs[0].value, b"new")
+        self.assertEqual(self.refusal(revision), grpc.StatusCode.DATA_LOSS)
 
     def test_partitions_with_and_without_a_replica(self):
         self.start(2, "kv = { read_hold_s = 1; };" + PARTITIONS)

@@ -4,6 +4,8 @@ import pathlib
 import sys
 import unittest
 
+import grpc
+
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
 
@@ -12,6 +14,7 @@ import released  # noqa: E402
 import cluster as e2e  # noqa: E402
 import ctl  # noqa: E402
 import damage  # noqa: E402
+from test_backup_calls import export  # noqa: E402
 
 VALUE = b"the value that was written"
 
@@ -87,6 +90,8 @@ class Upgrade(unittest.TestCase):
         code, out, err = ctl.ctl(cluster.endpoints, "check")
         self.assertEqual((code, out.count("no majority decides")), (1, 2), out + err)
         self.assertIn("members differ", ctl.ctl(two.client_address, "snapshot", "save", f"{cluster.directory}/backup.db")[2])
+        with self.assertRaisesRegex(grpc.RpcError, "corrupt cluster"):
+            next(export(two.client, 2))
         self.assertEqual([damage.metric(node, "repairs_total") for node in cluster], [0, 0])
 
         damage.stop(two)

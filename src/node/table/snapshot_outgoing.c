@@ -239,12 +239,25 @@ static void export_slice(struct snapshot_outgoing *o, struct receiver *r, uint64
     result_free(&pairs);
 }
 
+static void export_end(struct snapshot_outgoing *o, struct receiver *r)
+{
+    const struct kv_snapshot_facts *facts = snapshot_slot_facts(r->slot);
+    ASSERT(facts->verified && kv_export_is_done(r->export.keys));
+    if (facts->sums_differ) {
+        log_event(LOG_WARNING, "export rejected", "group=%" PRIu32 " reason=\"kv.db may have a stale row\"",
+                  o->links->group);
+        receiver_reject(o, r, ERR_CORRUPT);
+        return;
+    }
+    (void)export_send(o, r, NULL);
+    receiver_end(r);
+}
+
 /* Returns as snapshot_outgoing_work. */
 static uint64_t export_work(struct snapshot_outgoing *o, struct receiver *r, uint64_t now_us)
 {
     if (kv_export_is_done(r->export.keys) && !waits_for_verification(r)) {
-        (void)export_send(o, r, NULL);
-        receiver_end(r);
+        export_end(o, r);
     } else if (now_us < r->export.next_us) {
         return r->export.next_us;
     } else {

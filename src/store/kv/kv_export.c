@@ -247,7 +247,7 @@ static enum err begin(struct kv_export *e, const struct kv_export_settings *sett
     if (error != OK) {
         return kv_image_error(e->snapshot, error);
     }
-    if (!state.has_checksums) {
+    if (!state.has_checksums || state.lacks_checksums) {
         return ERR_NOT_AGREED;
     }
     if (e->bounds.partitioned && !settings->at_watermark) {

@@ -269,6 +269,7 @@ enum err kv_snapshot_verify(struct kv_snapshot *s)
     s->facts.verified_bytes += bytes;
     if (done) {
         s->facts.verified = true;
+        s->facts.sums_differ = kv_scan_had_checksums(s->scan) && kv_scan_needs_lookups(s->scan);
         kv_scan_close(&s->scan);
     }
     return error;

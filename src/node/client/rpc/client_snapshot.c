@@ -66,14 +66,23 @@ static void send_request(struct client_actor *a, struct client_call *call)
     ACTOR_SEND(keeper_of_requests(a), m);
 }
 
+/* A backup could then have the wrong keys. */
+static bool are_replicas_disputed(const struct client_actor *a)
+{
+    for (size_t i = 0; i < a->state.alarms.count; i++) {
+        if (a->state.alarms.items[i].condition == CONDITION_DISPUTED) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void ask(struct client_actor *a, struct client_call *call, bool snapshot, int64_t revision)
 {
     const struct snapshot_state state = {.snapshot = snapshot, .hash_revision = revision};
-    for (size_t i = 0; snapshot && i < a->state.alarms.count; i++) {
-        if (a->state.alarms.items[i].condition == CONDITION_DISPUTED) { /* the backup could have the wrong keys */
-            call_fail_with(a, call, ERR_CORRUPT);
-            return;
-        }
+    if (snapshot && are_replicas_disputed(a)) {
+        call_fail_with(a, call, ERR_CORRUPT);
+        return;
     }
     call->state = mem_dup(&state, sizeof(state));
     send_request(a, call);
@@ -246,6 +255,9 @@ static void export_message(struct client_actor *a, struct client_call *call, str
     if (error == ERR_INVALID) {
         call_fail(a, call, export_no_revision);
         return;
+    }
+    if (error == OK && are_replicas_disputed(a)) {
+        error = ERR_CORRUPT;
     }
     if (error != OK) {
         call_fail_with(a, call, error);
