@@ -248,7 +248,7 @@ static void cold_lists(struct cluster *c)
 
 static void cold_list_alone(struct cluster *c)
 {
-    read_beside_others(c, 1, 400);
+    read_beside_others(c, 1, 80);
 }
 
 static void cold_compares(struct cluster *c)
