@@ -166,13 +166,14 @@ bool host_maps_without_room(const char *folder)
     return vfs_is_host() && statfs(folder, &facts) == 0 && (uint32_t)facts.f_type == BTRFS_SUPER_MAGIC;
 }
 
-enum err host_file_evict(int fd)
+enum err host_file_evict(int fd, uint64_t bytes)
 {
     /* Other errors mean that a sandbox or the file system lacks the call. */
-    if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) != 0 && (errno == EIO || errno_error() != ERR_IO)) {
+    if (sync_file_range(fd, 0, (off_t)bytes, SYNC_FILE_RANGE_WAIT_BEFORE) != 0 &&
+        (errno == EIO || errno_error() != ERR_IO)) {
         return errno_error();
     }
-    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    (void)posix_fadvise(fd, 0, (off_t)bytes, POSIX_FADV_DONTNEED);
     return OK;
 }
 

@@ -45,11 +45,15 @@ MUST_USE enum err host_file_size(const char *path, uint64_t *out);
 MUST_USE enum err host_reserve_set(const char *path, uint64_t bytes);
 
 /*
- * Keeps a large temporary file from filling the page cache. Call it after each HOST_EVICT_BYTES that were read or
- * written: it drops the file's clean pages and starts to write the others. ERR_IO, ERR_DISK_FULL: a writeback failed.
+ * Keeps a large temporary file from filling the page cache: it drops the file's clean pages and starts to write the
+ * others. bytes: only so many from its start; 0: all. ERR_IO, ERR_DISK_FULL: a writeback failed.
+ *
+ * Call it whenever so many bytes were read or written. A larger write would block the caller, and delay the fsyncs of a
+ * node on the same disk. A reader calls it less often, because it loses the pages that the kernel has read ahead.
  */
-#define HOST_EVICT_BYTES (UINT64_C(16) << 20)
-MUST_USE enum err host_file_evict(int fd);
+#define HOST_EVICT_READ_BYTES    (UINT64_C(16) << 20)
+#define HOST_EVICT_WRITTEN_BYTES (UINT64_C(1) << 20)
+MUST_USE enum err host_file_evict(int fd, uint64_t bytes);
 
 struct host_reader {
     int64_t pid; /* 0: not found */

@@ -183,7 +183,7 @@ enum err vfs_file_sync(struct vfs_file *file)
 enum err vfs_file_evict(struct vfs_file *file)
 {
     int fd = read_hook_descriptor(file->methods);
-    return fd < 0 ? OK : host_file_evict(fd);
+    return fd < 0 ? OK : host_file_evict(fd, 0);
 }
 
 enum err vfs_file_exists(const char *path, bool *out)

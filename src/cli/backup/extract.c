@@ -39,6 +39,7 @@ struct extraction {
     /* The work on the temporary file. */
     struct progress phase;
     uint64_t cached_bytes; /* since the file was last evicted from the page cache */
+    uint64_t evict_bytes;  /* the limit of that in this phase */
     enum err evict_error;
 };
 
@@ -150,8 +151,9 @@ static enum err fetch_all(struct extraction *x)
 
 /* ---- the temporary file -------------------------------------------------------------------------- */
 
-static void begin_phase(struct extraction *x, const char *what)
+static void begin_phase(struct extraction *x, const char *what, uint64_t evict_bytes)
 {
+    x->evict_bytes = evict_bytes;
     x->phase = (struct progress){.what = what, .bytes_per_second = x->progress.bytes_per_second * REREAD_SPEEDUP};
 }
 
@@ -162,7 +164,7 @@ static void count_bytes(void *context, uint64_t bytes)
     progress_add(&x->phase, bytes);
     x->cached_bytes += bytes;
     bool spares_cache = x->order->paced || x->progress.bytes > RESTORE_CACHED_BYTES_MAX;
-    if (spares_cache && x->cached_bytes >= HOST_EVICT_BYTES && x->evict_error == OK) {
+    if (spares_cache && x->cached_bytes >= x->evict_bytes && x->evict_error == OK) {
         x->cached_bytes = 0;
         x->evict_error = scratch_evict();
     }
@@ -229,10 +231,10 @@ static enum err write_and_check(struct extraction *x, struct extracted *out)
         return error;
     }
     read_hook_set(count_bytes, x);
-    begin_phase(x, "sorting the keys");
+    begin_phase(x, "sorting the keys", HOST_EVICT_WRITTEN_BYTES);
     error = write_file(x, out);
     if (error == OK) {
-        begin_phase(x, "checking the restored keys");
+        begin_phase(x, "checking the restored keys", HOST_EVICT_READ_BYTES);
         error = check_file(x, out);
     }
     read_hook_set(NULL, NULL);

@@ -112,7 +112,7 @@ enum err scratch_evict(void)
     if (own.file_fd < 0) {
         own.file_fd = openat(own.fd, BACKUP_WRITER_FILE, O_RDONLY | O_CLOEXEC);
     }
-    return own.file_fd >= 0 ? host_file_evict(own.file_fd) : ERR_IO;
+    return own.file_fd >= 0 ? host_file_evict(own.file_fd, 0) : ERR_IO;
 }
 
 /* Freeing a large file at once would hold up the syncs of a node on the same disk. */

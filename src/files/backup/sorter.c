@@ -41,6 +41,7 @@ struct run {
 struct run_file {
     int fd; /* -1: not created yet */
     uint64_t bytes;
+    uint64_t flushed; /* the kernel was asked to write up to here to the disk */
     struct buffer unwritten;
     uint64_t balance; /* the checksums of the items written, minus those of the items read */
     struct run *runs;
@@ -124,6 +125,18 @@ static enum err write_item(struct run_file *f, struct view key, struct view valu
     append_item(&f->unwritten, key, value);
     f->balance += checksum_of(key, value);
     return f->unwritten.size >= WRITE_BYTES ? write_out(f) : OK;
+}
+
+/* Starts the writeback of all but about the last `backlog` bytes, in small steps. */
+static enum err flush(struct run_file *f, uint64_t backlog)
+{
+    ASSERT(f->flushed <= f->bytes);
+    enum err error = OK;
+    while (error == OK && f->bytes - f->flushed >= backlog + HOST_EVICT_WRITTEN_BYTES) {
+        f->flushed += HOST_EVICT_WRITTEN_BYTES;
+        error = host_file_evict(f->fd, f->flushed);
+    }
+    return error;
 }
 
 static void run_file_free(struct run_file *f)
@@ -308,25 +321,19 @@ static enum err next_of_memory(struct sorter *s, struct view *key, struct view *
 
 /* ---- the whole ------------------------------------------------------------------------------------- */
 
-/* An eviction waits for the writeback that the one before has started. So a run from memory is evicted only at its end,
- * and the disk writes it while the next items are added. */
+/* The last memory_bytes stay in the page cache. The disk writes them while the next items are added. */
 static enum err write_run(struct sorter *s, struct run_file *to,
                           enum err (*next)(struct sorter *s, struct view *key, struct view *value))
 {
     struct view key, value;
     enum err error = begin_run(to, s->settings.folder);
-    for (uint64_t evicted = to->bytes; error == OK && (error = next(s, &key, &value)) == OK;) {
+    while (error == OK && (error = next(s, &key, &value)) == OK) {
         error = write_item(to, key, value);
-        if (error == OK && to->bytes - evicted > s->settings.memory_bytes) {
-            evicted = to->bytes;
-            error = host_file_evict(to->fd);
+        if (error == OK) {
+            error = flush(to, s->settings.memory_bytes);
         }
     }
-    if (error != ERR_NOT_FOUND) {
-        return error;
-    }
-    error = write_out(to);
-    return error == OK ? host_file_evict(to->fd) : error;
+    return error == ERR_NOT_FOUND ? write_out(to) : error;
 }
 
 static enum err spill(struct sorter *s)
@@ -373,7 +380,8 @@ enum err sorter_add(struct sorter *s, struct view key, struct view value)
     ARRAY_RESERVE(s->offsets, s->capacity, s->count + 1);
     s->offsets[s->count++] = s->items.size;
     append_item(&s->items, key, value);
-    return error;
+    uint64_t backlog = s->settings.memory_bytes - MIN(s->items.size, s->settings.memory_bytes);
+    return error == OK ? flush(&s->file, backlog) : error;
 }
 
 static enum err begin_reading(struct sorter *s)

@@ -36,18 +36,22 @@
 
 struct table_copy {
     struct vfs_file *from, *to;
-    uint64_t evict_at; /* the offset after which both files leave the page cache next */
+    bool evicts;
+    uint64_t evicted_at; /* the offset at which `from` last left the page cache */
 };
 
+/* A piece has about HOST_EVICT_WRITTEN_BYTES. */
 static enum err write_piece(void *context, uint64_t offset, struct view bytes)
 {
     struct table_copy *copy = context;
     enum err error = vfs_file_write(copy->to, offset, bytes.data, bytes.size);
-    if (error != OK || offset < copy->evict_at) {
+    if (error != OK || !copy->evicts) {
         return error;
     }
-    copy->evict_at = offset + HOST_EVICT_BYTES;
-    error = vfs_file_evict(copy->from);
+    if (offset - copy->evicted_at >= HOST_EVICT_READ_BYTES) {
+        copy->evicted_at = offset;
+        error = vfs_file_evict(copy->from);
+    }
     return error == OK ? vfs_file_evict(copy->to) : error;
 }
 
@@ -61,7 +65,7 @@ static enum err read_unchanged(const struct backup *b, backup_piece_fn *piece, v
 
 static enum err copy_table(const struct backup *b, const char *data_dir)
 {
-    struct table_copy copy = {.from = b->file, .evict_at = RESTORE_CACHED_BYTES_MAX};
+    struct table_copy copy = {.from = b->file, .evicts = b->facts.bytes > RESTORE_CACHED_BYTES_MAX};
     char *path = NULL;
     char *folder = NULL;
     enum err error = vfs_path(data_dir, "group-0", &folder);
