@@ -108,6 +108,7 @@ struct restore_settings {
     uint64_t seed;                   /* randomness for the member id */
     uint64_t cluster_id;             /* new, random, never 0 */
     const struct backup_origin *origin; /* heir_id is ignored. NULL: the backup's cluster and revision */
+    bool may_move; /* the backup is a temporary file, which may become the table. Afterwards only its facts are valid */
 };
 
 struct restored {

@@ -93,6 +93,11 @@ enum err host_database_rename(const char *from, const char *to)
     return renamed ? folder_sync_of(to) : ERR_IO;
 }
 
+bool host_file_move(const char *from, const char *to)
+{
+    return vfs_is_host() && chmod(from, S_IRUSR | S_IWUSR | S_IRGRP) == 0 && rename(from, to) == 0;
+}
+
 enum err host_link_make(const char *link_path, const char *target)
 {
     if (!vfs_is_host()) {

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import tempfile
 import time
 import unittest
 
@@ -64,6 +65,23 @@ class Backups(unittest.TestCase):
             self.assertEqual(list(client.auth("UserGet", name="anna").roles), ["anna"])
             self.assertEqual(client.ask("Lease", "LeaseTimeToLive", ID=lease).grantedTTL, 3600)
         c.check_logs()
+
+    def test_a_restore_moves_or_copies_its_temporary_file(self):
+        """/dev/shm is another file system than the data directory's."""
+        c = self.begin(1)
+        self.put("k", "v")
+        wanted = archive.dump(self.client)
+        c.stop_services()
+        for parent in (c.directory, "/dev/shm"):
+            with self.subTest(parent), tempfile.TemporaryDirectory(dir=parent) as temporary:
+                c.environment["TMPDIR"], node = temporary, c.empty_node()
+                self.addCleanup(node.close)
+                node.data_dir = f"{c.directory}/restored-{os.path.basename(temporary)}"
+                node.write_config([node])
+                c.restored(node)
+                self.assertEqual(os.listdir(temporary), [])
+                self.assertEqual(os.stat(f"{node.data_dir}/group-0/kv-0.db").st_mode & 0o777, 0o640)
+                self.assertEqual(archive.dump(self.start(node)), wanted)
 
     def test_each_file_is_removed_cut_damaged_and_replaced(self):
         c = self.begin(1)

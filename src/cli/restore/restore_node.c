@@ -177,6 +177,7 @@ static enum err restore(const struct config *config, const struct restore_source
         .origin = source->origin,
         .seed = random_id(),
         .cluster_id = random_id(),
+        .may_move = source->file == NULL,
     };
     struct progress writing = {.what = "writing the data directory", .all_bytes = backup_facts(source->backup)->bytes};
     (void)progress_live_begin();

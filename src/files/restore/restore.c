@@ -63,8 +63,9 @@ static enum err read_unchanged(const struct backup *b, backup_piece_fn *piece, v
     return error != OK || b->facts.own || memcmp(sha256, b->sha256, sizeof(sha256)) == 0 ? error : ERR_CHECKSUM;
 }
 
-static enum err copy_table(const struct backup *b, const char *data_dir)
+static enum err copy_table(const struct backup *b, const struct restore_settings *s)
 {
+    const char *data_dir = s->data_dir;
     struct table_copy copy = {.from = b->file, .evicts = b->facts.bytes > RESTORE_CACHED_BYTES_MAX};
     char *path = NULL;
     char *folder = NULL;
@@ -80,11 +81,12 @@ static enum err copy_table(const struct backup *b, const char *data_dir)
     if (error != OK) {
         goto out;
     }
+    bool is_moved = s->may_move && host_file_move(b->path, path);
     error = vfs_file_open_write(path, &copy.to);
     if (error != OK) {
         goto out;
     }
-    error = read_unchanged(b, write_piece, &copy);
+    error = is_moved ? OK : read_unchanged(b, write_piece, &copy);
     if (error != OK) {
         goto out;
     }
@@ -336,7 +338,7 @@ static enum err make_all(struct backup *b, const struct restore_settings *s, str
     if (error != OK) {
         return error;
     }
-    error = b->facts.partitions.count > 0 ? restore_groups_begin(b, s->data_dir, problem) : copy_table(b, s->data_dir);
+    error = b->facts.partitions.count > 0 ? restore_groups_begin(b, s->data_dir, problem) : copy_table(b, s);
     if (error != OK) {
         return error;
     }
@@ -356,6 +358,7 @@ enum err restore_run(struct backup *b, const struct restore_settings *settings, 
 {
     const char *data_dir = settings->data_dir;
     ASSERT(settings->cluster_id != 0);
+    ASSERT(b->facts.own || !settings->may_move);
     memset(out, 0, sizeof(*out));
     problem->text[0] = '\0';
     enum err error = restore_check_bump(b, settings->bump_revision, problem);
