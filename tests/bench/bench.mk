@@ -9,6 +9,7 @@ ETCD names the etcd binary to compare with (default: Debian's). BENCH passes opt
   requests    transactions, keepalives, lists, partitions and TLS handshakes
   rented      simulated cloud disks and links, value sizes and small reads; needs root
   sustained   throughput and file sizes at full load, once the files have stopped growing; needs root
+  sizing      CPU, memory, disk and network use at fixed write rates; needs root
   overload    goodput beyond the capacity, and the recovery; needs root
   tail        tail latency of puts, also during a snapshot, a large delete and a compaction
   start       restart time with many keys, and the cost of an idle node
@@ -30,11 +31,11 @@ ETCD names the etcd binary to compare with (default: Debian's). BENCH passes opt
   scan        puts while all nodes scrub their files
   backup      full backups, verification, restore and undo
   etcd-files  migrating a million keys from etcd and back
-  all         all that are stored in docs/benchmarks.json, which they update; about three hours
+  all         all that are stored in docs/benchmarks.json, which they update; about six hours
 endef
 BENCH_BESIDE_ETCD := requests rented sustained overload tail start growth curves scale sick timeline pages tls replace
-BENCH_ON_PAGE     := capacity partitions backup requests rented sustained overload tail start growth scale sick timeline http replace cold
-BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files cold
+BENCH_ON_PAGE     := capacity partitions backup requests rented sustained sizing overload tail start growth scale sick timeline http replace cold
+BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files cold sizing
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)
 BENCH_SCRIPT := tests/bench/$(subst -,_,$(patsubst http,plain_http,$(patsubst requests,targets,$(BENCH_NAME)))).py

@@ -227,7 +227,7 @@ def backups(block: Block) -> str:
 
 
 def sizing(block: Block) -> str:
-    rows = block.rows("rented", "sizing")
+    rows = block.rows("sizing", "sizing")
 
     def measured(label: str, name: str) -> list[Any]:
         return [label, *rows[name].values()]
@@ -240,6 +240,7 @@ def sizing(block: Block) -> str:
         measured("Process memory (MiB)", "memory MiB"),
         measured("CPU used (cores)", "cores"), recommended("CPU cores", "cores", 2),
         measured("Disk writes (MiB/s)", "disk MiB/s"), recommended("Disk throughput (MiB/s)", "disk MiB/s", 125),
+        measured("Disk operations per second", "IOPS"),
         measured("One hour of history (GiB)", "history GiB"), recommended("Disk space for history (GiB)", "history GiB", 10),
         measured("Network traffic, in and out (Mbit/s)", "network Mbit/s"), recommended("Bandwidth (Mbit/s)", "network Mbit/s", 100)])
 

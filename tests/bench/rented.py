@@ -11,7 +11,6 @@ import contextlib
 import functools
 import math
 import os
-import pathlib
 import shutil
 import signal
 import subprocess
@@ -285,46 +284,6 @@ def chore_tables(run: Comparison) -> Tables:
     return Tables([Table(head, map(row, CHORES), [DISK])])
 
 
-# ---- the table of sizes --------------------------------------------------------------------------
-
-CLUSTER_RATES = {"small": 100, "medium": 1000, "large": 5000}
-OBJECT = CAPPED_SIZES["capped-2k"]
-HISTORY_S = 3600  # the default of compaction.keep_s
-GIB, MEGABIT_BYTES = 1 << 30, 10**6 / 8
-
-
-def loopback_bytes() -> int:
-    """Only this run has the namespace. The load goes to the leader, so all these bytes pass the leader's network."""
-    lines = pathlib.Path("/proc/thread-self/net/dev").read_text(encoding="ascii").splitlines()
-    return next(int(line.split()[1]) for line in lines if line.split()[0] == "lo:")
-
-
-def sizing(kind: type[bench.System], options: argparse.Namespace) -> Figures:
-    """Bytes and processor time include what the nodes write after the load."""
-    with contextlib.ExitStack() as stack:
-        nodes = Capped(kind, stack)
-        system, client = nodes.system, stack.enter_context(bench.rpc.Client(nodes.address))
-        leader = [system.pids[system.addresses.index(nodes.address)]]
-        nodes.cap()
-        for name, rate in CLUSTER_RATES.items():
-            spent_s, sent, stored = bench.processor_s(leader), loopback_bytes(), client.status().dbSizeInUse
-            with nodes.counting() as so_far:
-                said = nodes.puts(OBJECT, options.seconds, "--streams", 100, "--rate", rate)
-                yield f"{name}, memory MiB", bench.resident_mib(system.pids)
-                drive.drain(system)
-                yield f"{name}, disk MiB/s", so_far().bytes / MIB / options.seconds
-            yield f"{name}, p99 ms", said["p99_us"] / 1000
-            yield f"{name}, cores", (bench.processor_s(leader) - spent_s) / options.seconds
-            yield f"{name}, network Mbit/s", (loopback_bytes() - sent) / MEGABIT_BYTES / options.seconds
-            yield f"{name}, history GiB", (client.status().dbSizeInUse - stored) / GIB / options.seconds * HISTORY_S
-
-
-def sizing_tables(run: Comparison) -> Tables:
-    rows = [[what, *(number(run.median("holdfast", f"{name}, {what}")) for name in CLUSTER_RATES)]
-            for what in ("p99 ms", "cores", "memory MiB", "disk MiB/s", "history GiB", "network Mbit/s")]
-    return Tables([Table(("sizing", *CLUSTER_RATES), [["puts/s", *(f"{rate:,}" for rate in CLUSTER_RATES.values())], *rows], [DISK])])
-
-
 # ---- beside earlier releases, on loopback --------------------------------------------------------
 
 
@@ -435,7 +394,7 @@ def stopped_tables(run: Comparison) -> Tables:
 # The functions that report, each with its parts.
 REPORTS: dict[Callable[[Comparison], Tables], Sequence[str]] = {
     link_tables: ["links"], capped_tables: list(CAPPED_SIZES), chore_tables: ["chores"], loopback_tables: [*VALUES, "reads"],
-    stopped_tables: ["stopped"], sizing_tables: ["sizes"]}
+    stopped_tables: ["stopped"]}
 
 
 def main() -> None:
@@ -453,7 +412,6 @@ def main() -> None:
         for part, size in CAPPED_SIZES.items():
             run.take_turns(part, functools.partial(highest_rate, size))
         run.take_turns("chores", chores)
-        run.take_turns("sizes", sizing, [bench.Holdfast])
     for part, row in VALUES.items():
         run.run(part, row.measure, WITH_RELEASES)
     run.take_turns("reads", reads, [bench.Holdfast])
