@@ -365,10 +365,11 @@ def file_system(directory: str) -> str:
 
 
 def our_version() -> str:
+    """Names the last commit that changed the binaries, so that committing one result does not change that of the next."""
     with open(os.path.join(e2e.ROOT, "VERSION"), encoding="utf-8") as file:
         version = file.read().strip()
-    done = subprocess.run(["git", "-C", e2e.ROOT, "rev-parse", "--short", "HEAD"], capture_output=True, text=True,
-                          check=False)
+    done = subprocess.run(["git", "-C", e2e.ROOT, "log", "-1", "--format=%h", "--", "src", "include", "Makefile", "VERSION"],
+                          capture_output=True, text=True, check=False)
     return f"{version} (commit {done.stdout.strip()})" if done.returncode == 0 else version
 
 

@@ -18,11 +18,12 @@ from typing import Any
 import bench
 import drive
 import results
-from results import BURST, Table, number
+from results import BURST, SPREAD, Table, number
 
 Figures = Iterator[tuple[str, float]]
 SYSTEMS: Sequence[type[bench.System]] = (bench.Holdfast, bench.Etcd)
 PAGE_ETCD = "3.7"
+README_ROUNDS = 3
 TARGET_COLUMNS = ("holdfast", "etcd", "ratio", "target", "verdict")
 BASELINE_COLUMNS = ("holdfast", "baseline", *TARGET_COLUMNS[2:])
 
@@ -68,6 +69,7 @@ class Comparison:
         self.sizes = " ".join(f"--{option} {getattr(self.options, option)}" for option in sizes)
         self.values: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
         self.failures: list[str] = []
+        self.in_readme: dict[str, str] = {}  # a figure for each part; these parts get more rounds
         if not self.options.alone:
             bench.Etcd.use(self.options.etcd)
         self.etcd = "(not run)" if self.options.alone else bench.Etcd.version()
@@ -86,6 +88,9 @@ class Comparison:
         self.record = bench.Record(name, self.sizes, self.options.rounds, self.etcd)
         self.began = time.monotonic()
 
+    def rounds(self, part: str) -> int:
+        return max(self.options.rounds, README_ROUNDS if part in self.in_readme and not self.options.quick else 1)
+
     def run(self, part: str, measure: Callable[[bench.System, argparse.Namespace], Figures],
             kinds: Sequence[type[bench.System]] = SYSTEMS, **settings: Any) -> None:
         """Each round has fresh nodes, which get the settings."""
@@ -101,7 +106,7 @@ class Comparison:
                    kinds: Sequence[type[bench.System]] = SYSTEMS) -> None:
         """The figures before a failure are kept."""
         kinds = [kind for kind in kinds if kind.name != bench.Etcd.name or not self.options.alone]
-        for turn in range(self.options.rounds if part in self.parts else 0):
+        for turn in range(self.rounds(part) if part in self.parts else 0):
             for kind in kinds if turn % 2 == 0 else reversed(kinds):
                 try:
                     for what, value in measure(kind, self.options):
@@ -119,13 +124,21 @@ class Comparison:
     def both(self, what: str) -> tuple[float, float]:
         return self.median("holdfast", what), self.median("etcd", what)
 
+    def spread(self) -> Table:
+        """The lowest and the highest value of each figure of the README that both systems have."""
+        columns = [(kind.name, end) for kind in SYSTEMS for end in (min, max)]
+        return Table((SPREAD, "rounds", *(f"{system} {end.__name__}" for system, end in columns)),
+                     [[what, str(self.rounds(part)), *(number(end(self.values[system, what])) for system, end in columns)]
+                      for part, what in self.in_readme.items() if all(self.values[kind.name, what] for kind in SYSTEMS)])
+
     def report(self, *tables: Table, notes: Sequence[Table] = (), unasked: bool = False) -> None:
         """Prints the tables, and stores them with --write. notes are only printed. unasked: a full run is stored without --write, too."""
         unfit = self.unfit or ("parts ended early" if self.failures else "the machine was busy" if self.record.is_busy() else "")
         write = not self.failures and (self.options.write or (unasked and not unfit))
         for note in notes:
             print(f"\n{note}")
-        self.record.report(tables, write)
+        spread = self.spread()
+        self.record.report([*tables, spread] if spread.rows else tables, write)
         if self.failures:
             print("\nThese parts ended early, so the medians lack their rounds:", *self.failures, sep="\n", flush=True)
         if self.options.write and not write:

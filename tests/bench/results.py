@@ -17,6 +17,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 FILE = ROOT / "docs" / "benchmarks.json"
 UNSTORED_COLUMNS = ("target", "verdict")  # development goals, which are only printed
 BURST = " (burst)"  # ends the name of a row or column with write rates at which the files still grow; these are only printed, too
+SPREAD = "spread over the rounds"  # the title of the table with the README's figures
 DISK, NETWORK = "disk", "network"
 
 Rows = dict[str, dict[str, Any]]

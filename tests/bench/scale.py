@@ -14,6 +14,7 @@ from comparison import Comparison, Figures
 from results import BURST, Table, number
 
 BURST_PUTS = 50
+FAILOVER = "failover after a leader crash, ms"
 TRY_S = 0.1
 SHAPE = ("--connections", 10, "--streams", 10)
 
@@ -44,7 +45,7 @@ def failover(system: bench.System, _: argparse.Namespace) -> Figures:
         began = time.monotonic()
         system.end_node(system.addresses.index(leader), signal.SIGKILL)
         bench.e2e.wait_until(puts, "the follower takes a put again", every_s=0.001)
-        yield "failover after a leader crash, ms", (time.monotonic() - began) * 1000
+        yield FAILOVER, (time.monotonic() - began) * 1000
 
 
 def main() -> None:
@@ -52,6 +53,7 @@ def main() -> None:
     run = Comparison("scale", __doc__, list(parts), rounds=(3, 1, "figures are medians over the rounds"),
                      watchers=(10000, 200, "of one prefix"),
                      leases=(100000, 1000, "that are granted"))
+    run.in_readme["failover"] = FAILOVER
     for name, measure in parts.items():
         run.run(name, measure)
     names = [what for system, what in run.values if system == "holdfast"]

@@ -64,6 +64,7 @@ def filled(system: bench.System, options: argparse.Namespace) -> Figures:
 def main() -> None:
     run = Comparison("start", __doc__, ("empty", "filled"), keys=(1000000, 50000, "in the store"), seconds=(10, 3, "of idle time"))
     run.run("empty", empty)
+    run.in_readme["filled"] = "start, ms"
     run.run("filled", filled)
     rows = []
     for state in IDLE_STATES:

@@ -119,6 +119,7 @@ def tables(run: Comparison) -> Iterator[Table]:
 def main() -> None:
     run = Comparison("sustained", __doc__, [*CASES, *CAPPED], minutes=(1, 1, "that each load runs at least"))
     bench.keep_history(bench.SHORT_HISTORY_S)
+    run.in_readme["256"] = f"{CASES['256'].name}, {RATE}"
     for part, case in CASES.items():
         run.run(part, functools.partial(measure, case), case.kinds)
     with run.record.foreign.paused():  # kernel threads do the work of these disks

@@ -175,12 +175,14 @@ def main() -> None:
         run.run(part, row.measure)
     run.run("one-key", one_key)
     run.run("keepalives", keepalives)
+    run.in_readme["objects"] = "cold list, ms"
     run.run("objects", lists)
     for part, (name, work, flags, bounds) in PARTITIONED.items():
         run.run(part, functools.partial(steady, name, work, **flags), [bench.Holdfast])
         run.run(part, functools.partial(steady, f"{name} in partitions", work, **flags), [bench.Holdfast], bounds=bounds)
     run.take_turns("tls", handshakes)
     growth.measure(run, FEW_KEYS, puts=False)
+    run.in_readme["keys"] = growth.name_of("reads", run.options.keys)
     growth.measure(run, run.options.keys)
     run.report(*tables(run), unasked=True)
 
