@@ -47,7 +47,7 @@ uint64_t btree_varint(const uint8_t **at);
 MUST_USE enum err btree_page_read(const uint8_t *data, uint32_t number, struct btree_page *out);
 /* ERR_MALFORMED: the cell does not fit into the page. */
 MUST_USE enum err btree_cell_read(const struct btree_page *page, size_t index, struct btree_cell *out);
-/* The page of the pointer map that describes this page. Page 1 and the map's own pages have none, and get themselves. */
+/* The page of the pointer map that describes this page. For page 1 and the map's own pages, that page. */
 uint64_t btree_map_page(uint64_t page);
 /* map: the contents of btree_map_page(page). */
 struct btree_map_entry btree_map_read(const uint8_t map[DB_PAGE_BYTES], uint64_t page);

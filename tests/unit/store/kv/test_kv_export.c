@@ -181,6 +181,10 @@ static void what_it_cannot_read_is_rejected(void)
     CU_ASSERT_EQUAL(open_error(&f, 4), ERR_NOT_AGREED);
     fixture_agree_on(&f, FEATURE_LEVEL_NEWEST);
     compact(&f, 0);
+    CU_ASSERT_EQUAL(open_error(&f, 4), ERR_NOT_AGREED);
+    while (kv_writer_lacks_checksums(f.writer)) {
+        CU_ASSERT_EQUAL_FATAL(kv_writer_backfill_slice(f.writer), OK);
+    }
     CU_ASSERT_EQUAL(open_error(&f, 3), ERR_COMPACTED);
     CU_ASSERT_EQUAL(open_error(&f, 4), OK);
     CU_ASSERT_EQUAL(open_error(&f, INT64_MAX), ERR_FUTURE_REVISION);
