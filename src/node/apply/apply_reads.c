@@ -148,11 +148,16 @@ static size_t misses_wanted(const struct apply_reads *r)
     return MAX(APPLY_MISSES_AHEAD / MAX(r->cold.count + r->active.count, (size_t)1), (size_t)APPLY_MISSES_AHEAD_MIN);
 }
 
+static bool has_missed_often(const struct pending_read *pending)
+{
+    return pending->extents >= APPLY_LONG_SLICES;
+}
+
 /* The extents move. number 0: no read waits for the job. */
 static void send_job(const struct apply_reads *r, const struct kv *kv, const struct pending_read *pending,
                      struct extents extents, uint64_t number)
 {
-    enum fetch_urgency urgency = pending->extents < APPLY_LONG_SLICES ? FETCH_FOR_SHORT_READ : FETCH_FOR_LONG_READ;
+    enum fetch_urgency urgency = has_missed_often(pending) ? FETCH_FOR_LONG_READ : FETCH_FOR_SHORT_READ;
     struct fetch_job *job = fetch_job_create(urgency, kv_file_path(kv), extents);
     job->number = number;
     job->deadline_us = pending->request->deadline_us;
@@ -167,7 +172,7 @@ static void await_pages(struct apply_reads *r, const struct kv *kv, struct pendi
     note_slices(r, pending, missing.count); /* a disk read takes as long as a slice */
     pending->extents += missing.count;
     struct extents rest = {0};
-    if (pending->extents >= APPLY_LONG_SLICES && r->cold.count == 0 && missing.count >= 4) {
+    if (has_missed_often(pending) && r->cold.count == 0 && missing.count >= 4) {
         rest.count = missing.count / 4;
         missing.count -= rest.count;
         rest.items = mem_dup(missing.items + missing.count, rest.count * sizeof(*rest.items));
@@ -396,7 +401,9 @@ static struct read_pace next_pace(struct read_pace last, const struct kv *kv, ui
         .background = last.background, .start_us = now_us + rest_us, .applied_index = kv_applied_index(kv)};
 }
 
-void reads_take_on(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us)
+/* The part is read in the next round. Many lists ask for their parts at the same time, and reading those here would
+ * delay all messages behind them. */
+void reads_take_on(struct apply_reads *r, const struct kv *kv, struct read_request *request, uint64_t now_us)
 {
     if (request->over) {
         forget(r, request->read_id);
@@ -415,10 +422,7 @@ void reads_take_on(struct apply_reads *r, struct kv *kv, struct read_request *re
         }
         struct pending_read pending = {.request = request, .read = parked.read, .held_since_us = parked.held_since_us};
         pending.pace = next_pace(parked.pace, kv, now_us);
-        if (pending.pace.start_us > now_us || r->active.count >= APPLY_READS_ACTIVE_MAX ||
-            !read_work(r, kv, &pending)) {
-            reads_push(&r->active, pending);
-        }
+        reads_push(&r->active, pending);
         return;
     }
     MSG_FREE(request); /* the read was dropped because its client had timed out */

@@ -85,8 +85,8 @@ struct apply_reads {
 /* Take a read; the request moves in. If its index is applied, it begins at once or in the next reads_wake or
  * reads_work. */
 void reads_take(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us);
-/* APPLY_READ_ON: read the next part, or end the read. The request moves in. */
-void reads_take_on(struct apply_reads *r, struct kv *kv, struct read_request *request, uint64_t now_us);
+/* APPLY_READ_ON: queue the next part for reads_work, or end the read. The request moves in. */
+void reads_take_on(struct apply_reads *r, const struct kv *kv, struct read_request *request, uint64_t now_us);
 /* APPLY_FETCHED: continue the read. The job is borrowed. */
 void reads_on_fetched(struct apply_reads *r, struct kv *kv, const struct fetch_job *job, uint64_t now_us);
 /* Begin the reads whose index is applied. Call it after entries were applied, and at reads_deadline_us. */

@@ -468,7 +468,18 @@ static void a_later_revision_is_asked_of_the_cluster(void)
     tear_down(&f);
 }
 
-static struct client_reply *read_on_at(struct fixture *f, uint64_t number, uint64_t read_id, bool over, uint64_t now_us)
+/* A list of all keys, one per part, as request 1. */
+static void send_list_in_parts(struct fixture *f, bool background)
+{
+    struct read_request *m = MSG_NEW(struct read_request, APPLY_READ, count_read);
+    m->request_id = REQUEST_ID(0, 1);
+    m->deadline_us = 9 * SECOND_US;
+    m->query = query_create(&(struct query){.key = view_of("", 1), .range_end = view_of("", 1)});
+    m->parts = (struct kv_parts){.bytes_max = 1, .first_pairs_max = 1, .background = background};
+    ACTOR_SEND(f->apply, m);
+}
+
+static void send_read_on(struct fixture *f, uint64_t number, uint64_t read_id, bool over)
 {
     struct read_request *m = MSG_NEW(struct read_request, APPLY_READ_ON, count_read);
     m->request_id = REQUEST_ID(0, number);
@@ -476,6 +487,11 @@ static struct client_reply *read_on_at(struct fixture *f, uint64_t number, uint6
     m->read_id = REQUEST_ID(0, read_id);
     m->over = over;
     ACTOR_SEND(f->apply, m);
+}
+
+static struct client_reply *read_on_at(struct fixture *f, uint64_t number, uint64_t read_id, bool over, uint64_t now_us)
+{
+    send_read_on(f, number, read_id, over);
     harness_round(f->apply, now_us);
     return (struct client_reply *)harness_find(f->actors.clients[0], CLIENT_REPLY);
 }
@@ -506,12 +522,7 @@ static void a_background_read_gives_way_to_entries(void)
         struct fixture f;
         set_up(&f);
         apply_puts(&f, 1, 9);
-        struct read_request *m = MSG_NEW(struct read_request, APPLY_READ, count_read);
-        m->request_id = REQUEST_ID(0, 1);
-        m->deadline_us = 9 * SECOND_US;
-        m->query = query_create(&(struct query){.key = view_of("", 1), .range_end = view_of("", 1)});
-        m->parts = (struct kv_parts){.bytes_max = 1, .first_pairs_max = 1, .background = background};
-        ACTOR_SEND(f.apply, m);
+        send_list_in_parts(&f, background);
         CU_ASSERT(part_comes_at(&f, start_us));
         CU_ASSERT(has_come(read_on_at(&f, 2, 1, false, start_us)));
         CU_ASSERT(has_come(read_on_at(&f, 3, 1, false, start_us + 1000)));
@@ -522,6 +533,26 @@ static void a_background_read_gives_way_to_entries(void)
         CU_ASSERT_PTR_NULL(read_on(&f, 5, 1, true));
         tear_down(&f);
     }
+}
+
+static void a_get_overtakes_the_next_part_of_a_list(void)
+{
+    enum { LIST = 1, PART, GET };
+    struct fixture f;
+    set_up(&f);
+    apply_puts(&f, 1, 9);
+    send_list_in_parts(&f, false);
+    CU_ASSERT(part_comes_at(&f, 2 * SECOND_US));
+    send_read_on(&f, PART, LIST, false);
+    send_query(&f, &(struct query){.key = view_of_text("k00000005")}, GET, 9, 9 * SECOND_US);
+    harness_round(f.apply, 2 * SECOND_US);
+    for (uint64_t number = GET; number >= PART; number--) {
+        struct client_reply *reply = (struct client_reply *)harness_find(f.actors.clients[0], CLIENT_REPLY);
+        CU_ASSERT_PTR_NOT_NULL_FATAL(reply);
+        CU_ASSERT_EQUAL(reply->request_id, REQUEST_ID(0, number));
+        MSG_FREE(reply);
+    }
+    tear_down(&f);
 }
 
 static int64_t held(struct fixture *f)
@@ -542,13 +573,7 @@ static void an_answer_in_parts(void)
     struct fixture f;
     set_up(&f);
     apply_puts(&f, 1, 9); /* revision 10 */
-    const struct query all = {.key = view_of("\0", 1), .range_end = view_of("\0", 1)};
-    struct read_request *m = MSG_NEW(struct read_request, APPLY_READ, count_read);
-    m->request_id = REQUEST_ID(0, 1);
-    m->deadline_us = 9 * SECOND_US;
-    m->query = query_create(&all);
-    m->parts = (struct kv_parts){.bytes_max = 1, .first_pairs_max = 1};
-    ACTOR_SEND(f.apply, m);
+    send_list_in_parts(&f, false);
     harness_round(f.apply, 2 * SECOND_US);
     struct client_reply *reply = (struct client_reply *)harness_find(f.actors.clients[0], CLIENT_REPLY);
     CU_ASSERT_PTR_NOT_NULL_FATAL(reply);
@@ -871,4 +896,5 @@ SUITE("node: apply actor", TEST(a_deletion_that_a_later_entry_completes_is_answe
       TEST(gathered_reads_are_answered_in_their_round), TEST(late_reads_are_not_worked_on),
       TEST(raft_hears_of_times_before_the_client), TEST(a_batch_waits_for_the_log),
       TEST(a_stop_does_not_wait_for_a_stalled_log), TEST(a_stop_waits_until_all_is_written),
-      TEST(a_stop_does_not_wait_for_a_stalled_batch), TEST(only_a_stall_that_lasts_ends_the_wait_of_a_stop))
+      TEST(a_stop_does_not_wait_for_a_stalled_batch), TEST(only_a_stall_that_lasts_ends_the_wait_of_a_stop),
+      TEST(a_get_overtakes_the_next_part_of_a_list))
