@@ -18,7 +18,7 @@ struct guess {
 };
 
 /* On some kernels a failed attempt starts a read of just that page, outside of any limit. Asking first avoids that,
- * but costs a system call, so it is done only while misses are frequent. */
+ * but costs system calls, so it is done only while misses are frequent. */
 static int try_read(const struct cold_reads *c, struct page_cache *cache, void *out, int size, uint64_t offset)
 {
     bool is_careful = c->hits_until_warm > COLD_HITS_UNTIL_WARM - CAREFUL_READS;

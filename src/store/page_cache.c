@@ -16,6 +16,8 @@ enum { CACHESTAT_CACHED_PAGES = 0, CACHESTAT_FIELDS = 5 };
 
 #define MINCORE_PAGES_MAX 128
 
+enum presence { PRESENCE_UNKNOWN, PRESENCE_CACHED, PRESENCE_MISSING };
+
 struct page_cache page_cache_of(sqlite3_file *file)
 {
     return (struct page_cache){.file = file, .fd = read_hook_descriptor(file)};
@@ -52,20 +54,55 @@ int page_cache_try_read(struct page_cache *c, void *out, int size, uint64_t offs
     return c->file->pMethods->xRead(c->file, out, size, (sqlite3_int64)offset);
 }
 
-bool page_cache_lacks(struct page_cache *c, uint64_t offset, uint64_t size)
+static enum presence ask_mincore(int fd, uint64_t offset, uint64_t size)
+{
+    unsigned char pages[MINCORE_PAGES_MAX];
+    uint64_t page_bytes = (uint64_t)getpagesize(), within = offset % page_bytes;
+    uint64_t count = MIN((within + size - 1) / page_bytes + 1, (uint64_t)MINCORE_PAGES_MAX);
+    void *map = mmap(NULL, count * page_bytes, PROT_NONE, MAP_SHARED, fd, (off_t)(offset - within));
+    if (map == MAP_FAILED) {
+        return PRESENCE_UNKNOWN;
+    }
+    bool is_known = mincore(map, count * page_bytes, pages) == 0;
+    (void)munmap(map, count * page_bytes);
+    if (!is_known) {
+        return PRESENCE_UNKNOWN;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if ((pages[i] & 1) == 0) {
+            /* A larger page can hold just the blocks that were written to it, and mincore does not report those. */
+            return page_bytes > PAGE_CACHE_ALIGNMENT ? PRESENCE_UNKNOWN : PRESENCE_MISSING;
+        }
+    }
+    return PRESENCE_CACHED;
+}
+
+/* cachestat is cheaper than mincore, but needs Linux 6.5, and system call filters may reject it. */
+static enum presence presence_of(struct page_cache *c, uint64_t offset, uint64_t size)
 {
     ASSERT(size > 0);
     if (c->fd < 0) {
-        return control(c, PAGE_CACHE_CONTROL_LACKS, offset, size).lacks;
+        return control(c, PAGE_CACHE_CONTROL_LACKS, offset, size).lacks ? PRESENCE_MISSING : PRESENCE_CACHED;
     }
     const uint64_t range[] = {offset, size};
     uint64_t counts[CACHESTAT_FIELDS] = {0};
     if (c->lacks_cachestat || syscall(CACHESTAT_CALL, c->fd, range, counts, 0) != 0) {
         c->lacks_cachestat = true;
-        return false;
+        return ask_mincore(c->fd, offset, size);
     }
     uint64_t page_bytes = (uint64_t)getpagesize();
-    return counts[CACHESTAT_CACHED_PAGES] <= (offset + size - 1) / page_bytes - offset / page_bytes;
+    uint64_t page_count = (offset + size - 1) / page_bytes - offset / page_bytes + 1;
+    return counts[CACHESTAT_CACHED_PAGES] < page_count ? PRESENCE_MISSING : PRESENCE_CACHED;
+}
+
+bool page_cache_lacks(struct page_cache *c, uint64_t offset, uint64_t size)
+{
+    return presence_of(c, offset, size) == PRESENCE_MISSING;
+}
+
+bool page_cache_has(struct page_cache *c, uint64_t offset, uint64_t size)
+{
+    return presence_of(c, offset, size) == PRESENCE_CACHED;
 }
 
 void page_cache_fetch(struct page_cache *c, uint64_t offset, uint64_t size)
@@ -86,33 +123,6 @@ void page_cache_drop(struct page_cache *c, uint64_t offset, uint64_t size)
     } else {
         (void)posix_fadvise(c->fd, (off_t)offset, (off_t)size, POSIX_FADV_DONTNEED);
     }
-}
-
-static bool is_resident(int fd, uint64_t offset, uint64_t size)
-{
-    unsigned char pages[MINCORE_PAGES_MAX];
-    uint64_t page_bytes = (uint64_t)getpagesize(), within = offset % page_bytes;
-    uint64_t count = MIN((within + size - 1) / page_bytes + 1, (uint64_t)MINCORE_PAGES_MAX);
-    void *map = mmap(NULL, count * page_bytes, PROT_NONE, MAP_SHARED, fd, (off_t)(offset - within));
-    if (map == MAP_FAILED) {
-        return false;
-    }
-    bool is_known = mincore(map, count * page_bytes, pages) == 0;
-    (void)munmap(map, count * page_bytes);
-    for (size_t i = 0; is_known && i < count; i++) {
-        if ((pages[i] & 1) == 0) {
-            return false;
-        }
-    }
-    return is_known;
-}
-
-bool page_cache_has(struct page_cache *c, uint64_t offset, uint64_t size)
-{
-    if (page_cache_lacks(c, offset, size)) {
-        return false;
-    }
-    return !c->lacks_cachestat || is_resident(c->fd, offset, size);
 }
 
 /* O_DIRECT is set on the connection's own descriptor, because a second one could never be closed (trap 57). The kernel

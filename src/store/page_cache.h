@@ -26,16 +26,14 @@ struct page_cache page_cache_of(sqlite3_file *file);
 
 /* Like xRead, but returns PAGE_CACHE_MISS instead of waiting for the disk. Some kernels then start the read. */
 int page_cache_try_read(struct page_cache *c, void *out, int size, uint64_t offset);
-/* Whether some of these bytes are known to be neither cached nor being read. It starts no read. Before Linux 6.5 it is
- * always false. */
+/* Whether some of these bytes are known to be missing, and whether all are known to be cached. Neither starts a read,
+ * and bytes that are being read may count either way. Both are false if a sandbox forbids the question. */
 bool page_cache_lacks(struct page_cache *c, uint64_t offset, uint64_t size);
+bool page_cache_has(struct page_cache *c, uint64_t offset, uint64_t size);
 /* Starts to read these bytes into the cache, and does not wait. */
 void page_cache_fetch(struct page_cache *c, uint64_t offset, uint64_t size);
 /* Evicts these bytes, unless they are dirty. */
 void page_cache_drop(struct page_cache *c, uint64_t offset, uint64_t size);
-/* Whether all of these bytes are known to be cached. Unlike page_cache_lacks it works on every kernel, at a higher
- * cost. It is false if a sandbox forbids the question, so that a pass over the file still bypasses the cache. */
-bool page_cache_has(struct page_cache *c, uint64_t offset, uint64_t size);
 
 #define PAGE_CACHE_ALIGNMENT 4096
 

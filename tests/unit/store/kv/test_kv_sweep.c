@@ -183,6 +183,26 @@ static void the_page_cache_stays_as_it_is(void)
     fixture_end(&f);
 }
 
+/* Otherwise only a failed read would reveal the miss, and the kernel would fetch that page without its neighbors. */
+static void a_miss_is_known_without_cachestat(void)
+{
+    struct fixture f;
+    uint8_t page[PAGE];
+    start_scattered(&f, &LARGE_VALUES);
+    struct kv_snapshot *s = fixture_freeze(&f, 1);
+    struct page_cache cache = page_cache_of(kv_image_db(s)->shim->database);
+    cache.lacks_cachestat = true;
+    CU_ASSERT_EQUAL(fdatasync(cache.fd), 0);
+    page_cache_drop(&cache, 0, kv_snapshot_facts(s)->bytes);
+    bool is_evicted = !page_cache_has(&cache, PAGE, PAGE); /* not on tmpfs */
+    CU_ASSERT_EQUAL(page_cache_lacks(&cache, PAGE, PAGE), is_evicted && getpagesize() == PAGE);
+    CU_ASSERT_EQUAL(pread(cache.fd, page, PAGE, PAGE), PAGE);
+    CU_ASSERT_FALSE(page_cache_lacks(&cache, PAGE, PAGE));
+    kv_snapshot_close(&s);
+    kv_writer_thaw(f.writer, 1);
+    fixture_end(&f);
+}
+
 struct direct_reads {
     int fd;
     uint64_t bytes;
@@ -335,4 +355,4 @@ static void the_audit_finds_what_sqlite_finds(void)
 SUITE("store: sequential reads of kv.db", TEST(no_row_costs_a_read), TEST(the_page_cache_stays_as_it_is),
       TEST(a_scrub_reads_cached_pages_from_the_disk), TEST(the_order_of_reading_changes_no_result),
       TEST(the_file_shrinks_during_a_scrub), TEST(a_stopped_table_is_read_in_order),
-      TEST(the_audit_finds_what_sqlite_finds))
+      TEST(the_audit_finds_what_sqlite_finds), TEST(a_miss_is_known_without_cachestat))
