@@ -150,12 +150,32 @@ static void no_row_costs_a_read(void)
     fixture_end(&f);
 }
 
+/* The runner's TMPDIR is a tmpfs, from which no page can be evicted. */
+static void start_on_disk(struct fixture *f)
+{
+    const char *usual = getenv("TMPDIR");
+    char *saved = mem_strdup(usual != NULL ? usual : "/tmp");
+    CU_ASSERT_EQUAL(setenv("TMPDIR", "/var/tmp", 1), 0);
+    start_scattered(f, &LARGE_VALUES);
+    CU_ASSERT_EQUAL(setenv("TMPDIR", saved, 1), 0);
+    mem_free(saved);
+}
+
+/* The kernel may reclaim any page at any time. It remembers those pages, unlike the ones that a process has dropped. */
+static bool is_reclaimed(int fd, uint64_t page)
+{
+    enum { CACHESTAT_CALL = 451, EVICTED_PAGES = 3, FIELDS = 5 };
+    const uint64_t range[] = {page * PAGE, PAGE};
+    uint64_t counts[FIELDS] = {0};
+    return syscall(CACHESTAT_CALL, fd, range, counts, 0) == 0 && counts[EVICTED_PAGES] > 0;
+}
+
 /* Every eighth page is hot. Other pages of B-trees may stay in the cache, if they are read out of order. */
 static void the_page_cache_stays_as_it_is(void)
 {
     struct fixture f;
     uint8_t page[PAGE];
-    start_scattered(&f, &LARGE_VALUES);
+    start_on_disk(&f);
     for (size_t i = 0; i < ARRAY_COUNT(JOBS); i++) {
         struct kv_snapshot *s = fixture_freeze(&f, 1), *other = fixture_freeze(&f, 2);
         struct page_cache cache = page_cache_of(kv_image_db(other)->shim->database);
@@ -172,10 +192,11 @@ static void the_page_cache_stays_as_it_is(void)
         cache.lacks_cachestat = i == 0; /* as on an old kernel */
         for (uint64_t at = 0; at < pages; at++) {
             bool is_cached = page_cache_has(&cache, at * PAGE, PAGE);
-            lost += at % 8 == 0 && !is_cached;
+            lost += at % 8 == 0 && !is_cached && !is_reclaimed(cache.fd, at);
             added += at % 8 != 0 && is_cached;
         }
-        CU_ASSERT(!can_evict || (lost < pages / 80 && added < pages / 20));
+        CU_ASSERT(lost < pages / 80);
+        CU_ASSERT(!can_evict || added < pages / 20);
         kv_snapshot_close(&other);
         kv_writer_thaw(f.writer, 1);
         kv_writer_thaw(f.writer, 2);
@@ -188,7 +209,7 @@ static void a_miss_is_known_without_cachestat(void)
 {
     struct fixture f;
     uint8_t page[PAGE];
-    start_scattered(&f, &LARGE_VALUES);
+    start_on_disk(&f);
     struct kv_snapshot *s = fixture_freeze(&f, 1);
     struct page_cache cache = page_cache_of(kv_image_db(s)->shim->database);
     cache.lacks_cachestat = true;
