@@ -15,6 +15,7 @@
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
 #include <sys/sysmacros.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define LOCK_LINE_MAX       256
@@ -93,9 +94,29 @@ enum err host_database_rename(const char *from, const char *to)
     return renamed ? folder_sync_of(to) : ERR_IO;
 }
 
-bool host_file_move(const char *from, const char *to)
+static bool lacks_attribute(const char *path, const char *name)
 {
-    return vfs_is_host() && chmod(from, S_IRUSR | S_IWUSR | S_IRGRP) == 0 && rename(from, to) == 0;
+    return getxattr(path, name, NULL, 0) < 0 && (errno == ENODATA || errno == ENOTSUP);
+}
+
+static bool has_acl_or_label(const char *path)
+{
+    return !lacks_attribute(path, "system.posix_acl_access") || !lacks_attribute(path, "security.selinux");
+}
+
+bool host_file_replace(const char *from, const char *to)
+{
+    struct stat moved, replaced;
+    if (!vfs_is_host() || stat(from, &moved) != 0 || stat(to, &replaced) != 0) {
+        return false;
+    }
+    if (has_acl_or_label(from) || has_acl_or_label(to)) {
+        return false;
+    }
+    if (moved.st_gid != replaced.st_gid && chown(from, (uid_t)-1, replaced.st_gid) != 0) {
+        return false;
+    }
+    return chmod(from, replaced.st_mode & ACCESSPERMS) == 0 && rename(from, to) == 0;
 }
 
 enum err host_link_make(const char *link_path, const char *target)

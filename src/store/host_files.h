@@ -20,9 +20,9 @@ MUST_USE enum err host_folder_sync(const char *path);
 MUST_USE enum err host_link_make(const char *link_path, const char *target);
 /* Renames a database with its -wal, within one folder. No connection may write to it. ERR_IO. */
 MUST_USE enum err host_database_rename(const char *from, const char *to);
-/* Moves a file, gives it the permissions of a node's files, and syncs nothing. False: it stays where it is, for
- * example because `to` is on another file system, or in the simulator. */
-bool host_file_move(const char *from, const char *to);
+/* Moves a file over the existing file `to`, whose group and permissions it takes, and syncs nothing. False: both stay
+ * where they are, for example on different file systems, if one has an ACL or an SELinux label, or in the simulator. */
+bool host_file_replace(const char *from, const char *to);
 /* The inode number of the path; 0 in the simulator. ERR_NOT_FOUND if there is no such name, ERR_IO. */
 MUST_USE enum err host_inode(const char *path, uint64_t *inode);
 

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import struct
 import tempfile
 import time
 import unittest
@@ -82,6 +83,31 @@ class Backups(unittest.TestCase):
                 self.assertEqual(os.listdir(temporary), [])
                 self.assertEqual(os.stat(f"{node.data_dir}/group-0/kv-0.db").st_mode & 0o777, 0o640)
                 self.assertEqual(archive.dump(self.start(node)), wanted)
+
+    def test_a_restored_table_inherits_group_and_acl_from_its_directory(self):
+        def access(path):
+            return os.stat(path).st_gid, os.stat(path).st_mode, {name: os.getxattr(path, name) for name in os.listxattr(path)}
+
+        def share_by_group(path):
+            os.chown(path, -1, 4321 if os.geteuid() == 0 else max([os.getegid(), *os.getgroups()]))
+            os.chmod(path, 0o2750)
+
+        def share_by_acl(path):
+            entries = ((1, 7, 0), (2, 5, 4321), (4, 5, 0), (16, 5, 0), (32, 0, 0))  # owner, one more user, group, mask, others
+            os.setxattr(path, "system.posix_acl_default", struct.pack("<I", 2) + b"".join(struct.pack("<HHI", *e) for e in entries))
+
+        c = self.begin(1)
+        self.put("k", "v")
+        c.stop_services()
+        for share in (share_by_group, share_by_acl):
+            with self.subTest(share.__name__):
+                node = c.empty_node()
+                node.data_dir = f"{c.directory}/{share.__name__}"
+                node.write_config([node])
+                os.mkdir(node.data_dir)
+                share(node.data_dir)
+                c.restored(node)
+                self.assertEqual(access(f"{node.data_dir}/group-0/kv-0.db"), access(f"{node.data_dir}/raft.db"))
 
     def test_each_file_is_removed_cut_damaged_and_replaced(self):
         c = self.begin(1)

@@ -16,6 +16,7 @@ import unittest
 
 import grpc
 
+import archive
 import cluster as e2e
 import disks
 import isolation
@@ -28,9 +29,9 @@ RESERVE = 4 * MIB
 EXCEEDED = "etcdserver: mvcc: database space exceeded"
 
 
-def mount(place):
+def mount(place, size=DISK):
     os.mkdir(place)
-    done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK}", "holdfast-test", place],
+    done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "holdfast-test", place],
                           capture_output=True, text=True, timeout=e2e.LIMIT_S, check=False)
     if done.returncode != 0:
         os.rmdir(place)
@@ -284,6 +285,35 @@ class StalledTable(unittest.TestCase):
             self.assertIn("flush stalled", node.log_text())
         cluster.start()
         self.assertEqual(node.client.range("a").kvs[0].value, b"1")
+
+
+@unittest.skipUnless(os.geteuid() == 0, "mounting a small file system needs root")
+class Restore(unittest.TestCase):
+    def test_only_a_copied_file_needs_its_space_again(self):
+        """The disk has space for the restored file and the 64 MiB that must stay free, but not for the file twice."""
+        cluster = archive.Archived(1)
+        self.addCleanup(cluster.close)
+        cluster.start_all()
+        for number in range(20):
+            revision = cluster["n1"].client.put(f"k{number}", os.urandom(MIB)).header.revision
+        cluster.wait_archived(revision)
+        cluster.stop_services()
+        disk = f"{cluster.directory}/disk"
+        mount(disk, 94 * MIB)
+        self.addCleanup(subprocess.run, ["umount", disk], check=True)
+
+        def restore(name, temporary):
+            cluster.environment["TMPDIR"], node = temporary, cluster.empty_node()
+            node.data_dir = f"{disk}/{name}"
+            node.write_config([node])
+            return cluster.backup("restore", node=node)
+
+        code, _, err = restore("moved", disk)
+        self.assertEqual(code, 0, err)
+        code, _, err = restore("copied", cluster.directory)
+        self.assertNotEqual(code, 0)
+        self.assertIn("bytes free, the restore needs", err)
+        self.assertEqual(os.listdir(f"{disk}/copied"), ["holdfast.lock"])
 
 
 if __name__ == "__main__":

@@ -63,7 +63,21 @@ static enum err read_unchanged(const struct backup *b, backup_piece_fn *piece, v
     return error != OK || b->facts.own || memcmp(sha256, b->sha256, sizeof(sha256)) == 0 ? error : ERR_CHECKSUM;
 }
 
-static enum err copy_table(const struct backup *b, const struct restore_settings *s)
+static enum err check_room(const char *data_dir, uint64_t copied_bytes, struct problem *problem)
+{
+    uint64_t free_bytes = 0;
+    uint64_t needed = copied_bytes + RESTORE_ROOM_BYTES;
+    enum err error = host_free_bytes(data_dir, &free_bytes);
+    if (error == OK && free_bytes < needed) {
+        problem_set(problem, "data_dir %s has %" PRIu64 " bytes free, the restore needs %" PRIu64, data_dir, free_bytes,
+                    needed);
+        error = ERR_DISK_FULL;
+    }
+    return error;
+}
+
+/* A moved file stays open in `b`, which is closed only after SQLite's connections to the table (trap 57). */
+static enum err copy_table(const struct backup *b, const struct restore_settings *s, struct problem *problem)
 {
     const char *data_dir = s->data_dir;
     struct table_copy copy = {.from = b->file, .evicts = b->facts.bytes > RESTORE_CACHED_BYTES_MAX};
@@ -81,12 +95,19 @@ static enum err copy_table(const struct backup *b, const struct restore_settings
     if (error != OK) {
         goto out;
     }
-    bool is_moved = s->may_move && host_file_move(b->path, path);
     error = vfs_file_open_write(path, &copy.to);
     if (error != OK) {
         goto out;
     }
-    error = is_moved ? OK : read_unchanged(b, write_piece, &copy);
+    if (s->may_move && host_file_replace(b->path, path)) {
+        vfs_file_close(&copy.to);
+        error = vfs_file_open_write(path, &copy.to);
+    } else {
+        error = check_room(data_dir, b->facts.bytes, problem);
+        if (error == OK) {
+            error = read_unchanged(b, write_piece, &copy);
+        }
+    }
     if (error != OK) {
         goto out;
     }
@@ -295,19 +316,6 @@ enum err restore_check_bump(const struct backup *b, int64_t bump_revision, struc
     return ERR_INVALID;
 }
 
-static enum err check_room(const struct backup *b, const char *data_dir, struct problem *problem)
-{
-    uint64_t free_bytes = 0;
-    uint64_t needed = b->facts.bytes + RESTORE_ROOM_BYTES;
-    enum err error = host_free_bytes(data_dir, &free_bytes);
-    if (error == OK && free_bytes < needed) {
-        problem_set(problem, "data_dir %s has %" PRIu64 " bytes free, the restore needs %" PRIu64, data_dir, free_bytes,
-                    needed);
-        error = ERR_DISK_FULL;
-    }
-    return error;
-}
-
 /* Creates raft.db and adapts the copied table. raft.db comes first, because it draws the member id. */
 static enum err make_node(const struct backup *b, const struct restore_settings *s, struct restored *out,
                           struct problem *problem)
@@ -338,7 +346,7 @@ static enum err make_all(struct backup *b, const struct restore_settings *s, str
     if (error != OK) {
         return error;
     }
-    error = b->facts.partitions.count > 0 ? restore_groups_begin(b, s->data_dir, problem) : copy_table(b, s);
+    error = b->facts.partitions.count > 0 ? restore_groups_begin(b, s->data_dir, problem) : copy_table(b, s, problem);
     if (error != OK) {
         return error;
     }
@@ -382,7 +390,8 @@ enum err restore_run(struct backup *b, const struct restore_settings *settings, 
     if (error != OK) {
         return error;
     }
-    error = check_room(b, data_dir, problem);
+    bool may_move = settings->may_move && b->facts.partitions.count == 0; /* if it cannot, copy_table checks again */
+    error = check_room(data_dir, may_move ? 0 : b->facts.bytes, problem);
     if (error != OK) {
         return error;
     }
