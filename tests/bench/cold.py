@@ -92,6 +92,7 @@ class Run:
 
     def __init__(self, system: ColdCluster, archive: str, options: argparse.Namespace) -> None:
         self.system, self.case, self.archive, self.options = system, system.case, archive, options
+        self.bystander_nodes = system.nodes
         self.idle_p99: dict[str, float] = {}
         self.last_p99: dict[str, float] = {}
         self.copy_s = 0.0
@@ -103,7 +104,7 @@ class Run:
     def bystander(self) -> Iterator[Row]:
         """Gives a row, to which it adds the latencies of a client with cached keys during the block."""
         row: Row = {}
-        with sick.steady(self.system.nodes, sick.RATE, 0, self.options.patience + drive.LIMIT_S, f"-lease-seconds={LEASE_S}") as figures:
+        with sick.steady(self.bystander_nodes, sick.RATE, 0, self.options.patience + drive.LIMIT_S, f"-lease-seconds={LEASE_S}") as figures:
             yield row
             seen = figures(early=True)
         self.last_p99 = {call: seen[f"{call} p99"] for call in ("put", "read")}
@@ -119,6 +120,16 @@ class Run:
             row |= meter.stop()
         self.idle_p99 = self.last_p99
         return row
+
+    def control(self, load: Callable[[], Row]) -> Row:
+        """The bystander uses a second, empty cluster, which shares only the CPUs with the load."""
+        other = bench.Holdfast()
+        self.bystander_nodes = list(other.cluster)
+        try:
+            return load()
+        finally:
+            self.bystander_nodes = self.system.nodes
+            other.stop()
 
     # ---- reads and writes
 
@@ -144,11 +155,14 @@ class Run:
         return drive.go_load(self.system, work, keys=self.case.keys, value_bytes=self.case.value_bytes, at_once=clients,
                              list_keys=self.options.list_keys, seed=next(drive.SEEDS))
 
-    def gets(self) -> Row:
+    def gets_after_warm_up(self) -> Row:
         """The warm-up brings the interior pages of the B-trees into the cache, as in a cluster that has run for a while."""
         with self.system.fast_disks():
             self.get(self.system.addresses, "--duration", f"{self.options.warm_up}s")
         say(f"after the warm-up, {min(machine.used_share() for machine in self.system.machines):.0%} of a node's memory is in use")
+        return self.gets()
+
+    def gets(self) -> Row:
         return self.rate(lambda: self.get(self.system.addresses, "--duration", f"{self.options.seconds}s"))
 
     def gets_at_one_node(self) -> Row:
@@ -311,8 +325,10 @@ def started_in_group(words: Sequence[str], output: IO[str]) -> Iterator[subproce
 
 Step = tuple[str, Callable[[Run], Row]]
 LOADS: dict[str, Step] = {
-    "idle": ("no load", Run.idle), "gets": (f"{CLIENTS} readers", Run.gets),
+    "idle": ("no load", Run.idle), "gets": (f"{CLIENTS} readers", Run.gets_after_warm_up),
+    "gets-control": (f"{CLIENTS} readers, control", lambda run: run.control(run.gets)),
     "node": (f"{CLIENTS} readers of one node", Run.gets_at_one_node), "lists": (f"{LISTS} lists", Run.lists),
+    "lists-control": (f"{LISTS} lists, control", lambda run: run.control(run.lists)),
     "list": ("one list", lambda run: run.lists(1)), "swap": ("compare-and-put", Run.swaps)}
 RESTARTS: dict[str, Step] = {
     "crash": ("restart after `kill -9`", Run.crash), "reboot": ("restart without page cache", lambda run: run.crash(evict=True))}
@@ -403,7 +419,7 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--fill", action="store_true", help="only fill the stores")
     parser.add_argument("--seconds", type=positive, help="of each load (12; with --quick, 6)")
     parser.add_argument("--warm-up", type=positive, metavar="SECONDS", help="of gets on unlimited disks (15; with --quick, 6)")
-    parser.add_argument("--patience", type=positive, default=600, metavar="SECONDS", help="give up a timed step after this time (600)")
+    parser.add_argument("--patience", type=positive, default=900, metavar="SECONDS", help="give up a timed step after this time (900)")
     parser.add_argument("--list-keys", type=positive, default=10000, metavar="KEYS", help=f"in a list; a multiple of {PAGE_KEYS} (10000)")
     parser.add_argument("--keys", type=positive, help="in the store, in place of the case's")
     parser.add_argument("--memory", type=positive, metavar="MIB", help="of each node, in place of the case's")
