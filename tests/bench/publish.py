@@ -17,7 +17,7 @@ from typing import Any
 
 import plot
 import results
-from results import DISK, NETWORK, ROOT, Rows
+from results import DISK, NETWORK, ROOT, SPREAD, Rows
 
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
@@ -45,6 +45,15 @@ class Block:
 
     def both(self, run: str, title: str, row: str) -> list[Any]:
         return pick(self.rows(run, title + COMPARED)[row], *SYSTEMS)
+
+    def with_spread(self, run: str, title: str, row: str, spread_row: str = "") -> list[Any]:
+        """The medians of both systems, with their ranges if those are stored, and the number of rounds."""
+        cells = self.both(run, title, row)
+        spread = self.runs[run]["tables"].get(SPREAD, {"rows": {}})["rows"].get(spread_row or row)
+        if spread:
+            self.conditions[-1] = self.conditions[-1]._replace(rounds=spread["rounds"])
+            cells = [f"{median:,} ({spread[f'{name} min']:,}–{spread[f'{name} max']:,})" for name, median in zip(SYSTEMS, cells)]
+        return [*cells, self.conditions[-1].rounds]
 
     def image(self, name: str, description: str, svg: str) -> str:
         path = ROOT / "docs" / "images" / name
@@ -75,10 +84,9 @@ def table(head: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:
     return "\n".join(lines)
 
 
-def with_rounds(block: Block, figures: dict[str, tuple[str, str, str]]) -> str:
-    """A table of figures from different runs, each given as (run, title, row)."""
-    return table(("", *SYSTEMS, "Rounds"),
-                 [[label, *block.both(*place), block.runs[place[0]]["conditions"]["rounds"]] for label, place in figures.items()])
+def with_rounds(block: Block, figures: dict[str, Sequence[str]]) -> str:
+    """A table of figures from different runs, each given as the arguments of Block.with_spread."""
+    return table(("Median (range)", *SYSTEMS, "Rounds"), [[label, *block.with_spread(*place)] for label, place in figures.items()])
 
 
 # ---- the blocks ----------------------------------------------------------------------------------
@@ -92,7 +100,7 @@ READS = ("requests", "other requests", "reads per second among 1,000,000 keys")
 
 def headline(block: Block) -> str:
     return with_rounds(block, {
-        "Sustained puts per second (256 B, 100 concurrent)": (*WRITES, "put, 256 B"),
+        "Sustained puts per second (256 B, 100 concurrent)": (*WRITES, "put, 256 B", "put, 256 B, per second"),
         "Linearizable reads per second, a million keys": READS, **FAILOVER, **RESTART,
         "Uncached list of 10,000 keys of 1 KiB (ms)": ("requests", "other requests", "cold list, ms")})
 
