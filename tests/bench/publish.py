@@ -202,21 +202,28 @@ def replacement(block: Block) -> str:
     return table(("Store size, RAM per node", *figures), rows)
 
 
-def cold(block: Block) -> str:
-    """Empty while no case is stored."""
-    parts = {"loads": ("Load", {"Keys/s": "keys/s", "Reads per key": "reads per key", "Read IOPS used (%)": "read IOPS (%)",
-                                "Put p50 (ms)": "put p50 (ms)", "Put p99 (ms)": "put p99 (ms)", "Get p99 (ms)": "read p99 (ms)",
-                                "Leases lost": "leases lost"}),
-             "maintenance": ("Task", {"Duration (s)": "duration (s)", "Relative to copy": "duration / copy",
-                                      "Put p99 (ms)": "put p99 (ms)", "Node memory (MiB)": "node MiB", "Tool memory (MiB)": "tool MiB",
-                                      "Hot set kept (%)": "hot set kept (%)"})}
-    tables = []
-    for title, (heading, figures) in parts.items():
-        rows = [[f"{case}: {step}", *(row.get(figure, "") for figure in figures.values())]
-                for run in block.runs if run.startswith("cold ") and title in block.runs[run]["tables"]
-                for case in block.rows(run, "setup") for step, row in block.rows(run, title).items()]
-        tables += [table((heading, *figures), rows)] if rows else []
-    return "\n\n".join(tables)
+def cold_table(block: Block, title: str, cases: Sequence[str], figures: dict[str, str]) -> str:
+    """figures: the stored column for each heading. Each stored case gets a subheading."""
+    rows = []
+    for run in (f"cold {case}" for case in cases):
+        if title not in block.runs.get(run, {"tables": {}})["tables"]:
+            continue
+        name, = block.rows(run, "setup")
+        rows.append([f"**{name}**", *[""] * len(figures)])
+        rows += [[step, *(row.get(figure, "") for figure in figures.values())] for step, row in block.rows(run, title).items()]
+    return table(("", *figures), rows)
+
+
+def cold_loads(block: Block) -> str:
+    return cold_table(block, "loads", ("1k", "10k", "30g"), {
+        "Keys/s": "keys/s", "Reads per key": "reads per key", "Read IOPS used (%)": "read IOPS (%)", "CPU used (%)": "CPU (%)",
+        "Put p99 (ms)": "put p99 (ms)", "Get p99 (ms)": "read p99 (ms)", "Leases lost": "leases lost"})
+
+
+def cold_maintenance(block: Block) -> str:
+    return cold_table(block, "maintenance", ("small", "1k", "10k", "30g"), {
+        "Duration (s)": "duration (s)", "Relative to copy": "duration / copy", "Put p99 (ms)": "put p99 (ms)",
+        "Node memory (MiB)": "node MiB", "Tool memory (MiB)": "tool MiB", "Hot set kept (%)": "hot set kept (%)"})
 
 
 def scale_out(block: Block) -> str:
@@ -256,7 +263,7 @@ def sizing(block: Block) -> str:
 PAGES: dict[str, Sequence[Callable[[Block], str]]] = {
     "README.md": (timeline, headline),
     "docs/benchmarks.md": (throughput, file_sizes, goodput, losses, round_trips, capped_disk, tail, timeline, faults, footprint,
-                           replacement, cold, scale_out, backups),
+                           replacement, cold_loads, cold_maintenance, scale_out, backups),
     "docs/install.md": (sizing,)}
 
 
@@ -272,8 +279,6 @@ def outdated() -> dict[pathlib.Path, str]:
         for generate in generators:
             block = Block(runs, page)
             body = generate(block)
-            if not body:
-                continue
             files[page] = document.with_section(files[page], f"<!-- {generate.__name__} begins -->", f"<!-- {generate.__name__} ends -->",
                                                 f"\n{body}\n\n{block.caption(body)}\n")
             files |= block.images
