@@ -184,11 +184,12 @@ def faults(block: Block) -> str:
 
 
 def footprint(block: Block) -> str:
-    return with_rounds(block, {
+    figures = {
         **FAILOVER, **RESTART, "Idle memory, empty store (MB)": ("start", "idle node", "empty, MB"),
         "Idle memory after writing a million keys (MB)": ("start", "idle node", "after the writes, MB"),
         "Idle CPU, empty store (% of a core)": ("start", "idle node", "empty, % of a core"),
-        "Watch events per second, 10,000 watchers": ("scale", "watches, leases and failover", "burst, events per second")})
+        "Watch events per second, 10,000 watchers": ("scale", "watches, leases and failover", "burst, events per second")}
+    return table(("Median (range)", *SYSTEMS), [[label, *block.with_spread(*at)[:len(SYSTEMS)]] for label, at in figures.items()])
 
 
 def replacement(block: Block) -> str:
