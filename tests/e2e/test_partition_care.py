@@ -74,9 +74,12 @@ class Care(unittest.TestCase):
         for i in range(40):
             e2e.wait_until(lambda i=i: one.client.put(f"x/{i:02}", "v" * MIB), "a large key is written")
         e2e.wait_until(lambda: groups.partitions(one)["x"].size_bytes > 40 * MIB, "kv.db has the keys")
+        # Free space is reported periodically. Until n1 has n2's report, a split starts and is then canceled.
+        e2e.wait_until(lambda: "needs about" in self.command(one, "partition", "split", "x/05", "--to", "n2", code=1),
+                       "n1 knows the free space of n2")
         for words in (["split", "x/05", "--to", "n2"], ["move", "x", "--to", "n2"], ["merge", "x", "a"]):
             self.assertRegex(self.command(one, "partition", *words, code=1), r"needs about \d+\.\d MiB on n2")
-        self.command(one, "partition", "split", "x/38", "--to", "n2")
+        e2e.wait_until(lambda: self.command(one, "partition", "split", "x/38", "--to", "n2"), "a split that fits succeeds")
         one.client.put("a", "1")
         cluster.stop()
 
