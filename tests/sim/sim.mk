@@ -134,7 +134,7 @@ simulators: $(SIM) $(ARCHIVE_SIM)
 
 archive_item = "sim/archive $(strip $(1))=GLIBC_TUNABLES=$(SIM_MALLOC) $(ARCHIVE_SIM) $(1)"
 SIM_SHORT_ITEMS += $(call archive_item,--seed 1)
-SIM_FIXED_ITEMS += $(call archive_item,--seeds 2-8)
+SIM_FIXED_ITEMS += $(call archive_item,--seeds 2-8) $(call archive_item,--seed 99)
 ARCHIVE_LONG_ITEMS = $(foreach part,$(PART),$(call archive_item,$(call part_seeds,$(part),25)))
 
 .PHONY: sim-archive

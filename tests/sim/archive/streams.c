@@ -74,6 +74,10 @@ static void serve_range(struct model *c, struct grpc_call *call)
 {
     bool is_export = call->settings.method == METHOD_EXPORT_KEYS;
     if (is_export && pick(0, call->key == 0 ? 3 : 100) == 0) { /* a node is old, or short of space */
+        if (call->key > 0) {
+            /* An interrupted export is a fault, after which the service pauses before it retries. */
+            world.calm_since_ms = MAX(world.calm_since_ms, world.now_ms);
+        }
         end_call(call, &(struct grpc_answer){.status = GRPC_FAILED_PRECONDITION, .message = "no export"});
         return;
     }
