@@ -79,7 +79,7 @@ class Care(unittest.TestCase):
                        "n1 knows the free space of n2")
         for words in (["split", "x/05", "--to", "n2"], ["move", "x", "--to", "n2"], ["merge", "x", "a"]):
             self.assertRegex(self.command(one, "partition", *words, code=1), r"needs about \d+\.\d MiB on n2")
-        e2e.wait_until(lambda: self.command(one, "partition", "split", "x/38", "--to", "n2"), "a split that fits succeeds")
+        self.command(one, "partition", "split", "x/38", "--to", "n2")
         one.client.put("a", "1")
         cluster.stop()
 
