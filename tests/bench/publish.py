@@ -43,17 +43,23 @@ class Block:
         self.simulated.add(frozenset(table["simulated"]))
         return table["rows"]
 
-    def both(self, run: str, title: str, row: str) -> list[Any]:
-        return pick(self.rows(run, title + COMPARED)[row], *SYSTEMS)
+    def spread(self, run: str, row: str) -> dict[str, Any] | None:
+        """Only the README's figures have one. Its name ends with the unit if the row's own name does not."""
+        spreads = self.runs[run]["tables"].get(SPREAD, {"rows": {}})["rows"]
+        return spreads.get(row) or spreads.get(f"{row}, per second")
 
-    def with_spread(self, run: str, title: str, row: str, spread_row: str = "") -> list[Any]:
-        """The medians of both systems, with their ranges if those are stored, and the number of rounds."""
-        cells = self.both(run, title, row)
-        spread = self.runs[run]["tables"].get(SPREAD, {"rows": {}})["rows"].get(spread_row or row)
-        if spread:
+    def both(self, run: str, title: str, row: str) -> list[Any]:
+        cells = pick(self.rows(run, title + COMPARED)[row], *SYSTEMS)
+        if spread := self.spread(run, row):
             self.conditions[-1] = self.conditions[-1]._replace(rounds=spread["rounds"])
-            cells = [f"{median:,} ({spread[f'{name} min']:,}–{spread[f'{name} max']:,})" for name, median in zip(SYSTEMS, cells)]
-        return [*cells, self.conditions[-1].rounds]
+        return cells
+
+    def with_range(self, run: str, title: str, row: str) -> list[Any]:
+        """The medians of both systems, with their ranges if those are stored."""
+        cells, spread = self.both(run, title, row), self.spread(run, row)
+        if not spread:
+            return cells
+        return [f"{median:,} ({spread[f'{name} min']:,}–{spread[f'{name} max']:,})" for name, median in zip(SYSTEMS, cells)]
 
     def image(self, name: str, description: str, svg: str) -> str:
         path = ROOT / "docs" / "images" / name
@@ -84,9 +90,9 @@ def table(head: Sequence[str], rows: Iterable[Sequence[Any]]) -> str:
     return "\n".join(lines)
 
 
-def with_rounds(block: Block, figures: dict[str, Sequence[str]]) -> str:
-    """A table of figures from different runs, each given as the arguments of Block.with_spread."""
-    return table(("Median (range)", *SYSTEMS, "Rounds"), [[label, *block.with_spread(*place)] for label, place in figures.items()])
+def with_ranges(block: Block, figures: dict[str, Sequence[str]]) -> str:
+    """A table of figures from different runs, each given as the arguments of Block.with_range."""
+    return table(("Median (range)", *SYSTEMS), [[label, *block.with_range(*place)] for label, place in figures.items()])
 
 
 # ---- the blocks ----------------------------------------------------------------------------------
@@ -99,8 +105,8 @@ READS = ("requests", "other requests", "reads per second among 1,000,000 keys")
 
 
 def headline(block: Block) -> str:
-    return with_rounds(block, {
-        "Sustained puts per second (256 B, 100 concurrent)": (*WRITES, "put, 256 B", "put, 256 B, per second"),
+    return with_ranges(block, {
+        "Sustained puts per second (256 B, 100 concurrent)": (*WRITES, "put, 256 B"),
         "Linearizable reads per second, a million keys": READS, **FAILOVER, **RESTART,
         "Uncached list of 10,000 keys of 1 KiB (ms)": ("requests", "other requests", "cold list, ms")})
 
@@ -184,12 +190,11 @@ def faults(block: Block) -> str:
 
 
 def footprint(block: Block) -> str:
-    figures = {
+    return with_ranges(block, {
         **FAILOVER, **RESTART, "Idle memory, empty store (MB)": ("start", "idle node", "empty, MB"),
         "Idle memory after writing a million keys (MB)": ("start", "idle node", "after the writes, MB"),
         "Idle CPU, empty store (% of a core)": ("start", "idle node", "empty, % of a core"),
-        "Watch events per second, 10,000 watchers": ("scale", "watches, leases and failover", "burst, events per second")}
-    return table(("Median (range)", *SYSTEMS), [[label, *block.with_spread(*at)[:len(SYSTEMS)]] for label, at in figures.items()])
+        "Watch events per second, 10,000 watchers": ("scale", "watches, leases and failover", "burst, events per second")})
 
 
 def replacement(block: Block) -> str:
