@@ -43,20 +43,20 @@ class Block:
         self.simulated.add(frozenset(table["simulated"]))
         return table["rows"]
 
-    def spread(self, run: str, row: str) -> dict[str, Any] | None:
-        """Only the README's figures have one. Its name ends with the unit if the row's own name does not."""
-        spreads = self.runs[run]["tables"].get(SPREAD, {"rows": {}})["rows"]
-        return spreads.get(row) or spreads.get(f"{row}, per second")
+    def spread(self, run: str, name: str) -> dict[str, Any] | None:
+        """Only the README's figures have one."""
+        return self.runs[run]["tables"].get(SPREAD, {"rows": {}})["rows"].get(name)
 
-    def both(self, run: str, title: str, row: str) -> list[Any]:
+    def both(self, run: str, title: str, row: str, spread_row: str = "") -> list[Any]:
+        """spread_row: the figure's name in the table of spreads, if it differs from `row`."""
         cells = pick(self.rows(run, title + COMPARED)[row], *SYSTEMS)
-        if spread := self.spread(run, row):
+        if spread := self.spread(run, spread_row or row):
             self.conditions[-1] = self.conditions[-1]._replace(rounds=spread["rounds"])
         return cells
 
-    def with_range(self, run: str, title: str, row: str) -> list[Any]:
-        """The medians of both systems, with their ranges if those are stored."""
-        cells, spread = self.both(run, title, row), self.spread(run, row)
+    def with_range(self, run: str, title: str, row: str, spread_row: str = "") -> list[Any]:
+        """As both(), with the ranges if those are stored."""
+        cells, spread = self.both(run, title, row, spread_row), self.spread(run, spread_row or row)
         if not spread:
             return cells
         return [f"{median:,} ({spread[f'{name} min']:,}–{spread[f'{name} max']:,})" for name, median in zip(SYSTEMS, cells)]
@@ -106,7 +106,7 @@ READS = ("requests", "other requests", "reads per second among 1,000,000 keys")
 
 def headline(block: Block) -> str:
     return with_ranges(block, {
-        "Sustained puts per second (256 B, 100 concurrent)": (*WRITES, "put, 256 B"),
+        "Sustained puts per second (256 B, 100 concurrent)": (*WRITES, "put, 256 B", "put, 256 B, per second"),
         "Linearizable reads per second, a million keys": READS, **FAILOVER, **RESTART,
         "Uncached list of 10,000 keys of 1 KiB (ms)": ("requests", "other requests", "cold list, ms")})
 
