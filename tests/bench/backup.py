@@ -219,7 +219,8 @@ def measure_service(options: argparse.Namespace) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    defaults = {"keys": 250000, "value-bytes": 2000, "undo-keys": 1000000, "undo-value-bytes": 1000, "rate": 2000, "seconds": 60, "turn": 5}
+    defaults = {"keys": 250000, "value-bytes": 2000, "undo-keys": 1000000, "undo-value-bytes": 1000,
+                "rate": 2000, "seconds": 120, "turn": 5}
     for name, default in defaults.items():
         parser.add_argument(f"--{name}", type=positive, default=default)
     parser.add_argument("--only", choices=("undo", "service"), help="one of the two tables")
