@@ -108,7 +108,7 @@ def headline(block: Block) -> str:
     return with_ranges(block, {
         "Sustained puts per second (256 B, 100 concurrent)": (*WRITES, "put, 256 B", "put, 256 B, per second"),
         "Linearizable reads per second, a million keys": READS, **FAILOVER, **RESTART,
-        "Uncached list of 10,000 keys of 1 KiB (ms)": ("requests", "other requests", "cold list, ms")})
+        "First list of 10,000 keys of 1 KiB, from the page cache (ms)": ("requests", "other requests", "cold list, ms")})
 
 
 def timeline(block: Block) -> str:
@@ -261,7 +261,7 @@ def sizing(block: Block) -> str:
         measured("Process memory (MiB)", "memory MiB"),
         measured("CPU used (cores)", "cores"), recommended("CPU cores", "cores", 2),
         measured("Disk writes (MiB/s)", "disk MiB/s"), recommended("Disk throughput (MiB/s)", "disk MiB/s", 125),
-        measured("Disk operations per second", "IOPS"),
+        measured("Disk operations per second", "IOPS"), recommended("Disk IOPS", "IOPS", 1000),
         measured("One hour of history (GiB)", "history GiB"), recommended("Disk space for history (GiB)", "history GiB", 10),
         measured("Network traffic, in and out (Mbit/s)", "network Mbit/s"), recommended("Bandwidth (Mbit/s)", "network Mbit/s", 100)])
 
