@@ -4,7 +4,6 @@ import os
 import pathlib
 import re
 import shutil
-import signal
 import subprocess
 import tempfile
 import unittest
@@ -12,6 +11,7 @@ import unittest
 import cluster as e2e
 
 RUN, SANITIZED, DEPS = (os.path.join(e2e.ROOT, path) for path in ("tests/run", "tests/sanitized", ".ci/deps"))
+INTERRUPTIONS = 100  # only a few arrive while bash is still starting its pipeline
 
 SKIPPING = """#!/usr/bin/python3
 import unittest
@@ -103,19 +103,18 @@ class Dependencies(ScriptTest):
     @unittest.skipUnless(os.path.exists("/etc/debian_version"), "needs Debian or a derivative")
     def test_an_interrupted_installation_asks_nothing_and_leaves_no_service(self):
         calls = self.directory / "calls"
-        install = f'echo "$DEBIAN_FRONTEND $SYSTEMD_OFFLINE" >>{calls}; exec sleep 600'
+        install = f'echo "$DEBIAN_FRONTEND $SYSTEMD_OFFLINE" >>{calls}; kill -INT 0; exec sleep 600'  # as Ctrl-C does
         for name, text in {"id": "echo 1000", "dpkg": '[ "$1" = --print-architecture ]', "dpkg-query": "", "apt-cache": "", "systemctl": "",
                            "sudo": f'echo "$*" >>{calls}; exec env -i PATH="$PATH" "$@"',
                            "apt-get": f'[ "$1" = update ] || {{ {install}; }}'}.items():
             self.program(name, text)
-        process = e2e.start_process(["env", "--default-signal", DEPS, "golinks"], env=self.env, start_new_session=True,
-                                    stderr=subprocess.DEVNULL)
-        try:
-            e2e.wait_until(lambda: calls.read_text().endswith("noninteractive 1\n"), "apt-get installs")
-        finally:
-            os.killpg(process.pid, signal.SIGINT)
-        self.assertNotEqual(process.wait(e2e.LIMIT_S), 0)
-        self.assertRegex(calls.read_text(), r"\Aapt-get update.*\nenv .* apt-get install .*\n.*\nsystemctl disable --quiet haproxy\n\Z")
+        for _ in range(INTERRUPTIONS):
+            calls.write_text("")
+            process = e2e.start_process(["env", "--default-signal", DEPS, "golinks"], env=self.env, start_new_session=True,
+                                        stderr=subprocess.DEVNULL)
+            self.assertNotEqual(process.wait(e2e.LIMIT_S), 0)
+            self.assertRegex(calls.read_text(),
+                             r"\Aapt-get update.*\nenv .* apt-get install .*\nnoninteractive 1\nsystemctl disable --quiet haproxy\n\Z")
         self.assertNotRegex(calls.read_text(), r"Status-Fd=[12]\b")  # apt would close it for the packages' scripts
 
 
