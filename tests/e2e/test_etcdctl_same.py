@@ -196,7 +196,8 @@ class SameAsEtcd(Comparison):
         self.both("put", "watch/b", "2")
         self.both("del", "watch/a")
         history = self.start("watch", "watch/a", "--rev", str(revision))
-        prefix = self.start("watch", "--prefix", "watch/", "--rev", str(revision), "--prev-kv", "-w", "json")
+        watch_prefix = ("watch", "--prefix", "watch/", "--rev", str(revision), "--prev-kv", "-w", "json")
+        prefix = self.start(*watch_prefix)
         span = self.start("watch", "watch/a", "watch/b", "--rev", str(revision), "-w", "fields")
         later = self.start("watch", "watch/c", "--rev", str(revision + 3), "--prev-kv")
         several = self.start("watch", "-i", input_text=f"watch watch/a --rev {revision}\n")
@@ -213,15 +214,20 @@ class SameAsEtcd(Comparison):
         self.same_lines(command, 8)
         for pair, lines in ((history, 9), (span, 1), (several, 9)):
             self.same_lines(pair, lines)
-        # how many events come in one response is not promised, the events are
-        events = []
-        for place, running in zip(self.places, prefix):
-            def all_events(place=place, running=running):
+
+        def events(place, running):
+            """How many of them come in one response is not promised."""
+            def all_events():
                 rows = [json.loads(line) for line in place.plain(running.out).splitlines()]
                 return [e for row in rows for e in row.get("Events", [])]
-            e2e.wait_until(lambda all_events=all_events: len(all_events()) >= 8, "8 events")
-            events.append(all_events())
-        self.assertEqual(events[1], events[0])
+            e2e.wait_until(lambda: len(all_events()) >= 8, "8 events")
+            return all_events()
+
+        expected = events(self.theirs, prefix[0])
+        if "prev_kv" not in expected[2]:  # on a busy machine, etcd sometimes sends the history before it honors --prev-kv
+            expected = e2e.wait_until(lambda: "prev_kv" in (again := events(self.theirs, self.start(*watch_prefix)[0]))[2] and again,
+                                      "etcd sends the deleted value")
+        self.assertEqual(events(self.mine, prefix[1]), expected)
         for pair in (history, prefix, span, later, several, command):
             for running in pair:
                 running.end()
