@@ -21,6 +21,10 @@
  * These lookups are random reads. A table that does not change needs none, because sums show the same
  * (kv_references.h). The leaves of `history`, `current` and the index are then read together, in one pass in the order
  * of the file. If anything does not add up, phase 3 runs again with lookups, which name what is wrong.
+ *
+ * Lookups can miss a leaf whose cell count is too high. Its extra cells may be stale copies of the next leaf's rows,
+ * and a slice that ends among them resumes in that next leaf. No row is lost then, but a read may fail. So if the pass
+ * has met a malformed leaf, phase 4 checks a file of any size.
  */
 #include "kv_scan.h"
 
@@ -64,6 +68,7 @@ struct kv_scan {
     struct page_audit *audit; /* NULL: phase 1 only reads */
     bool had_checksums;
     bool by_sums; /* the phase LEAVES replaces the three after it */
+    bool has_malformed_leaf;
     struct kv_references references;
     struct table_leaves *leaves[TREE_COUNT]; /* NULL: not begun, or done */
     struct kv_lookups uncertain;             /* rows that compaction may have deleted */
@@ -472,6 +477,7 @@ static enum err check_leaves(struct kv_scan *s, uint64_t *bytes)
         error = open_trees(s);
     } else if (tree != TREE_COUNT && !kv_lookups_are_due(&s->uncertain)) {
         error = sum_next_leaf(s, tree, bytes);
+        s->has_malformed_leaf = error == ERR_MALFORMED;
     } else if (s->uncertain.count > 0) {
         error = sum_next_uncertain(s, bytes);
     } else {
@@ -504,7 +510,8 @@ static enum err check_whole_file(struct kv_scan *s, uint64_t *bytes)
 {
     bool is_intact = false;
     enum err error = check_audit(s, &is_intact);
-    if (error != OK || is_intact || s->file_bytes > s->structure_bytes_max) {
+    bool is_wanted = s->file_bytes <= s->structure_bytes_max || s->has_malformed_leaf;
+    if (error != OK || is_intact || !is_wanted) {
         return error != OK ? error : ERR_NOT_FOUND;
     }
     *bytes += s->file_bytes;

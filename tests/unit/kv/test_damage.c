@@ -169,6 +169,7 @@ static void each_flip_is_harmless_or_found(void)
     size_t pages = file.size / PAGE;
     for (size_t page = 1; page < pages; page++) {
         try_bit(&f, &file, (page * PAGE + 4) * 8, &t);           /* the number of rows */
+        try_bit(&f, &file, (page * PAGE + 4) * 8 + 7, &t);       /* by 128, which can expose stale cells */
         try_bit(&f, &file, ((page + 1) * PAGE - 4) * 8 + 3, &t); /* in an inner page of history: a key */
     }
     for (uint64_t i = 0; i < short_or_long(300, 6000); i++) {
