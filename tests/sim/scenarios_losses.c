@@ -184,20 +184,39 @@ static uint64_t applied_index_of(const struct cluster *c, size_t node)
     return kv_applied_index(apply_actor_kv(runner_private_of(c->machines[node].actors->apply)));
 }
 
-/* A node stops in order while a batch is on its way to kv.db. The later entries reach the file, too, so that they do not
- * depend on raft.db. */
+/* As stage_all_caught_up, but of the logs. */
+static bool all_logs_caught_up(const struct cluster *c, size_t unused)
+{
+    UNUSED(unused);
+    for (const struct checks_node *n = c->checks.nodes; n < c->checks.nodes + c->node_count; n++) {
+        if (!n->running || !n->seen_any || n->seen.last_log_index + 20 < c->checks.commit_greatest) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/*
+ * A node stops in order while a batch is on its way to kv.db. The later entries reach the file, too, so that they do
+ * not depend on raft.db. The node then catches up, although its snapshot waits for a slow batch as well.
+ *
+ * Only the logs can catch up. All nodes apply at the same rate, which is below that of the writes, so a node that gets
+ * ahead when it installs a snapshot stays ahead.
+ */
 static void stop_during_a_slow_batch(struct cluster *c)
 {
     stage_start(c, 0, c->node_count);
     stage_hold_up(c, FLUSH_BATCH, 1, 3000);
+    (void)stage_settle(c, c->node_count);
     for (size_t node = 0; node < c->node_count && !c->failed; node++) {
-        (void)stage_settle(c, c->node_count);
         stage_pass(c, 2000);
         uint64_t applied = applied_index_of(c, node);
         cluster_stop_node(c, node);
         stage_wait(c, stage_is_off, node, 20000, "the node has stopped");
         stage_start(c, node, 1);
         stage_expect(c, applied_index_of(c, node) >= applied, "kv.db has all that the node had applied");
+        stage_wait(c, all_logs_caught_up, 0, 20000, "all logs have all entries");
+        stage_pass(c, 6000);
     }
 }
 

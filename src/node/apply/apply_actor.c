@@ -9,7 +9,7 @@
  *  2. Changes that kv.db does not hold yet are in the overlay, in memory. While the overlay is full, entries wait here.
  *     The core hands out at most apply_bytes_max of them, so memory is bounded (trap 26).
  *  3. The actor stops only when kv.db holds all that it has applied. It does not wait for a stalled write or for a
- *     received snapshot. The next start then applies the rest from the log.
+ *     received snapshot, and applies no more once the overlay is full. The next start applies the rest from the log.
  *  4. An entry may be applied before raft.db has it. A batch goes to flush only when raft.db has all of its entries.
  *     Otherwise a power cut could leave kv.db ahead of the log, which the next start takes for damage (trap 70).
  */
@@ -115,6 +115,7 @@ struct apply_actor {
     bool overlay_full_logged;
     bool flush_stalled; /* APPLY_FLUSH_STALLED has come for the batch that flush has */
     bool stopping;
+    bool leaves_backlog; /* the overlay was full during the stop, so the waiting entries are left to the next start */
 };
 
 struct kv *apply_actor_kv(struct apply_actor *self)
@@ -361,18 +362,19 @@ static bool lacks_pages(struct apply_actor *a, uint64_t index)
 /* Whether entries wait for anything but their pages. */
 static bool has_backlog(const struct apply_actor *a)
 {
-    return a->block_count > 0 && !cold_entries_hold(&a->cold, kv_applied_index(a->kv) + 1);
+    return a->block_count > 0 && !a->leaves_backlog && !cold_entries_hold(&a->cold, kv_applied_index(a->kv) + 1);
 }
 
 /* Whether the next entry, which has this index, must wait for the pace, for space in the overlay or for its pages. */
 static bool must_pause(struct apply_actor *a, uint64_t index, uint64_t now_us)
 {
-    if (now_us < apply_pace_due_us(&a->pace, a->blocks[a->block_first].arrived_us)) {
+    if (a->leaves_backlog || now_us < apply_pace_due_us(&a->pace, a->blocks[a->block_first].arrived_us)) {
         return true;
     }
     if (make_room(a)) {
         return lacks_pages(a, index);
     }
+    a->leaves_backlog = a->stopping;
     seal_if_due(a, now_us);
     if (!a->overlay_full_logged && !kv_awaits_flush(a->kv)) {
         log_event(LOG_WARNING, "apply waits", "reason=\"kv.db does not keep up with the log\" applied=%" PRIu64,
