@@ -31,6 +31,7 @@ struct tls {
     struct buffer out;   /* encrypted bytes that wait for the socket */
     size_t taken_bytes;  /* the first bytes of the owner's output: encrypted, but not yet counted as written */
     char *allowed_names; /* of the context; NULL: it has none */
+    char *expected_name; /* the DNS name that was dialled; NULL: none */
     char *common_name;
     int64_t expires_s;
     char *reason;
@@ -79,6 +80,13 @@ static long control(BIO *bio, int command, long number, void *pointer)
     return command == BIO_CTRL_FLUSH;
 }
 
+/* OpenSSL's rule adds partial wildcards such as "n*.example.org", which holdfastctl has always accepted. */
+static bool is_expected_server(X509 *certificate, const char *name)
+{
+    return x509_has_host(certificate, name) ||
+           X509_check_host(certificate, name, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+}
+
 static int judge_certificate(int good, X509_STORE_CTX *check)
 {
     const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
@@ -100,6 +108,11 @@ static int judge_certificate(int good, X509_STORE_CTX *check)
     if (good == 1 && t->allowed_names != NULL && X509_STORE_CTX_get_error_depth(check) == 0 &&
         !x509_is_allowed(certificate, t->allowed_names)) {
         X509_STORE_CTX_set_error(check, X509_V_ERR_APPLICATION_VERIFICATION);
+        good = 0;
+    }
+    if (good == 1 && t->expected_name != NULL && X509_STORE_CTX_get_error_depth(check) == 0 &&
+        !is_expected_server(certificate, t->expected_name)) {
+        X509_STORE_CTX_set_error(check, X509_V_ERR_HOSTNAME_MISMATCH);
         good = 0;
     }
     if (good != 1 && t->reason == NULL) {
@@ -165,16 +178,17 @@ struct tls *tls_accept(const struct tls_context *context, struct view first, boo
     return t;
 }
 
-/* Certificates have neither the zone of an IPv6 address nor the last dot of a name. */
+/*
+ * Certificates have neither the zone of an IPv6 address nor the last dot of a name. OpenSSL checks an IP address, but
+ * judge_certificate checks a DNS name, because OpenSSL's rule for wildcards differs from that of etcd's clients.
+ */
 static void expect_host(struct tls *t, const char *host)
 {
     char *bare = mem_strdup(host);
     size_t size = strcspn(bare, "%");
     bare[size > 1 && bare[size - 1] == '.' ? size - 1 : size] = '\0';
     if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(t->ssl), bare) != 1) {
-        int set = SSL_set1_host(t->ssl, bare);
-        ASSERT(set == 1);
-        SSL_set_hostflags(t->ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+        t->expected_name = mem_strdup(bare);
         (void)SSL_set_tlsext_host_name(t->ssl, bare);
     }
     mem_free(bare);
@@ -202,6 +216,7 @@ void tls_free(struct tls **t)
         bytes_free(&(*t)->first);
         buffer_free(&(*t)->out);
         mem_free((*t)->allowed_names);
+        mem_free((*t)->expected_name);
         mem_free((*t)->common_name);
         mem_free((*t)->reason);
         mem_free(*t);

@@ -6,13 +6,16 @@
 #include "pem.h"
 #include "text.h"
 
+#include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
 
-#define NAME_TEXT_SIZE 100
+#define NAME_TEXT_SIZE   100
+#define DNS_NAME_MAX     253
+#define LABEL_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 
 static BIO *open_bytes(struct view pem)
 {
@@ -233,15 +236,38 @@ bool x509_names_node(const X509 *certificate, const char *node)
     return found;
 }
 
-static bool fits_host(X509 *certificate, const char *host)
+/*
+ * Matches a DNS name as Go does, and thus etcd: a wildcard stands for the whole first label. OpenSSL's own rule rejects
+ * "*.etcd", which covers the pods of a StatefulSet, so OpenSSL only compares literally here: first the host, and then
+ * the one wildcard that covers it. flags: for X509_check_host.
+ */
+static bool has_dns_name(X509 *certificate, const char *host, unsigned flags)
 {
     size_t size = strlen(host);
     size -= size > 1 && host[size - 1] == '.';
     /* To OpenSSL a dot at the start means any host of that domain. */
-    if (size == 0 || host[0] == '.' || (size == strlen("localhost") && strncasecmp(host, "localhost", size) == 0)) {
+    if (size == 0 || size > DNS_NAME_MAX || host[0] == '.') {
         return false;
     }
-    return X509_check_host(certificate, host, size, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1;
+    flags |= X509_CHECK_FLAG_NO_WILDCARDS;
+    if (X509_check_host(certificate, host, size, flags, NULL) == 1) {
+        return true;
+    }
+    struct in_addr address;
+    size_t label_size = strspn(host, LABEL_CHARACTERS);
+    if (label_size + 1 >= size || host[label_size] != '.' || inet_pton(AF_INET, host, &address) == 1) {
+        return false;
+    }
+    char wildcard[DNS_NAME_MAX + 1];
+    (void)snprintf(wildcard, sizeof(wildcard), "*%.*s", (int)(size - label_size), host + label_size);
+    return X509_check_host(certificate, wildcard, 0, flags, NULL) == 1;
+}
+
+/* The common name counts if the certificate has no DNS names. */
+static bool fits_host(X509 *certificate, const char *host)
+{
+    bool is_localhost = strcasecmp(host, "localhost") == 0 || strcasecmp(host, "localhost.") == 0;
+    return !is_localhost && has_dns_name(certificate, host, 0);
 }
 
 bool x509_fits_node(X509 *certificate, const char *node, const char *address)
@@ -256,11 +282,8 @@ bool x509_fits_node(X509 *certificate, const char *node, const char *address)
 
 bool x509_has_host(X509 *certificate, const char *host)
 {
-    /* To OpenSSL a dot at the start means any host of that domain. */
     return X509_check_ip_asc(certificate, host, 0) == 1 ||
-           (host[0] != '.' &&
-            X509_check_host(certificate, host, 0,
-                            X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1);
+           has_dns_name(certificate, host, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
 }
 
 bool x509_names_host(X509 *certificate, const char *address)

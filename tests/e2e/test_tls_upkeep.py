@@ -72,6 +72,27 @@ class Members(WithCluster):
             for node in self.cluster:
                 node.kill9()
 
+    def test_a_wildcard_may_have_a_single_label_after_it(self):
+        """The pods of a StatefulSet have such names. Go accepts the wildcard, but OpenSSL's own rule does not."""
+        self.make(2)
+        shared = self.cluster.openssl("/CN=all", self.cluster.ca, hosts="DNS:*.etcd")
+        for node in self.cluster:
+            self.cluster.configure(node, client_files=shared, peer_files=shared)
+            path = pathlib.Path(node.config_path)
+            path.write_text(re.sub(r'"(n\d)"', r'"\1.etcd"', path.read_text()))
+            node.start()
+        self.node.wait_log("connected to peer")
+        e2e.wait_until(lambda: self.cluster.ctl("--server-name", "n1.etcd", "put", "a", "1")[0] == 0, "holdfastctl accepts the server")
+        for name in ("etcd", "a.n1.etcd", "n1.other"):
+            self.assertIn("is not valid for the host", self.cluster.ctl("--server-name", name, "get", "a")[2])
+
+    def test_holdfastctl_accepts_a_partial_wildcard_as_earlier_releases_did(self):
+        self.make(1)
+        self.cluster.configure(self.node, client_files=self.cluster.openssl("/CN=all", self.cluster.ca, hosts="DNS:n*.kv.example"))
+        self.node.start()
+        e2e.wait_until(lambda: self.cluster.ctl("--server-name", "n1.kv.example", "put", "a", "1")[0] == 0, "the server is accepted")
+        self.assertIn("is not valid for the host", self.cluster.ctl("--server-name", "m1.kv.example", "get", "a")[2])
+
     def test_revoked_clients_and_nodes_are_shut_out(self):
         self.make(3)
         cluster = self.cluster

@@ -136,5 +136,42 @@ static void names_match_as_hosts_do(void)
     certs_pair_free(&ca);
 }
 
+/* The expected results are those of Go's VerifyHostname. */
+static void wildcards_match_as_in_go(void)
+{
+    static const struct {
+        const char *pattern, *host;
+        bool matches;
+    } cases[] = {
+        {"*.etcd", "etcd-0.etcd", true},
+        {"*.Etcd", "ETCD-0.etcd.", true},
+        {"*.my_net", "my_node.my_net", true},
+        {"*.etcd", "etcd", false},
+        {"*.etcd", ".etcd", false},
+        {"*.etcd", "a.b.etcd", false},
+        {"*.etcd", "a.etcd2", false},
+        {"*.etcd", "a.etcd.svc", false},
+        {"*.etcd", "a+etcd", false},
+        {"*", "n1", false},
+        {"*.", "n1.", false},
+        {"n*.kv.example", "n1.kv.example", false},
+        {"*.*.etcd", "a.b.etcd", false},
+        {"*.0.0.1", "10.0.0.1", false},
+    };
+    struct certs_pair ca = certs_issue(CERTS_CA, "ca", NULL, 1, NULL);
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        GENERAL_NAMES *hosts = GENERAL_NAMES_new();
+        GENERAL_NAME *name = a2i_GENERAL_NAME(NULL, NULL, NULL, GEN_DNS, cases[i].pattern, 0);
+        CU_ASSERT_FATAL(name != NULL && sk_GENERAL_NAME_push(hosts, name) == 1);
+        struct certs_pair node = certs_issue(CERTS_NODE, "any", hosts, 1, &ca);
+        CU_ASSERT_EQUAL(x509_has_host(node.certificate, cases[i].host), cases[i].matches);
+        CU_ASSERT_EQUAL(x509_fits_node(node.certificate, cases[i].host, ""), cases[i].matches);
+        CU_ASSERT_EQUAL(x509_is_allowed(node.certificate, cases[i].host), cases[i].matches);
+        certs_pair_free(&node);
+        GENERAL_NAMES_free(hosts);
+    }
+    certs_pair_free(&ca);
+}
+
 SUITE("certificate forms", TEST(a_second_certificate_is_read_or_named), TEST(binary_forms_are_named),
-      TEST(a_cut_file_is_refused), TEST(names_match_as_hosts_do))
+      TEST(a_cut_file_is_refused), TEST(names_match_as_hosts_do), TEST(wildcards_match_as_in_go))
