@@ -30,8 +30,8 @@ struct kv_export;
 /*
  * The snapshot is borrowed until kv_export_close.
  *
- * ERR_MOVED, ERR_FUTURE_REVISION, ERR_COMPACTED: as in kv_hasher_begin. ERR_NOT_AGREED: the table has rows from
- * before holdfast 0.3, without checksums. Otherwise the errors of kv_snapshot_read.
+ * ERR_MOVED, ERR_FUTURE_REVISION, ERR_COMPACTED: as in kv_hasher_begin. ERR_NOT_AGREED: the table does not have all
+ * checksums yet, because it is from before holdfast 0.3 or its group is new. Otherwise the errors of kv_snapshot_read.
  */
 MUST_USE enum err kv_export_open(struct kv_snapshot *snapshot, const struct kv_export_settings *settings,
                                  struct kv_export **out);

@@ -4,6 +4,7 @@ import contextlib
 import os
 import shutil
 import sqlite3
+import time
 import unittest
 
 import grpc
@@ -113,6 +114,34 @@ class Export(unittest.TestCase):
         self.check_beside_compactions()
         self.check_revisions()
         self.check_cancellations()
+
+    def check_during(self, **change):
+        """Exports back to back. FAILED_PRECONDITION would make a full backup fall back to random reads."""
+        node, revision, keys = self.cluster["n1"], self.fill(100), archive.dump(self.client)
+        version = groups.change(node, **change)
+
+        def exported_after_the_change():
+            answer = groups.ask(node)
+            try:
+                self.assertEqual(sorted(pairs(export(self.client, revision))), keys)
+            except grpc.RpcError as error:
+                self.assertEqual(error.code(), grpc.StatusCode.UNAVAILABLE, error.details())
+                return False
+            return answer.version >= version and not any(p.progress for p in answer.partitions)
+        deadline = time.monotonic() + e2e.LIMIT_S
+        while not exported_after_the_change():
+            self.assertLess(time.monotonic(), deadline)
+
+    def test_a_new_cluster_can_be_exported_at_once(self):
+        """A new group's table has no checksums until its leader has raised the feature level."""
+        for extra in ("", groups.listed(["a"])):
+            self.start(1, extra)
+            self.assertEqual(pairs(export(self.client, self.client.range("k").header.revision)), archive.dump(self.client))
+
+    def test_no_fallback_while_groups_begin_and_end(self):
+        self.start(2, PARTITIONS)
+        self.check_during(action="SPLIT", name="new", at=b"k25")
+        self.check_during(action="MERGE", name="b", other="new")
 
     def test_splits_and_merges(self):
         """The rows of an earlier revision move to another group, and a running export keeps them."""

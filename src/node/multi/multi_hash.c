@@ -9,11 +9,15 @@
  *  4. Ask all groups again. If keys have gone to another group meanwhile, they may be in two hashes or in none.
  *
  * For an export, the groups only freeze their tables in step 2, so that no later compaction affects it. Instead of
- * step 3, they stream their keys after step 4, one group at a time.
+ * step 3, they stream their keys after step 4, one group at a time. A table without checksums cannot be exported, and a
+ * new group has none until its first leader has raised the feature level. The export waits for that.
  */
 #include "multi_state.h"
 
 #include "node/request/gather.h"
+
+/* The group may be on another node, which does not report when it has checksums. Each try freezes all tables. */
+#define CHECKSUMS_RETRY_US UINT64_C(250000)
 
 /* One group's share of step 2. CLIENT_SNAPSHOT answers its request. */
 struct hash_part {
@@ -24,8 +28,10 @@ struct hash_part {
 
 struct multi_hash {
     struct snapshot_request *request;
-    struct gather watermarks; /* of steps 1 and 4 */
-    struct deadline deadline; /* for the answers of `watermarks` */
+    struct gather watermarks;    /* of steps 1 and 4 */
+    struct deadline deadline;    /* for the answers of `watermarks` */
+    struct deadline retry;       /* set while an export waits for checksums */
+    uint64_t checksums_until_us; /* when it stops waiting for them; 0: it has not waited */
     unsigned tries;
     uint64_t map_version; /* of the map at step 1; 0: keys were switching to another group */
     int64_t revision;     /* of step 1 */
@@ -62,6 +68,7 @@ static void release(struct multi_actor *a, struct multi_hash *h)
     }
     gather_free(&h->watermarks);
     deadlines_clear(&a->deadlines, &h->deadline);
+    deadlines_clear(&a->deadlines, &h->retry);
     (void)id_map_take(&a->hashes, h->request->number);
     MSG_FREE(h->request);
     mem_free(h);
@@ -161,6 +168,26 @@ static void stream_part(struct multi_actor *a, struct multi_hash *h, struct hash
     acknowledge(p, 0);
 }
 
+/* Begins again at step 1 after a pause. Adding checksums to a large table from holdfast 0.2 outlasts the limit. */
+static void await_checksums(struct multi_actor *a, struct multi_hash *h)
+{
+    ASSERT(h->streaming == NULL && !deadline_is_set(&h->deadline));
+    if (h->checksums_until_us == 0) {
+        h->checksums_until_us = multi_timeout_us(a);
+    }
+    if (a->now_us >= h->checksums_until_us) {
+        conclude(a, h, ERR_NOT_AGREED);
+        return;
+    }
+    parts_drop(a, h);
+    deadlines_set(&a->deadlines, &h->retry, a->now_us + CHECKSUMS_RETRY_US);
+}
+
+static void on_retry(void *self, struct deadline *d)
+{
+    ask_watermarks(self, CONTAINER_OF(d, struct multi_hash, retry));
+}
+
 /* A relay server of holdfast 0.4 takes the request for that of a copy. It answers with ERR_MOVED, or with a chunk of
  * its file. */
 static void on_chunk(struct multi_actor *a, struct hash_part *p, struct client_snapshot *m)
@@ -168,6 +195,8 @@ static void on_chunk(struct multi_actor *a, struct hash_part *p, struct client_s
     struct multi_hash *h = p->hash;
     if (m->error == ERR_MOVED || (m->error == OK && m->hash.revision != h->request->hash_revision)) {
         conclude(a, h, ERR_NOT_AGREED);
+    } else if (m->error == ERR_NOT_AGREED && h->waiting > 0) {
+        await_checksums(a, h);
     } else if (m->error != OK) {
         conclude(a, h, m->error);
     } else if (h->streaming == NULL) {
@@ -236,6 +265,7 @@ void multi_hash_take(struct multi_actor *a, struct snapshot_request *request)
     struct multi_hash *h = mem_zalloc(sizeof(*h));
     h->request = request;
     h->deadline.expired = expired;
+    h->retry.expired = on_retry;
     id_map_add(&a->hashes, request->number, h);
     ask_watermarks(a, h);
 }

@@ -112,6 +112,18 @@ static void send_acks(const struct relay_actor *a, struct relay_session *session
     MSG_FREE(one);
 }
 
+static bool is_export(const struct msg *m)
+{
+    return m->kind == APPLY_SNAPSHOT && snapshot_request_is_export((const struct snapshot_request *)m);
+}
+
+/* Rejects a request whose group is not here, and takes it. For an export, ERR_MOVED would mean that the relay server
+ * runs holdfast 0.4 (multi_hash.c). */
+static void refuse_without_group(const struct relay_actor *a, struct msg *m)
+{
+    retired_refuse(a->links, m, is_export(m) ? ERR_LEADER_CHANGED : ERR_MOVED);
+}
+
 void relay_calls_request(struct relay_actor *a, struct msg *m)
 {
     struct relay_fields fields = relay_fields_of(m);
@@ -133,7 +145,7 @@ void relay_calls_request(struct relay_actor *a, struct msg *m)
         }
         msg_free_base(&m);
     } else if (route == NULL || *fields.id == 0 || (m->kind == RAFT_STATUS && session == NULL)) {
-        retired_refuse(a->links, m, ERR_MOVED);
+        refuse_without_group(a, m);
     } else {
         call_wait(route, call_create(a, m));
     }
@@ -144,8 +156,7 @@ void relay_calls_request(struct relay_actor *a, struct msg *m)
  * rejected, because its acknowledgements would still come here, and the replica would wait for them forever. */
 static void give_to_replica(const struct relay_actor *a, const struct relay_route *route, struct msg *m)
 {
-    bool is_export = m->kind == APPLY_SNAPSHOT && snapshot_request_is_export((const struct snapshot_request *)m);
-    if (m->kind == RAFT_PROPOSE || is_export) {
+    if (m->kind == RAFT_PROPOSE || is_export(m)) {
         retired_refuse(a->links, m, ERR_LEADER_CHANGED);
     } else {
         actor_send_base(group_actor_of(&route->used, relay_role_of(m)), &m);
@@ -163,7 +174,7 @@ void relay_calls_resume(struct relay_actor *a, struct relay_route *route)
             continue;
         }
         if (ended) {
-            retired_refuse(a->links, call_take(a, call), ERR_MOVED);
+            refuse_without_group(a, call_take(a, call));
         } else if (route_is_local(a, route)) {
             give_to_replica(a, route, call_take(a, call));
         } else if (session == NULL || a->now_us < route->drains_until_us) {

@@ -247,6 +247,9 @@ const struct call_ops client_snapshot_ops = {.long_lived = true,
 static const struct rpc_error export_no_revision = {GRPC_INVALID_ARGUMENT, "holdfast: an export needs a revision"};
 static const struct rpc_error export_no_space = {GRPC_FAILED_PRECONDITION,
                                                  "holdfast: a member has too little disk space for an export"};
+static const struct rpc_error export_too_early = {
+    GRPC_FAILED_PRECONDITION,
+    "holdfast: the keys cannot be exported while a member runs a version before 0.5, or while rows lack checksums"};
 
 static void export_message(struct client_actor *a, struct client_call *call, struct view message)
 {
@@ -276,6 +279,8 @@ static void export_chunk(struct client_actor *a, struct client_call *call, const
     struct snapshot_state *state = call->state;
     if (m->error == ERR_DISK_FULL) {
         call_fail(a, call, export_no_space);
+    } else if (m->error == ERR_NOT_AGREED) {
+        call_fail(a, call, export_too_early);
     } else if (m->error != OK) {
         take_refusal(a, call, m->error);
     } else if (m->last) {

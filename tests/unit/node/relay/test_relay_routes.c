@@ -214,17 +214,32 @@ static void a_route_that_waits_for_its_writes_avoids_a_leaving_server(void)
     end();
 }
 
+static void ask_for_export(uint32_t group)
+{
+    struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
+    m->group = group;
+    m->number = 7;
+    m->snapshot = true;
+    m->hash_revision = 5;
+    export_error = OK;
+    ACTOR_SEND(relay, m);
+    (void)server_after_round();
+}
+
+/* ERR_MOVED would be taken for the answer of holdfast 0.4, and the backup would fall back to a range read. */
+static void an_export_of_a_merged_group_can_be_retried(void)
+{
+    begin(4);
+    ask_for_export(2);
+    CU_ASSERT_EQUAL(export_error, ERR_LEADER_CHANGED);
+    end();
+}
+
 /* Its acknowledgements would go to the relay, so the replica would keep the image frozen forever. */
 static void a_waiting_export_is_not_passed_to_a_new_replica(void)
 {
     begin(4);
-    struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
-    m->group = 1;
-    m->number = 7;
-    m->snapshot = true;
-    m->hash_revision = 5;
-    ACTOR_SEND(relay, m);
-    (void)server_after_round();
+    ask_for_export(1);
     CU_ASSERT_EQUAL(export_error, OK);
     tell_map(true);
     (void)server_with_leader(1);
@@ -235,4 +250,5 @@ static void a_waiting_export_is_not_passed_to_a_new_replica(void)
 SUITE("relay routes", TEST(a_route_that_waits_for_its_writes_avoids_a_leaving_server),
       TEST(a_route_waits_for_a_leader_to_return_to), TEST(busy_routes_spread_over_the_followers),
       TEST(a_busy_route_keeps_its_server_until_that_leads), TEST(the_leader_serves_a_busy_route_if_the_followers_fail),
-      TEST(a_route_returns_to_the_leader_once), TEST(a_waiting_export_is_not_passed_to_a_new_replica))
+      TEST(a_route_returns_to_the_leader_once), TEST(an_export_of_a_merged_group_can_be_retried),
+      TEST(a_waiting_export_is_not_passed_to_a_new_replica))
