@@ -40,7 +40,9 @@ enum sickness_kind {
 /* A word for labels and logs, such as "disk_slow". */
 const char *sickness_name(enum sickness_kind kind);
 
-/* The figures of a link, as one end has measured them during the last seconds. */
+#define LINK_FIGURES_SPAN_US UINT64_C(8000000)
+
+/* The figures of a link, as one end has measured them during the last LINK_FIGURES_SPAN_US. */
 struct link_figures {
     uint64_t id;               /* of the member at the other end */
     uint32_t round_trip_us;    /* the shortest; 0: not known */

@@ -24,6 +24,11 @@
 
 /* Rule 4. SICK_FOR_US is longer than the vitals of other nodes take to show a fault that has hit all of them. */
 #define SICK_FOR_US UINT64_C(1500000)
+/* Loss comes in bursts, so among links that all lose packets, one can look much worse for some seconds. A sickness is
+ * doubtful if it would vanish with this many more delayed round trips on the other links. It must then last until the
+ * burst has left the figures. */
+#define DOUBT_PERMILLE  50
+#define DOUBTFUL_FOR_US LINK_FIGURES_SPAN_US
 /* the figures of a lossy link waver, so a shorter gap does not end a sickness */
 #define SICK_GAP_US        UINT64_C(400000)
 #define RETURN_WAIT_US     UINT64_C(10000000)
@@ -84,9 +89,14 @@ static bool link_works(struct link_figures link)
     return link.id != 0 && !link.silent;
 }
 
+static uint64_t delay_cost_us(uint32_t delayed_permille)
+{
+    return DELAY_COST_US * delayed_permille / 1000;
+}
+
 static uint64_t cost_us(struct link_figures link)
 {
-    return link.silent ? COST_SILENT : link.round_trip_us + DELAY_COST_US * link.delayed_permille / 1000;
+    return link.silent ? COST_SILENT : link.round_trip_us + delay_cost_us(link.delayed_permille);
 }
 
 /* Rules 1 and 2. Load is no excuse for a node that has stepped aside for its links, or it would return whenever it is
@@ -383,11 +393,22 @@ static void consider_returning(struct sickness_state *state, const struct sickne
     }
 }
 
+static bool is_doubtful(const struct sickness *sickness)
+{
+    if (sickness->kind != SICK_LINK || sickness->usual_delayed_permille == 0) {
+        return false;
+    }
+    uint64_t own_us = sickness->own + delay_cost_us(sickness->own_delayed_permille);
+    uint64_t usual_us = sickness->usual + delay_cost_us(sickness->usual_delayed_permille + DOUBT_PERMILLE);
+    return !is_much_worse(own_us, usual_us, LINK_FLOOR_US);
+}
+
 static void consider_stepping_aside(struct sickness_state *state, const struct sickness_view *view, uint64_t now_us)
 {
     /* A node that had to return while it was sick waits too, because the reason for that may come and go. */
     bool had_to_return = state->standing == STANDING_RETURNED && state->sick_since_us < state->returned_us;
-    uint64_t from_us = had_to_return ? state->returned_us + state->wait_us : state->sick_since_us + SICK_FOR_US;
+    uint64_t lasts_us = is_doubtful(&state->sickness) ? DOUBTFUL_FOR_US : SICK_FOR_US;
+    uint64_t from_us = had_to_return ? state->returned_us + state->wait_us : state->sick_since_us + lasts_us;
     if (state->is_sick && state->found_us >= from_us && may_step_aside(view, state)) {
         state->wait_us =
             state->standing == STANDING_SOUND ? RETURN_WAIT_US : MIN(2 * state->wait_us, RETURN_WAIT_MAX_US);

@@ -4,8 +4,8 @@
  * of the node which members have stepped aside.
  *
  * At each *tick* the node pings all members that understand FEATURE_LEVEL_0_4. Pings and their answers carry the
- * vitals. Ticks are rare, so that an idle node sleeps. They are frequent while a link delays round trips, because only
- * many round trips show a share of loss. How late a tick comes shows how busy this node is.
+ * vitals. Ticks are rare, so that an idle node sleeps. They are frequent while a link in the cluster delays round
+ * trips, because only many of them show a share of loss. How late a tick comes shows how busy this node is.
  *
  * The writes of the log measure the disk. While a disk is thought to be slow, idle nodes write once a second for that.
  */
@@ -19,6 +19,7 @@
 #define TICK_CALM_US         UINT64_C(500000)
 #define TICK_CALM_MEMBER_US  UINT64_C(30000)
 #define TICK_ALERT_MEMBER_US UINT64_C(7000)
+#define ALERT_PERMILLE       30 /* of another member's round trips are delayed: more than one lost packet */
 #define JUDGE_EVERY_US       UINT64_C(100000)
 #define PROBE_DISK_EVERY_US  UINT64_C(1000000)
 #define SILENCE_MIN_US       UINT64_C(1000000) /* or an election timeout, if that is longer */
@@ -299,11 +300,26 @@ static void probe_disk(struct raft_actor *a, const struct raft_status *status)
     }
 }
 
-static uint64_t tick_every_us(const struct duty_sickness *d)
+static bool has_delays(const struct vitals *v, uint32_t permille_min)
 {
+    for (size_t i = 0; i < v->link_count; i++) {
+        if (v->links[i].delayed_permille >= permille_min && !v->links[i].silent) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A member with a lossy link compares it with the links of this node. At the calm rate, they would look free of loss
+ * for many seconds even if they were just as bad. */
+static uint64_t tick_every_us(const struct raft_actor *a)
+{
+    const struct duty_sickness *d = &a->duties->sickness;
     bool is_alert = d->state.is_sick && d->state.standing == STANDING_SOUND && d->state.sickness.kind == SICK_LINK;
-    for (const struct link_figures *link = d->own.links; link < d->own.links + d->own.link_count; link++) {
-        is_alert = is_alert || (link->delayed_permille > 0 && !link->silent);
+    is_alert = is_alert || has_delays(&d->own, 1);
+    for (size_t i = 0; i < d->count && !is_alert; i++) {
+        const struct vitals *v = recent_vitals(a, &d->members[i]);
+        is_alert = v != NULL && has_delays(v, ALERT_PERMILLE);
     }
     return is_alert ? TICK_ALERT_MEMBER_US * (d->count + 1) : calm_tick_us(d);
 }
@@ -334,7 +350,7 @@ void duty_sickness_flush(struct raft_actor *a, uint64_t now_us)
         probe_disk(a, &status);
         duty_writes_look(a);
     }
-    uint64_t every_us = tick_every_us(d);
+    uint64_t every_us = tick_every_us(a);
     for (struct pinged_member *m = d->members; m < d->members + d->count; m++) {
         if (link_meter_is_due(&m->meter, every_us, now_us)) {
             ask(a, m);

@@ -13,6 +13,7 @@
 #define METER_SLICE_US UINT64_C(500000)
 #define METER_SLICES   16 /* a link's figures cover this many slices of time */
 #define METER_RECENT   6  /* and the shortest times this many */
+_Static_assert(LINK_FIGURES_SPAN_US / METER_SLICES == METER_SLICE_US, "the slices cover the span");
 
 /* The greatest value of the last two to four seconds. Zero-initialised is 0. */
 struct recent_peak {

@@ -118,6 +118,25 @@ static void the_node_with_the_bad_links_steps_aside(void)
                            "its round trips to a majority take 1.0 ms with 19 % delayed, those of the others 1.0 ms");
 }
 
+static void begin_with_loss(uint32_t delayed_permille_of_n2)
+{
+    begin(3);
+    set_link(1, 3, 1, 15);
+    set_links(2, 1, delayed_permille_of_n2);
+}
+
+static void a_burst_among_lossy_links_is_waited_out(void)
+{
+    begin_with_loss(220);
+    CU_ASSERT_STRING_EQUAL(after(5000), "---");
+    set_links(2, 1, 70);
+    CU_ASSERT_STRING_EQUAL(after(20000), "---");
+    begin_with_loss(220);
+    CU_ASSERT_STRING_EQUAL(after(8500), "-A-");
+    begin_with_loss(500);
+    CU_ASSERT_STRING_EQUAL(after(2000), "-A-");
+}
+
 static void of_one_bad_link_the_follower_steps_aside(void)
 {
     begin(3);
@@ -358,13 +377,13 @@ static void a_flapping_link_and_a_full_disk_do_not_alternate(void)
     CU_ASSERT_STRING_EQUAL(after(12000), "-Ar");
 }
 
-SUITE("pilot: sickness", TEST(the_node_with_the_bad_links_steps_aside), TEST(of_one_bad_link_the_follower_steps_aside),
-      TEST(a_follower_does_not_yield_to_a_lossy_leader), TEST(nothing_changes_if_all_are_slow),
-      TEST(small_differences_and_load_do_not_count), TEST(a_busy_node_does_not_blame_its_disk),
-      TEST(load_does_not_turn_a_slow_disk_into_a_slow_link), TEST(a_dead_member_makes_no_other_look_sick),
-      TEST(a_slow_disk_keeps_its_clients_until_the_node_is_behind), TEST(of_too_many_the_sickest_steps_aside),
-      TEST(each_relapse_doubles_the_wait), TEST(after_an_outage_of_all_no_node_waits),
-      TEST(a_node_that_was_alone_while_the_others_went_on_waits),
+SUITE("pilot: sickness", TEST(the_node_with_the_bad_links_steps_aside), TEST(a_burst_among_lossy_links_is_waited_out),
+      TEST(of_one_bad_link_the_follower_steps_aside), TEST(a_follower_does_not_yield_to_a_lossy_leader),
+      TEST(nothing_changes_if_all_are_slow), TEST(small_differences_and_load_do_not_count),
+      TEST(a_busy_node_does_not_blame_its_disk), TEST(load_does_not_turn_a_slow_disk_into_a_slow_link),
+      TEST(a_dead_member_makes_no_other_look_sick), TEST(a_slow_disk_keeps_its_clients_until_the_node_is_behind),
+      TEST(of_too_many_the_sickest_steps_aside), TEST(each_relapse_doubles_the_wait),
+      TEST(after_an_outage_of_all_no_node_waits), TEST(a_node_that_was_alone_while_the_others_went_on_waits),
       TEST(a_node_that_connects_late_after_its_start_does_not_wait),
       TEST(many_far_members_do_not_make_the_near_ones_look_sick),
       TEST(a_flapping_link_and_a_full_disk_do_not_alternate), TEST(priority_0_may_be_far_but_not_cut_off))
