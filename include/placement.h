@@ -115,6 +115,10 @@ struct outages {
 
 /* NULL: the group is not in the list. */
 const struct outage *outages_find(const struct outages *outages, uint32_t group);
+/* Adds the groups in which a node is connected to no majority of the voters. `connected` says for each member of the
+ * cluster, in their order, whether the node is connected to it. */
+void outages_add_unreached(struct outages *outages, const struct group_report *reports, size_t count,
+                           const struct configuration *cluster, const bool *connected);
 
 /* ---- disk space ------------------------------------------------------------------------------------- */
 

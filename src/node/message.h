@@ -1171,6 +1171,9 @@ struct client_state {
     unsigned feature_level;     /* in use (feature.h); features of higher levels must not be used yet */
     struct configuration configuration;
     struct outages outages;
+    /* The outages, and the groups of which this node reaches no majority. Those are known seconds earlier, but may
+     * still work, so their requests only use another lane (load/turns.h). */
+    struct outages blocked;
     struct stuck_writes stuck;
     struct rooms rooms;
     struct alarms alarms;

@@ -98,3 +98,29 @@ const struct outage *outages_find(const struct outages *outages, uint32_t group)
     }
     return NULL;
 }
+
+static bool is_reached(const struct group_report *report, const struct configuration *cluster, const bool *connected)
+{
+    struct margin reached = {0};
+    for (size_t i = 0; i < report->count; i++) {
+        if ((report->flags[i] & REPLICA_VOTES) != 0) {
+            int at = configuration_find(cluster, report->ids[i]);
+            margin_add_voter(&reached, at >= 0 && connected[at]);
+        }
+    }
+    return margin_has_majority(reached);
+}
+
+void outages_add_unreached(struct outages *outages, const struct group_report *reports, size_t count,
+                           const struct configuration *cluster, const bool *connected)
+{
+    if (count <= 1) {
+        return; /* group 0 does not report while it is alone, so its last report may name former voters */
+    }
+    for (const struct group_report *r = reports; r < reports + count; r++) {
+        if (r->term != 0 && outages_find(outages, r->group) == NULL && !is_reached(r, cluster, connected)) {
+            ASSERT(outages->count < ARRAY_COUNT(outages->items));
+            outages->items[outages->count++] = (struct outage){.group = r->group, .cause = r->group};
+        }
+    }
+}

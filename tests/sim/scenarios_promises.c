@@ -17,8 +17,9 @@
 #define LAST    (NODES - 1)
 #define WAIT_MS 60000
 
-#define FIRST_KEYS   0x007U /* of group 2, which decides changes that have keys of group 3 but none of group 0 */
-#define PAUSE_US_MAX 1000000
+#define FIRST_KEYS      0x007U /* of group 2, which decides changes that have keys of group 3 but none of group 0 */
+#define PAUSE_US_MAX    1000000
+#define OUTAGE_KNOWN_MS 4200 /* after a partition has lost its majority */
 
 static void prepare(struct cluster *c, const uint32_t weights[WHOLE_KINDS])
 {
@@ -143,14 +144,35 @@ static void expect_others_serve(struct cluster *c, uint64_t pause_us_max)
 
 /* The leader of group 2 lives, but has just lost its majority. Transactions have the group as their decider, or between two
  * healthy groups. */
-static void transactions_meet_a_dead_partition(struct cluster *c)
+static void kill_partition(struct cluster *c, void (*lose)(struct cluster *c, size_t node))
 {
     begin(c, NODES);
     place(c, 2, 0x18U);
-    stage_crash(c, stage_leader_of(c, 2) == LAST ? LAST - 1 : LAST);
+    lose(c, stage_leader_of(c, 2) == LAST ? LAST - 1 : LAST);
     c->whole->weights[WHOLE_TXN] = 2;
     c->whole->weights[WHOLE_DELETE] = 1;
     whole_ask(c, 0, &(struct whole_op){.kind = WHOLE_TXN, .first = 0, .last = 5});
+}
+
+static void transactions_meet_a_dead_partition(struct cluster *c)
+{
+    kill_partition(c, stage_crash);
+    expect_others_serve(c, PAUSE_US_MAX);
+}
+
+static void crash_silently(struct cluster *c, size_t node)
+{
+    net_set_faults(c->net, &(struct net_faults){.delay_us_min = 100, .delay_us_max = 1500, .resets = false});
+    stage_crash(c, node);
+}
+
+/* Some nodes notice the crash only after seconds, and keep sending calls to the partition. Once the outage is known,
+ * those that have timed out no longer count, so their client's window is free. */
+static void abandoned_calls_meet_a_dead_partition(struct cluster *c)
+{
+    kill_partition(c, crash_silently);
+    c->whole->weights[WHOLE_DELETE] = 12;
+    stage_pass(c, OUTAGE_KNOWN_MS);
     expect_others_serve(c, PAUSE_US_MAX);
 }
 
@@ -424,6 +446,7 @@ const struct scenario scenarios_promises[] = {
     SCENARIO(progress_among_events, NODES, prepare_writes),
     SCENARIO(hosts_end_after_compactions, NODES, prepare_writes),
     SCENARIO(transactions_meet_a_dead_partition, NODES, prepare_calls),
+    SCENARIO(abandoned_calls_meet_a_dead_partition, NODES, prepare_calls),
     SCENARIO(a_decider_dies_during_a_take, NODES, prepare_calls),
     SCENARIO(merges_lose_their_source, NODES, prepare_calls),
     SCENARIO(the_first_users_pass_a_node, NODES, prepare_users),

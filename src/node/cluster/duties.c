@@ -71,6 +71,7 @@ static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, ui
         duty_groups_up(a, up);
         duty_clocks_hurry(a);
         duty_sickness_peer_up(a, up->hello.member_id);
+        duty_reports_find_blocked(a);
         raft_actor_peer_up(a, up->hello.member_id, now_us);
     }
 }
@@ -80,6 +81,7 @@ static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *do
     duty_groups_down(a, down); /* the data groups are told even if group 0 knew it already */
     if (raft_peers_down(&a->peers, down)) {
         duty_peers_lost(&a->duties->peers);
+        duty_reports_find_blocked(a);
         if (a->duties->sickness.state.standing == STANDING_SENDS_AWAY) {
             a->duties->peers_lost++;
             duty_status_tell(a);

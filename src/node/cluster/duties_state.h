@@ -145,6 +145,7 @@ struct cluster_duties {
     unsigned announced_feature_level; /* the level in force, as the peer actors last heard */
     struct group_links groups;        /* of this node */
     struct group_reports *reports;    /* the reports of all groups; NULL: none yet */
+    struct outages blocked;           /* as in struct client_state */
     struct rooms rooms;               /* how much each node can still write to its disk (placement.h) */
     struct alarms alarms;
 
@@ -344,6 +345,8 @@ void duty_reports_take(struct raft_actor *a, struct group_reports *reports);
 struct groups_view duty_reports_view(const struct raft_actor *a);
 /* Whether each data group has reported a leader, or is known to lack one. */
 bool duty_reports_are_complete(const struct raft_actor *a);
+/* Updates duties->blocked. Call it when a peer has connected or disconnected, or the members have changed. */
+void duty_reports_find_blocked(struct raft_actor *a);
 void duty_reports_outlook(const struct raft_actor *a, struct outlook *out);
 /* Call it when duties->space has a new measurement of this node's disk. */
 void duty_reports_take_space(struct raft_actor *a);

@@ -37,6 +37,7 @@ void duty_reports_take(struct raft_actor *a, struct group_reports *reports)
     bool were_known = duty_reports_are_complete(a);
     MSG_FREE(a->duties->reports);
     a->duties->reports = reports;
+    duty_reports_find_blocked(a);
     if (!were_known && duty_reports_are_complete(a)) {
         duty_status_tell_supervisor(a);
     }
@@ -57,11 +58,37 @@ struct groups_view duty_reports_view(const struct raft_actor *a)
     return view;
 }
 
+static void find_connected(const struct raft_actor *a, const struct configuration *c, bool connected[MEMBERS_MAX])
+{
+    for (size_t i = 0; i < c->count; i++) {
+        connected[i] = raft_actor_hello(a, c->members[i].id) != NULL;
+    }
+}
+
+void duty_reports_find_blocked(struct raft_actor *a)
+{
+    const struct configuration *c = raft_configuration(a->core);
+    const struct group_reports *reports = a->duties->reports;
+    if (reports == NULL) {
+        return;
+    }
+    bool connected[MEMBERS_MAX];
+    find_connected(a, c, connected);
+    struct outages next = reports->outages;
+    outages_add_unreached(&next, reports->reports, reports->count, c, connected);
+    if (memcmp(&next, &a->duties->blocked, sizeof(next)) != 0) {
+        a->duties->blocked = next;
+        a->effects.state_changed = true;
+    }
+}
+
 void duty_reports_outlook(const struct raft_actor *a, struct outlook *out)
 {
     const struct configuration *c = raft_configuration(a->core);
     const struct groups_view groups = duty_reports_view(a);
     bool connected[MEMBERS_MAX];
+    find_connected(a, c, connected);
+    /* The kernel keeps the connections of a hung process open. */
     for (size_t i = 0; i < c->count; i++) {
         connected[i] = raft_actor_hello(a, c->members[i].id) != NULL;
     }

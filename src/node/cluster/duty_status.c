@@ -16,6 +16,7 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     state->voting_suspended = a->seen.voting_suspended;
     state->disk_hangs = a->seen.disk_hangs;
     state->low_space = a->seen.cluster_low_space;
+    state->blocked = a->duties->blocked;
     state->stuck = a->duties->stuck;
     state->port = a->duties->port;
     if (a->duties->sickness.state.standing == STANDING_SENDS_AWAY) {
@@ -93,6 +94,7 @@ void duty_status_changed(struct raft_actor *a, const struct raft_status *status)
         const struct configuration *configuration = raft_configuration(a->core);
         a->own.empty = a->own.empty && configuration->count == 0;
         duty_identity_log(a, configuration);
+        duty_reports_find_blocked(a);
         if (!a->duties->bootstrap_pending) {
             duty_identity_announce(a);
         }

@@ -74,7 +74,7 @@ enum err call_timeout_error(const struct client_call *call);
 /* The call gives its step up. A group may still work on it, so the party keeps the turn until the reply or the
  * deadline. */
 void call_leave_turn(struct client_actor *a, struct client_call *call);
-/* a->state has changed. Steps whose group has lost its leader move to LANE_NO_LEADER. */
+/* a->state has changed. Steps whose group has lost its leader, or is blocked, move to LANE_NO_LEADER. */
 void calls_follow_outages(struct client_actor *a);
 
 /* ---- call_tally.c ---------------------------------------------------------------------------- */

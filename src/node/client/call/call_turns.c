@@ -20,17 +20,17 @@ static enum lane_kind usual_lane(const struct client_call *call)
     return may_be_large ? LANE_LISTS : LANE_GETS;
 }
 
-static bool has_outage(const struct client_actor *a)
+static bool has_blocked_group(const struct client_actor *a)
 {
-    return a->state.leader_id == 0 || a->state.outages.count > 0;
+    return a->state.leader_id == 0 || a->state.blocked.count > 0;
 }
 
-static bool keys_are_down(void *actor, struct view key, struct view range_end)
+static bool keys_are_in(const struct client_actor *a, const struct outages *groups, struct view key,
+                        struct view range_end)
 {
-    const struct client_actor *a = actor;
     size_t first = 0, last = 0;
     partition_map_span(a->routes.map, key, range_end, &first, &last);
-    while (first <= last && outages_find(&a->state.outages, a->routes.map->items[first].group) == NULL) {
+    while (first <= last && outages_find(groups, a->routes.map->items[first].group) == NULL) {
         first++;
     }
     return first <= last;
@@ -38,35 +38,42 @@ static bool keys_are_down(void *actor, struct view key, struct view range_end)
 
 bool calls_keys_lack_leader(struct client_actor *a, struct view key, struct view range_end)
 {
-    return a->state.leader_id == 0 || (key.size > 0 && routes_have_map(&a->routes) && keys_are_down(a, key, range_end));
+    return a->state.leader_id == 0 ||
+           (key.size > 0 && routes_have_map(&a->routes) && keys_are_in(a, &a->state.outages, key, range_end));
 }
 
-static bool keys_of_txn_are_down(struct client_actor *a, struct view encoded)
+static bool keys_are_blocked(void *actor, struct view key, struct view range_end)
+{
+    const struct client_actor *a = actor;
+    return keys_are_in(a, &a->state.blocked, key, range_end);
+}
+
+static bool keys_of_txn_are_blocked(struct client_actor *a, struct view encoded)
 {
     struct txn_body *body = NULL;
-    bool is_down = txn_body_decode(encoded, &body) == OK && txn_body_any_keys(body, keys_are_down, a);
+    bool is_blocked = txn_body_decode(encoded, &body) == OK && txn_body_any_keys(body, keys_are_blocked, a);
     mem_free(body);
-    return is_down;
+    return is_blocked;
 }
 
-/* Whether a step that goes to the multi actor needs a partition that has an outage. */
-static bool any_group_is_down(struct client_actor *a, const struct client_call *call)
+/* Whether a step that goes to the multi actor needs a partition that is blocked. */
+static bool needs_blocked_group(struct client_actor *a, const struct client_call *call)
 {
     if (!routes_have_map(&a->routes)) {
         return false;
     }
     if (call->step.kind == STEP_READ) {
         const struct query *q = call->step.query;
-        return q->kind == QUERY_TXN ? keys_of_txn_are_down(a, q->body) : keys_are_down(a, q->key, q->range_end);
+        return q->kind == QUERY_TXN ? keys_of_txn_are_blocked(a, q->body) : keys_are_blocked(a, q->key, q->range_end);
     }
     struct command c;
     if (command_decode(bytes_view(&call->step.command), &c) != OK) {
         return false;
     }
     if (c.op == COMMAND_TXN) {
-        return keys_of_txn_are_down(a, c.body);
+        return keys_of_txn_are_blocked(a, c.body);
     }
-    return c.op == COMMAND_DELETE_RANGE && keys_are_down(a, c.key, c.range_end);
+    return c.op == COMMAND_DELETE_RANGE && keys_are_blocked(a, c.key, c.range_end);
 }
 
 static RARE bool waits_for_leader(struct client_actor *a, const struct client_call *call, const struct group_actors *to)
@@ -77,10 +84,10 @@ static RARE bool waits_for_leader(struct client_actor *a, const struct client_ca
         return true;
     }
     if (to->group == ROUTE_MULTI) {
-        return any_group_is_down(a, call);
+        return needs_blocked_group(a, call);
     }
     bool has_replica = to->link == 0; /* without a replica, this node must ask another one, and perhaps none answers */
-    return (needs_leader || !has_replica) && outages_find(&a->state.outages, to->group) != NULL;
+    return (needs_leader || !has_replica) && outages_find(&a->state.blocked, to->group) != NULL;
 }
 
 /* ---- overload -------------------------------------------------------------------------------- */
@@ -129,7 +136,7 @@ bool call_take_turn(struct client_actor *a, struct client_call *call, const stru
         return true;
     }
     turn->usual = usual_lane(call);
-    enum lane_kind lane = has_outage(a) && waits_for_leader(a, call, to) ? LANE_NO_LEADER : turn->usual;
+    enum lane_kind lane = has_blocked_group(a) && waits_for_leader(a, call, to) ? LANE_NO_LEADER : turn->usual;
     if (turn->state == TURN_HELD && (turn->lane == lane || lane != LANE_NO_LEADER)) {
         return true; /* the step is sent again, and keeps its turn */
     }
@@ -151,7 +158,7 @@ void call_leave_turn(struct client_actor *a, struct client_call *call)
         /* The store drops a read at its deadline, but a write that has reached the log is still applied. */
         uint64_t late_us = call->step.kind == STEP_WRITE ? LATE_WRITE_TIMEOUTS * turn_timeout_us(&call->turn) : 0;
         uint64_t until_us = MIN(call->turn.until_us + late_us, a->now_us + a->request_timeout_us);
-        turn_leave(&a->turns, call->party, &call->turn, request->id, until_us);
+        turn_leave(&a->turns, call->party, &call->turn, request->id, request->group, until_us);
     } else {
         turn_end(&a->turns, call->party, &call->turn);
     }
@@ -172,10 +179,20 @@ static void follow_outage(struct requester *requester, struct request *request, 
     }
 }
 
+/* A step whose call has ended gets no reply from a blocked group, and would hold up the steps for other partitions
+ * until it expires. Its keys are no longer known, so all steps that span partitions count as affected. */
+static bool may_be_blocked(const void *blocked, uint32_t group)
+{
+    return group == ROUTE_MULTI || outages_find(blocked, group) != NULL;
+}
+
 void calls_follow_outages(struct client_actor *a)
 {
-    if (has_outage(a)) {
+    if (has_blocked_group(a)) {
         requester_each(&a->requester, follow_outage, NULL);
+    }
+    if (a->state.blocked.count > 0) {
+        turns_forget_left_if(&a->turns, may_be_blocked, &a->state.blocked);
     }
 }
 

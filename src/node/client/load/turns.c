@@ -251,6 +251,7 @@ struct left_turn {
     struct party *party;
     enum lane_kind lane;
     uint64_t id;
+    uint32_t group;
     uint64_t cost;
     uint64_t sent_us;
 };
@@ -271,7 +272,8 @@ static void left_turn_expired(void *self, struct deadline *d)
     left_turn_end(CONTAINER_OF(d, struct left_turn, deadline));
 }
 
-void turn_leave(struct turns *turns, struct party *party, struct turn *turn, uint64_t id, uint64_t until_us)
+void turn_leave(struct turns *turns, struct party *party, struct turn *turn, uint64_t id, uint32_t group,
+                uint64_t until_us)
 {
     ASSERT(turn->state == TURN_HELD);
     struct left_turn *left = mem_alloc(sizeof(*left));
@@ -280,6 +282,7 @@ void turn_leave(struct turns *turns, struct party *party, struct turn *turn, uin
                                .party = party_keep(party),
                                .lane = turn->lane,
                                .id = id,
+                               .group = group,
                                .cost = turn->cost,
                                .sent_us = turn->since_us};
     id_map_add(&turns->left, id, left);
@@ -294,6 +297,19 @@ void turns_take_late_reply(struct turns *turns, uint64_t id)
         count_done(turns, left->lane, left->cost, left->sent_us);
         left_turn_end(left);
     }
+}
+
+void turns_forget_left_if(struct turns *turns, bool (*matches)(const void *context, uint32_t group),
+                          const void *context)
+{
+    void **all = id_map_list(&turns->left);
+    for (void **at = all; *at != NULL; at++) {
+        struct left_turn *left = *at;
+        if (left->lane != LANE_NO_LEADER && matches(context, left->group)) {
+            left_turn_end(left);
+        }
+    }
+    mem_free(all);
 }
 
 void turns_forget_left(struct turns *turns)

@@ -34,7 +34,7 @@ enum lane_kind {
     LANE_LISTS, /* all reads that may visit many keys */
     LANE_WRITES,
     LANE_RANGE_WRITES, /* writes that may visit many keys */
-    LANE_NO_LEADER,    /* steps that wait for an election must not hold up those for other partitions */
+    LANE_NO_LEADER,    /* steps that wait for an election or a quorum must not hold up other partitions */
     LANES,
 };
 
@@ -104,9 +104,14 @@ void turn_missed(struct turns *turns, struct party *party, const struct turn *tu
  * NULL. */
 void turn_end(struct turns *turns, struct party *party, struct turn *turn);
 
-/* As turn_end, but the party keeps the cost until turns_take_late_reply gets this id, or at most until until_us. */
-void turn_leave(struct turns *turns, struct party *party, struct turn *turn, uint64_t id, uint64_t until_us);
+/* As turn_end, but the party keeps the cost until turns_take_late_reply gets this id, or at most until until_us. The
+ * step was sent to this group. */
+void turn_leave(struct turns *turns, struct party *party, struct turn *turn, uint64_t id, uint32_t group,
+                uint64_t until_us);
 void turns_take_late_reply(struct turns *turns, uint64_t id);
+/* Ends the turns that turn_leave has kept for the groups that match, except those in LANE_NO_LEADER. */
+void turns_forget_left_if(struct turns *turns, bool (*matches)(const void *context, uint32_t group),
+                          const void *context);
 /* Ends all turns that turn_leave has kept. */
 void turns_forget_left(struct turns *turns);
 
