@@ -9,8 +9,8 @@
 #include "balance.h"
 
 struct outlook {
-    /* Why the next machine should not be replaced yet. "": every group has all its voters, and this node could take a
-     * vote in each group of which it is a host. */
+    /* Why the next machine should not be replaced yet. "": every group has all its voters and is not changing them,
+     * and this node could take a vote in each group of which it is a host. */
     char unsettled[PILOT_REASON_MAX];
     size_t at_risk_count;                       /* groups with a leader that the loss of one more member can stop */
     char first_at_risk[PARTITION_NAME_MAX + 1]; /* a partition or "group 0"; "": none */
@@ -21,9 +21,10 @@ struct outlook {
     } zones[MEMBERS_MAX];                       /* in the order of their names */
 };
 
-/* `connected` says for each member of the cluster, in their order, whether it is connected to this node. It must be
- * true for this node, whose id is own_id. */
-void outlook_make(const struct configuration *cluster, const bool *connected, uint64_t own_id,
-                  const struct groups_view *groups, struct outlook *out);
+/* `cluster` is the newest configuration of group 0, and `committed` its newest committed one. `connected` says for each
+ * member of the cluster, in their order, whether it is connected to this node. It must be true for this node, whose id
+ * is own_id. */
+void outlook_make(const struct configuration *cluster, const struct configuration *committed, const bool *connected,
+                  uint64_t own_id, const struct groups_view *groups, struct outlook *out);
 
 #endif

@@ -60,7 +60,7 @@ bool placement_may_lead(const struct partition *p, const struct configuration *c
 
 enum replica_flag {
     REPLICA_VOTES = 1, /* it votes in the incoming majority */
-    REPLICA_VOTED = 2, /* it votes in the outgoing majority; this differs from REPLICA_VOTES only during a change */
+    REPLICA_VOTED = 2, /* it votes in the outgoing majority; differs from REPLICA_VOTES until a change is committed */
     REPLICA_READY = 4, /* alive and caught up */
     REPLICA_MAY_LEAD = 8,
     REPLICA_SENDS_AWAY = 16, /* its node is degraded (sickness.h; since 0.4), or it is leaving (since 0.5) */
@@ -78,6 +78,10 @@ struct group_report {
     uint8_t flags[MEMBERS_MAX];
 };
 
+/* REPLICA_VOTES and REPLICA_VOTED for a member of a group's newest configuration. `committed` is its newest committed
+ * one; count 0: none is known. Until the end of a change is committed, the other replicas may know only the joint
+ * configuration, and then they cannot elect a leader without the outgoing majority. */
+unsigned group_report_vote_flags(const struct member *m, const struct configuration *committed);
 /* NULL: the group is not among them, or has not reported yet. */
 const struct group_report *group_reports_find(const struct group_report *reports, size_t count, uint32_t group);
 /* The member's flags; -1: it has no replica. */

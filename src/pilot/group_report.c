@@ -24,6 +24,16 @@ int group_report_flags(const struct group_report *report, uint64_t id)
     return -1;
 }
 
+unsigned group_report_vote_flags(const struct member *m, const struct configuration *committed)
+{
+    bool voted = m->voter_outgoing;
+    if (configuration_is_joint(committed)) {
+        int at = configuration_find(committed, m->id);
+        voted = at >= 0 && committed->members[at].voter_outgoing;
+    }
+    return (m->voter_incoming ? REPLICA_VOTES : 0U) | (voted ? REPLICA_VOTED : 0U);
+}
+
 /* Whether a majority of the replicas with the flag `set` is ready, counting only members of this cluster. */
 static bool majority_stays(const struct group_report *report, const struct configuration *cluster, unsigned set)
 {

@@ -38,14 +38,14 @@ static struct margin margin_of(const struct seen *seen, const struct group_repor
 }
 
 /* Group 0 sends no report, so this makes one from the members of the cluster. Each of them counts as caught up. */
-static void report_group_0(const struct configuration *cluster, struct group_report *out)
+static void report_group_0(const struct configuration *cluster, const struct configuration *committed,
+                           struct group_report *out)
 {
     *out = (struct group_report){.count = (uint32_t)cluster->count};
     for (size_t i = 0; i < cluster->count; i++) {
         const struct member *m = &cluster->members[i];
         out->ids[i] = m->id;
-        out->flags[i] = (uint8_t)(REPLICA_READY | (m->voter_incoming ? REPLICA_VOTES : 0) |
-                                  (m->voter_outgoing ? REPLICA_VOTED : 0));
+        out->flags[i] = (uint8_t)(REPLICA_READY | group_report_vote_flags(m, committed));
     }
 }
 
@@ -99,9 +99,11 @@ static void judge_zones(const struct seen *seen, const struct partition *p, cons
 static size_t voters_wanted(const struct seen *seen, const struct partition *p)
 {
     const struct pilot_policy policy = {.voters = seen->cluster->policy.voters};
+    /* A lone voter is never enough while a member that this node has not reached yet could make it three. */
+    bool counts_all = configuration_voter_count(seen->cluster) == 1;
     size_t there = 0;
     for (size_t i = 0; i < seen->cluster->count; i++) {
-        there += seen->connected[i] && !seen->cluster->members[i].draining;
+        there += (counts_all || seen->connected[i]) && !seen->cluster->members[i].draining;
     }
     if (p->group == GROUP_DEFAULT) {
         return pilot_voters_wanted(&policy, there);
@@ -114,15 +116,18 @@ static const char *lack_of(const struct seen *seen, const struct partition *p, c
                            const char **who)
 {
     size_t voters = 0;
+    bool changing = false;
     if (report == NULL) {
         return "it has no leader";
     }
     for (size_t i = 0; i < report->count; i++) {
         int at = configuration_find(seen->cluster, report->ids[i]);
-        if ((report->flags[i] & (REPLICA_VOTES | REPLICA_VOTED)) == 0) {
+        unsigned votes = report->flags[i] & (REPLICA_VOTES | REPLICA_VOTED);
+        if (votes == 0) {
             continue;
         }
         voters++;
+        changing = changing || votes != (REPLICA_VOTES | REPLICA_VOTED);
         if (at < 0) {
             return "a former member still votes";
         }
@@ -130,6 +135,10 @@ static const char *lack_of(const struct seen *seen, const struct partition *p, c
             *who = seen->cluster->members[at].name;
             return " votes, but is silent or behind";
         }
+    }
+    /* A group that grows from one voter to three has all three by now, but cannot do without the first yet. */
+    if (changing) {
+        return "its voters are changing";
     }
     if (voters < voters_wanted(seen, p)) {
         return "it has too few voters";
@@ -155,8 +164,8 @@ static void judge(const struct seen *seen, const struct partition *p, const stru
     judge_zones(seen, p, report, out);
 }
 
-void outlook_make(const struct configuration *cluster, const bool *connected, uint64_t own_id,
-                  const struct groups_view *groups, struct outlook *out)
+void outlook_make(const struct configuration *cluster, const struct configuration *committed, const bool *connected,
+                  uint64_t own_id, const struct groups_view *groups, struct outlook *out)
 {
     static const struct partition group_0 = {.name = "group 0"};
     const struct seen seen = {.cluster = cluster, .connected = connected, .own_id = own_id};
@@ -164,7 +173,7 @@ void outlook_make(const struct configuration *cluster, const bool *connected, ui
     out->unsettled[0] = out->first_at_risk[0] = '\0';
     out->at_risk_count = 0;
     list_zones(cluster, out);
-    report_group_0(cluster, &first);
+    report_group_0(cluster, committed, &first);
     judge(&seen, &group_0, &first, out);
     for (size_t i = 0; i < groups->map->count; i++) {
         const struct partition *p = &groups->map->items[i];

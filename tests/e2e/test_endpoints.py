@@ -111,6 +111,15 @@ class Removed(WithCluster):
 
 
 class NotYetMember(WithCluster):
+    def test_it_is_alive_while_it_awaits_its_partitions(self):
+        cluster = e2e.Cluster(3, extra='partitions = ({ name = "a"; to = "m"; }, { name = "b"; from = "m"; });')
+        self.addCleanup(cluster.close)
+        alone = cluster["n1"]
+        alone.start()
+        e2e.wait_until(alone.listening, "n1 listens")
+        for path, status in (("/livez", 200), ("/health?serializable=true", 200), ("/health", 503), ("/readyz", 503)):
+            self.assertEqual(e2e.http_get(alone.client_address, path)[0], status, path)
+
     def test_it_waits(self):
         """A node that finds no cluster answers questions about itself and ends all other connections without a byte of its own."""
         cluster = self.start()
@@ -142,6 +151,22 @@ class NotYetMember(WithCluster):
             return read_all(channel)
         except ConnectionResetError:
             return b""
+
+
+class Hung(WithCluster):
+    def test_the_cluster_is_not_settled_while_a_voter_hangs(self):
+        """The kernel keeps the connections of a stopped process open."""
+        asked, hung = self.start().followers()
+
+        def settled():
+            return e2e.http_get(asked.client_address, "/readyz/settled?verbose")
+
+        e2e.wait_until(lambda: settled()[0] == 200, "the cluster is settled")
+        hung.pause()
+        e2e.wait_until(lambda: f"{hung.name} votes, but is silent" in settled()[1], "the hung voter is named")
+        self.assertEqual(settled()[0], 503)
+        hung.resume()
+        e2e.wait_until(lambda: settled()[0] == 200, "the cluster is settled again")
 
 
 class Full(WithCluster):

@@ -283,6 +283,8 @@ void duty_sickness_behind(struct raft_actor *a);
 void duty_sickness_flush(struct raft_actor *a, uint64_t now_us);
 /* The vitals of a member, which may be this node. NULL: there are no recent ones. Borrowed until the next message. */
 const struct vitals *duty_sickness_vitals(const struct raft_actor *a, uint64_t id);
+/* Whether the member has left a ping unanswered for about an election timeout. */
+bool duty_sickness_is_silent(const struct raft_actor *a, uint64_t id);
 void duty_sickness_report(const struct raft_actor *a, struct sickness_report *out);
 
 /* ---- duty_writes.c ------------------------------------------------------------------------------------- */

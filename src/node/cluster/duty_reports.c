@@ -90,9 +90,9 @@ void duty_reports_outlook(const struct raft_actor *a, struct outlook *out)
     find_connected(a, c, connected);
     /* The kernel keeps the connections of a hung process open. */
     for (size_t i = 0; i < c->count; i++) {
-        connected[i] = raft_actor_hello(a, c->members[i].id) != NULL;
+        connected[i] = connected[i] && !duty_sickness_is_silent(a, c->members[i].id);
     }
-    outlook_make(c, connected, a->own.member_id, &groups, out);
+    outlook_make(c, raft_settled_configuration(a->core), connected, a->own.member_id, &groups, out);
 }
 
 void duty_reports_take_space(struct raft_actor *a)

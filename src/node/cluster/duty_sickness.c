@@ -384,6 +384,12 @@ const struct vitals *duty_sickness_vitals(const struct raft_actor *a, uint64_t i
     return id == a->own.member_id ? &a->duties->sickness.own : NULL;
 }
 
+bool duty_sickness_is_silent(const struct raft_actor *a, uint64_t id)
+{
+    const struct pinged_member *m = find(&a->duties->sickness, id);
+    return m != NULL && link_meter_read(&m->meter, late_us(a), silence_us(a), a->now_us).silent;
+}
+
 void duty_sickness_report(const struct raft_actor *a, struct sickness_report *out)
 {
     const struct duty_sickness *d = &a->duties->sickness;

@@ -49,9 +49,8 @@ static uint8_t flags_of(const struct raft_actor *a, const struct pilot_view *vie
                     placement_may_lead(&a->placement.partition, &a->peers.configuration, m->id);
     bool sheds = seen->standing == STANDING_SENDS_AWAY ||
                  placement_is_leaving(&a->placement.partition, &a->peers.configuration, m->id);
-    return (uint8_t)((m->voter_incoming ? REPLICA_VOTES : 0) | (m->voter_outgoing ? REPLICA_VOTED : 0) |
-                     (ready ? REPLICA_READY : 0) | (may_lead ? REPLICA_MAY_LEAD : 0) |
-                     (sheds ? REPLICA_SENDS_AWAY : 0));
+    return (uint8_t)(group_report_vote_flags(m, raft_settled_configuration(a->core)) | (ready ? REPLICA_READY : 0) |
+                     (may_lead ? REPLICA_MAY_LEAD : 0) | (sheds ? REPLICA_SENDS_AWAY : 0));
 }
 
 void raft_placement_report(const struct raft_actor *a)

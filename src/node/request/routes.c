@@ -157,7 +157,7 @@ const struct group_actors *routes_find(const struct routes *r, uint32_t group)
     return group == ROUTE_MULTI ? &r->multi : client_groups_find(r->groups, group);
 }
 
-/* While the map is awaited, requests for group 0 wait too. That takes only a moment. */
+/* While the map is awaited, requests for group 0 wait too. Once the node serves, that takes only a moment. */
 const struct group_actors *routes_for_command(const struct routes *r, struct view command)
 {
     if (!r->partitioned || !routes_have_map(r)) {
@@ -172,7 +172,9 @@ const struct group_actors *routes_for_command(const struct routes *r, struct vie
 const struct group_actors *routes_for_query(const struct routes *r, const struct query *query)
 {
     if (!r->partitioned || !routes_have_map(r)) {
-        return r->partitioned ? NULL : &r->first;
+        /* This is the read of a liveness probe. An empty node has no map until it has joined and caught up. */
+        bool needs_no_map = query->kind == QUERY_REVISION && query->serializable;
+        return r->partitioned && !needs_no_map ? NULL : &r->first;
     }
     return routes_find(r, route_of_query(r->map, query));
 }

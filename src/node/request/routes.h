@@ -45,7 +45,8 @@ static inline bool routes_await_map(const struct routes *r)
  * NULL: the group has ended, or this actor has not heard of it yet.
  */
 const struct group_actors *routes_find(const struct routes *r, uint32_t group);
-/* As routes_find, for the group of an encoded command or of a query. NULL also while routes_await_map. */
+/* As routes_find, for the group of an encoded command or of a query. NULL also while routes_await_map, except for a
+ * serializable QUERY_REVISION. */
 const struct group_actors *routes_for_command(const struct routes *r, struct view command);
 const struct group_actors *routes_for_query(const struct routes *r, const struct query *query);
 

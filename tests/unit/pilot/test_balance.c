@@ -314,15 +314,20 @@ static void a_long_plan_is_cut(void)
 static struct outlook outlook;
 
 /* As the member d sees it. absent: the members that are not connected. */
-static const char *unsettled(const char *absent)
+static const char *unsettled_after(const struct configuration *committed, const char *absent)
 {
     bool connected[MEMBERS_MAX];
     const struct groups_view all = groups();
     for (size_t i = 0; i < cluster.count; i++) {
         connected[i] = strchr(absent, cluster.members[i].name[0]) == NULL;
     }
-    outlook_make(&cluster, connected, 4, &all, &outlook);
+    outlook_make(&cluster, committed, connected, 4, &all, &outlook);
     return outlook.unsettled;
+}
+
+static const char *unsettled(const char *absent)
+{
+    return unsettled_after(&cluster, absent);
 }
 
 static void the_loss_of_each_zone_is_judged(void)
@@ -357,6 +362,67 @@ static void the_next_machine_waits_for_all_voters(void)
     CU_ASSERT_STRING_EQUAL(unsettled(""), "p0: it has no leader");
 }
 
+/* A group grows from the voter a to three. It stops without a until the end of the change is committed. */
+static void the_next_machine_waits_for_the_end_of_a_change(void)
+{
+    members("----");
+    struct group_report *report = partition_on("abc");
+    struct configuration joint = cluster;
+    joint.members[1].voter_outgoing = joint.members[2].voter_outgoing = false;
+    CU_ASSERT_STRING_EQUAL(unsettled_after(&joint, ""), "group 0: its voters are changing");
+    CU_ASSERT_STRING_EQUAL(unsettled(""), "");
+    for (size_t i = 0; i < report->count; i++) {
+        report->flags[i] = (uint8_t)(REPLICA_READY | group_report_vote_flags(&cluster.members[i], &joint));
+    }
+    CU_ASSERT_STRING_EQUAL(unsettled(""), "p0: its voters are changing");
+
+    struct configuration before = joint;
+    before.members[1].voter_incoming = before.members[2].voter_incoming = false;
+    cluster = joint;
+    CU_ASSERT_STRING_EQUAL(unsettled_after(&before, ""), "group 0: its voters are changing");
+    CU_ASSERT_STRING_EQUAL(unsettled_after(&joint, ""), "group 0: its voters are changing");
+}
+
+static void a_lone_voter_is_too_few_for_three_members(void)
+{
+    members("----");
+    for (size_t i = 1; i < cluster.count; i++) {
+        cluster.members[i].voter_incoming = cluster.members[i].voter_outgoing = false;
+    }
+    CU_ASSERT_STRING_EQUAL(unsettled("bc"), "group 0: it has too few voters");
+    cluster.policy.voters = 1;
+    CU_ASSERT_STRING_EQUAL(unsettled("bc"), "");
+}
+
+/* The number of outages after a node that is connected to these members has added to them. */
+static size_t count_unreached(const char *names)
+{
+    bool connected[MEMBERS_MAX];
+    struct outages all = outages;
+    for (size_t i = 0; i < cluster.count; i++) {
+        connected[i] = strchr(names, cluster.members[i].name[0]) != NULL;
+    }
+    outages_add_unreached(&all, reports, map.count, &cluster, connected);
+    return all.count;
+}
+
+static void a_group_is_reached_through_a_majority_of_its_voters(void)
+{
+    members("-----");
+    struct group_report *report = partition_on("abcd");
+    report->flags[3] = REPLICA_READY;
+    CU_ASSERT_EQUAL(count_unreached("e"), 0); /* the report of a lone group is not kept up to date */
+    partition_on("e");
+    CU_ASSERT_EQUAL(count_unreached("ace"), 0);
+    CU_ASSERT_EQUAL(count_unreached("ade"), 1);
+    report->ids[0] = 99;
+    CU_ASSERT_EQUAL(count_unreached("acde"), 1);
+    outages.items[outages.count++] = (struct outage){.group = report->group, .cause = report->group};
+    CU_ASSERT_EQUAL(count_unreached("d"), 2);
+    reports[1].term = 0;
+    CU_ASSERT_EQUAL(count_unreached("d"), 1);
+}
+
 SUITE("balance", TEST(new_members_get_their_share_by_the_fewest_moves), TEST(large_and_busy_partitions_weigh_more),
       TEST(noise_moves_nothing), TEST(a_move_waits_for_the_one_before_but_not_for_ever),
       TEST(repairs_come_first_and_wait_only_for_repairs), TEST(a_partition_gets_its_number_of_replicas),
@@ -364,4 +430,6 @@ SUITE("balance", TEST(new_members_get_their_share_by_the_fewest_moves), TEST(lar
       TEST(zones_count_more_than_load), TEST(a_move_for_the_zones_spares_the_leader),
       TEST(a_repair_takes_a_returned_member_after_a_sound_one_and_before_a_sick_one),
       TEST(a_returned_member_gets_a_replica_for_its_zone_but_not_for_the_load), TEST(a_long_plan_is_cut),
-      TEST(the_loss_of_each_zone_is_judged), TEST(the_next_machine_waits_for_all_voters))
+      TEST(the_loss_of_each_zone_is_judged), TEST(the_next_machine_waits_for_all_voters),
+      TEST(the_next_machine_waits_for_the_end_of_a_change), TEST(a_lone_voter_is_too_few_for_three_members),
+      TEST(a_group_is_reached_through_a_majority_of_its_voters))
