@@ -26,6 +26,8 @@ RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends \
 COPY --from=build /image/usr/bin/ /usr/bin/
 COPY etc/holdfast.conf /usr/share/doc/holdfast/holdfast.conf
 COPY etc/image/ /usr/libexec/holdfast/
+# Makes --dev listen on all interfaces, so that a published port reaches it.
+ENV HOLDFAST_CONTAINER=1
 VOLUME /var/lib/holdfast
 EXPOSE 2379 2380
 # A node is healthy if it answers, also without a leader. Otherwise a supervisor would restart the surviving nodes, and

@@ -7,17 +7,10 @@
 
 x-node: &node
   build: ..
-  entrypoint:
-    - /bin/sh
-    - -ec
-    - |
-      file=$$(mktemp)
-      echo "node = \"$$NODE\";" | cat /etc/holdfast/golinks.conf - >"$$file"
-      exec holdfastd -c "$$file"
   networks: [store]
   restart: unless-stopped
 
-x-configuration: &configuration ./golinks/holdfast.conf:/etc/holdfast/golinks.conf:ro
+x-configuration: &configuration ./golinks/holdfast.conf:/etc/holdfast/holdfast.conf:ro
 
 x-backend: &backend
   build: golinks
@@ -30,25 +23,25 @@ x-backend: &backend
 services:
   n1:
     <<: *node
-    environment: {NODE: n1}
+    environment: {HOLDFAST_NODE: n1}
     volumes: [*configuration, "n1:/var/lib/holdfast"]
     networks: [store, console]
     ports: ["127.0.0.1:2379:2379"]
   n2:
     <<: *node
-    environment: {NODE: n2}
+    environment: {HOLDFAST_NODE: n2}
     volumes: [*configuration, "n2:/var/lib/holdfast"]
   n3:
     <<: *node
-    environment: {NODE: n3}
+    environment: {HOLDFAST_NODE: n3}
     volumes: [*configuration, "n3:/var/lib/holdfast"]
   n4:
     <<: *node
-    environment: {NODE: n4}
+    environment: {HOLDFAST_NODE: n4}
     volumes: [*configuration, "n4:/var/lib/holdfast"]
   n5:
     <<: *node
-    environment: {NODE: n5}
+    environment: {HOLDFAST_NODE: n5}
     volumes: [*configuration, "n5:/var/lib/holdfast"]
 
   backend1: *backend

@@ -9,6 +9,7 @@
  */
 #include "actor/limits.h"
 #include "config.h"
+#include "config_dev.h"
 #include "net/peer_wire.h"
 #include "net/socket.h"
 #include "net/tls.h"
@@ -874,13 +875,20 @@ static enum exit_code finish_check(const struct config *config, const char *path
 
 static void say_how_to_start(void)
 {
-    fprintf(stderr,
-            "holdfastd: there is no configuration: %s does not exist. To start:\n"
-            "  holdfastd --dev                try one node on this machine; its data is not kept\n"
-            "  holdfastctl config new --help  write the configuration of a new cluster\n"
-            "  holdfastd -c FILE              run a node with another configuration file\n"
-            "See holdfastd(8) and holdfast.conf(5) for details.\n",
-            daemon_default_config);
+    fprintf(stderr, "holdfastd: there is no configuration: %s does not exist. To start:\n", daemon_default_config);
+    if (dev_in_container()) {
+        fprintf(stderr,
+                "  docker run -p 127.0.0.1:2379:2379 IMAGE --dev\n"
+                "      try one node; its data is not kept\n"
+                "  docker run -v /PATH/holdfast.conf:%s:ro -v VOLUME:" CONFIG_DATA_DIR " IMAGE\n"
+                "      run a node with your configuration file\n",
+                daemon_default_config);
+        return;
+    }
+    fprintf(stderr, "  holdfastd --dev                try one node on this machine; its data is not kept\n"
+                    "  holdfastctl config new --help  write the configuration of a new cluster\n"
+                    "  holdfastd -c FILE              run a node with another configuration file\n"
+                    "See holdfastd(8) and holdfast.conf(5) for details.\n");
 }
 
 int main(int argc, char **argv)
@@ -913,6 +921,14 @@ int main(int argc, char **argv)
     }
     static struct daemon daemon; /* too large for the stack */
     struct problem problem = {""};
+    char found_path[PATH_MAX];
+    if (arguments.check_health && config_path == daemon_default_config) {
+        if (config_dev_or_default(daemon_default_config, found_path, &problem) != OK) {
+            fprintf(stderr, "holdfastd: %s\n", problem.text);
+            return EXIT_CODE_CONFIG;
+        }
+        config_path = found_path;
+    }
     enum err error = config_load(config_path, &daemon.config, &problem);
     if (error != OK) {
         fprintf(stderr, "holdfastd: %s\n", problem.text);

@@ -872,8 +872,9 @@ static const struct usage_command commands[] = {
      .run = command_sql,
      .offline = true,
      .text = "Run SQL queries on the local node's data, whether it is running or stopped",
-     .options = {"file=Node configuration file or data directory (default: /etc/holdfast/holdfast.conf)", "csv", "raw",
-                 "save"},
+     .options = {("file=Node configuration file or data directory (default: " CLI_CONFIG_DEFAULT
+                  ", or else that of your running holdfastd --dev)"),
+                 "csv", "raw", "save"},
      .details = "The views keys, history, leases, members, partitions, users, roles, log and status cover all "
                 "replicas on the node; .tables lists their columns. Without QUERY, queries are read interactively or "
                 "from standard input.\n\n"

@@ -258,9 +258,10 @@ enum err socket_listen(const char *address, int *out, struct problem *problem)
         goto out;
     }
     (void)snprintf(service, sizeof(service), "%u", port);
+    const char *usable = strcmp(host, "::") == 0 ? address_all_interfaces() : host; /* a kernel may lack IPv6 */
     struct addrinfo hints = {
         .ai_flags = AI_PASSIVE | AI_NUMERICSERV, .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    int code = getaddrinfo(host[0] == '\0' ? NULL : host, service, &hints, &found);
+    int code = getaddrinfo(host[0] == '\0' ? NULL : usable, service, &hints, &found);
     if (code != 0) {
         problem_set(problem, "cannot listen on '%s': %s", address, gai_strerror(code));
         error = code == EAI_AGAIN ? ERR_NOT_FOUND : ERR_ADDRESS;

@@ -8,6 +8,7 @@ import unittest
 
 import archive
 import cluster as e2e
+import isolation
 import s3_server
 
 EXIT_USAGE = 64
@@ -52,6 +53,24 @@ class Secrets(unittest.TestCase):
             code, _, said = self.shell(words)
             self.assertEqual(code, 0, said)
         self.assertEqual(node.client.range("a").kvs[0].value, b"1")
+
+    @unittest.skipIf(isolation.why_not(), "it hides /bin/sh in a mount namespace")
+    def test_a_process_runs_without_a_shell(self):
+        shutil.copy(self.root / "answer", self.root / "an answer")
+        words = ["unshare", "--map-root-user", "--mount", "bash", "-c", 'mount --bind /dev/null /bin/sh && exec "$@"', "bash",
+                 e2e.HOLDFASTCTL, "backup", "list", "-f", self.cluster["n1"].config_path]
+        self.cluster.start_all()
+        self.put("1")
+        for command, problem in ((f"cat {self.root}/answer", ""), ('/bin/cat "$KEYS/an answer"', ""),
+                                 ("echo se/cr+et | cat", "needs /bin/sh, which is missing"),
+                                 ("echo $(echo se/cr+et)", "needs /bin/sh, which is missing"),
+                                 ("$UNSET", "expected only a program"),
+                                 ("/no/se/cr+et", "its program is missing")):
+            self.credentials.write_text(f"credential_process = {command}\n")
+            code, _, said = e2e.run(words, env={**os.environ, "KEYS": str(self.root)})
+            self.assertEqual(code != 0, bool(problem), said)
+            self.assertIn(problem, said)
+            self.assertNotIn("se/cr+et", said)
 
     def test_mistakes_in_the_options_are_named(self):
         for words, expected in (("--identity-file none", "--identity-file: none cannot be read"),

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """holdfastd without a configuration, and holdfastd --dev. The tests use the usual port and the usual file, so they need isolation."""
+import fcntl
 import os
 import pathlib
 import re
@@ -60,6 +61,11 @@ class WithoutConfiguration(unittest.TestCase):
         for words in ("/etc/holdfast/holdfast.conf", "holdfastd --dev", "holdfastctl config new", "-c FILE", "holdfastd(8)"):
             self.assertIn(words, err)
 
+    def test_in_a_container_it_says_how_to_start_one(self):
+        code, out, err = e2e.run([e2e.HOLDFASTD], env={**os.environ, "HOLDFAST_CONTAINER": "1"})
+        self.assertEqual((code, out), (EXIT_CONFIG, ""))
+        self.assertRegex(err, r"docker run -p .* --dev\n(.*\n)*.*docker run -v \S+:/etc/holdfast/holdfast.conf")
+
     def test_a_file_that_was_named_is_only_missing(self):
         for option in ("-c", "--check-config"):
             code, _, err = e2e.run([e2e.HOLDFASTD, option, "/etc/holdfast/holdfast.conf"])
@@ -97,6 +103,65 @@ class OneNode(unittest.TestCase):
         self.assertEqual(dev.directory.stat().st_mode & 0o777, 0o700)
         listening = [line.split()[3] for line in e2e.run(["ss", "-Hltn"])[1].splitlines()]
         self.assertEqual([address.split(":")[0] for address in listening], ["127.0.0.1"] * 2)
+
+    def test_in_a_container_only_the_client_port_is_on_all_interfaces(self):
+        dev = self.start(HOLDFAST_CONTAINER="1").wait_ready()
+        self.assert_commands_work(dev)
+        self.assertNotIn("this machine only", dev.said)
+        self.assertIn("-p 127.0.0.1:2379:2379", dev.said)
+        self.assertIn("<html", e2e.http_get("127.0.0.2:2379", "/ui")[1])
+        listening = [line.split()[3] for line in e2e.run(["ss", "-Hltn", "sport != 2379"])[1].splitlines()]
+        self.assertEqual([address.split(":")[0] for address in listening], ["127.0.0.1"])
+
+    def test_in_a_container_the_port_must_be_free_on_all_interfaces(self):
+        self.enterContext(socket.create_server(("127.0.0.2", 2379)))
+        self.assertNotEqual(self.start(HOLDFAST_CONTAINER="1").wait_ready().address, USUAL)
+
+    def inspect(self):
+        """The results of the two commands that look for the local node."""
+        commands = [e2e.HOLDFASTD, "--check-health"], [e2e.HOLDFASTCTL, "sql", "--csv", "SELECT key FROM keys"]
+        return [e2e.run(command, env=self.environment) for command in commands]
+
+    def assert_inspection_fails(self, words):
+        for code, _, err in self.inspect():
+            self.assertNotEqual(code, 0)
+            self.assertIn(words, err)
+
+    def test_the_health_check_and_sql_find_it_beside_the_directory_of_a_killed_node(self):
+        killed = self.start().wait_ready()
+        killed.process.kill()
+        killed.wait()
+        self.assert_inspection_fails("/etc/holdfast/holdfast.conf")
+        self.assert_commands_work(self.start().wait_ready())
+        e2e.wait_until(lambda: "greeting" in self.inspect()[1][1], "sql shows the key")
+        self.assertEqual([code for code, _, _ in self.inspect()], [0, 0])
+
+    def test_the_health_check_and_sql_do_not_choose_between_two(self):
+        for _ in range(2):
+            self.start().wait_ready()
+        self.assert_inspection_fails("2 nodes run with --dev")
+
+    def test_the_health_check_and_sql_prefer_an_installed_node(self):
+        self.start().wait_ready()
+        installed = pathlib.Path("/etc/holdfast")
+        installed.mkdir()
+        self.addCleanup(shutil.rmtree, installed)
+        (installed / "holdfast.conf").write_text("broken\n")
+        self.assert_inspection_fails("/etc/holdfast/holdfast.conf")
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can give a directory away")
+    def test_the_health_check_and_sql_ignore_links_and_the_directories_of_others(self):
+        dev = self.start().wait_ready()
+        (self.temporary / "holdfast-dev-link").symlink_to(dev.directory)
+        for name, owner, mode in (("foreign", USER_ID, 0o700), ("open", 0, 0o777)):
+            other = self.temporary / f"holdfast-dev-{name}"
+            other.mkdir()
+            other.chmod(mode)
+            os.chown(other, owner, owner)
+            handle = os.open(other, os.O_RDONLY)
+            self.addCleanup(os.close, handle)
+            fcntl.flock(handle, fcntl.LOCK_EX)
+        self.assertEqual([code for code, _, _ in self.inspect()], [0, 0])
 
     def test_signals_end_it_quietly_and_the_next_start_has_the_same_port(self):
         for send in (os.kill, os.killpg):  # a terminal signals the whole group

@@ -8,6 +8,7 @@
 #include "cli/options.h"
 #include "cli/output/listing.h"
 #include "cli/output/local_zone.h"
+#include "config_dev.h"
 
 #include <editline/readline.h>
 #include <errno.h>
@@ -302,8 +303,10 @@ static char *find_data_dir(const struct cli_arguments *arguments)
     struct config *config = mem_zalloc(sizeof(*config));
     struct problem problem = {""};
     char *found = NULL;
+    char path[PATH_MAX];
+    enum err error = named != NULL ? OK : config_dev_or_default(CLI_CONFIG_DEFAULT, path, &problem);
     /* Unlike config_load, this needs neither the network nor the environment of the service. */
-    if (config_load_declared(named != NULL ? named : CLI_CONFIG_DEFAULT, config, &problem) == OK) {
+    if (error == OK && config_load_declared(named != NULL ? named : path, config, &problem) == OK) {
         found = mem_strdup(config->data_dir[0] != '\0' ? config->data_dir : CONFIG_DATA_DIR);
     } else if (named != NULL && is_database(named)) {
         fprintf(stderr,

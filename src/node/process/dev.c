@@ -3,6 +3,7 @@
 #include "dev.h"
 
 #include "actor.h"
+#include "config_dev.h"
 #include "health_check.h"
 #include "net/socket.h"
 #include "usage/holdfastd.h"
@@ -19,25 +20,30 @@
 #include <unistd.h>
 
 #define HOST             "127.0.0.1"
-#define CONFIG_NAME      "/holdfast.conf"
 #define CLAIM_NAME       "\0holdfastd-dev"
 #define ASK_EVERY_NS     10000000
 #define OPEN_FOLDERS_MAX 8
 
 struct dev {
     char directory[PATH_MAX];
-    char config_path[PATH_MAX + sizeof(CONFIG_NAME)];
+    char config_path[PATH_MAX + sizeof(CONFIG_DEV_FILE)];
     struct config config;
 };
 
+bool dev_in_container(void)
+{
+    const char *value = getenv("HOLDFAST_CONTAINER");
+    return value != NULL && strcmp(value, "1") == 0;
+}
+
 /* ---- ports ------------------------------------------------------------------------------------------- */
 
-/* As socket_reserve_port, on loopback. */
+/* As socket_reserve_port, on loopback. In a container the port must be free on all interfaces. */
 static uint16_t reserve_port(uint16_t port)
 {
-    const struct sockaddr_in loopback = {
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    return socket_reserve_port((struct socket_address){.v4 = loopback, .size = sizeof(loopback)});
+    in_addr_t host = dev_in_container() ? INADDR_ANY : INADDR_LOOPBACK;
+    const struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(host)};
+    return socket_reserve_port((struct socket_address){.v4 = address, .size = sizeof(address)});
 }
 
 /*
@@ -56,21 +62,13 @@ static bool claim_usual_port(void)
 
 static bool make_directory(struct dev *d)
 {
-    const char *parent = getenv("TMPDIR");
-    if (parent == NULL || parent[0] == '\0') {
-        parent = "/tmp";
+    if (!config_dev_make(d->directory)) {
+        fprintf(stderr, "holdfastd: cannot make a directory in %s: %s; set TMPDIR to another directory\n",
+                config_dev_parent(), errno_text(errno));
+        return false;
     }
-    if (realpath(parent, d->directory) != NULL) {
-        size_t size = strlen(d->directory);
-        (void)snprintf(d->directory + size, sizeof(d->directory) - size, "/holdfast-dev-XXXXXX");
-        if (mkdtemp(d->directory) != NULL) {
-            (void)snprintf(d->config_path, sizeof(d->config_path), "%s" CONFIG_NAME, d->directory);
-            return true;
-        }
-    }
-    fprintf(stderr, "holdfastd: cannot make a directory in %s: %s; set TMPDIR to another directory\n", parent,
-            errno_text(errno));
-    return false;
+    (void)snprintf(d->config_path, sizeof(d->config_path), "%s" CONFIG_DEV_FILE, d->directory);
+    return true;
 }
 
 static int remove_entry(const char *path, const struct stat *facts, int kind, struct FTW *place)
@@ -107,6 +105,11 @@ static bool write_config(const struct dev *d, uint16_t client_port, uint16_t pee
     fputs("\";\n", file);
     fprintf(file, "members = ( { name = \"dev\"; client = \"" HOST ":%u\"; peer = \"" HOST ":%u\"; } );\n", client_port,
             peer_port);
+    if (dev_in_container()) { /* a published port does not lead to the container's loopback */
+        char address[MEMBER_ADDRESS_MAX + 1];
+        (void)address_join(address, address_all_interfaces(), client_port);
+        fprintf(file, "listen_client = \"%s\";\n", address);
+    }
     fputs("log = { level = \"warning\"; };\n", file);
     /* A temporary directory is often small, or in memory. */
     fputs("store = { reserve_bytes = 0; low_space_bytes = 0; };\n", file);
@@ -147,13 +150,21 @@ static void print_welcome(const struct dev *d, const char *program)
     const char *slash = strrchr(program, '/');
     bool needs_quotes = strpbrk(program, " \t\n\"'`\\$&|;<>()[]{}*?!#") != NULL;
     int folder_size = slash != NULL && !needs_quotes ? (int)(slash + 1 - program) : 0;
-    printf("holdfast is ready at %s, for this machine only.\n", address);
+    bool in_container = dev_in_container();
+    if (in_container) {
+        const char *port = strrchr(address, ':') + 1;
+        printf("holdfast is ready on port %s of this container, for anyone who can reach it.\n", port);
+        printf("The addresses below assume that it is published with -p %s:%s.\n", address, port);
+    } else {
+        printf("holdfast is ready at %s, for this machine only.\n", address);
+    }
     printf("The console is at http://%s/ui\n\n", address);
     printf("Try in another terminal:\n");
     printf("  curl -X PUT -d hello http://%s/kv/greeting\n", address);
     printf("  curl -w '\\n' http://%s/kv/greeting\n", address);
-    printf("  %.*sholdfastctl -e %s get greeting\n\n", folder_size, program, address);
-    printf("The data is in %s\n", d->directory);
+    printf("  %.*sholdfastctl -e %s get greeting%s\n\n", folder_size, program, address,
+           in_container ? "    # in the container" : "");
+    printf("The data is in %s%s\n", in_container ? "the container's " : "", d->directory);
     printf("Ctrl-C stops the node and removes that directory.\n");
     (void)fflush(stdout);
 }

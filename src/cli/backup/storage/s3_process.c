@@ -13,12 +13,15 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
+#include <wordexp.h>
 
 #define RUN_S            60
 #define LOOK_EVERY_MS    10
 #define OUTPUT_BYTES_MAX 65536
 #define RENEW_BEFORE_S   300
 #define NEVER            INT64_MAX
+#define SHELL            "/bin/sh"
+#define EXIT_NOT_RUN     127 /* as in a shell */
 
 /* Times are seconds since 1970. renew_s <= expires_s. */
 struct answer {
@@ -71,9 +74,14 @@ bool s3_process_forget(void)
 
 /* ---- running the command ----------------------------------------------------------------------------- */
 
+static bool has_shell(void)
+{
+    return access(SHELL, X_OK) == 0;
+}
+
 /* On a terminal the command may ask for a password. Elsewhere it gets a process group, so that all of it can be
  * killed. */
-static _Noreturn void become(const char *command, int output_fd)
+static _Noreturn void become(char *const *words, int output_fd)
 {
     sigset_t none;
     sigemptyset(&none);
@@ -86,9 +94,9 @@ static _Noreturn void become(const char *command, int output_fd)
         ready = setpgid(0, 0) == 0 && dup2(null_fd, STDERR_FILENO) >= 0;
     }
     if (ready) {
-        (void)execl("/bin/sh", "sh", "-c", command, (char *)NULL);
+        (void)execvp(words[0], words);
     }
-    _exit(127);
+    _exit(EXIT_NOT_RUN);
 }
 
 /* Waits a moment for output, and takes all that has come. The output has room for OUTPUT_BYTES_MAX. */
@@ -121,6 +129,11 @@ static enum err wait_for(pid_t pid, int fd, struct bytes *output, struct problem
             return ERR_CONFIG;
         }
     }
+    if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_NOT_RUN && !has_shell()) {
+        problem_set(why,
+                    "cannot be run: its program is missing or not executable, or needs " SHELL ", which is missing");
+        return ERR_CONFIG;
+    }
     if (status != 0) {
         problem_set(why, "has ended with %s %d; run it as the same user to see why",
                     WIFEXITED(status) ? "exit code" : "signal",
@@ -130,26 +143,51 @@ static enum err wait_for(pid_t pid, int fd, struct bytes *output, struct problem
     return OK;
 }
 
-static enum err run(struct view command, struct bytes *output, struct problem *why)
+static enum err run_program(char *const *words, struct bytes *output, struct problem *why)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) {
         problem_set(why, "cannot be run: %s", strerror(errno));
         return ERR_CONFIG;
     }
-    char *text = mem_zalloc(command.size + 1);
-    memcpy(text, command.data, command.size);
     pid_t pid = fork();
     if (pid == 0) {
-        become(text, ends[1]);
+        become(words, ends[1]);
     }
     if (pid < 0) {
         problem_set(why, "cannot be run: %s", strerror(errno));
     }
-    mem_free(text);
     (void)close(ends[1]);
     enum err error = pid > 0 ? wait_for(pid, ends[0], output, why) : ERR_CONFIG;
     (void)close(ends[0]);
+    return error;
+}
+
+/* For a minimal container image. wordexp handles quotes and variables as a shell does, and rejects its operators. */
+static enum err run_without_shell(const char *command, struct bytes *output, struct problem *why)
+{
+    wordexp_t words = {0};
+    int code = wordexp(command, &words, WRDE_NOCMD);
+    enum err error = ERR_CONFIG;
+    if (code == 0 && words.we_wordc > 0) {
+        error = run_program(words.we_wordv, output, why);
+    } else {
+        problem_set(why, "needs " SHELL ", which is missing; expected only a program and its arguments");
+    }
+    if (code == 0 || code == WRDE_NOSPACE) {
+        wordfree(&words);
+    }
+    return error;
+}
+
+static enum err run(struct view command, struct bytes *output, struct problem *why)
+{
+    char *text = mem_zalloc(command.size + 1);
+    memcpy(text, command.data, command.size);
+    char shell[] = SHELL, option[] = "-c";
+    char *const words[] = {shell, option, text, NULL};
+    enum err error = has_shell() ? run_program(words, output, why) : run_without_shell(text, output, why);
+    mem_free(text);
     return error;
 }
 

@@ -17,7 +17,8 @@
 /* Call it before the other functions, and before fork(). Further calls do nothing. */
 void s3_process_prepare(void);
 /*
- * command  for /bin/sh. Its errors are shown only on a terminal, because they may contain secrets
+ * command  for /bin/sh, or only a program and its arguments where there is no shell. Its errors are shown only on a
+ *          terminal, because they may contain secrets
  *
  * ERR_CONFIG. The problem continues a sentence about the command, and contains neither the command nor its output.
  */
