@@ -28,6 +28,7 @@ struct partition_map;
 
 /* Variables of the environment. Each counts if the file does not have its key. */
 #define CONFIG_NODE_VARIABLE     "HOLDFAST_NODE"
+#define CONFIG_HOST_VARIABLE     "HOLDFAST_HOST"
 #define CONFIG_ZONE_VARIABLE     "HOLDFAST_ZONE"
 #define CONFIG_PRIORITY_VARIABLE "HOLDFAST_LEADER_PRIORITY"
 
@@ -124,7 +125,8 @@ struct config {
     bool bootstrap; /* an empty node creates a cluster alone */
     /* Not a key: an archive may have backups, so the node creates no cluster (node/process/archive_check.h). */
     bool joins_only;
-    bool unlisted; /* not a key: the file has no `members`, and the only entry is made from the machine */
+    bool unlisted;   /* not a key: the file has no `members`, and the only entry is made from the machine */
+    bool host_given; /* not a key: that entry has the host of CONFIG_HOST_VARIABLE */
     char join_words[CONFIG_WORDS_MAX + 1];    /* addresses of members, as in the file ... */
     size_t join_count;                        /* ... and as a count */
     char discovery_srv[CONFIG_WORDS_MAX + 1]; /* name of SRV records whose targets are used like `join`; "": none */

@@ -11,7 +11,7 @@
  *     after the last one.
  *  2. No change unless a strict majority of the present voters is alive, this node among them (trap 43).
  *  3. After the change a strict majority of the voters is alive and caught up. A silent voter is replaced by a standby
- *     that already has the log; it is never removed alone. So silence never shrinks a quorum.
+ *     that already has the log; it is never removed alone. So silence never shrinks a quorum (but see rule 9).
  *  4. A standby may become a voter when it has been alive without a break for `stable_us`, is caught up (Thesis
  *     §4.2.1), and its disk and log are sound.
  *  5. The number of voters is odd wherever the members allow it. It changes from 3 to 5 and from 5 to 3 in one joint
@@ -22,6 +22,8 @@
  *     gets a vote only if no sound standby can take that. A member that has just returned counts as sound here, because
  *     the cluster may need its zone. It comes last among the standbys of equal zones.
  *  8. The same view gives the same decision. Ties are broken by name.
+ *  9. A voter has *departed* if it is due for replacement and the discovery name in DNS omits it, as after a scale-in.
+ *     With PILOT_VOTERS_AUTO it no longer counts as long-lived, so five voters shrink to three, but never to fewer.
  */
 #ifndef HOLDFAST_PILOT_H
 #define HOLDFAST_PILOT_H
@@ -50,6 +52,7 @@ struct pilot_member {
     bool unfit;         /* its log or table is damaged, or its disk hangs */
     bool draining;      /* the operator wants it neither to vote nor to lead */
     bool is_old;        /* it runs a version that does not know of sick nodes */
+    bool not_in_dns;    /* it is disconnected, and the discovery name omits it */
     enum standing standing;
     uint64_t aside_us; /* for how long it has stepped aside; 0: it has not */
 };

@@ -358,8 +358,10 @@ static bool find_own_host(const struct config *c, char host[HOST_SIZE])
     return count > 0;
 }
 
-/* Sets the address that others dial, from the first one on which the node listens. False: the machine has none yet. */
-static bool advertise(const struct config *c, const char *list, uint16_t port, char out[MEMBER_ADDRESS_MAX + 1])
+/* Sets the address that others dial, from the first one on which the node listens. given_host replaces its host, unless
+ * it is NULL. False: the machine has no address yet, or given_host is too long. */
+static bool advertise(const struct config *c, const char *list, const char *given_host, uint16_t port,
+                      char out[MEMBER_ADDRESS_MAX + 1])
 {
     const struct listen_address first = config_listen_first(list), peer = config_listen_first(c->listen_peer);
     const char *listen = first.text;
@@ -367,12 +369,26 @@ static bool advertise(const struct config *c, const char *list, uint16_t port, c
     if (listen[0] != '\0') {
         port = host_of(listen, host);
     }
+    if (given_host != NULL) {
+        return address_join(out, given_host, port);
+    }
     const char *bound = listen[0] != '\0' && !address_is_unspecified(listen) ? listen : peer.text;
     bool any = bound[0] == '\0' || address_is_unspecified(bound);
     if (!any) {
         (void)host_of(bound, host);
     }
     return (!any || find_own_host(c, host)) && address_join(out, host, port);
+}
+
+/* Whether other machines could dial this host. */
+static bool is_reachable_host(const char *host)
+{
+    char address[MEMBER_ADDRESS_MAX + 1], parsed[HOST_SIZE];
+    uint16_t port = 0;
+    struct in6_addr v6;
+    return (strchr(host, ':') == NULL || inet_pton(AF_INET6, host, &v6) == 1) &&
+           address_join(address, host, UINT16_MAX) && address_split(address, parsed, sizeof(parsed), &port) == OK &&
+           !address_is_unspecified(address);
 }
 
 /* Makes this machine the only entry of `members`. */
@@ -394,13 +410,21 @@ static enum err make_member(struct config *c, const struct config_problem *at)
     text_copy(own->name, sizeof(own->name), name);
     memcpy(c->node, own->name, sizeof(c->node));
     own->leader_priority = LEADER_PRIORITY_DEFAULT;
-    if (!advertise(c, c->listen_peer, CONFIG_PEER_PORT, own->peer) ||
-        !advertise(c, c->listen_client, CONFIG_CLIENT_PORT, own->client)) {
+    const char *host = getenv(CONFIG_HOST_VARIABLE);
+    host = host != NULL && host[0] != '\0' ? host : NULL;
+    if (host != NULL && !is_reachable_host(host)) {
+        return config_refuse(
+            at, 0, CONFIG_HOST_VARIABLE " \"%s\" is malformed; expected a hostname or IP address, without a port",
+            host);
+    }
+    if (!advertise(c, c->listen_peer, host, CONFIG_PEER_PORT, own->peer) ||
+        !advertise(c, c->listen_client, host, CONFIG_CLIENT_PORT, own->client)) {
         return refuse_for_now(
             config_refuse(at, 0, "this machine has no address that others can reach; expected one, or listen_peer"));
     }
     c->member_count = 1;
     c->unlisted = true;
+    c->host_given = host != NULL;
     return OK;
 }
 

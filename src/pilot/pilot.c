@@ -13,6 +13,8 @@
  * running, so it waits no longer than this. */
 #define ASIDE_KEEPS_VOTE_US UINT64_C(10000000)
 
+#define AUTO_SHRINKS_TO 3 /* rule 9 */
+
 /* A member: what the configuration says, and what the leader sees. */
 struct candidate {
     const struct member *member;
@@ -156,14 +158,18 @@ static const struct candidate *ready_standby(const struct table *t, const struct
     return best;
 }
 
+static bool is_long_silent(const struct candidate *c, const struct pilot_policy *policy)
+{
+    return !c->seen->alive && c->seen->silent_us >= policy->heal_after_us;
+}
+
 /* The voter that most needs to be replaced; NULL: none does. */
 static const struct candidate *failed_voter(const struct table *t, const struct pilot_policy *policy)
 {
     const struct candidate *worst = NULL;
     for (size_t i = 0; i < t->count; i++) {
         const struct candidate *c = &t->items[i];
-        bool failed = !c->seen->alive && c->seen->silent_us >= policy->heal_after_us;
-        if (is_voter(c) && (failed || c->seen->draining) &&
+        if (is_voter(c) && (is_long_silent(c, policy) || c->seen->draining) &&
             (worst == NULL || c->seen->silent_us > worst->seen->silent_us)) {
             worst = c;
         }
@@ -239,6 +245,25 @@ static size_t long_lived_of(const struct table *t, const struct pilot_view *view
         count += (is_voter(&t->items[i]) && !t->items[i].seen->draining) || is_ready(&t->items[i], view);
     }
     return count;
+}
+
+/* The number of voters that may stay. It is smaller than the present one only if the operator set that, or by rule 9.
+ * Otherwise "auto" never shrinks it, because it would follow every silence of a standby. */
+static size_t voters_allowed(const struct table *t, const struct pilot_view *view, const struct pilot_policy *policy)
+{
+    if (policy->voters != PILOT_VOTERS_AUTO) {
+        return policy->voters;
+    }
+    size_t departed = 0;
+    for (const struct candidate *c = t->items; c < t->items + t->count; c++) {
+        departed += is_voter(c) && !c->seen->draining && c->seen->not_in_dns && is_long_silent(c, policy);
+    }
+    if (departed == 0) {
+        return SIZE_MAX;
+    }
+    ASSERT(departed <= long_lived_of(t, view));
+    uint32_t wanted = pilot_voters_wanted(policy, long_lived_of(t, view) - departed);
+    return MAX(wanted, AUTO_SHRINKS_TO);
 }
 
 /* ---- decisions --------------------------------------------------------------------------------------- */
@@ -337,10 +362,8 @@ void pilot_decide(const struct pilot_view *view, const struct pilot_policy *poli
     size_t voters = voters_of(&t);
     uint32_t wanted = pilot_voters_wanted(policy, long_lived_of(&t, view));
     const struct candidate *failed = failed_voter(&t, policy);
-
-    /* The number of voters shrinks only if the operator set a smaller one. "auto" never shrinks it, because it would
-     * follow every silence of a standby. */
-    bool too_many = voters > wanted && policy->voters != PILOT_VOTERS_AUTO && voters > policy->voters;
+    size_t allowed = voters_allowed(&t, view, policy);
+    bool too_many = voters > allowed;
     bool too_few = voters < wanted;
     const struct candidate *standby = ready_standby(&t, view, view->configuration), *crowded = NULL;
     if (standby != NULL && !standing_is_aside(standby->seen->standing)) {
@@ -360,7 +383,7 @@ void pilot_decide(const struct pilot_view *view, const struct pilot_policy *poli
     } else if (!majority_alive(&t)) {
         wait_for(out, "no majority of the voters is alive");
     } else if (too_many) {
-        shrink(&t, view, voters, policy->voters, out); /* removes silent voters first */
+        shrink(&t, view, voters, (uint32_t)allowed, out); /* removes silent voters first */
     } else if (failed != NULL) {
         heal(&t, view, failed, out);
     } else if (too_few) {

@@ -15,7 +15,7 @@ static const struct usage_option options[] = {
     {.name = "dev",
      .kind = USAGE_FLAG,
      .offset = offsetof(struct daemon_arguments, dev),
-     .text = "Run a single development node on loopback, in a temporary directory that is removed on exit"},
+     .text = "Run a single development node, normally on loopback, in a temporary directory that is removed on exit"},
     {.name = "check-config",
      .kind = USAGE_FILE,
      .offset = offsetof(struct daemon_arguments, check_path),
@@ -75,7 +75,9 @@ static const struct usage_term files[] = {
 };
 
 static const struct usage_term environment[] = {
+    {"HOLDFAST_CONTAINER", "If 1, as in the container images, --dev accepts clients on all interfaces"},
     {"HOLDFAST_NODE", "This node's name, if the configuration does not set node"},
+    {"HOLDFAST_HOST", "The hostname that this node advertises, if the configuration does not set members"},
     {"TMPDIR", "Where --dev creates its directory (default /tmp)"},
     {0},
 };
@@ -95,7 +97,9 @@ const struct usage_program daemon_program = {
         "SIGUSR2 are logged and ignored.\n\n"
         "--dev needs no configuration and accepts no other options. The node listens on 127.0.0.1:2379, or on a free "
         "port if that one is in use. Once ready, it prints its address and some commands to try. It logs only "
-        "warnings and errors. On SIGINT, SIGTERM or SIGHUP it exits immediately and deletes its data.",
+        "warnings and errors. On SIGINT, SIGTERM or SIGHUP it exits immediately and deletes its data. If the "
+        "default configuration file does not exist, --check-health and holdfastctl sql use this node, given the same "
+        "user and TMPDIR.",
     .options = options,
     .option_count = ARRAY_COUNT(options),
     .exits = exits,

@@ -423,11 +423,10 @@ class Stopping(WithCluster):
             except grpc.RpcError as problem:
                 answers.append(problem)
 
-        leader.client.status()
         clients = [threading.Thread(target=put, args=(i,)) for i in range(5)]
         for client in clients:
             client.start()
-        e2e.wait_until(lambda: open_client_connections(leader) >= 6, "all are connected")
+        e2e.wait_until(lambda: started_puts(leader) == 5, "all puts have arrived")
         leader.signal(signal.SIGTERM)
         self.assertEqual(leader.wait(), 0)
         for client in clients:
@@ -479,12 +478,9 @@ class Stopping(WithCluster):
         self.finish()
 
 
-def open_client_connections(node):
-    """Connections established to the node's client port, as the kernel lists them."""
-    wanted = f"0100007F:{node.client_port:04X}"
-    with open("/proc/net/tcp", encoding="ascii") as file:
-        rows = [line.split() for line in file][1:]
-    return sum(1 for row in rows if row[1] == wanted and row[3] == "01")
+def started_puts(node):
+    lines = e2e.http_get(node.client_address, "/metrics")[1].splitlines()
+    return sum(float(line.split()[-1]) for line in lines if line.startswith("grpc_server_started_total") and '"Put"' in line)
 
 
 class Ready(unittest.TestCase):

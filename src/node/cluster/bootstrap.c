@@ -90,11 +90,16 @@ struct bootstrap_answer bootstrap_answer_of(const struct config *config, const s
     struct bootstrap_answer answer = {.count = seeds->count};
     for (size_t i = 0; i < seeds->count; i++) {
         answer.digest += checksum64(view_of_text(seeds->addresses[i]));
-        answer.names_own = answer.names_own || peer_slots_names_node(seeds->addresses[i], config->node,
-                                                                     config->members[config->node_index].peer);
     }
+    answer.names_own = peer_slots_seeds_name_node(seeds, config->node, config->members[config->node_index].peer);
     answer.digest |= 1;
     return answer;
+}
+
+bool bootstrap_awaits_own_name(const struct config *config, const struct raft_seeds *seeds)
+{
+    return config->host_given && config->expect != 0 && config->discovery_srv[0] != '\0' &&
+           !bootstrap_answer_of(config, seeds).names_own;
 }
 
 static bool agrees(const struct peer_hello *own, const struct heard_peer *peer)

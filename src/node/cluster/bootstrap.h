@@ -60,6 +60,15 @@ struct bootstrap_answer {
 struct bootstrap_answer bootstrap_answer_of(const struct config *config, const struct raft_seeds *seeds);
 
 /*
+ * Whether an empty node should not dial the nodes of this answer yet, because DNS does not have its own hostname:
+ *  1. New nodes A and B start, and join through C before their records are published.
+ *  2. C looks up both names, and the DNS cache remembers that they do not exist.
+ *  3. C reaches them at the addresses that they called from, but A and B cannot reach each other until that expires.
+ * Only with `expect` is DNS required to name every node, and only SRV records name it by its hostname.
+ */
+bool bootstrap_awaits_own_name(const struct config *config, const struct raft_seeds *seeds);
+
+/*
  * Decide for an empty node.
  *
  * peers  first the members that the configuration lists, without this node and in that order; then other nodes

@@ -187,7 +187,9 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         d->bootstrap_dirty = true;
         break;
     case RAFT_SEEDS:
-        duty_peers_seeds(&d->peers, (const struct raft_seeds *)m);
+        if (!raft_actor_is_blank(a) || !bootstrap_awaits_own_name(&a->config, (const struct raft_seeds *)m)) {
+            duty_peers_seeds(&d->peers, (const struct raft_seeds *)m);
+        }
         duty_bootstrap_seeds(a, (const struct raft_seeds *)m, now_us);
         break;
     case RAFT_GROUP:

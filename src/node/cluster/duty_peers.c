@@ -68,6 +68,7 @@ static void want_discovery(struct duty_peers *p)
         return;
     }
     p->discovery_wanted = wanted;
+    p->dns.count = 0;
     struct discovery_wanted *m = MSG_NEW(struct discovery_wanted, DISCOVERY_WANTED, NULL);
     m->wanted = wanted;
     ACTOR_SEND(p->to->discovery, m);
@@ -220,6 +221,8 @@ void duty_peers_lost(struct duty_peers *p)
 void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds)
 {
     bool changed[PEER_SLOTS_MAX] = {false};
+    p->dns.count = p->discovery_wanted ? seeds->count : 0;
+    memcpy(p->dns.addresses, seeds->addresses, sizeof(p->dns.addresses));
     if (p->slots.count == p->to->peer_count) {
         return; /* there are no spare actors */
     }
@@ -232,6 +235,13 @@ void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds)
     tell_listener(p);
 }
 
+bool duty_peers_dns_omits(const struct duty_peers *p, const struct member *m)
+{
+    /* An answer without this node is about other machines, or spells their addresses in another way. */
+    return peer_slots_seeds_name_node(&p->dns, p->own.name, p->own.peer) &&
+           !peer_slots_seeds_name_node(&p->dns, m->name, m->peer) && raft_peers_hello(p->peers, m->id) == NULL;
+}
+
 void duty_peers_reload(struct duty_peers *p, const struct config *before, const struct config *config)
 {
     if (strcmp(before->join_words, config->join_words) == 0 &&
@@ -241,6 +251,7 @@ void duty_peers_reload(struct duty_peers *p, const struct config *before, const 
     }
     bool changed[PEER_SLOTS_MAX] = {false};
     peer_slots_seeds(&p->slots, &no_seeds, changed); /* the discovery actor sends them again */
+    p->dns.count = 0;
     peer_slots_join(&p->slots, config, changed);
     for (size_t i = 0; i < p->slots.count; i++) {
         if (changed[i]) {

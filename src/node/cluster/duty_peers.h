@@ -26,6 +26,7 @@ struct duty_peers {
     bool running[PEER_SLOTS_MAX];
     /* `discovers`: there is a name to look up in DNS. `discovery_wanted`: what the discovery actor was told last. */
     bool discovers, discovery_wanted;
+    struct raft_seeds dns; /* its last answer; empty while none is wanted, because that would get stale */
     bool has_seeds, dirty; /* there are seeds; something has changed since the last look */
     uint64_t patience_us;
     bool lost;           /* no node has been heard for patience_us */
@@ -48,6 +49,8 @@ size_t duty_peers_up(struct duty_peers *p, const struct raft_peer_up *up);
 void duty_peers_lost(struct duty_peers *p);
 /* The addresses that DNS names now. */
 void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds);
+/* Whether the member is disconnected, and DNS names this node but not the member. */
+bool duty_peers_dns_omits(const struct duty_peers *p, const struct member *m);
 /* Follow a change of `join`, `discovery_dns` or `discovery_srv`. */
 void duty_peers_reload(struct duty_peers *p, const struct config *before, const struct config *config);
 /* Decide whether seeds are needed. Returns when to look again; UINT64_MAX: when something has changed. */

@@ -60,6 +60,11 @@ void duty_pilot_look(struct raft_actor *a, uint64_t now_us)
     struct pilot_decision *decision = mem_zalloc(sizeof(*decision));
     raft_pilot_observe(a, now_us, view);
     const struct pilot_policy policy = pilot_policy_of(view->configuration);
+    for (size_t i = 0; i < view->member_count; i++) {
+        const struct member *m = &view->configuration->members[i];
+        ASSERT(m->id == view->members[i].id);
+        view->members[i].not_in_dns = duty_peers_dns_omits(&a->duties->peers, m);
+    }
     if (view->configuration->count > 0) {
         pilot_decide(view, &policy, decision);
         log_decision(&a->pilot, decision);

@@ -121,12 +121,22 @@ static bool seeds_have(const struct raft_seeds *seeds, const char *address)
     return false;
 }
 
-bool peer_slots_names_node(const char *address, const char *name, const char *peer)
+static bool names_node(const char *address, const char *name, const char *peer)
 {
     const char *port = strrchr(address, ':'), *own_port = strrchr(peer, ':');
     size_t size = strlen(name);
     bool named = strncasecmp(address, name, size) == 0 && (address[size] == '.' || address[size] == ':');
     return strcasecmp(address, peer) == 0 || (named && port != NULL && own_port != NULL && strcmp(port, own_port) == 0);
+}
+
+bool peer_slots_seeds_name_node(const struct raft_seeds *seeds, const char *name, const char *peer)
+{
+    for (size_t i = 0; i < seeds->count; i++) {
+        if (names_node(seeds->addresses[i], name, peer)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool address_known(const struct peer_slots *s, const char *address)
@@ -137,7 +147,7 @@ static bool address_known(const struct peer_slots *s, const char *address)
             return true;
         }
     }
-    return peer_slots_names_node(address, s->own_name, s->own_address);
+    return names_node(address, s->own_name, s->own_address);
 }
 
 void peer_slots_seeds(struct peer_slots *s, const struct raft_seeds *seeds, bool changed[PEER_SLOTS_MAX])

@@ -53,9 +53,9 @@ void peer_slots_init(struct peer_slots *s, const struct config *config, size_t c
 /* Give the members of the configuration their slots, and free those of former members. Sets changed[i] for each slot
  * that has changed. */
 void peer_slots_update(struct peer_slots *s, const struct configuration *configuration, bool changed[PEER_SLOTS_MAX]);
-/* Whether an address from DNS is that of the node with this name and peer address. The host of a SRV record may be the
- * name, with or without a domain. */
-bool peer_slots_names_node(const char *address, const char *name, const char *peer);
+/* Whether one of the addresses from DNS is that of the node with this name and peer address. The host of a SRV record
+ * may be the name, with or without a domain. */
+bool peer_slots_seeds_name_node(const struct raft_seeds *seeds, const char *name, const char *peer);
 /* Fill free slots for the addresses that DNS names now, and free those that it no longer names. An address that is in
  * the table already, or is this node's own, gets no slot. */
 void peer_slots_seeds(struct peer_slots *s, const struct raft_seeds *seeds, bool changed[PEER_SLOTS_MAX]);

@@ -189,6 +189,44 @@ static void scales_in_one_step(void)
     CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST);
 }
 
+static void depart(struct world *w, size_t node, uint64_t seconds)
+{
+    silence(w, node, seconds);
+    w->view.members[node - 1].not_in_dns = true;
+}
+
+/* Rule 9. */
+static void auto_shrinks_when_voters_leave_dns(void)
+{
+    struct world w;
+    struct pilot_decision d;
+    char text[64];
+    world_make(&w, 5, 0);
+    w.policy.voters = PILOT_VOTERS_AUTO;
+    depart(&w, 2, 29);
+    depart(&w, 4, 29);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST); /* they may only be restarting */
+    depart(&w, 2, 30);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
+    CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 3 5");
+    w.policy.voters = 5;
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_WAIT);
+    w.policy.voters = PILOT_VOTERS_AUTO;
+    depart(&w, 5, 30);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_WAIT); /* rule 2 */
+
+    world_make(&w, 5, 1);
+    w.policy.voters = PILOT_VOTERS_AUTO;
+    depart(&w, 2, 30);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
+    CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 3 4 5 6");
+
+    world_make(&w, 3, 0);
+    w.policy.voters = PILOT_VOTERS_AUTO;
+    depart(&w, 3, 4000);
+    CU_ASSERT_EQUAL(decide(&w, &d), PILOT_WAIT);
+}
+
 static void retires_on_request(void)
 {
     struct world w;
@@ -399,4 +437,4 @@ SUITE("pilot: decisions", TEST(voters_spread_over_the_zones), TEST(a_leader_hand
       TEST(a_sick_voter_gives_its_vote_only_to_a_sound_standby), TEST(a_sick_standby_votes_if_no_other_can),
       TEST(a_returned_standby_gets_the_vote_that_its_zone_lacks), TEST(a_sick_leader_hands_over_to_the_soundest),
       TEST(rests), TEST(replaces_a_silent_voter), TEST(waits), TEST(never_without_a_majority), TEST(scales_in_one_step),
-      TEST(retires_on_request), TEST(random_views))
+      TEST(auto_shrinks_when_voters_leave_dns), TEST(retires_on_request), TEST(random_views))

@@ -246,10 +246,28 @@ static void from_dns_all_that_it_names_must_have_the_same_answer(void)
     CU_ASSERT_EQUAL(bootstrap_decide_by_dns(&f.own, f.peers, 2, &answer).action, BOOTSTRAP_LISTS_DIFFER);
 }
 
+/* Otherwise the members would look its name up too early, and DNS would cache the failure. */
+static void a_node_with_a_hostname_waits_until_dns_has_it(void)
+{
+    static struct config c = {.node = "kv-3", .expect = 3, .discovery_srv = "_peer._tcp.kv", .host_given = true};
+    static struct raft_seeds seeds = {.count = 1, .addresses = {"kv-0.kv:2380", "kv-3.kv:2380"}};
+    c.members[0] = (struct config_member){.name = "kv-3", .peer = "kv-3.kv:2380"};
+    CU_ASSERT_TRUE(bootstrap_awaits_own_name(&c, &seeds));
+    seeds.count = 2;
+    CU_ASSERT_FALSE(bootstrap_awaits_own_name(&c, &seeds));
+    seeds.count = 1;
+    c.expect = 0; /* DNS may then name only a few members */
+    CU_ASSERT_FALSE(bootstrap_awaits_own_name(&c, &seeds));
+    c.expect = 3;
+    c.host_given = false; /* as in 0.4 */
+    CU_ASSERT_FALSE(bootstrap_awaits_own_name(&c, &seeds));
+}
+
 SUITE("bootstrap", TEST(from_dns_all_that_it_names_must_have_the_same_answer), TEST(only_the_first_by_name_founds),
       TEST(nobody_founds_before_all_have_answered), TEST(a_wiped_founder_joins_what_is_there),
       TEST(different_lists_found_nothing), TEST(two_clusters_are_not_chosen_between),
       TEST(a_node_that_is_not_empty_holds_founding_back), TEST(digest_ignores_the_order_of_the_list),
       TEST(digest_has_the_partitions), TEST(the_configuration_binds_names_to_identities),
       TEST(a_single_member_founds_alone), TEST(one_founds_alone), TEST(nobody_founds_beside_a_founder),
-      TEST(a_lone_founder_listens_first), TEST(a_joiner_never_founds))
+      TEST(a_lone_founder_listens_first), TEST(a_joiner_never_founds),
+      TEST(a_node_with_a_hostname_waits_until_dns_has_it))
