@@ -16,6 +16,7 @@ struct partition_map;
 
 #define PATH_TEXT_MAX    1023
 #define CONFIG_WORDS_MAX 1023
+#define CONFIG_TIME_MAX  63
 #define CONFIG_JOIN_MAX  8
 #define CONFIG_ADMIT_MAX 15
 
@@ -104,8 +105,13 @@ struct config_backup {
     uint32_t full_every_s;
     uint32_t verify_every_s; /* 0: never */
     uint32_t keep_hourly, keep_daily, keep_weekly;
-    uint64_t bytes_per_second; /* 0: no limit */
+    uint64_t bytes_per_second;            /* 0: no limit */
+    char restore_from[PATH_TEXT_MAX + 1]; /* like `to`; "": a new cluster starts empty (node/process/first_restore.h) */
+    char restore_at[CONFIG_TIME_MAX + 1]; /* as for holdfastctl's --at; "": the latest point */
 };
+
+/* NULL if the text may be backup.to. Otherwise what is wrong with it, as the end of a sentence. */
+const char *config_archive_mistake(const char *location);
 
 struct config {
     char cluster[MEMBER_NAME_MAX + 1];

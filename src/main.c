@@ -25,6 +25,7 @@
 #include "node/process/archive_check.h"
 #include "node/process/dev.h"
 #include "node/process/exposure.h"
+#include "node/process/first_restore.h"
 #include "node/process/health_check.h"
 #include "node/node.h"
 #include "node/pool_share.h"
@@ -142,7 +143,7 @@ struct daemon {
     struct machine_memory memory;
     struct listener_sockets sockets;
     uint64_t boot_id;
-    bool accept_damaged_log, as_etcd;
+    bool accept_damaged_log, as_etcd, starts_again;
     const char *config_path;
     struct archive_check archive;
     struct peer_hello hello;
@@ -758,6 +759,14 @@ static enum exit_code open_everything(struct daemon *d, const sigset_t *stopping
         fprintf(stderr, "holdfastd: %s\n", problem.text);
         return EXIT_CODE_DATA_FORMAT;
     }
+    enum err restored = first_restore_run(&d->config, d->config_path, d->starts_again, stopping, &problem);
+    if (restored == ERR_STOPPED) {
+        return EXIT_CODE_OK;
+    }
+    if (restored != OK) {
+        fprintf(stderr, "holdfastd: %s\n", problem.text);
+        return EXIT_CODE_FAILURE;
+    }
     enum err taken = data_dir_take(d->config.data_dir, true, &problem);
     if (taken != OK) {
         fprintf(stderr, "holdfastd: %s\n", problem.text);
@@ -964,6 +973,7 @@ int main(int argc, char **argv)
     daemon.accept_damaged_log = arguments.accept_damaged_log && !starts_again;
     daemon.config.strict_reconfig = arguments.strict_reconfig;
     daemon.as_etcd = arguments.as_etcd;
+    daemon.starts_again = starts_again;
     daemon.config_path = arguments.config_path;
     mem_keep_freed(daemon.config.memory.cut_permille);
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* else all threads share one lock for each allocation */

@@ -590,7 +590,7 @@ static const struct usage_command commands[] = {
      .run = command_backup_list,
      .offline = true,
      .text = "Offline: list the archive's restorable time ranges and any gaps",
-     .options = {"file", "cluster-id", "identity-file", "s3-credentials-file", "s3-ca-file"},
+     .options = {"file", "archive", "cluster-id", "identity-file", "s3-credentials-file", "s3-ca-file"},
      .details = "The exit code is 2 if the archive has no backup of the cluster.",
      .example = "holdfastctl backup list"},
     {.group = STORE,
@@ -609,7 +609,7 @@ static const struct usage_command commands[] = {
      .offline = true,
      .text = "Offline: create a cluster from the archive's latest state or any earlier second (point-in-time "
              "recovery)",
-     .options = {"file=Configuration file of the node to restore to", "at", "rev", "cluster-id",
+     .options = {"file=Configuration file of the node to restore to", "archive", "at", "rev", "cluster-id",
                  "plan=Dry run: restore into a temporary file and summarize its contents", "drill", "identity-file",
                  "s3-credentials-file", "s3-ca-file"},
      .details = "The data directory must be empty. The node becomes the only member of a new cluster with the old "

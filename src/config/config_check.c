@@ -257,6 +257,19 @@ static bool is_bucket_and_path(const char *text)
            text[0] != '.' && strstr(text, "/.") == NULL && strstr(text, "//") == NULL;
 }
 
+const char *config_archive_mistake(const char *location)
+{
+    const char *in_s3 = text_after(location, CONFIG_S3_SCHEME);
+    if (in_s3 != NULL && !is_bucket_and_path(in_s3)) {
+        return "is malformed; expected s3://BUCKET/PATH with names of letters, digits, '.', '_' and '-' "
+               "that do not begin with '.'";
+    }
+    if (in_s3 == NULL && location[0] != '\0' && location[0] != '/') {
+        return "is not a valid archive location; expected an absolute path or s3://BUCKET/PATH";
+    }
+    return NULL;
+}
+
 static bool is_endpoint(const char *text)
 {
     const char *address = text_after(text, "https://");
@@ -288,18 +301,17 @@ static bool are_age_recipients(const char *at)
 static enum err check_backup(const struct config_backup *b, const struct config_lines *lines,
                              const struct config_problem *problem)
 {
-    bool s3 = strncmp(b->to, CONFIG_S3_SCHEME, strlen(CONFIG_S3_SCHEME)) == 0;
+    const char *to_mistake = config_archive_mistake(b->to), *from_mistake = config_archive_mistake(b->restore_from);
     const char *encryption = b->s3_server_side_encryption;
     bool kms = strcmp(encryption, "aws:kms") == 0 || strcmp(encryption, "aws:kms:dsse") == 0;
     const struct {
         bool wrong;
         const char *key, *text;
     } checks[] = {
-        {b->to[0] != '\0' && b->to[0] != '/' && !s3, "to",
-         "is not a valid archive location; expected an absolute path or s3://BUCKET/PATH"},
-        {s3 && !is_bucket_and_path(b->to + strlen(CONFIG_S3_SCHEME)), "to",
-         "is malformed; expected s3://BUCKET/PATH with names of letters, digits, '.', '_' and '-' "
-         "that do not begin with '.'"},
+        {to_mistake != NULL, "to", to_mistake},
+        {from_mistake != NULL, "restore_from", from_mistake},
+        {b->restore_at[0] != '\0' && b->restore_from[0] == '\0', "restore_at",
+         "is not used; expected backup.restore_from"},
         {b->s3_endpoint[0] != '\0' && !is_endpoint(b->s3_endpoint), "s3_endpoint",
          "is malformed; expected https://HOST or http://HOST with an optional port, and without user or path"},
         {encryption[0] != '\0' && strcmp(encryption, "AES256") != 0 && !kms, "s3_server_side_encryption",

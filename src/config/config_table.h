@@ -317,6 +317,10 @@
       "weeks of which a full copy is kept")                                                                            \
     X("backup", "bytes_per_second", SERVICE, CONFIG_U64, struct config, backup.bytes_per_second, "bytes", 0, 64 * GIB, \
       32 * MIB, "pace of full copies and trial restores; 0: no limit")                                                 \
+    X("backup", "restore_from", RESTART, CONFIG_PATH, struct config, backup.restore_from, "", 0, PATH_TEXT_MAX, 0,     \
+      "archive that a new cluster is restored from; empty: it starts without data")                                    \
+    X("backup", "restore_at", RESTART, CONFIG_WORDS, struct config, backup.restore_at, "", 0, CONFIG_TIME_MAX, 0,      \
+      "point in time for restore_from; empty: the latest")                                                             \
                                                                                                                        \
     X("log", "level", RELOAD, CONFIG_LEVEL, struct config, log_level, "", LOG_ERROR, LOG_DEBUG, LOG_INFO,              \
       "least important lines that are logged: error, warning, notice, info or debug")

@@ -11,6 +11,8 @@
 #include <string.h>
 
 static const struct usage_option option_rows[] = {
+    OPTION_TEXT(archive_options, archive, "archive", USAGE_TEXT, "LOCATION", NULL,
+                "Archive to read instead of backup.to; its cluster may have another name"),
     OPTION_TEXT(archive_options, cluster_id, "cluster-id", USAGE_TEXT, "ID", NULL,
                 "Cluster whose backups to use, if the archive holds several or the cluster name differs"),
     OPTION_TEXT(archive_options, identity_file, "identity-file", USAGE_FILE, "FILE", NULL,
@@ -86,6 +88,15 @@ enum err archive_config_load(const struct cli_arguments *arguments, enum archive
     } else if (*machine == ANYWHERE) {
         error = config_load_declared(path, out, problem);
     }
+    if (error != OK) {
+        return error;
+    }
+    const char *location = CLI_OPTIONS(arguments, archive_options)->archive;
+    if (location != NULL && config_archive_mistake(location) != NULL) {
+        problem_set(problem, "--archive %s", config_archive_mistake(location));
+        return ERR_CONFIG;
+    }
+    error = replace_key("--archive", location, false, out->backup.to, problem);
     if (error != OK) {
         return error;
     }

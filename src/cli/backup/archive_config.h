@@ -6,7 +6,7 @@
 #include "cli/arguments.h"
 
 struct archive_options {
-    const char *cluster_id, *identity_file, *s3_credentials_file, *s3_ca_file; /* NULL: not given */
+    const char *archive, *cluster_id, *identity_file, *s3_credentials_file, *s3_ca_file; /* NULL: not given */
 };
 
 enum archive_machine { ON_NODE, ANYWHERE };

@@ -107,7 +107,7 @@ static bool is_meant(const struct setup *s, const struct relative *r)
 
 /*
  * Lists the archive's clusters that have the configuration's name. There may be several, because each restore makes a
- * new cluster. With --cluster-id it lists the clusters of all names.
+ * new cluster. It lists the clusters of all names with --cluster-id, or with --archive if none has that name.
  */
 static enum cli_exit read_family(struct setup *s)
 {
@@ -116,12 +116,23 @@ static enum cli_exit read_family(struct setup *s)
         family_read(s->bucket, s->cluster_id != 0 ? "" : named.label, &s->family, &s->problem) != OK) {
         return failed(s);
     }
+    bool any_name = s->family.count == 0 && CLI_OPTIONS(&s->arguments, archive_options)->archive != NULL;
+    if (any_name) {
+        family_free(&s->family);
+        if (family_read(s->bucket, "", &s->family, &s->problem) != OK) {
+            return failed(s);
+        }
+    }
     for (size_t i = 0; i < s->family.count; i++) {
         if (is_meant(s, &s->family.clusters[i])) {
             return CLI_OK;
         }
     }
     const char *given_id = CLI_OPTIONS(&s->arguments, archive_options)->cluster_id;
+    if (any_name && given_id == NULL) {
+        fprintf(stderr, "holdfastctl: %s has no backups\n", s->config.backup.to);
+        return CLI_NOT_FOUND;
+    }
     fprintf(stderr, "holdfastctl: %s has no backup of the cluster \"%s\"\n", s->config.backup.to,
             given_id != NULL ? given_id : s->config.cluster);
     tell_of_other_clusters(s);

@@ -230,8 +230,8 @@ static void name_head(const struct relative *r, struct problem *problem)
     if (family_has_origin(r)) {
         (void)snprintf(origin, sizeof(origin), "; it was restored from %016" PRIx64, r->origin.cluster_id);
     }
-    problem_set(problem, "%s\n  --cluster-id %016" PRIx64 "  %s%s%s", before.text, r->folder.cluster_id,
-                r->catalog.count > 0 ? "ends with " : "has no backup yet",
+    problem_set(problem, "%s\n  --cluster-id %016" PRIx64 "  \"%s\" %s%s%s", before.text, r->folder.cluster_id,
+                r->folder.label, r->catalog.count > 0 ? "ends with " : "has no backup yet",
                 r->catalog.count > 0 ? point_text(catalog_end(&r->catalog)).text : "", origin);
 }
 
@@ -243,9 +243,8 @@ enum err family_head(const struct family *f, struct relative **out, struct probl
         return ERR_NOT_FOUND;
     }
     problem_set(problem,
-                "the archive has several clusters with the name \"%s\", and none has replaced the others. Choose "
-                "one; --plan shows its contents:",
-                f->clusters[0].folder.label);
+                "the archive has several clusters, and none has replaced the others. Choose one; --plan shows its "
+                "contents:");
     for (struct relative *r = f->clusters; r < f->clusters + f->count; r++) {
         if (family_is_head(f, r) && heads++ < HEADS_NAMED_MAX) {
             name_head(r, problem);

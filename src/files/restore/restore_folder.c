@@ -148,7 +148,7 @@ static bool is_foreign(const char *data_dir, const char *name)
 /* Accepts files without data, and the files that an interrupted restore left. */
 enum err restore_folder_check_empty(const char *data_dir, struct problem *problem)
 {
-    bool interrupted = is_there(data_dir, RESTORE_MARKER);
+    bool interrupted = restore_folder_is_marked(data_dir);
     bool blank = !interrupted && is_blank(data_dir);
     enum err error = OK;
     DIR *dir = opendir(data_dir);
@@ -248,7 +248,12 @@ enum err restore_folder_give_to_owner(const char *data_dir)
     return error;
 }
 
-static enum err write_marker(const char *data_dir)
+bool restore_folder_is_marked(const char *data_dir)
+{
+    return is_there(data_dir, RESTORE_MARKER);
+}
+
+enum err restore_folder_mark(const char *data_dir)
 {
     static const char text[] = "A restore into this directory was interrupted. Run the same restore again.\n";
     char *path = NULL;
@@ -264,7 +269,7 @@ static enum err write_marker(const char *data_dir)
 /* The marker comes first, so that the next restore accepts what a crash leaves of the old files. */
 enum err restore_folder_begin(const char *data_dir)
 {
-    enum err error = write_marker(data_dir);
+    enum err error = restore_folder_mark(data_dir);
     if (error != OK) {
         return error;
     }

@@ -15,6 +15,9 @@ MUST_USE enum err restore_folder_check_empty(const char *data_dir, struct proble
 bool restore_folder_has_cluster(const char *data_dir);
 /* Removes all files that a restore makes, the marker last. ERR_IO: some are left. */
 MUST_USE enum err restore_folder_abandon(const char *data_dir);
+bool restore_folder_is_marked(const char *data_dir);
+/* Only makes the marker, durably. ERR_IO, ERR_DISK_FULL. */
+MUST_USE enum err restore_folder_mark(const char *data_dir);
 /* Makes the marker, and then removes what an interrupted restore or a node without a cluster has left. Both steps are
  * durable. ERR_IO, ERR_DISK_FULL. */
 MUST_USE enum err restore_folder_begin(const char *data_dir);

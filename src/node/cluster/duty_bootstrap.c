@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* duty_bootstrap.c: carries out what bootstrap.h decides at the first start of a node: it creates a cluster, joins one,
  * or logs what it waits for. */
+#include "files/restore/restore_folder.h"
 #include "node/peer/peer_actor.h"
 #include "duties_state.h"
 
@@ -82,6 +83,16 @@ static void log_waiting(struct raft_actor *a, const struct bootstrap_decision *d
     case BOOTSTRAP_JOIN:
         break;
     }
+}
+
+/* The next process finds the marker, and restores backup.restore_from (node/process/first_restore.h). */
+NO_RETURN static void restart_to_restore(const struct config *config)
+{
+    enum err error = restore_folder_mark(config->data_dir);
+    if (error != OK) {
+        actor_fatal(EXIT_CODE_FAILURE, "cannot begin the restore", err_text(error));
+    }
+    actor_start_again(LOG_NOTICE, "restoring the cluster from an archive", config->backup.restore_from);
 }
 
 static void found_cluster(struct raft_actor *a, uint64_t now_us)
@@ -180,6 +191,9 @@ void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
     }
     switch (decision.action) {
     case BOOTSTRAP_FOUND:
+        if (a->config.backup.restore_from[0] != '\0') {
+            restart_to_restore(&a->config);
+        }
         found_cluster(a, now_us);
         break;
     case BOOTSTRAP_JOIN: {

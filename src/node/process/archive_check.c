@@ -2,20 +2,16 @@
 /* archive_check.c: see archive_check.h. */
 #include "archive_check.h"
 
-#include "base/descriptors.h"
+#include "ctl_child.h"
 #include "files/restore/restore_folder.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PROGRAM       "holdfastctl"
 #define ANSWER_S      120               /* longer than the child tries to reach S3; a network share can hang for ever */
 #define FIRST_WAIT_US UINT64_C(2000000) /* before the node starts without an answer */
 #define PAUSE_STEP_US UINT64_C(500000)  /* each pause is so much longer than the one before */
@@ -26,50 +22,6 @@
 enum answer { HAS_BACKUPS = 0, EMPTY = 2, UNKNOWN, NOT_YET };
 
 /* ---- the child --------------------------------------------------------------------------------------- */
-
-/* The program beside this one, or else its name for a search in PATH. */
-static void find_program(char *out, size_t size)
-{
-    char own[PATH_MAX] = "";
-    const char *slash = readlink("/proc/self/exe", own, sizeof(own) - 1) > 0 ? strrchr(own, '/') : NULL;
-    (void)snprintf(out, size, "%.*s" PROGRAM, slash != NULL ? (int)(slash + 1 - own) : 0, own);
-    if (access(out, X_OK) != 0) {
-        (void)snprintf(out, size, PROGRAM);
-    }
-}
-
-/* The node opens its own files with close-on-exec. Those that it has inherited lack that flag. */
-static void close_in_child(int fd, void *files)
-{
-    if (fcntl(fd, F_GETFD) == 0) {
-        (void)posix_spawn_file_actions_addclose(files, fd);
-    }
-}
-
-/* Returns 0 or a value of errno. */
-static int start_list(const char *config_path, int errors_fd, pid_t *pid)
-{
-    char program[PATH_MAX + sizeof(PROGRAM)], path[PATH_MAX];
-    find_program(program, sizeof(program));
-    (void)snprintf(path, sizeof(path), "%s", config_path);
-    char *const words[] = {program, (char[]){"backup"}, (char[]){"list"}, (char[]){"-f"}, path, NULL};
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none;
-    sigemptyset(&none);
-    (void)posix_spawn_file_actions_init(&files);
-    (void)posix_spawn_file_actions_adddup2(&files, errors_fd, STDERR_FILENO);
-    (void)posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    (void)posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    descriptors_visit(STDERR_FILENO + 1, close_in_child, &files);
-    (void)posix_spawnattr_init(&attributes);
-    (void)posix_spawnattr_setsigmask(&attributes, &none);
-    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    int number = posix_spawnp(pid, program, &files, &attributes, words, environ);
-    (void)posix_spawnattr_destroy(&attributes);
-    (void)posix_spawn_file_actions_destroy(&files);
-    return number;
-}
 
 /* Replaces the reason by what the child has written, in a form that fits between the quotes of a log line. */
 static void read_reason(int errors_fd, char *reason)
@@ -98,12 +50,13 @@ static enum answer start_child(struct archive_check *check)
 {
     ASSERT(check->child == 0);
     check->errors_fd = memfd_create("errors", MFD_CLOEXEC);
-    int number = check->errors_fd < 0 ? errno : start_list(check->config_path, check->errors_fd, &check->child);
+    const char *const arguments[] = {"backup", "list", "-f", check->config_path, NULL};
+    int number = check->errors_fd < 0 ? errno : ctl_child_start(arguments, -1, check->errors_fd, &check->child);
     if (number == 0) {
         check->until_us = stopwatch_us() + ANSWER_S * UINT64_C(1000000);
         return NOT_YET;
     }
-    (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, PROGRAM " cannot be run: %s", errno_text(number));
+    (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, CTL_CHILD_PROGRAM " cannot be run: %s", errno_text(number));
     if (check->errors_fd >= 0) {
         (void)close(check->errors_fd);
     }
@@ -122,9 +75,10 @@ static enum answer look_at_child(struct archive_check *check)
     }
     if (ended == 0) {
         kill_child(check);
-        (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, PROGRAM " backup list has not answered in %d s", ANSWER_S);
+        (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, CTL_CHILD_PROGRAM " backup list has not answered in %d s",
+                       ANSWER_S);
     } else {
-        (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, PROGRAM " backup list has failed");
+        (void)snprintf(check->reason, ARCHIVE_REASON_SIZE, CTL_CHILD_PROGRAM " backup list has failed");
     }
     int code = ended == check->child && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
     read_reason(check->errors_fd, check->reason);
@@ -140,6 +94,7 @@ static struct problem ways_out(const struct archive_check *check)
     struct problem text;
     problem_set(&text,
                 "To restore the data, stop holdfastd on one node, and run there: holdfastctl backup restore -f %s. "
+                "Or set backup.restore_from to the archive on all nodes and restart them. "
                 "To start an empty cluster instead, set backup.to to an empty location on all nodes and restart them",
                 check->config_path);
     return text;
@@ -184,7 +139,8 @@ enum err archive_check_begin(struct archive_check *check, struct config *config,
                              const sigset_t *stopping, struct problem *problem)
 {
     *check = (struct archive_check){.config_path = config_path};
-    config->joins_only = config->backup.to[0] != '\0';
+    /* A founder that restores this very archive needs no check. With another one, it would restore stale data. */
+    config->joins_only = config->backup.to[0] != '\0' && strcmp(config->backup.to, config->backup.restore_from) != 0;
     /* A node that only joins needs no answer. joins_only stays set, because a reload may take `join` away. */
     if (!config->joins_only || (config_finds_others(config) && config->expect == 0)) {
         return OK;

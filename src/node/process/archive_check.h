@@ -3,10 +3,9 @@
  * archive_check.h: keeps a node without data from creating an empty cluster beside an archive. If all machines are
  * replaced at once, clients would otherwise see a healthy cluster without keys.
  *
- * The daemon cannot read an archive, because it has no HTTP client. It runs `holdfastctl backup list` instead. Until
- * that finds the archive empty, config->joins_only is set. The node does not wait long for the answer, because it needs
- * none to join a cluster. If the archive cannot be read, as before a share is mounted, the node asks again until it has
- * an answer or a cluster.
+ * The daemon runs `holdfastctl backup list`. Until that finds the archive empty, config->joins_only is set. The node
+ * does not wait long for the answer, because it needs none to join a cluster. If the archive cannot be read, as before
+ * a share is mounted, the node asks again until it has an answer or a cluster.
  *
  * Only the main thread calls these functions.
  */

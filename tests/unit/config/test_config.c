@@ -427,6 +427,27 @@ static void the_environment_counts_where_the_file_is_silent(void)
     unsetenv(CONFIG_PRIORITY_VARIABLE);
 }
 
+static void an_unlisted_node_advertises_the_host_of_the_environment(void)
+{
+    static const char file[] = UNLISTED "join = \"a:2380\"; listen_client = \"0.0.0.0:4001\";";
+    struct config c;
+    setenv(CONFIG_HOST_VARIABLE, "kv-1.kv.example", 1);
+    CU_ASSERT_EQUAL_FATAL(load(file, &c), OK);
+    CU_ASSERT_STRING_EQUAL(c.members[0].peer, "kv-1.kv.example:7");
+    CU_ASSERT_STRING_EQUAL(c.members[0].client, "kv-1.kv.example:4001");
+    CU_ASSERT_EQUAL_FATAL(load(HEAD "members = (\"a\", \"b\");", &c), OK);
+    CU_ASSERT_STRING_EQUAL(c.members[1].peer, "b:2380");
+    setenv(CONFIG_HOST_VARIABLE, "2001:db8::1", 1);
+    CU_ASSERT_EQUAL_FATAL(load(file, &c), OK);
+    CU_ASSERT_STRING_EQUAL(c.members[0].peer, "[2001:db8::1]:7");
+    static const char *const malformed[] = {"kv:2380", "0.0.0.0", "::", "$(POD).kv", "a b", "http://kv"};
+    for (size_t i = 0; i < ARRAY_COUNT(malformed); i++) {
+        setenv(CONFIG_HOST_VARIABLE, malformed[i], 1);
+        CU_ASSERT_TRUE(refused(file, 1, CONFIG_HOST_VARIABLE));
+    }
+    unsetenv(CONFIG_HOST_VARIABLE);
+}
+
 static void with_replicas_group_0_has_no_keys(void)
 {
     struct config c;
@@ -1020,6 +1041,6 @@ SUITE("base config", TEST(least_file_gets_the_defaults), TEST(members_may_leave_
       TEST(bounds_that_would_become_other_keys_are_refused), TEST(addresses_are_taken_apart), TEST(words_are_read),
       TEST(discovery_srv_is_the_name_of_a_service), TEST(a_node_without_a_list_is_its_only_entry),
       TEST(ways_to_find_others_must_fit_together), TEST(the_environment_counts_where_the_file_is_silent),
-      TEST(with_replicas_group_0_has_no_keys), TEST(partitions_are_read_in_any_order),
-      TEST(partitions_with_mistakes_are_refused), TEST(the_archive_is_checked),
+      TEST(an_unlisted_node_advertises_the_host_of_the_environment), TEST(with_replicas_group_0_has_no_keys),
+      TEST(partitions_are_read_in_any_order), TEST(partitions_with_mistakes_are_refused), TEST(the_archive_is_checked),
       TEST(keys_of_the_backup_service_need_no_restart_of_the_node), TEST(defaults_follow_the_memory_and_settings_win))
