@@ -13,7 +13,8 @@
  * Invariants
  *  1. When the actor sleeps, its alarm is not later than the earliest of `deadlines`.
  *  2. All answers of a round leave in one write per connection, in the flush.
- *  3. The actor stops when nothing is in progress, and at the latest CLIENT_STOP_US after it was told to.
+ *  3. The actor stops when nothing is in progress, and at the latest CONNECTION_PARTING_US and CLIENT_STOP_US after it
+ *     was told to.
  */
 #include "client_actor.h"
 
@@ -304,6 +305,16 @@ static void end_now(struct client_actor *a)
     connections_flush(&a->shared, a->now_us); /* frees the closed connections */
 }
 
+static void begin_stopping(struct client_actor *a)
+{
+    ASSERT(a->parting && !a->stopping);
+    (void)send_away_set(&a->shared, NULL);
+    a->parting = false;
+    a->stopping = true;
+    a->stop_at_us = a->now_us + CLIENT_STOP_US;
+    end_connections(a);
+}
+
 static void expired(void *self, uint64_t now_us)
 {
     struct client_actor *a = self;
@@ -319,6 +330,10 @@ static void flush(void *self, uint64_t now_us)
     keepalives_flush(a);
     access_signer_flush(a);
     connections_flush(&a->shared, now_us);
+    if (a->parting && (a->shared.parting_count == 0 || now_us >= a->stop_at_us)) {
+        begin_stopping(a);
+        connections_flush(&a->shared, now_us);
+    }
     watches_flush(a);
     calls_send_waiting(a);
 #ifdef HOLDFAST_CHECK_SLOW
@@ -335,7 +350,7 @@ static void flush(void *self, uint64_t now_us)
     }
     const struct deadline *first = deadlines_first(&a->deadlines);
     uint64_t next_us = first != NULL ? first->at_us : UINT64_MAX;
-    if (a->stopping && a->stop_at_us < next_us) {
+    if ((a->parting || a->stopping) && a->stop_at_us < next_us) {
         next_us = a->stop_at_us;
     }
     if (next_us < a->armed_us) { /* an alarm that is too early costs little */
@@ -356,13 +371,15 @@ static void stop(void *self, uint64_t now_us)
 {
     struct client_actor *a = self;
     a->now_us = now_us;
-    if (a->stopping) {
+    if (a->parting || a->stopping) {
         return;
     }
-    (void)send_away_set(&a->shared, NULL);
-    a->stopping = true;
-    a->stop_at_us = now_us + CLIENT_STOP_US;
-    end_connections(a);
+    a->parting = true;
+    a->stop_at_us = now_us + CONNECTION_PARTING_US;
+    connections_part(&a->shared, now_us);
+    if (a->shared.parting_count == 0) {
+        begin_stopping(a);
+    }
 }
 
 /* ---- life ------------------------------------------------------------------------------------------ */

@@ -46,8 +46,10 @@ struct client_actor {
     struct deadline stall_check;   /* set while a leader is missing, and once more afterwards */
     struct keepalives *keepalives; /* of client_lease.c; NULL: not used yet */
     uint64_t random;
-    bool stopping;
-    uint64_t stop_at_us;
+    /* A stop has two phases. While `parting`, the actor still serves (connections_part). While `stopping`, it only
+     * finishes the calls in progress. */
+    bool parting, stopping;
+    uint64_t stop_at_us; /* the end of the current phase */
     uint64_t connections_opened;
     size_t surveys, forwarded_calls; /* under way */
 

@@ -317,6 +317,8 @@ void connection_close(struct client_connection *c)
     LIST_REMOVE(c, link);
     ASSERT(shared->count > 0);
     shared->count--;
+    ASSERT(shared->parting_count >= c->parting);
+    shared->parting_count -= c->parting;
     LIST_INSERT_HEAD(&shared->dead, c, link);
 }
 
@@ -609,6 +611,16 @@ static void flush_one(struct client_connection *c, uint64_t now_us)
     }
     update_stall(c, now_us);
     watch(c);
+}
+
+void connections_part(struct connection_shared *shared, uint64_t now_us)
+{
+    ASSERT(shared->parting_count == 0);
+    for (struct client_connection *c = LIST_FIRST(&shared->all); c != NULL; c = LIST_NEXT(c, link)) {
+        bool in_use = now_us - c->heard_us < CONNECTION_PARTING_US && !c->web_long_lived && !c->lingering;
+        c->parting = in_use && c->protocol != PROTOCOL_HTTP2 && !c->metrics_port;
+        shared->parting_count += c->parting;
+    }
 }
 
 void connections_close_revoked(struct connection_shared *shared, uint64_t now_us)

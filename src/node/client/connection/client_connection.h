@@ -51,7 +51,9 @@
 
 /* A connection stays open this long after its GOAWAY. A request that crosses the GOAWAY must not cause a reset, because
  * the client could not tell whether it was carried out. Idle clients delay a node's stop by this time. */
-#define CONNECTION_DRAINED_US   UINT64_C(200000)
+#define CONNECTION_DRAINED_US UINT64_C(200000)
+/* HTTP/1.1 has no GOAWAY. Before a stop, a client that was heard within this time gets as long for one more request. */
+#define CONNECTION_PARTING_US   UINT64_C(1000000)
 #define CONNECTION_LINGER_US    UINT64_C(2000000)  /* for a client to read an answer that it did not expect */
 #define CONNECTION_REQUEST_US   UINT64_C(30000000) /* to send the rest of a request */
 #define CONNECTION_HANDSHAKE_US UINT64_C(10000000)
@@ -96,6 +98,7 @@ struct connection_shared {
     LIST_HEAD(client_connection_list, client_connection) all, dead;
     struct client_connection *dirty;
     size_t count;
+    size_t parting_count; /* of the connections with `parting` */
     struct parties parties;
     struct send_away *away; /* send_away.h; NULL: the node does not send clients away */
     const uint64_t *now_us; /* the time of the actor's current handler */
@@ -114,6 +117,7 @@ struct client_connection {
     bool dirty;
     bool blocked;   /* the socket takes no more: `out` waits */
     bool draining;  /* no new requests; close when those under way are answered */
+    bool parting;   /* the node is about to stop: the next HTTP/1.1 response is the last one */
     bool lingering; /* all output is sent; input is discarded until the client closes */
     bool input_ended;
     /* It has an ordinary [0] or a long-lived [1] call that has taken no credit (call/call_admission.c). */
@@ -196,6 +200,12 @@ void connection_close(struct client_connection *c);
 
 /* Sets the idle timeout, also for connections that are open already. 0: there is none. */
 void connections_set_idle_timeout(struct connection_shared *shared, uint32_t timeout_s);
+/*
+ * The node is about to stop. If it closed a keep-alive connection between two requests, the next one could already be
+ * on its way. That request would fail, and the client could not tell whether it was carried out. So the HTTP/1.1
+ * connections in use get "Connection: close" with their next response, and count in parting_count until they close.
+ */
+void connections_part(struct connection_shared *shared, uint64_t now_us);
 /* shared->certificates have changed: close the connections that must not go on with them. */
 void connections_close_revoked(struct connection_shared *shared, uint64_t now_us);
 void connections_add_metrics(const struct connection_shared *shared, struct metrics_tls *sum, uint64_t now_us);

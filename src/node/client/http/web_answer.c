@@ -103,7 +103,7 @@ static struct http1_answer http1_of(const struct client_connection *c, const str
                                  .headers = headers,
                                  .header_count = answer->header_count,
                                  .body = answer->body,
-                                 .close = c->draining};
+                                 .close = c->draining || c->parting};
 }
 
 static void answer_whole(struct client_connection *c, struct http2_stream *s, const struct web_answer *given)

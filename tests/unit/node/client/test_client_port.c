@@ -171,6 +171,44 @@ static void tls_is_named_in_the_log(void)
     port_end(&p);
 }
 
-SUITE("node client port", TEST(tls_is_named_in_the_log), TEST(probes_are_answered_and_nothing_else),
-      TEST(is_not_ready_before_it_serves), TEST(client_can_write_until_it_has_read_the_go_away),
-      TEST(connections_of_a_removed_node_end_in_order))
+/* Sends a request on an open connection. Returns the response, which is empty if none comes. */
+static const char *ask_version(struct port *p, int fd, char got[1000])
+{
+    static const char version[] = "GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    CU_ASSERT_EQUAL(send(fd, version, sizeof version - 1, MSG_NOSIGNAL), (ssize_t)sizeof version - 1);
+    port_run(p);
+    ssize_t came = recv(fd, got, 999, 0);
+    got[came > 0 ? came : 0] = '\0';
+    return got;
+}
+
+/* A busy HTTP/1.1 client is between two requests when the node is told to stop. Its next request is served, and the
+ * response tells it to reconnect. A client that sends nothing more delays the stop by a second at most. */
+static void a_stop_fails_no_request_on_a_keep_alive_connection(void)
+{
+    char got[1000];
+    struct port p;
+    port_prepare(&p);
+    port_start(&p);
+    int busy = port_connect(&p), quiet = port_connect(&p);
+    CU_ASSERT_PTR_NULL(strstr(ask_version(&p, busy, got), "Connection: close"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(ask_version(&p, quiet, got), "200 OK"));
+    uint64_t stop_us = p.now_us;
+    p.client->ops->stop(p.client->self, stop_us);
+    port_wait(&p, stop_us + SECOND - 1);
+    CU_ASSERT_PTR_NOT_NULL(strstr(ask_version(&p, busy, got), "200 OK"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(got, "Connection: close"));
+    CU_ASSERT_EQUAL(recv(busy, got, 1, 0), 0);
+    CU_ASSERT_EQUAL(recv(quiet, got, 1, 0), -1);
+    port_wait(&p, stop_us + SECOND);
+    CU_ASSERT_EQUAL(recv(quiet, got, 1, 0), 0);
+    (void)close(busy);
+    (void)close(quiet);
+    port_run(&p);
+    CU_ASSERT_TRUE(p.client->stopped);
+    port_end(&p);
+}
+
+SUITE("node client port", TEST(a_stop_fails_no_request_on_a_keep_alive_connection), TEST(tls_is_named_in_the_log),
+      TEST(probes_are_answered_and_nothing_else), TEST(is_not_ready_before_it_serves),
+      TEST(client_can_write_until_it_has_read_the_go_away), TEST(connections_of_a_removed_node_end_in_order))
