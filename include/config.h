@@ -215,6 +215,7 @@ struct config {
     struct {
         char token[CONFIG_TOKEN_KIND_MAX + 1];
         char jwt_key[PATH_TEXT_MAX + 1];
+        char root_password_file[PATH_TEXT_MAX + 1];
         uint32_t token_ttl_s;
         uint32_t bcrypt_cost;
         bool metrics;

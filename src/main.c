@@ -294,8 +294,9 @@ static void build(struct daemon *d)
         .actors = &d->actors,
     };
     d->actors.listener = listener_actor_create(&listener);
-    if (d->config.client_tls.mode != TLS_OFF || d->config.peer_tls.mode != TLS_OFF) {
-        d->actors.certificates = certificates_actor_create(&d->config, &d->certificates);
+    if (d->config.client_tls.mode != TLS_OFF || d->config.peer_tls.mode != TLS_OFF ||
+        d->config.auth.root_password_file[0] != '\0') {
+        d->actors.certificates = certificates_actor_create(&d->config, &d->certificates, d->actors.clients[0]);
     }
     certificates_free(&d->certificates);
 }
@@ -863,6 +864,14 @@ static enum err load_token_keys(struct daemon *d, bool strict, struct problem *p
     return OK;
 }
 
+/* Only validates the file. The certificates actor reads it again, and watches it. */
+static enum err check_root_password(const struct config *config, struct problem *problem)
+{
+    struct password_file file;
+    const char *path = config->auth.root_password_file;
+    return path[0] != '\0' ? password_file_read(path, &file, problem) : OK;
+}
+
 /* --check-config, after the configuration and the files that it names were read. */
 static enum exit_code finish_check(const struct config *config, const char *path)
 {
@@ -957,7 +966,8 @@ int main(int argc, char **argv)
         return EXIT_CODE_CONFIG;
     }
     if ((checks || !arguments.print_config) &&
-        certificates_load(&daemon.config, checks, &daemon.certificates, &problem) != OK) {
+        (check_root_password(&daemon.config, &problem) != OK ||
+         certificates_load(&daemon.config, checks, &daemon.certificates, &problem) != OK)) {
         fprintf(stderr, "holdfastd: %s: %s\n", config_path, problem.text);
         return EXIT_CODE_CONFIG;
     }

@@ -6,12 +6,20 @@
 #include "text.h"
 
 #include <crypt.h>
+#include <endian.h>
 #include <openssl/crypto.h>
 #include <string.h>
 
 #define DIGITS   "0123456789"
 #define ALPHABET "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz" DIGITS
 #define SALT_AT  7 /* after "$2b$10$" */
+
+/* A stamp is the start of the salt's 22 characters: the version, then the checksum. */
+#define CHARACTER_BITS 6
+#define VERSION_SIZE   8
+#define CHECKSUM_SIZE  5
+#define STAMP_SIZE     (VERSION_SIZE + CHECKSUM_SIZE)
+_Static_assert(PASSWORD_VERSION_MAX >> (VERSION_SIZE * CHARACTER_BITS) == 0, "every version fits");
 
 bool password_copy(struct view password, char out[PASSWORD_MAX + 1])
 {
@@ -43,6 +51,48 @@ void password_hash(const char *password, unsigned cost, char out[AUTH_HASH_SIZE 
     bool made =
         crypt_gensalt_rn("$2b$", cost, NULL, 0, setting, sizeof(setting)) != NULL && hash_with(password, setting, out);
     ASSERT(made);
+}
+
+static void write_number(uint64_t number, char *out, size_t size)
+{
+    for (size_t i = size; i > 0; i--) {
+        out[i - 1] = ALPHABET[number % (1U << CHARACTER_BITS)];
+        number >>= CHARACTER_BITS;
+    }
+}
+
+static void write_stamp(uint64_t cluster_id, uint64_t version, char out[STAMP_SIZE])
+{
+    const uint64_t fields[] = {htole64(cluster_id), htole64(version)};
+    write_number(version, out, VERSION_SIZE);
+    write_number(checksum64(view_of(fields, sizeof(fields))), out + VERSION_SIZE, CHECKSUM_SIZE);
+}
+
+void password_hash_stamped(const char *password, unsigned cost, uint64_t cluster_id, uint64_t version,
+                           char out[AUTH_HASH_SIZE + 1])
+{
+    char setting[CRYPT_GENSALT_OUTPUT_SIZE];
+    ASSERT(version >= 1 && version <= PASSWORD_VERSION_MAX);
+    bool made = crypt_gensalt_rn("$2b$", cost, NULL, 0, setting, sizeof(setting)) != NULL;
+    ASSERT(made);
+    write_stamp(cluster_id, version, setting + SALT_AT);
+    made = hash_with(password, setting, out);
+    ASSERT(made && password_version(out, cluster_id) == version);
+}
+
+uint64_t password_version(const char *hash, uint64_t cluster_id)
+{
+    static const char alphabet[] = ALPHABET;
+    char stamp[STAMP_SIZE];
+    uint64_t version = 0;
+    if (!password_is_hash(hash)) {
+        return 0;
+    }
+    for (size_t i = 0; i < VERSION_SIZE; i++) {
+        version = version << CHARACTER_BITS | (uint64_t)(strchr(alphabet, hash[SALT_AT + i]) - alphabet);
+    }
+    write_stamp(cluster_id, version, stamp);
+    return memcmp(stamp, hash + SALT_AT, STAMP_SIZE) == 0 ? version : 0;
 }
 
 bool password_matches(const char *password, const char *hash)

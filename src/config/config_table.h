@@ -251,6 +251,8 @@
     X("web", "console_read_only", RELOAD, CONFIG_FLAG, struct config, web_console_read_only, "", 0, 1, 0,              \
       "true: the node refuses changes that come from the web console")                                                 \
                                                                                                                        \
+    X("auth", "root_password_file", RESTART, CONFIG_PATH, struct config, auth.root_password_file, "", 0,               \
+      PATH_TEXT_MAX, 0, "file with root's password, watched for changes; keeps authentication enabled")                \
     X("auth", "token", RESTART, CONFIG_WORDS, struct config, auth.token, "", 0, CONFIG_TOKEN_KIND_MAX, 0,              \
       "token type: simple, RS256, ES256 or HS256, or these with 384 or 512")                                           \
     X("auth", "jwt_key", RESTART, CONFIG_PATH, struct config, auth.jwt_key, "", 0, PATH_TEXT_MAX, 0,                   \

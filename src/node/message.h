@@ -20,6 +20,7 @@
 #define HOLDFAST_MESSAGE_H
 
 #include "actor.h"
+#include "auth/password_file.h"
 #include "command.h"
 #include "config.h"
 #include "consensus/stage_times.h"
@@ -1045,6 +1046,7 @@ enum client_kind {
     CLIENT_SURVEY,
     CLIENT_FORWARDED_CALL,
     CLIENT_CLUSTER_CLOCK, /* struct client_wall_clock with the cluster's clock; raft of group 0 -> client */
+    CLIENT_ROOT_PASSWORD,
 };
 
 /* listener -> client: an accepted connection. */
@@ -1138,7 +1140,8 @@ struct client_compacted {
     int64_t revision;
 };
 
-/* Which requests the client port accepts. raft decides it (cluster/duty_port.c). */
+/* Which requests the client port accepts. raft decides it (cluster/duty_port.c). A client actor also uses PORT_PROBES
+ * while auth.root_password_file is set and authentication is off. */
 enum client_port {
     PORT_SERVES, /* all: this node is a member */
     PORT_PROBES, /* only questions about the node itself over plain HTTP: this node is not a member yet */
@@ -1217,6 +1220,12 @@ struct client_session {
     struct auth_login login;
 };
 
+/* certificates -> client actor 0: the contents of auth.root_password_file, at startup and after each change. */
+struct client_root_password {
+    struct msg base;
+    struct password_file file;
+};
+
 /* main -> every client actor, now and then: the time since 1970 is now_us + offset_us. Tokens and the audit log need
  * it. The times of revisions and backups come from the cluster's clock instead (cluster/cluster_clock.h). */
 struct client_wall_clock {
@@ -1257,6 +1266,7 @@ struct password_job {
     char hash[AUTH_HASH_SIZE + 1]; /* PASSWORD_CHECK: "" matches no password */
     struct auth_login login;       /* PASSWORD_CHECK */
     bool want_token;               /* PASSWORD_CHECK: also make a token for `login` */
+    uint64_t cluster_id, version;  /* PASSWORD_HASH: the hash's stamp (auth/password.h); version 0: none */
     enum err error;
     char *token;
 };

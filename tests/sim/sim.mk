@@ -99,6 +99,10 @@ SIM_FIXED_ITEMS = $(foreach k,10 19 28 37,$(call sim_item,--scenario $(k)/45)) $
     $(call sim_item,--seed 9 --whole) $(call sim_item,--seed 18 --whole --groups) $(call sim_item,--seed 700157) \
     $(call sim_item,--seed 48 --whole --groups) $(call sim_item,--seed 910092 --damage) \
     $(call sim_item,--scenario leader_removes_itself_of_two --seed 52617657) \
+    $(call sim_item,--scenario stop_during_a_slow_batch --seed 2) \
+    $(call sim_item,--scenario abandoned_calls_meet_a_dead_partition --seed 41) \
+    $(call sim_item,--scenario transactions_meet_a_dead_partition --seed 17) \
+    $(call sim_item,--scenario all_lose_packets --seed 3) $(call sim_item,--scenario all_lose_packets --seed 338) \
     $(call sim_item,--scenario sick_users_leader_link --seed 7001) $(call sim_item,--seed 578926505 --users)
 # The seeds of part $(1), if each part has $(2)
 part_seeds = --seeds $$(($(1) * $(2) - $(2) + 1))-$$(($(1) * $(2)))

@@ -96,8 +96,12 @@ static void follow_sickness(struct client_actor *a)
     }
 }
 
-static void take_state(struct client_actor *a, const struct client_state *state)
+static void take_state(struct client_actor *a, struct client_state *state)
 {
+    a->member_port = state->port;
+    if (state->port == PORT_SERVES && access_root_is_awaited(a)) {
+        state->port = PORT_PROBES;
+    }
     bool served = a->state.port == PORT_SERVES;
     if (a->shared.away != NULL && state->peers_lost != a->state.peers_lost) {
         send_away_forget(&a->shared);
@@ -152,6 +156,11 @@ static void take_auth(struct client_actor *a, struct client_auth *m)
     bool known = a->auth != NULL;
     bool was_enabled = known && a->auth->enabled;
     access_take_auth(a, m);
+    if (access_root_is_managed(a) && a->auth->enabled != was_enabled) { /* the port opens or closes */
+        struct client_state state = a->state;
+        state.port = a->member_port;
+        take_state(a, &state);
+    }
     if (a->index == 0 && (!known || a->auth->enabled != was_enabled)) {
         exposure_warn(&a->config, a->auth->enabled ? EXPOSURE_AUTH_ON : EXPOSURE_AUTH_OFF);
     }
@@ -244,6 +253,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_PASSWORD:
         take_password(a, (const struct password_job *)m);
         break;
+    case CLIENT_ROOT_PASSWORD:
+        access_root_take_file(a, &((const struct client_root_password *)m)->file);
+        break;
     case CLIENT_RELOAD:
         take_config(a, &((const struct reloaded *)m)->config);
         break;
@@ -329,6 +341,7 @@ static void flush(void *self, uint64_t now_us)
     a->now_us = now_us;
     keepalives_flush(a);
     access_signer_flush(a);
+    access_root_flush(a);
     connections_flush(&a->shared, now_us);
     if (a->parting && (a->shared.parting_count == 0 || now_us >= a->stop_at_us)) {
         begin_stopping(a);
@@ -391,6 +404,7 @@ static void destroy(void *self)
     ASSERT(a->shared.count == 0);
     (void)send_away_set(&a->shared, NULL);
     calls_free(a);
+    access_root_free(a);
     turns_forget_left(&a->turns);
     keepalives_free(a->keepalives);
     watches_free(a);
@@ -435,6 +449,7 @@ struct actor *client_actor_create(const struct client_actor_settings *settings)
     a->index = settings->client_index;
     a->requester = (struct requester){.self = a, .index = a->index};
     a->state = settings->state;
+    a->member_port = settings->state.port;
     a->random = settings->seed;
     a->token_keys = settings->token_keys;
     token_signer(&a->token_keys, a->signer);

@@ -41,7 +41,8 @@ static void warn_of_ports(const struct config *c)
 /* Does the configuration show that users are meant to be on? */
 static bool expects_users(const struct config *c)
 {
-    return c->auth.metrics || c->auth.jwt_key[0] != '\0' || c->auth.audit_log[0] != '\0';
+    return c->auth.metrics || c->auth.jwt_key[0] != '\0' || c->auth.audit_log[0] != '\0' ||
+           c->auth.root_password_file[0] != '\0';
 }
 
 void exposure_warn(const struct config *config, enum exposure_moment moment)
@@ -63,7 +64,8 @@ void exposure_warn(const struct config *config, enum exposure_moment moment)
     bool optional = client->mode == TLS_ACCEPT ||
                     (client->mode == TLS_REQUIRE &&
                      (client->client_certificates != TLS_REQUIRE || is_public(config->listen_client, true)));
-    if (optional && (checks ? !inspect_auth_may_be_on(config->data_dir) : moment == EXPOSURE_AUTH_OFF)) {
+    bool may_serve_anyone = optional && config->auth.root_password_file[0] == '\0';
+    if (may_serve_anyone && (checks ? !inspect_auth_may_be_on(config->data_dir) : moment == EXPOSURE_AUTH_OFF)) {
         log_event(LOG_WARNING, "clients without a certificate can read and write all keys while authentication is off",
                   "client=%s next=\"run holdfastctl auth enable, or require client certificates and point probes at "
                   "listen_metrics\"",

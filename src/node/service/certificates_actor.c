@@ -8,6 +8,7 @@
 #include "net/x509.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define US_PER_S        UINT64_C(1000000)
 #define LOOK_US         US_PER_S
@@ -187,6 +188,9 @@ struct certificates_actor {
     struct warning warned[CERTIFICATES_MAX];
     size_t subscriber_count;
     struct subscriber subscribers[SUBSCRIBERS_MAX];
+    struct actor *client;
+    struct password_file root_password; /* as last sent to `client` */
+    uint64_t root_password_failures;    /* consecutive failures to read it */
 };
 
 static void release_changed(struct msg *m)
@@ -249,6 +253,25 @@ static bool look(struct certificates_actor *a, enum tls_port port)
     return false;
 }
 
+static void look_at_root_password(struct certificates_actor *a)
+{
+    struct problem problem = {""};
+    struct password_file file = {0};
+    if (password_file_read(a->config.auth.root_password_file, &file, &problem) != OK) {
+        if (++a->root_password_failures == INVALID_LOOKS) {
+            log_event(LOG_ERROR, "root password file is invalid; the old password stays in use",
+                      "reason=\"%s\" next=\"correct the file before the node restarts\"", problem.text);
+        }
+        return;
+    }
+    a->root_password_failures = 0;
+    if (file.modified_ms != a->root_password.modified_ms || strcmp(file.password, a->root_password.password) != 0) {
+        struct client_root_password *m = MSG_NEW(struct client_root_password, CLIENT_ROOT_PASSWORD, NULL);
+        m->file = a->root_password = file;
+        ACTOR_SEND(a->client, m);
+    }
+}
+
 /* Once a day, and when a certificate expires. */
 static void warn_of_expiry(struct certificates_actor *a, uint64_t now_us)
 {
@@ -299,6 +322,9 @@ static void expired(void *self, uint64_t now_us)
         }
     }
     warn_of_expiry(a, now_us);
+    if (a->config.auth.root_password_file[0] != '\0') {
+        look_at_root_password(a);
+    }
     actor_set_deadline(actor_self(), now_us + LOOK_US);
 }
 
@@ -323,12 +349,14 @@ static void destroy(void *self)
     mem_free(a);
 }
 
-struct actor *certificates_actor_create(const struct config *config, const struct certificates *first)
+struct actor *certificates_actor_create(const struct config *config, const struct certificates *first,
+                                        struct actor *client)
 {
     static const struct actor_ops ops = {
         .started = expired, .handle = handle, .expired = expired, .stop = actor_stop_at_once, .destroy = destroy};
     struct certificates_actor *a = mem_zalloc(sizeof(*a));
     a->config = *config;
+    a->client = client;
     certificates_copy(&a->current, first);
     return actor_create(&ops, a, "certificates");
 }

@@ -2,10 +2,11 @@
 /*
  * certificates_actor.h: the certificates actor looks at the files of client_tls and peer_tls every second. It loads
  * changed files, and warns of certificates that expire soon. It has its own thread, so a slow disk delays no
- * connection. A node without TLS has no such actor.
+ * connection. It watches auth.root_password_file in the same way. A node with neither has no such actor.
  *
  * In    from clients, peers and listener: CERTIFICATES_SUBSCRIBE
  * Out   to them: struct certificates_changed, at once and after each change
+ *       to client actor 0: CLIENT_ROOT_PASSWORD, likewise
  */
 #ifndef HOLDFAST_CERTIFICATES_ACTOR_H
 #define HOLDFAST_CERTIFICATES_ACTOR_H
@@ -44,7 +45,8 @@ void certificates_describe(const struct certificates *certificates, uint64_t now
 /* Let the running actor receive messages of this kind, if the node has a certificates actor. */
 void certificates_subscribe(const struct node_actors *actors, uint32_t kind);
 
-/* Both arguments are copied. */
-struct actor *certificates_actor_create(const struct config *config, const struct certificates *first);
+/* The first two arguments are copied. `client` gets CLIENT_ROOT_PASSWORD. */
+struct actor *certificates_actor_create(const struct config *config, const struct certificates *first,
+                                        struct actor *client);
 
 #endif

@@ -84,6 +84,10 @@ static size_t place_of(const struct password_actor *a, uint64_t owner)
 static enum err work(struct password_actor *a, struct password_job *job)
 {
     uint8_t digest[SHA256_BYTES];
+    if (job->base.kind == PASSWORD_HASH && job->version != 0) {
+        password_hash_stamped(job->password, a->cost, job->cluster_id, job->version, job->hash);
+        return OK;
+    }
     if (job->base.kind == PASSWORD_HASH) {
         password_hash(job->password, a->cost, job->hash);
         return OK;

@@ -100,5 +100,23 @@ static void passwords_are_salted_and_count_whole(void)
     CU_ASSERT_FALSE(password_is_hash(first));
 }
 
-SUITE("auth tokens", TEST(a_simple_token_needs_the_hash_of_its_user),
+static void a_stamp_is_read_only_by_its_own_cluster(void)
+{
+    const uint64_t versions[] = {1, UINT64_C(1800000000000), PASSWORD_VERSION_MAX};
+    char hash[AUTH_HASH_SIZE + 1];
+    char again[AUTH_HASH_SIZE + 1];
+    for (size_t i = 0; i < ARRAY_COUNT(versions); i++) {
+        password_hash_stamped("secret", 4, 7, versions[i], hash);
+        password_hash_stamped("secret", 4, 7, versions[i], again);
+        CU_ASSERT_STRING_NOT_EQUAL(hash, again);
+        CU_ASSERT_TRUE(password_matches("secret", hash));
+        CU_ASSERT_EQUAL(password_version(hash, 7), versions[i]);
+        CU_ASSERT_EQUAL(password_version(hash, 8), 0);
+    }
+    password_hash("secret", 4, hash);
+    CU_ASSERT_EQUAL(password_version(hash, 7), 0);
+    CU_ASSERT_EQUAL(password_version("", 7), 0);
+}
+
+SUITE("auth tokens", TEST(a_stamp_is_read_only_by_its_own_cluster), TEST(a_simple_token_needs_the_hash_of_its_user),
       TEST(after_the_first_signer_a_hash_makes_no_new_token), TEST(passwords_are_salted_and_count_whole))

@@ -8,6 +8,7 @@
  *   access_methods.c   checks the rule of a method; holds a call's messages while its check waits
  *   access_forward.c   tells another member who makes a forwarded call
  *   access_signer.c    announces the key that checks this node's tokens
+ *   access_root.c      applies auth.root_password_file to the cluster
  *   access_audit.c     lines for the audit log
  *
  * Every message of an RPC and every step is checked (call/call_guard.h), so most ops need nothing from here. Ops that
@@ -102,6 +103,20 @@ void access_propose_change(struct client_actor *a, struct client_call *call, con
 bool access_signer_is_missing(const struct client_actor *a);
 void access_signer_propose(struct client_actor *a, struct client_call *call);
 
+static inline bool access_root_is_managed(const struct client_actor *a)
+{
+    return a->config.auth.root_password_file[0] != '\0';
+}
+
+/* Whether the node must not serve clients, because it has auth.root_password_file and authentication is off. */
+static inline bool access_root_is_awaited(const struct client_actor *a)
+{
+    return access_root_is_managed(a) && (a->auth == NULL || !a->auth->enabled);
+}
+
+/* The error text for a client's change that this node would undo to follow the file. NULL: the change is allowed. */
+const char *access_root_objection(const struct client_actor *a, const struct auth_change *change);
+
 /* Write a line to the audit log, if there is one. key: the first key of the call; may be empty. */
 void access_audit(struct client_actor *a, struct client_call *call, struct view key, const char *result);
 /* The call carries a request of this method for another member. Its lines name that method from now on. */
@@ -113,6 +128,12 @@ void access_audit_login(struct client_actor *a, struct client_call *call, const 
 
 /* At the end of each round. */
 void access_signer_flush(struct client_actor *a);
+void access_root_flush(struct client_actor *a);
+
+/* The message CLIENT_ROOT_PASSWORD; *file is copied. */
+void access_root_take_file(struct client_actor *a, const struct password_file *file);
+/* Call it after calls_free. */
+void access_root_free(struct client_actor *a);
 
 /* The messages CLIENT_AUTH, whose contents move, and CLIENT_SESSION. */
 void access_take_auth(struct client_actor *a, struct client_auth *m);

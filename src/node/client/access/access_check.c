@@ -176,7 +176,8 @@ static enum err refusal_of(struct client_actor *a, struct client_call *call, con
                            struct auth_leases *leases)
 {
     if (!a->auth->enabled) {
-        return OK;
+        /* The port is closed while root is awaited, but a connection that is draining may still carry requests. */
+        return access_root_is_awaited(a) ? ERR_USER_EMPTY : OK;
     }
     enum err error = access_identify(a, &access_of(call)->caller);
     if (error != OK) {
@@ -334,7 +335,8 @@ bool access_check(struct client_actor *a, struct client_call *call, const struct
 {
     *error = OK;
     call->rights_revision = a->auth->revision;
-    if (call->trusted || (call->access == NULL && !a->auth->enabled && !needs_newest_rights(a, call, need))) {
+    bool allows_anyone = !a->auth->enabled && !access_root_is_managed(a);
+    if (call->trusted || (call->access == NULL && allows_anyone && !needs_newest_rights(a, call, need))) {
         return true;
     }
     struct check_state *check = &access_of(call)->check;

@@ -19,6 +19,7 @@ struct client_actor {
     size_t index;
     struct config config;
     struct client_state state;
+    enum client_port member_port; /* as raft reported it; state.port differs while access_root_is_awaited */
     struct credits *connections, *requests, *streams, *bytes;
     const struct node_actors *links;
     struct routes routes;
@@ -69,6 +70,8 @@ struct client_actor {
     bool signer_under_way;             /* an internal call is proposing `signer` */
     uint64_t wall_offset_us;           /* as in CLIENT_WALL_CLOCK */
     uint64_t cluster_offset_us;        /* as in CLIENT_CLUSTER_CLOCK; 0: not known yet */
+
+    struct root_password *root_password; /* of access_root.c; NULL: this actor has received no file */
 };
 
 /* The time since 1970. */

@@ -20,7 +20,13 @@
 
 /* A node that joins can read a moment before its port serves (enum client_port). It is not healthy or ready until
  * then. */
-#define NOT_SERVING "this node does not accept clients yet"
+static const char *not_serving_reason(const struct client_actor *a)
+{
+    if (a->member_port == PORT_SERVES && access_root_is_awaited(a)) {
+        return "auth.root_password_file is set, and authentication is not enabled yet";
+    }
+    return "this node does not accept clients yet";
+}
 
 #define HEALTH_REASON_MAX PARTITION_OUTAGES_TEXT_MAX
 _Static_assert(HEALTH_REASON_MAX + 64 <= WEB_HEALTH_BODY_MAX, "the reason fits into the answer");
@@ -171,7 +177,7 @@ static const char *known_reason(const struct client_actor *a, struct view query,
     if (all && outage_reason(a, room)) {
         return room;
     }
-    return a->state.port == PORT_PROBES ? NOT_SERVING : NULL;
+    return a->state.port == PORT_PROBES ? not_serving_reason(a) : NULL;
 }
 
 static void start_health(struct client_actor *a, const struct web_request *request)
@@ -268,7 +274,8 @@ static void checks_go_on(struct client_actor *a, struct client_call *call)
             continue;
         }
         if (check == WEB_CHECK_LINEARIZABLE_READ && a->state.port == PORT_PROBES) {
-            (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], NOT_SERVING);
+            (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], "%s",
+                           not_serving_reason(a));
         } else if (check == WEB_CHECK_LINEARIZABLE_READ && is_cut_off(a)) {
             note_sickness(a, carrier, check);
         } else if (check == WEB_CHECK_SETTLED) {

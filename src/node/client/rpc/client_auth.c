@@ -87,6 +87,11 @@ static void change_message(struct client_actor *a, struct client_call *call, str
     if (request == NULL) {
         return;
     }
+    const char *objection = access_root_objection(a, &request->change);
+    if (objection != NULL) {
+        call_fail(a, call, (struct rpc_error){GRPC_FAILED_PRECONDITION, objection});
+        return;
+    }
     if (!request->needs_hash) {
         propose_change(a, call);
         return;
