@@ -3,7 +3,7 @@
 
 # Runs all of them, or those in EXTERNAL="s3 apps". Downloads and third-party builds stay in $(BUILD) for the next run.
 BOOTED   := $(addprefix booted-,systemd manual cloud-init package backup nfs)
-EXTERNAL ?= s3 apps clients openapi kubernetes etcd-files $(BOOTED) dockerfile
+EXTERNAL ?= s3 apps clients openapi kubernetes kubelet etcd-files $(BOOTED) dockerfile
 .PHONY: test-external
 test-external:
 	@MAKE=$(MAKE_COMMAND) tests/external.sh $(BUILD)/external $(EXTERNAL)
@@ -68,6 +68,23 @@ test-s3: minio
 	@command -v $(WEED) >/dev/null || $(call from_conda,seaweedfs,seaweedfs)
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,tests/s3/test_seaweedfs.py,WEED=$(WEED)) $(call script_items,tests/s3/test_minio.py,MINIO=$(MINIO))
+
+# The release image on a one-node Kubernetes cluster with a real kubelet (tests/kubelet/node.sh). It needs root. KUBELET=DIRECTORY has the
+# binaries of Kubernetes, Helm and CoreDNS; otherwise micromamba installs them. KUBELET_RELEASE=DIRECTORY has the release to test;
+# otherwise the current commit is built, once. T=NAME selects the tests with NAME in their file name.
+KUBELET          ?= $(BUILD)/kubelet/bin
+KUBELET_PACKAGES := $(foreach part,server client node,kubernetes-$(part)=1.34) kubernetes-helm coredns
+KUBELET_DIST     := $(BUILD)/kubelet-dist
+KUBELET_TESTS     = $(sort $(wildcard tests/kubelet/test_*$(T)*.py))
+.PHONY: test-kubelet
+test-kubelet: minio
+	@$(need_root)
+	@.ci/deps kubelet
+	@test -x $(KUBELET)/kubelet || $(call from_conda,kubelet,$(KUBELET_PACKAGES))
+	@[ -n "$(KUBELET_RELEASE)" ] || grep -qsx "commit $$(git rev-parse HEAD)" $(KUBELET_DIST)/holdfast-*-inputs || \
+	    ARCH=$$(dpkg --print-architecture) HOLDFAST_XZ_LEVEL=0 .ci/dist/run $(KUBELET_DIST)
+	@KUBELET=$(KUBELET) MINIO=$(MINIO) KUBELET_RELEASE=$(or $(KUBELET_RELEASE),$(KUBELET_DIST)) KUBELET_ROOT=$(BUILD)/kubelet-root \
+	    tests/kubelet/node.sh tests/run --jobs 1 --timeout 1800 --isolate no $(call script_items,$(KUBELET_TESTS))
 
 # The installed product on booted machines and in containers (tests/e2e/service/README.md). They need root.
 SERVICE_DEBS = $(or $(HOLDFAST_DEBS),$(abspath $(BUILD))/deb)

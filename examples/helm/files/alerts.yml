@@ -1,0 +1,1 @@
+../../../etc/monitoring/alerts.yml

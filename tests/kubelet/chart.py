@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""chart.py: releases of the packaged Helm chart, and the examples of docs/helm.md."""
+from __future__ import annotations
+
+import glob
+import json
+import os
+import pathlib
+import shlex
+import tempfile
+from typing import Any
+
+import yaml  # type: ignore  # Debian has its types only in a large package
+
+import kube
+import document  # after kube, which makes it available
+
+REPOSITORY, VERSION = kube.IMAGE.split(":")
+CHART, = glob.glob("/opt/release/holdfast-*.tgz")
+MANUAL = os.path.join(kube.e2e.ROOT, "docs", "helm.md")
+
+
+def example(opening: str) -> str:
+    """The block of the manual that begins with ```OPENING, with its placeholders filled in."""
+    text, = document.listings(MANUAL, opening)
+    for placeholder, value in ("holdfast-VERSION.tgz", CHART), ("IMAGE", REPOSITORY), ("VERSION", VERSION):
+        text = text.replace(placeholder, value)
+    return text
+
+
+def example_values(name: str) -> Any:
+    return yaml.safe_load(example(f"yaml {name}"))
+
+
+def run_example(name: str, directory: str = "/tmp") -> str:
+    return kube.run("sh", "-ec", f"cd {shlex.quote(directory)}\n" + example(f"sh {name}"), limit_s=2 * kube.LIMIT_S)
+
+
+class Release:
+    """A release in the current namespace. Its name contains "holdfast", so it is also that of its resources."""
+
+    def __init__(self, name: str = "holdfast") -> None:
+        self.name = name
+        namespace = kube.kubectl("config", "view", "--minify", "-o", "jsonpath={..namespace}")
+        self.host = f"{name}.{namespace}.svc.cluster.local"
+        self.selector = f"app.kubernetes.io/instance={name},app.kubernetes.io/component=server"
+
+    def install(self, values: Any = None, replicas: int = 3) -> Release:
+        with tempfile.TemporaryDirectory() as directory:
+            path = pathlib.Path(directory, "values.json")
+            path.write_text(json.dumps({"image": {"repository": REPOSITORY}, "replicas": replicas, **(values or {})}))
+            kube.helm("install", self.name, CHART, "-f", str(path))
+        self.wait_for_voters(replicas)
+        return self
+
+    def upgrade(self, *settings: str, check: bool = True) -> str:
+        return kube.helm("upgrade", self.name, CHART, "--reuse-values", "--force-conflicts", "--set", ",".join(settings), check=check)
+
+    def wait_for_rollout(self) -> None:
+        kube.kubectl("rollout", "status", f"statefulset/{self.name}", "--timeout=10m", limit_s=2 * kube.LIMIT_S)
+
+    def pods(self) -> list[Any]:
+        return kube.get("pods", "-l", self.selector)["items"]
+
+    def uids(self) -> list[str]:
+        return [pod["metadata"]["uid"] for pod in self.pods()]
+
+    def addresses(self) -> list[str]:
+        return [pod["status"]["podIP"] for pod in self.pods()]
+
+    def restarts(self) -> int:
+        return sum(kube.restarts(pod) for pod in self.pods())
+
+    def ctl(self, *words: str, pod: int = 0, **options: Any) -> str:
+        return kube.kubectl("exec", "-i", f"{self.name}-{pod}", "--", "holdfastctl", *words, **options)
+
+    def status(self, pod: int = 0) -> Any:
+        return json.loads(self.ctl("cluster", "status", "-o", "json", pod=pod))
+
+    def cluster_id(self) -> int:
+        listing = kube.run("etcdctl", f"--endpoints={self.addresses()[0]}:2379", "member", "list", "-w", "json")
+        return json.loads(listing)["header"]["cluster_id"]
+
+    def log(self, pod: int) -> str:
+        return kube.kubectl("logs", f"{self.name}-{pod}")
+
+    def wait_for_voters(self, count: int) -> None:
+        """Until the members are exactly this many ready pods, and all of them vote."""
+        def settled() -> bool:
+            assert [kube.is_ready(pod) for pod in self.pods()] == [True] * count, "not all pods are ready"
+            members = sorted((m["name"], m["role"], m["alive"]) for m in self.status()["members"])
+            assert members == [(f"{self.name}-{i}", "voter", True) for i in range(count)], members
+            return True
+
+        kube.wait_until(settled, f"{count} pods are the voters")
+
+    def lose_volume(self, pod: int) -> None:
+        kube.kubectl("delete", f"pvc/data-{self.name}-{pod}", "--wait=false")
+        self.delete_pods(f"{self.name}-{pod}")
+
+    def delete_pods(self, *which: str) -> None:
+        """Returns when those pods are gone. `kubectl delete` would also wait for their successors of the same name."""
+        old = {pod["metadata"]["uid"] for pod in self.pods() if not which or pod["metadata"]["name"] in which}
+        kube.kubectl("delete", "pod", *(which or ("-l", self.selector)), "--wait=false")
+        kube.wait_until(lambda: not old & set(self.uids()), "the pods are gone")

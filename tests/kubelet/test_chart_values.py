@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the chart renders from good and bad values. No pod runs here."""
+import json
+import os
+import pathlib
+import tempfile
+
+import yaml
+
+import chart
+import kube
+
+
+def template(values, name="holdfast", namespace="default", **options):
+    values = {"image": {"repository": chart.REPOSITORY}, **values}
+    return kube.helm("template", name, chart.CHART, "-n", namespace, "-f", "-", stdin=json.dumps(values), **options)
+
+
+def rendered(values, **names):
+    """The resources by kind. Of the two Services it has one."""
+    return {resource["kind"]: resource for resource in yaml.safe_load_all(template(values, **names)) if resource}
+
+
+def print_config(resources):
+    with tempfile.NamedTemporaryFile("w") as file:
+        file.write(resources["ConfigMap"]["data"]["holdfast.conf"])
+        file.flush()
+        return kube.run("holdfastd", "-c", file.name, "--print-config")
+
+
+class Values(kube.TestCase):
+    def test_helm_lint(self):
+        self.assertIn("0 chart(s) failed", kube.helm("lint", "--strict", chart.CHART, "--set", "image.repository=holdfast"))
+
+    def test_mistakes_are_named(self):
+        for values, said in (({"image": {}}, "image.repository is required"),
+                             ({"replicaCount": 3}, "replicaCount"),
+                             ({"replicas": 2}, "expected 1, or at least 3"),
+                             ({"backup": {"to": "bucket"}}, "/backup/to"),
+                             ({"restore": {"from": "s3://a/b"}}, "expected backup.existingSecret"),
+                             ({"restore": {"at": "14:05"}}, "without restore.from"),
+                             ({"backup": {"to": "s3://a/b", "existingSecret": "s3"}, "config": {"backup": {"identity_file": "/key"}}},
+                              "would be unencrypted"),
+                             ({"tls": {"clientCertificates": True}}, "expected tls.existingSecret")):
+            with self.subTest(said):
+                self.assertRegex(template(values, check=False), f"(?s)^Error: .*{said}")
+
+    def test_settings_keep_their_values(self):
+        bound = 'a "b" \\ <&>\n{{ c }}'
+        printed = print_config(rendered({"config": {
+            "raft": {"log_keep_bytes": 10 ** 10}, "membership": {"heal_after_s": 0}, "web": {"console": False},
+            "partitions": [{"name": "low", "to": bound}, {"name": "high", "from": bound}]}}))
+        for setting in ("log_keep_bytes = 10000000000", "heal_after_s = 0;", 'voters = "auto";', "console = false;",
+                        bound.encode().hex()):
+            self.assertIn(setting, printed)
+
+    def test_long_names_give_distinct_valid_clusters(self):
+        printed = {print_config(rendered({}, name="r" * 53, namespace="n" * 62 + last)).split("cluster = ")[1].split(";")[0]
+                   for last in "ab"}
+        self.assertEqual(len(printed), 2)
+
+    def test_the_optional_resources(self):
+        self.assertFalse({"NetworkPolicy", "ServiceMonitor", "PrometheusRule"} & set(rendered({})))
+        values = {name: {"enabled": True} for name in ("networkPolicy", "serviceMonitor", "prometheusRule")}
+        resources = rendered({**values, "podAntiAffinity": "required"})
+        for kind in "NetworkPolicy", "StatefulSet":
+            kube.apply(resources[kind], "--dry-run=server", "--validate=strict")
+        rules = pathlib.Path(os.path.join(kube.e2e.ROOT, "etc/monitoring/alerts.yml")).read_text()
+        self.assertEqual(resources["PrometheusRule"]["spec"], yaml.safe_load(rules))
+        wanted = resources["ServiceMonitor"]["spec"]
+        scraped, = (r for r in yaml.safe_load_all(template({})) if r and r["kind"] == "Service"
+                    and wanted["selector"]["matchLabels"].items() <= r["metadata"]["labels"].items())
+        self.assertIn(wanted["endpoints"][0]["port"], [port["name"] for port in scraped["spec"]["ports"]])
+
+    def test_an_empty_client_list_does_not_admit_everyone(self):
+        policy = rendered({"networkPolicy": {"enabled": True, "clients": []}})["NetworkPolicy"]["spec"]
+        rule, = (rule for rule in policy["ingress"] if rule["ports"] == [{"port": "client"}])
+        self.assertEqual([peer["podSelector"]["matchLabels"]["app.kubernetes.io/instance"] for peer in rule["from"]], ["holdfast"])
+
+
+if __name__ == "__main__":
+    kube.main()
