@@ -16,6 +16,8 @@
 #define NOTICE_MS     10000
 #define MEASURE_MS    4000
 #define RETURN_MS     60000
+#define STALL_MS      15000
+#define SILENT_MS     2500 /* enough to notice a hung node */
 #define P99_US_MAX    100000
 #define SLOW_SYNC_US  300000
 #define SLOW_LINK_US  100000 /* each way */
@@ -475,6 +477,36 @@ static void power_cuts_behind_a_disk(struct cluster *c)
     end(c);
 }
 
+/* A follower is paused, as during a live migration, and recovers. Returns it. */
+static size_t stall_a_follower(struct cluster *c, size_t leader)
+{
+    size_t stalled = follower_of(c, leader);
+    runner_pause_node(c->runner, stalled + 1, runner_now_us(c->runner) + STALL_MS * UINT64_C(1000));
+    stage_pass(c, STALL_MS + NOTICE_MS);
+    stage_wait(c, is_back, stalled, RETURN_MS, "the node that has stalled is healthy");
+    return stalled;
+}
+
+static void past_stall_excuses_no_disk(struct cluster *c)
+{
+    size_t stalled = stall_a_follower(c, begin(c));
+    slow_disk(c, stalled, SLOW_SYNC_US);
+    stage_wait(c, is_aside, stalled, NOTICE_MS, "the node notices its slow disk");
+    end(c);
+}
+
+/* /readyz/settled relies on this. */
+static void past_stall_excuses_no_silence(struct cluster *c)
+{
+    size_t leader = begin(c), stalled = stall_a_follower(c, leader), hung = 3 - leader - stalled;
+    runner_pause_node(c->runner, hung + 1, runner_now_us(c->runner) + 2 * SILENT_MS * UINT64_C(1000));
+    stage_pass(c, SILENT_MS);
+    const struct raft_actor *raft = runner_private_of(c->machines[stalled].actors->raft);
+    stage_expect(c, duty_sickness_is_silent(raft, stage_id(c, hung)), "the node notices the hung voter");
+    stage_pass(c, SILENT_MS);
+    end(c);
+}
+
 /* ---- when nothing must happen -------------------------------------------------------------------------- */
 
 static void expect_no_change(struct cluster *c, uint64_t ms)
@@ -725,5 +757,7 @@ const struct scenario scenarios_sick[] = {
     NAMED(majority_cannot_write, 3, 3, one_group),
     NAMED(election_with_syncs_of_5_s, 3, 3, one_group),
     NAMED(election_with_one_slow_voter, 3, 3, one_group),
+    NAMED(past_stall_excuses_no_disk, 3, 3, one_group),
+    NAMED(past_stall_excuses_no_silence, 3, 3, one_group),
 };
 const size_t scenarios_sick_count = ARRAY_COUNT(scenarios_sick);

@@ -47,12 +47,16 @@ static uint64_t calm_tick_us(const struct duty_sickness *d)
     return MAX(TICK_CALM_US, TICK_CALM_MEMBER_US * d->count);
 }
 
+static uint64_t tick_overdue_us(const struct raft_actor *a)
+{
+    const struct duty_sickness *d = &a->duties->sickness;
+    return d->tick_us != 0 && a->now_us > d->tick_us ? a->now_us - d->tick_us : 0;
+}
+
 /* How late this node's ticks have recently been, including one that is overdue now. */
 static uint64_t late_us(const struct raft_actor *a)
 {
-    const struct duty_sickness *d = &a->duties->sickness;
-    uint64_t overdue_us = d->tick_us != 0 && a->now_us > d->tick_us ? a->now_us - d->tick_us : 0;
-    return MAX(recent_peak_of(&d->late_us, a->now_us), overdue_us);
+    return MAX(recent_peak_of(&a->duties->sickness.late_us, a->now_us), tick_overdue_us(a));
 }
 
 static struct pinged_member *find(const struct duty_sickness *d, uint64_t id)
@@ -335,7 +339,7 @@ void duty_sickness_flush(struct raft_actor *a, uint64_t now_us)
         return;
     }
     const struct configuration *c = raft_configuration(a->core);
-    recent_peak_add(&d->late_us, late_us(a), now_us);
+    recent_peak_add(&d->late_us, tick_overdue_us(a), now_us);
     follow_members(a, c);
     if (now_us - d->judged_us >= JUDGE_EVERY_US) {
         struct raft_status status;
