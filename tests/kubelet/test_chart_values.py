@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import shutil
 import tempfile
 
 import yaml
@@ -71,6 +72,14 @@ class Values(kube.TestCase):
         scraped, = (r for r in yaml.safe_load_all(template({})) if r and r["kind"] == "Service"
                     and wanted["selector"]["matchLabels"].items() <= r["metadata"]["labels"].items())
         self.assertIn(wanted["endpoints"][0]["port"], [port["name"] for port in scraped["spec"]["ports"]])
+
+    def test_rules_that_a_checkout_without_links_has_lost(self):
+        """Such a checkout has a file that contains the link's target."""
+        with tempfile.TemporaryDirectory() as directory:
+            copy = shutil.copytree(os.path.join(kube.e2e.ROOT, "examples/helm"), f"{directory}/chart")
+            pathlib.Path(copy, "files/alerts.yml").write_text("../../../etc/monitoring/alerts.yml")
+            said = kube.helm("template", copy, "--set", "image.repository=holdfast,prometheusRule.enabled=true", check=False)
+        self.assertRegex(said, "(?s)^Error: .*files/alerts.yml has no rules")
 
     def test_an_empty_client_list_does_not_admit_everyone(self):
         policy = rendered({"networkPolicy": {"enabled": True, "clients": []}})["NetworkPolicy"]["spec"]
