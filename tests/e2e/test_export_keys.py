@@ -18,6 +18,7 @@ from test_backup_calls import export
 
 PARTITIONS = 'partitions = ({ name = "a"; to = "k2"; nodes = ("n1"); }, { name = "b"; from = "k2"; to = "k3"; nodes = ("n2"); },' \
              ' { name = "c"; from = "k3"; });'
+PATIENT = "client = { request_timeout_ms = 60000; };"  # an export waits this long for the checksums of a new group
 
 
 def pairs(responses):
@@ -135,11 +136,11 @@ class Export(unittest.TestCase):
     def test_a_new_cluster_can_be_exported_at_once(self):
         """A new group's table has no checksums until its leader has raised the feature level."""
         for extra in ("", groups.listed(["a"])):
-            self.start(1, extra)
+            self.start(1, PATIENT + extra)
             self.assertEqual(pairs(export(self.client, self.client.range("k").header.revision)), archive.dump(self.client))
 
     def test_no_fallback_while_groups_begin_and_end(self):
-        self.start(2, PARTITIONS)
+        self.start(2, PATIENT + PARTITIONS)
         self.check_during(action="SPLIT", name="new", at=b"k25")
         self.check_during(action="MERGE", name="b", other="new")
 

@@ -56,7 +56,8 @@ class ScaleIn(unittest.TestCase):
         for name in "cde":
             self.site[name].start()
         self.wait_for_voters("abcde")
-        self.assertEqual(self.site["e"].must("holdfastctl", "get", "z", "--value-only").strip(), "two of three")
+        value = e2e.wait_until(lambda: self.site["e"].must("holdfastctl", "get", "z", "--value-only"), "the new member serves")
+        self.assertEqual(value.strip(), "two of three")
         self.site.check_logs()
 
 
