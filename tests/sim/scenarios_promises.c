@@ -21,11 +21,17 @@
 #define PAUSE_US_MAX    1000000
 #define OUTAGE_KNOWN_MS 4200 /* after a partition has lost its majority */
 
+/* resets: as in struct net_faults. */
+static void set_network(struct cluster *c, bool resets)
+{
+    net_set_faults(c->net, &(struct net_faults){.delay_us_min = 100, .delay_us_max = 1500, .resets = resets});
+}
+
 static void prepare(struct cluster *c, const uint32_t weights[WHOLE_KINDS])
 {
     whole_use(c, 4);
     memcpy(c->whole->weights, weights, sizeof(c->whole->weights));
-    net_set_faults(c->net, &(struct net_faults){.delay_us_min = 100, .delay_us_max = 1500, .resets = true});
+    set_network(c, true);
     for (size_t i = 0; i < NODES; i++) {
         c->machines[i].config.raft.heartbeat_ms = 100;
         c->machines[i].config.raft.read_lag_max_entries = 20000;
@@ -162,7 +168,7 @@ static void transactions_meet_a_dead_partition(struct cluster *c)
 
 static void crash_silently(struct cluster *c, size_t node)
 {
-    net_set_faults(c->net, &(struct net_faults){.delay_us_min = 100, .delay_us_max = 1500, .resets = false});
+    set_network(c, false);
     stage_crash(c, node);
 }
 
