@@ -3,6 +3,7 @@
 Plain HTTP on the client port of three real nodes: etcd's JSON gateway beside a real etcd's, the store as files
 with curl, server-sent events, who is turned away, health and metrics.
 """
+import collections
 import contextlib
 import hashlib
 import http.client
@@ -468,11 +469,51 @@ class Health(HttpTest):
             self.assertGreaterEqual(before["etcd_mvcc_put_total"].one(), 20 * (i + 1))
             put = ('grpc_service', 'etcdserverpb.KV'), ('grpc_method', 'Put'), ('grpc_type', 'unary')
             handled = before["grpc_server_handled_total"].samples
-            self.assertEqual(handled[("grpc_server_handled_total", put + (("grpc_code", "OK"),))], 1)
+            self.assertEqual(handled[("grpc_server_handled_total", put + (("grpc_code", "OK"),))], 21)
             self.assertEqual(handled[("grpc_server_handled_total", put + (("grpc_code", "InvalidArgument"),))], 1)
-            self.assertEqual(before["grpc_server_started_total"].samples[("grpc_server_started_total", put)], 2)
+            self.assertEqual(before["grpc_server_started_total"].samples[("grpc_server_started_total", put)], 22)
             self.assertGreater(before["process_resident_memory_bytes"].one(), 1000000)
             self.assertEqual(len(before["etcd_network_active_peers"].samples), 2)
+
+    def test_plain_requests_are_counted_as_their_rpc(self):
+        cluster = e2e.Cluster(1)
+        self.addCleanup(cluster.close)
+        address = cluster.start().leader().client_address
+        ask(address, "PUT", "/kv/text", "a")
+        revision = ask(address, "PUT", "/kv/text", "b").json["revision"]
+        post(address, "/v3/kv/compaction", {"revision": revision})
+
+        def counts():
+            families = metrics_of(ask(address, "GET", "/metrics"))
+            return collections.Counter({
+                (name.split("_")[2], dict(labels)["grpc_method"], dict(labels).get("grpc_code")): value
+                for family in ("started_total", "handled_total", "handling_seconds")
+                for (name, labels), value in families[f"grpc_server_{family}"].samples.items()
+                if name.endswith(("_total", "_count")) and "health" not in dict(labels)["grpc_service"]})
+
+        for verb, path, headers, status, method, code, timed in [
+                ("GET", "/kv/text", {}, 200, "Range", "OK", True),
+                ("HEAD", "/kv/text", {}, 200, "Range", "OK", True),
+                ("GET", "/kv/missing", {}, 404, "Range", "OK", True),
+                ("GET", "/kv/?prefix", {}, 200, "Range", "OK", True),
+                ("GET", "/kv/?prefix&separator=/", {}, 200, "Range", "OK", True),
+                ("GET", "/kv/text?rev=1", {}, 410, "Range", "OutOfRange", True),
+                ("GET", "/kv/?prefix&rev=1", {}, 410, "Range", "OutOfRange", True),
+                ("GET", "/kv/text?prefx", {}, 400, "Range", "InvalidArgument", False),
+                ("PUT", "/kv/new?ttl=60", {}, 200, "Put", "OK", True),
+                ("PUT", "/kv/text", {"If-Match": '"1"'}, 412, "Put", "OK", True),
+                ("PUT", "/kv/text?lease=7", {}, 404, "Put", "NotFound", True),
+                ("POST", "/kv/visits?add=1", {}, 200, "Add", "OK", True),
+                ("POST", "/kv/text?add=1", {}, 409, "Add", "FailedPrecondition", True),
+                ("DELETE", "/kv/new", {}, 200, "DeleteRange", "OK", True),
+                ("GET", f"/kv/visits?wait={revision}", {}, 200, "Watch", "OK", True),
+                ("GET", "/kv/text?wait=1", {}, 410, "Watch", "OutOfRange", True),
+                ("GET", "/watch/text?prefx", {}, 400, "Watch", "InvalidArgument", False)]:
+            with self.subTest(verb=verb, path=path):
+                before = counts()
+                self.assertEqual(ask(address, verb, path, headers=headers).status, status)
+                wanted = {("started", method, None): 1, ("handled", method, code): 1, ("handling", method, None): int(timed)}
+                self.assertEqual(counts() - before, +collections.Counter(wanted))
 
     def test_metrics_of_long_names(self):
         """Names of members as long as they may be, which differ in their last letter."""

@@ -144,8 +144,9 @@ struct client_call {
     struct client_connection *connection; /* NULL: internal */
     const struct call_transport *transport;
     const struct call_ops *ops;
-    const struct method *method; /* NULL: not an RPC */
-    void *state;                 /* belongs to the ops */
+    const struct method *method;     /* NULL: not an RPC */
+    const struct method *counted_as; /* the method under which the metrics count it; NULL: they do not */
+    void *state;                     /* belongs to the ops */
     bool long_lived;
     /* A keepalive, a probe or a call of an operator. It may use the reserve of credits (node/pool_share.h). */
     bool vital;

@@ -311,14 +311,25 @@ static struct client_call *admit(struct client_actor *a, struct client_connectio
 struct client_call *call_admit(struct client_actor *a, struct client_connection *c, const struct call_request *request,
                                struct rpc_error *error)
 {
-    if (request->method != NULL) {
-        a->metrics.started[request->method->kind]++;
-    }
+    const struct method *counted_as = request->method != NULL ? request->method : request->counted_as;
     struct client_call *call = admit(a, c, request, error);
-    if (call == NULL && request->method != NULL && error->code < METRICS_CODES) {
-        a->metrics.handled[request->method->kind][error->code]++;
+    if (counted_as == NULL) {
+        return call;
     }
+    if (call == NULL) {
+        call_count_rejected(a, counted_as, error->code);
+        return NULL;
+    }
+    call->counted_as = counted_as;
+    a->metrics.started[counted_as->kind]++;
     return call;
+}
+
+void call_count_rejected(struct client_actor *a, const struct method *method, uint8_t code)
+{
+    ASSERT(code != GRPC_OK && code < METRICS_CODES);
+    a->metrics.started[method->kind]++;
+    a->metrics.handled[method->kind][code]++;
 }
 
 void call_release_share(struct client_actor *a, struct client_call *call)

@@ -101,7 +101,6 @@ void call_finish(struct client_actor *a, struct client_call *call)
         return;
     }
     access_ended(a, call, err_text(OK));
-    call_count_end(a, call, GRPC_OK);
     call_end(a, call);
     call->transport->finish(a, call);
 }
@@ -109,9 +108,8 @@ void call_finish(struct client_actor *a, struct client_call *call)
 void call_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {
     access_ended(a, call, error.text);
-    call_count_end(a, call, error.code);
     call->overloaded = strcmp(error.text, rpc_error_of(ERR_OVERLOAD).text) == 0;
-    call_end_with(a, call, error.text);
+    call_end_failed(a, call, error);
     call->transport->fail(a, call, error);
 }
 

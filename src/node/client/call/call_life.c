@@ -60,9 +60,24 @@ struct client_call *call_create(struct client_actor *a)
     return call;
 }
 
-void call_end_with(struct client_actor *a, struct client_call *call, const char *result)
+static void count_end(struct client_actor *a, const struct client_call *call, uint8_t code)
+{
+    if (call->counted_as == NULL) {
+        return;
+    }
+    enum method_kind kind = call->counted_as->kind;
+    if (code < METRICS_CODES) {
+        a->metrics.handled[kind][code]++;
+    }
+    histogram_add(&a->metrics.handling_us[kind], a->now_us - call->started_us, HISTOGRAM_TIMES);
+}
+
+/* Ends the call, and tells its ops. It is not freed. code: its gRPC status, for the metrics. result: for the log line
+ * of a slow call. */
+static void end_with(struct client_actor *a, struct client_call *call, uint8_t code, const char *result)
 {
     ASSERT(!call_has_ended(call));
+    count_end(a, call, code);
     if (a->now_us - call->started_us >= SLOW_CALL_US) {
         slow_log_call(a, call, result);
     }
@@ -90,26 +105,19 @@ void call_end_with(struct client_actor *a, struct client_call *call, const char 
 
 void call_end(struct client_actor *a, struct client_call *call)
 {
-    call_end_with(a, call, "ok");
+    end_with(a, call, GRPC_OK, "ok");
 }
 
-void call_count_end(struct client_actor *a, const struct client_call *call, uint8_t code)
+void call_end_failed(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {
-    if (call->method == NULL) {
-        return;
-    }
-    if (code < METRICS_CODES) {
-        a->metrics.handled[call->method->kind][code]++;
-    }
-    histogram_add(&a->metrics.handling_us[call->method->kind], a->now_us - call->started_us, HISTOGRAM_TIMES);
+    end_with(a, call, error.code, error.text);
 }
 
 void call_close(struct client_actor *a, struct client_call *call)
 {
     if (!call_has_ended(call)) {
         access_ended(a, call, AUDIT_UNKNOWN);
-        call_count_end(a, call, GRPC_CANCELED);
-        call_end_with(a, call, "the client has left");
+        end_with(a, call, GRPC_CANCELED, "the client has left");
     }
     call_check_slow(call);
     access_free(call);

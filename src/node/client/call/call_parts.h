@@ -29,10 +29,6 @@ struct client_call *call_create(struct client_actor *a);
  * while call_is_listed is true. */
 void call_list(struct client_actor *a, struct client_call *call);
 void call_unlist(struct client_call *call);
-/* Ends the call, and tells its ops. It is not freed. result: for the log line of a slow call. */
-void call_end_with(struct client_actor *a, struct client_call *call, const char *result);
-/* Counts in the metrics that the call is about to end with this gRPC status. */
-void call_count_end(struct client_actor *a, const struct client_call *call, uint8_t code);
 /* Sets the deadline to the earliest of those of the client, the step and the message. */
 void call_arm_deadline(struct client_actor *a, struct client_call *call);
 

@@ -57,6 +57,7 @@ struct call_request {
     uint64_t max_staleness_us;        /* for its reads; 0: they are linearizable */
     const struct http_fields *fields; /* with its credentials; may be NULL */
     const char *http_method;          /* if it is no RPC */
+    const struct method *counted_as;  /* if it is no RPC: its equivalent in the metrics; NULL: it has none */
 };
 
 /*
@@ -66,6 +67,8 @@ struct call_request {
  */
 struct client_call *call_admit(struct client_actor *a, struct client_connection *c, const struct call_request *request,
                                struct rpc_error *error);
+/* Count a request that was rejected with this gRPC status before it became a call. */
+void call_count_rejected(struct client_actor *a, const struct method *method, uint8_t code);
 /* Pass a protobuf message to the ops; borrowed. Not allowed after the call has ended. */
 void call_dispatch(struct client_actor *a, struct client_call *call, struct view message);
 /* Start or end the deadline for the rest of a message. partial: a part of the message has arrived. Only for long-lived
@@ -79,5 +82,7 @@ void call_drained(struct client_actor *a, struct client_call *call);
 void call_close(struct client_actor *a, struct client_call *call);
 /* End the call. The transport sends the answer itself, so transport->finish is not called. */
 void call_end(struct client_actor *a, struct client_call *call);
+/* As call_end, if that answer is an error. transport->fail is not called. */
+void call_end_failed(struct client_actor *a, struct client_call *call, struct rpc_error error);
 
 #endif

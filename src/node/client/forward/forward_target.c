@@ -130,7 +130,7 @@ void forward_take_call(struct client_actor *a, const struct forwarded_call *m)
     struct client_call *call = call_create_internal(a, ops_of_method(method->kind));
     call->transport = &forwarded_transport;
     call->carrier = mem_dup(&carrier, sizeof(carrier));
-    call->method = method;
+    call->method = call->counted_as = method;
     call->started_us = a->now_us;
     a->forwarded_calls++;
     a->metrics.started[method->kind]++;

@@ -100,6 +100,13 @@ static void answer_text(struct client_actor *a, struct client_call *call, int st
     web_answer_call(a, call, &answer);
 }
 
+/* Ends the call with an error for which HTTP has a more exact status than the mapping of gRPC's codes. */
+static void answer_error(struct client_actor *a, struct client_call *call, int status, struct rpc_error error)
+{
+    call_end_failed(a, call, error);
+    answer_text(a, call, status, error.text);
+}
+
 /* ---- server-sent events ----------------------------------------------------------------------------- */
 
 static void write_id(struct buffer *out, int64_t revision)
@@ -197,8 +204,7 @@ static void stream_watch(struct client_actor *a, struct client_call *call, const
         call_set_timer(a, call, a->now_us + KEEPALIVE_US);
         break;
     case WATCH_RESPONSE_REFUSED:
-        call_end(a, call);
-        answer_text(a, call, 503, response->cancel_reason);
+        answer_error(a, call, 503, (struct rpc_error){GRPC_UNAVAILABLE, response->cancel_reason});
         break;
     case WATCH_RESPONSE_CANCELED:
         stream_canceled(a, call, response);
@@ -331,11 +337,11 @@ static void wait_watch(struct client_actor *a, struct client_call *call, const s
         break;
     case WATCH_RESPONSE_REFUSED:
     case WATCH_RESPONSE_CANCELED:
-        call_end(a, call);
         if (response->compact_revision > 0) {
-            answer_text(a, call, 410, rpc_error_of(ERR_COMPACTED).text);
+            answer_error(a, call, 410, rpc_error_of(ERR_COMPACTED));
         } else {
-            answer_text(a, call, 503, response->cancel_reason != NULL ? response->cancel_reason : "");
+            const char *reason = response->cancel_reason != NULL ? response->cancel_reason : "";
+            answer_error(a, call, 503, (struct rpc_error){GRPC_UNAVAILABLE, reason});
         }
         break;
     case WATCH_RESPONSE_CREATED:
@@ -396,14 +402,20 @@ static void start(struct client_actor *a, const struct web_request *request, str
 
 void events_wait(struct client_actor *a, const struct web_request *request, struct rest_request *parsed)
 {
-    const struct call_request what = {.transport = &wait_transport, .ops = &wait_ops, .timeout_us = UINT64_MAX};
+    const struct call_request what = {.transport = &wait_transport,
+                                      .ops = &wait_ops,
+                                      .timeout_us = UINT64_MAX,
+                                      .counted_as = method_of_kind(METHOD_WATCH)};
     int64_t from = parsed->wait_revision >= 0 ? MIN(parsed->wait_revision, INT64_MAX - 1) + 1 : 0;
     start(a, request, parsed, &what, from);
 }
 
 bool handle_events_request(struct client_actor *a, const struct web_request *request)
 {
-    const struct call_request what = {.transport = &stream_transport, .ops = &stream_ops, .timeout_us = UINT64_MAX};
+    const struct call_request what = {.transport = &stream_transport,
+                                      .ops = &stream_ops,
+                                      .timeout_us = UINT64_MAX,
+                                      .counted_as = method_of_kind(METHOD_WATCH)};
     struct view key = request->target.path;
     char problem[REST_PROBLEM_MAX];
     struct rest_request parsed;
@@ -413,6 +425,7 @@ bool handle_events_request(struct client_actor *a, const struct web_request *req
     int status = rest_parse_watch(request->method, key, request->target.query,
                                   http_fields_get(request->fields, "last-event-id"), &parsed, problem);
     if (status != 0) {
+        call_count_rejected(a, what.counted_as, GRPC_INVALID_ARGUMENT);
         refuse(request, status, problem);
     } else {
         start(a, request, &parsed, &what, parsed.revision);

@@ -231,7 +231,10 @@ static const struct call_transport list_transport = {
 
 void list_start(struct client_actor *a, const struct web_request *request, struct rest_request *parsed)
 {
-    const struct call_request what = {.transport = &list_transport, .ops = &list_ops, .timeout_us = UINT64_MAX};
+    const struct call_request what = {.transport = &list_transport,
+                                      .ops = &list_ops,
+                                      .timeout_us = UINT64_MAX,
+                                      .counted_as = method_of_kind(METHOD_RANGE)};
     struct list_carrier *c = mem_zalloc(sizeof *c);
     struct rpc_error error;
     c->request = *parsed;

@@ -219,18 +219,48 @@ static const struct call_ops write_ops = {.reply = write_reply, .refused = write
 static const struct call_transport rest_transport = {
     .fail = rest_fail, .want_drained = web_want_drained, .release = rest_release};
 
+/* The RPC under which the metrics count the request. NULL: /kv/ does not have its HTTP method. */
+static const struct method *equivalent_of(const struct web_request *request)
+{
+    static const struct {
+        const char *name;
+        enum method_kind kind;
+    } equivalents[] = {{"GET", METHOD_RANGE},
+                       {"HEAD", METHOD_RANGE},
+                       {"PUT", METHOD_PUT},
+                       {"POST", METHOD_ADD},
+                       {"DELETE", METHOD_DELETE_RANGE}};
+    for (size_t i = 0; i < ARRAY_COUNT(equivalents); i++) {
+        if (web_method_is(request, equivalents[i].name)) {
+            return method_of_kind(equivalents[i].kind);
+        }
+    }
+    return NULL;
+}
+
+static void reject_invalid(struct client_actor *a, const struct web_request *request, int status, const char *text)
+{
+    const struct method *equivalent = equivalent_of(request);
+    if (equivalent != NULL) {
+        call_count_rejected(a, equivalent, GRPC_INVALID_ARGUMENT);
+    }
+    rest_refuse(request, status, text);
+}
+
 /* Takes over *parsed. */
 static void start(struct client_actor *a, const struct web_request *request, struct rest_request *parsed)
 {
     const enum rest_verb verb = parsed->verb;
-    const struct call_request what = {
-        .transport = &rest_transport, .ops = verb == REST_GET ? &read_ops : &write_ops, .timeout_us = UINT64_MAX};
+    const struct call_request what = {.transport = &rest_transport,
+                                      .ops = verb == REST_GET ? &read_ops : &write_ops,
+                                      .timeout_us = UINT64_MAX,
+                                      .counted_as = equivalent_of(request)};
     struct rest_carrier *carrier = mem_zalloc(sizeof *carrier);
     struct rpc_error error;
     carrier->request = *parsed;
     if (verb == REST_PUT) {
         if (request->body_size != HTTP1_LENGTH_UNKNOWN && request->body_size > a->config.request_bytes_max) {
-            rest_refuse(request, 413, rpc_error_of(ERR_TOO_LARGE).text);
+            reject_invalid(a, request, 413, rpc_error_of(ERR_TOO_LARGE).text);
             carrier_free(carrier);
             return;
         }
@@ -304,7 +334,7 @@ bool handle_rest_request(struct client_actor *a, const struct web_request *reque
     }
     int status = parse(request, key, &parsed, problem);
     if (status != 0) {
-        rest_refuse(request, status, problem);
+        reject_invalid(a, request, status, problem);
         rest_request_free(&parsed);
     } else if (parsed.wait) {
         events_wait(a, request, &parsed);

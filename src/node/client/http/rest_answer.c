@@ -78,6 +78,6 @@ void rest_refused(struct client_actor *a, struct client_call *call, enum err err
     char line[REST_PROBLEM_MAX + 8];
     (void)snprintf(line, sizeof line, "%s\n", rpc_error_of(error).text);
     struct web_answer answer = web_text(status_of(error), line);
-    call_end(a, call);
+    call_end_failed(a, call, rpc_error_of(error));
     web_answer_call(a, call, &answer);
 }
