@@ -8,6 +8,7 @@
  * process at once; all acknowledged writes are on disk.
  */
 #include "actor/limits.h"
+#include "api/metrics_history.h"
 #include "config.h"
 #include "config_dev.h"
 #include "net/peer_wire.h"
@@ -87,6 +88,7 @@ static uint64_t apply_limits(struct config *config, struct limits *limits)
     const struct limits_fixed fixed = {
         .logger_lines = LOGGER_LINES_MAX + LOGGER_EVENTS_MAX,
         .tally_bytes = TALLY_BYTES,
+        .history_bytes = HISTORY_BYTES_MAX,
         .logger_line_bytes = LOG_LINE_MAX,
         .peer_unsent_bytes = PEER_UNSENT_BYTES_MAX + config->raft.window_bytes,
         .peer_slots = MEMBERS_MAX, /* only those in use have descriptors */
@@ -157,6 +159,7 @@ static void create_clients(struct daemon *d)
     for (size_t i = 0; i < d->actors.client_count; i++) {
         struct client_actor_settings settings = {
             .client_index = i,
+            .records_history = i == 0,
             .seed = random_id(),
             .config = d->config,
             .connections = d->connections,

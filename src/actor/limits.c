@@ -68,6 +68,7 @@ void limits_compute(const struct config *c, const struct limits_fixed *fixed, st
 
     add(out, "client", "load by user, address, prefix and key", "new names replace the lightest", 0,
         c->client_threads * fixed->tally_bytes);
+    add(out, "client", "the history of metrics", "new samples replace the oldest", 0, fixed->history_bytes);
     add(out, "client", "sessions, passwords that wait, lines for the audit log",
         "a bound for each, then some are dropped", 0, fixed->access_bytes);
 

@@ -34,6 +34,7 @@ struct limits_fixed {
     uint64_t renewal_bytes;         /* keepalives that the leader has noted */
     uint64_t tls_session_bytes;     /* sessions that clients may resume */
     uint64_t tally_bytes;           /* the counts of load of one client actor */
+    uint64_t history_bytes;         /* the metrics of the last day */
     uint64_t access_bytes;          /* for users and the audit log */
     uint64_t databases_descriptors; /* files of all SQLite connections, with one group */
     uint64_t replica_descriptors;   /* those of each data group */

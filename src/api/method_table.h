@@ -126,6 +126,10 @@
       holdfast__v1__get_cluster_request, holdfast__v1__get_cluster_response)                                           \
     X(WATCH_STATUS, "/holdfast.v1.Cluster/WatchStatus", SERVER_STREAM, RULE_USER, "cluster/status",                    \
       client_watch_status_ops, holdfast__v1__watch_status_request, holdfast__v1__watch_status_response)                \
+    X(GET_HISTORY, "/holdfast.v1.Cluster/GetHistory", UNARY, RULE_USER, "cluster/history", client_survey_ops,          \
+      holdfast__v1__get_history_request, holdfast__v1__get_history_response)                                           \
+    X(COUNT_KEYS, "/holdfast.v1.Cluster/CountKeys", UNARY, RULE_USER, "cluster/keys", client_count_keys_ops,           \
+      holdfast__v1__count_keys_request, holdfast__v1__count_keys_response)                                             \
     X(GET_LOAD, "/holdfast.v1.Cluster/GetLoad", UNARY, RULE_ROOT, "cluster/load", client_survey_ops,                   \
       holdfast__v1__get_load_request, holdfast__v1__get_load_response)                                                 \
     X(GET_CLIENTS, "/holdfast.v1.Cluster/GetClients", UNARY, RULE_ROOT, "cluster/clients", client_survey_ops,          \

@@ -44,9 +44,9 @@ static Holdfast__V1__Link link_of(const struct link_figures *link)
     return out;
 }
 
-uint8_t *rpc_figures_encode(struct view cluster, const struct node_metrics *metrics, const char *user, uint64_t now_us,
-                            size_t *size)
+uint8_t *rpc_figures_encode(const struct status_figures *figures, size_t *size)
 {
+    const struct node_metrics *metrics = figures->metrics;
     Holdfast__V1__Durations writes = durations_of(&metrics->clients.write_us);
     Holdfast__V1__Durations ranges = durations_of(&metrics->clients.handling_us[METHOD_RANGE]);
     Holdfast__V1__Durations syncs = durations_of(&metrics->log_commit_us);
@@ -66,10 +66,13 @@ uint8_t *rpc_figures_encode(struct view cluster, const struct node_metrics *metr
     }
     Holdfast__V1__WatchStatusResponse out;
     holdfast__v1__watch_status_response__init(&out);
-    out.cluster = holdfast__v1__get_cluster_response__unpack(NULL, cluster.size, cluster.data);
+    out.cluster = holdfast__v1__get_cluster_response__unpack(NULL, figures->cluster.size, figures->cluster.data);
     ASSERT(out.cluster != NULL);
-    out.user = mem_dup(user, strlen(user) + 1);
-    out.clock_ms = now_us / 1000;
+    out.user = mem_dup(figures->user, strlen(figures->user) + 1);
+    out.clock_ms = figures->now_us / 1000;
+    out.uptime_ms = (figures->now_us - figures->started_us) / 1000;
+    out.cpu_us = figures->process->cpu_s > 0 ? (uint64_t)(figures->process->cpu_s * 1e6) : 0;
+    out.memory_bytes = (uint64_t)MAX(figures->process->resident_bytes, 0);
     out.applied_index = metrics->applied_index;
     out.revision = metrics->revision;
     out.compact_revision = MAX(metrics->compact_revision, 0);
@@ -95,4 +98,13 @@ uint8_t *rpc_figures_encode(struct view cluster, const struct node_metrics *metr
     holdfast__v1__get_cluster_response__free_unpacked(out.cluster, NULL);
     mem_free(out.user);
     return message;
+}
+
+uint8_t *rpc_figures_encode_keys(const struct response_header *header, uint64_t keys, size_t *size)
+{
+    Holdfast__V1__Header head = rpc_holdfast_header(header);
+    Holdfast__V1__CountKeysResponse out = HOLDFAST__V1__COUNT_KEYS_RESPONSE__INIT;
+    out.header = &head;
+    out.keys = keys;
+    return rpc_pack(&out.base, 0, size);
 }

@@ -29,6 +29,8 @@ enum err rpc_survey_decode(enum method_kind method, struct view in, struct surve
         out->limit = at_most(load->limit, LOAD_ROWS_MAX);
     } else if (method == METHOD_GET_CLIENTS) {
         out->limit = at_most(((const Holdfast__V1__GetClientsRequest *)request)->limit, SURVEY_CLIENTS_MAX);
+    } else if (method == METHOD_GET_HISTORY) {
+        out->seconds = at_most(((const Holdfast__V1__GetHistoryRequest *)request)->seconds, HISTORY_SPAN_S);
     } else if (method == METHOD_CLOSE_CLIENT) {
         out->close_id = ((const Holdfast__V1__CloseClientRequest *)request)->id;
     }
@@ -175,6 +177,56 @@ static uint8_t *encode_events(Holdfast__V1__Header *header, struct survey *s, ui
     return message;
 }
 
+/* ---- GetHistory ----------------------------------------------------------------------------------- */
+
+static Holdfast__V1__HistoryPoint point_of(const struct history_point *point)
+{
+    const uint64_t *figures = point->figures;
+    Holdfast__V1__HistoryPoint out = HOLDFAST__V1__HISTORY_POINT__INIT;
+    out.age_steps = point->age_steps;
+    out.measured_ms = figures[HISTORY_MEASURED_MS];
+    out.reads = figures[HISTORY_READS];
+    out.writes = figures[HISTORY_WRITES];
+    out.errors = figures[HISTORY_ERRORS];
+    out.cpu_us = figures[HISTORY_CPU_US];
+    out.elections = figures[HISTORY_ELECTIONS];
+    out.read_p50_us = figures[HISTORY_READ_P50_US];
+    out.read_p99_us = figures[HISTORY_READ_P99_US];
+    out.write_p50_us = figures[HISTORY_WRITE_P50_US];
+    out.write_p99_us = figures[HISTORY_WRITE_P99_US];
+    out.fsync_p99_us = figures[HISTORY_FSYNC_P99_US];
+    out.stage_disk_us = figures[HISTORY_STAGE_DISK_US];
+    out.stage_commit_us = figures[HISTORY_STAGE_COMMIT_US];
+    out.stage_apply_us = figures[HISTORY_STAGE_APPLY_US];
+    out.memory_bytes = figures[HISTORY_MEMORY_KIB] * 1024;
+    out.store_bytes = figures[HISTORY_STORE_KIB] * 1024;
+    out.compaction_backlog = figures[HISTORY_BACKLOG_REVISIONS];
+    out.leader_id = point->leader_id;
+    out.degraded_id = point->degraded_id;
+    out.degraded_reason = (Holdfast__V1__Aside__Reason)point->degraded_kind; /* rpc_cluster.c asserts that they match */
+    return out;
+}
+
+static uint8_t *encode_history(Holdfast__V1__Header *header, const struct history_report *report, size_t *size)
+{
+    struct {
+        Holdfast__V1__HistoryPoint items[HISTORY_POINTS_MAX], *list[HISTORY_POINTS_MAX];
+    } *room = mem_alloc(sizeof(*room));
+    for (size_t i = 0; i < report->count; i++) {
+        room->items[i] = point_of(&report->points[i]);
+        room->list[i] = &room->items[i];
+    }
+    Holdfast__V1__GetHistoryResponse response = HOLDFAST__V1__GET_HISTORY_RESPONSE__INIT;
+    response.header = header;
+    response.step_s = report->step_s;
+    response.step_count = report->step_count;
+    response.n_points = report->count;
+    response.points = room->list;
+    uint8_t *message = rpc_pack(&response.base, 0, size);
+    mem_free(room);
+    return message;
+}
+
 /* ---- all ------------------------------------------------------------------------------------------ */
 
 uint8_t *rpc_survey_encode(const struct response_header *header, struct survey *survey, uint64_t wall_offset_us,
@@ -189,6 +241,9 @@ uint8_t *rpc_survey_encode(const struct response_header *header, struct survey *
     }
     if (survey->method == METHOD_GET_EVENTS) {
         return encode_events(&head, survey, wall_offset_us, size);
+    }
+    if (survey->method == METHOD_GET_HISTORY) {
+        return encode_history(&head, survey->history, size);
     }
     Holdfast__V1__CloseClientResponse response = HOLDFAST__V1__CLOSE_CLIENT_RESPONSE__INIT;
     response.header = &head;
@@ -208,4 +263,5 @@ void rpc_survey_free(struct survey *survey)
     }
     mem_free(survey->clients);
     mem_free(survey->events);
+    mem_free(survey->history);
 }

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rpc_survey.h: GetLoad, GetClients, CloseClient and GetEvents of holdfast.v1.Cluster. A *survey* is one of these
- * questions, with the answers that the actors of a node have added. */
+/* rpc_survey.h: GetLoad, GetClients, CloseClient, GetEvents and GetHistory of holdfast.v1.Cluster. A *survey* is one of
+ * these questions, with the answers that the actors of a node have added. */
 #ifndef HOLDFAST_API_RPC_SURVEY_H
 #define HOLDFAST_API_RPC_SURVEY_H
 
 #include "rpc_kv.h"
 
+#include "api/metrics_history.h"
 #include "api/load_table.h"
 #include "api/method.h"
 #include "net/socket.h"
@@ -40,6 +41,7 @@ struct survey {
     size_t client_count, client_capacity;
     struct surveyed_event *events;
     size_t event_count;
+    struct history_report *history;
 };
 
 /* Fills in the question of a zeroed survey. ERR_MALFORMED; ERR_NOT_FOUND: CloseClient has no id. */

@@ -146,6 +146,8 @@ bool web_console_only_reads(const char *method, struct view path)
         "lease/timetolive",
         "cluster",
         "cluster/status",
+        "cluster/history",
+        "cluster/keys",
         "cluster/partitions",
         "cluster/times",
         "auth/status",

@@ -28,6 +28,7 @@
 #include "forward/forward.h"
 #include "http/client_web.h"
 #include "rpc/client_methods.h"
+#include "rpc/recorder.h"
 #include "node/process/exposure.h"
 #include "node/pool_share.h"
 
@@ -40,6 +41,7 @@
 static void started(void *self, uint64_t now_us)
 {
     struct client_actor *a = self;
+    a->now_us = a->started_us = now_us;
     a->shared.parties.tally.started_us = now_us;
     a->actor = actor_self();
     /* If no map of partitions is expected, calls go to group 0 until one comes. After that, the watch actor of group 0
@@ -52,6 +54,9 @@ static void started(void *self, uint64_t now_us)
         a->auth = auth_create();
     }
     certificates_subscribe(a->links, CLIENT_CERTIFICATES);
+    if (a->records_history) {
+        recorder_start(a);
+    }
 }
 
 /* ---- messages -------------------------------------------------------------------------------------- */
@@ -188,6 +193,24 @@ static void take_password(struct client_actor *a, const struct password_job *job
     }
 }
 
+/* Adds this actor's part. The message moves: to its next stop, or to whoever asked for it. */
+static void take_metrics(struct client_actor *a, struct node_metrics *metrics)
+{
+    connections_add_metrics(&a->shared, &metrics->tls, a->now_us);
+    expiring_clients_add(&a->shared, client_wall_ms(a) / 1000, &metrics->tls.expiring_clients);
+    calls_add_metrics(a, &metrics->clients);
+    if (metrics->stop_at < metrics->stop_count) {
+        node_metrics_pass_on(&metrics);
+        return;
+    }
+    if (metrics->request_id == METRICS_FOR_HISTORY) {
+        recorder_take_metrics(a, metrics);
+    } else {
+        calls_take_metrics(a, metrics);
+    }
+    MSG_FREE(metrics);
+}
+
 static void connection_closed(void *owner, struct client_connection *c)
 {
     struct client_actor *a = owner;
@@ -226,13 +249,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_SNAPSHOT:
         take_snapshot(a, (const struct client_snapshot *)m);
         break;
-    case CLIENT_METRICS: {
-        struct node_metrics *metrics = (struct node_metrics *)m;
-        connections_add_metrics(&a->shared, &metrics->tls, now_us);
-        expiring_clients_add(&a->shared, client_wall_ms(a) / 1000, &metrics->tls.expiring_clients);
-        calls_take_metrics(a, &metrics);
+    case CLIENT_METRICS:
+        take_metrics(a, (struct node_metrics *)m);
         return;
-    }
     case CLIENT_SURVEY:
         calls_take_survey(a, (struct client_survey *)m);
         return;
@@ -404,6 +423,7 @@ static void destroy(void *self)
     ASSERT(a->shared.count == 0);
     (void)send_away_set(&a->shared, NULL);
     calls_free(a);
+    recorder_free(a);
     access_root_free(a);
     turns_forget_left(&a->turns);
     keepalives_free(a->keepalives);
@@ -445,9 +465,11 @@ static const struct actor_ops client_ops = {
 struct actor *client_actor_create(const struct client_actor_settings *settings)
 {
     ASSERT(settings->client_index < CLIENTS_MAX);
+    ASSERT(!settings->records_history || settings->client_index == 0);
     struct client_actor *a = mem_zalloc(sizeof *a);
     a->index = settings->client_index;
     a->requester = (struct requester){.self = a, .index = a->index};
+    a->records_history = settings->records_history;
     a->state = settings->state;
     a->member_port = settings->state.port;
     a->random = settings->seed;

@@ -32,6 +32,8 @@
 
 struct client_actor_settings {
     size_t client_index;
+    /* Only for the first actor (rpc/recorder.h). The simulator leaves it off, because samples read the real process. */
+    bool records_history;
     uint64_t seed;             /* for ids that clients let the server choose; another one at every start */
     struct config config;      /* copied */
     struct client_state state; /* first value; only the fields after `base` count */

@@ -27,6 +27,7 @@ struct client_actor {
     uint64_t request_timeout_us;
     size_t message_max;
 
+    uint64_t started_us;
     uint64_t now_us;            /* the time of the current handler */
     uint64_t armed_us;          /* the time of the actor's alarm; UINT64_MAX: none is set */
     struct requester requester; /* the steps of all calls */
@@ -53,6 +54,9 @@ struct client_actor {
     uint64_t stop_at_us; /* the end of the current phase */
     uint64_t connections_opened;
     size_t surveys, forwarded_calls; /* under way */
+
+    bool records_history;
+    struct recorder *recorder; /* of recorder.c; NULL: this actor does not record, or has not started */
 
     struct turns turns;
     struct strangers strangers;

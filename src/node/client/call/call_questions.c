@@ -92,16 +92,9 @@ void calls_take_status(struct client_actor *a, struct node_status *status)
 
 /* ---- metrics --------------------------------------------------------------------------------- */
 
-void call_metrics(struct client_actor *a, struct client_call *call)
+struct node_metrics *calls_create_metrics(const struct client_actor *a, uint64_t request_id)
 {
-    call_checks(a, call, false);
-}
-
-void call_checks(struct client_actor *a, struct client_call *call, bool start)
-{
-    struct node_metrics *m =
-        node_metrics_create(a->links, a->actor, CLIENT_METRICS, call_step_begin(a, call, STEP_QUESTION));
-    m->checks_now = start;
+    struct node_metrics *m = node_metrics_create(a->links, a->actor, CLIENT_METRICS, request_id);
     m->wall_offset_us = a->wall_offset_us;
     m->now_us = a->now_us;
     for (size_t i = 0; routes_have_map(&a->routes) && i < a->links->client_count; i++) {
@@ -116,6 +109,19 @@ void call_checks(struct client_actor *a, struct client_call *call, bool start)
             node_metrics_visit(m, group->apply, APPLY_METRICS);
         }
     }
+    return m;
+}
+
+void call_metrics(struct client_actor *a, struct client_call *call)
+{
+    call_checks(a, call, false);
+}
+
+void call_checks(struct client_actor *a, struct client_call *call, bool start)
+{
+    struct node_metrics *m = calls_create_metrics(a, call_step_begin(a, call, STEP_QUESTION));
+    ASSERT(m->request_id != METRICS_FOR_HISTORY);
+    m->checks_now = start;
     node_metrics_pass_on(&m);
 }
 
@@ -133,7 +139,7 @@ static uint64_t pending_events(const struct client_actor *a)
     return events;
 }
 
-static void add_metrics(struct metrics_clients *sum, const struct client_actor *a)
+void calls_add_metrics(const struct client_actor *a, struct metrics_clients *sum)
 {
     const struct metrics_clients *own = &a->metrics;
     for (size_t i = 0; i < METRICS_METHODS; i++) {
@@ -160,19 +166,12 @@ static void add_metrics(struct metrics_clients *sum, const struct client_actor *
     sum->calls += a->call_count;
 }
 
-void calls_take_metrics(struct client_actor *a, struct node_metrics **metrics)
+void calls_take_metrics(struct client_actor *a, const struct node_metrics *metrics)
 {
-    struct node_metrics *m = *metrics;
-    add_metrics(&m->clients, a);
-    if (m->stop_at < m->stop_count) {
-        node_metrics_pass_on(metrics);
-        return;
-    }
-    struct request *request = requester_find(&a->requester, m->request_id);
+    struct request *request = requester_find(&a->requester, metrics->request_id);
     if (request != NULL) {
         struct client_call *call = call_of_request(request);
         call_step_done(a, call);
-        call->ops->metrics(a, call, m);
+        call->ops->metrics(a, call, metrics);
     }
-    MSG_FREE(*metrics);
 }

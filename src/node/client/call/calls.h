@@ -9,8 +9,11 @@
 
 /* The message CLIENT_STATUS; it moves. */
 void calls_take_status(struct client_actor *a, struct node_status *status);
-/* Adds this actor's metrics. *metrics is sent on, or answered if this was the last actor. */
-void calls_take_metrics(struct client_actor *a, struct node_metrics **metrics);
+/* A message CLIENT_METRICS that will visit all actors of the node, and end at this one. The caller sends it. */
+struct node_metrics *calls_create_metrics(const struct client_actor *a, uint64_t request_id);
+void calls_add_metrics(const struct client_actor *a, struct metrics_clients *sum);
+/* The message CLIENT_METRICS of a call, at its last stop; borrowed. */
+void calls_take_metrics(struct client_actor *a, const struct node_metrics *metrics);
 /* The message CLIENT_GROUPS; it moves. */
 void calls_take_groups(struct client_actor *a, struct client_groups *groups);
 /* The cluster does not have the partitions of the configuration, so calls stop waiting for a map. */

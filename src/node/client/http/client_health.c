@@ -391,12 +391,8 @@ static void count_keys(struct client_actor *a, struct client_call *call)
     if (a->config.auth.metrics && !access_require(a, call, &(struct need){.kind = NEED_USER}, count_keys)) {
         return;
     }
-    call->trusted = true;
-    const struct view all = view_of("", 1); /* from the first key to the last */
-    struct query query = {.key = all, .range_end = all, .count_only = true, .serializable = true};
-    call->uncounted = true;
     call_set_timer(a, call, a->now_us + METRICS_COUNT_US);
-    call_query(a, call, &query);
+    client_count_keys(a, call);
 }
 
 static void metrics_counted(struct client_actor *a, struct client_call *call, const struct result *result)

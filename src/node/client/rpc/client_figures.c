@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_figures.c: WatchStatus of holdfast.v1.Cluster. A round has four parts: ask for the status, ask for the
- * metrics, send both, wait. The wait begins when the message has left, so a client that does not read holds one
- * message.
+ * client_figures.c: WatchStatus and CountKeys of holdfast.v1.Cluster. A round of WatchStatus has four parts: ask for
+ * the status, ask for the metrics, send both, wait. The wait begins when the message has left, so a client that does
+ * not read holds one message.
  */
 #include "client_methods.h"
 
 #include "api/rpc/rpc_figures.h"
 #include "node/client/access/access.h"
+#include "process_metrics.h"
 
 #define FIGURES_INTERVAL_US UINT64_C(1000000)
 
@@ -39,9 +40,18 @@ static void figures_metrics(struct client_actor *a, struct client_call *call, co
 {
     const struct round *round = call->state;
     const struct auth_user *user = a->auth->enabled ? access_user(a, call) : NULL;
+    struct process_metrics process;
+    process_metrics_read_usage(&process);
+    const struct status_figures figures = {
+        .cluster = view_of(round->cluster, round->cluster_size),
+        .metrics = metrics,
+        .process = &process,
+        .user = user != NULL ? user->name : "",
+        .now_us = a->now_us,
+        .started_us = a->started_us,
+    };
     size_t size = 0;
-    uint8_t *message = rpc_figures_encode(view_of(round->cluster, round->cluster_size), metrics,
-                                          user != NULL ? user->name : "", a->now_us, &size);
+    uint8_t *message = rpc_figures_encode(&figures, &size);
     call_send(a, call, view_of(message, size));
     mem_free(message);
     /* A forwarded call ends after one round; WatchMembers asks again (forward/forward.h). */
@@ -85,3 +95,33 @@ const struct call_ops client_watch_status_ops = {
     .rights_changed = figures_rights_changed,
     .closed = figures_closed,
 };
+
+/* ---- CountKeys -------------------------------------------------------------------------------------- */
+
+void client_count_keys(struct client_actor *a, struct client_call *call)
+{
+    const struct view all = view_of("", 1); /* from the first key to the last */
+    call->trusted = true;
+    call->uncounted = true;
+    call_query(a, call, &(struct query){.key = all, .range_end = all, .count_only = true, .serializable = true});
+}
+
+static void count_keys_message(struct client_actor *a, struct client_call *call, struct view message)
+{
+    enum err error = rpc_figures_decode(message);
+    if (error != OK) {
+        call_fail_with(a, call, error);
+    } else {
+        client_count_keys(a, call);
+    }
+}
+
+static void count_keys_reply(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    struct response_header header = call_header(a, result->revision);
+    size_t size = 0;
+    uint8_t *message = rpc_figures_encode_keys(&header, (uint64_t)result->count, &size);
+    call_answer_encoded(a, call, &message, size);
+}
+
+const struct call_ops client_count_keys_ops = {.message = count_keys_message, .reply = count_keys_reply};

@@ -23,6 +23,10 @@ const struct call_ops *ops_of_method(enum method_kind kind);
 /* The message CLIENT_SURVEY; it moves. */
 void calls_take_survey(struct client_actor *a, struct client_survey *m);
 
+/* client_figures.c */
+/* A step: count all keys, whatever the user may read. */
+void client_count_keys(struct client_actor *a, struct client_call *call);
+
 /* client_members.c */
 /* The answer of GetCluster for this status. Free it with mem_free. */
 uint8_t *client_cluster_encode(const struct client_actor *a, const struct node_status *status, size_t *size);

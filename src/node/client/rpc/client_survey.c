@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_survey.c: GetLoad, GetClients, CloseClient and GetEvents (api/rpc/rpc_survey.h). One message visits each
- * client actor, or for events the logger, and then returns to the actor of the call.
+ * client_survey.c: GetLoad, GetClients, CloseClient, GetEvents and GetHistory (api/rpc/rpc_survey.h). One message
+ * visits each client actor, and then returns to the actor of the call. For events it visits the logger instead, and for
+ * the history only the first client actor.
  */
 #include "client_methods.h"
+#include "recorder.h"
 
 #include "text.h"
 
@@ -45,7 +47,7 @@ static void survey_message(struct client_actor *a, struct client_call *call, str
         m->base.kind = LOGGER_SURVEY;
         ACTOR_SEND(a->links->logger, m);
     } else {
-        m->actors_left = a->links->checking_count;
+        m->actors_left = survey.method == METHOD_GET_HISTORY ? 1 : a->links->checking_count;
         pass_on(a, m);
     }
 }
@@ -79,6 +81,11 @@ static void add_own_part(struct client_actor *a, struct survey *s)
 {
     if (s->method == METHOD_GET_LOAD) {
         tally_report(&a->shared.parties, a->now_us, s);
+        return;
+    }
+    if (s->method == METHOD_GET_HISTORY) {
+        s->history = mem_alloc(sizeof(*s->history));
+        recorder_report(a, s->seconds, s->history);
         return;
     }
     for (struct client_connection *c = LIST_FIRST(&a->shared.all); c != NULL; c = LIST_NEXT(c, link)) {

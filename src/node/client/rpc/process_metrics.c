@@ -14,8 +14,6 @@
 #include <unistd.h>
 
 #define STAT_START_FIELD 20 /* starttime, field 22 of proc(5): the name is field 2, and counting starts after it */
-#define STAT_VSIZE_FIELD 21 /* vsize */
-#define STAT_RSS_FIELD   22 /* rss, in pages */
 
 /* Read the beginning of a file as a text. False: there is none. */
 static bool read_file(const char *path, char *out, size_t size)
@@ -38,29 +36,26 @@ static double boot_time_s(void)
     return at != NULL ? strtod(at + strlen("\nbtime "), NULL) : -1;
 }
 
-static void read_stat(struct process_metrics *out)
+/* When the process started, in seconds since 1970; negative: unknown. */
+static double start_time_s(void)
 {
     char text[1024];
-    if (!read_file("/proc/self/stat", text, sizeof text)) {
-        return;
+    double boot_s = boot_time_s();
+    /* The name may have any characters, also blanks and brackets. */
+    char *at = read_file("/proc/self/stat", text, sizeof text) ? strrchr(text, ')') : NULL;
+    for (size_t field = 0; at != NULL && field < STAT_START_FIELD; field++) {
+        at = strchr(at + 1, ' ');
     }
-    char *at = strrchr(text, ')'); /* the name may have any characters, also blanks and brackets */
-    if (at == NULL) {
-        return;
-    }
+    return at != NULL && boot_s >= 0 ? boot_s + strtod(at, NULL) / (double)sysconf(_SC_CLK_TCK) : -1;
+}
+
+static void read_memory(struct process_metrics *out)
+{
+    char text[256];
     char *rest = NULL;
-    size_t field = 1;
-    for (char *word = strtok_r(at + 1, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest)) {
-        uint64_t value = strtoull(word, NULL, 10);
-        if (field == STAT_START_FIELD) {
-            double boot_s = boot_time_s();
-            out->start_s = boot_s < 0 ? -1 : boot_s + (double)value / (double)sysconf(_SC_CLK_TCK);
-        } else if (field == STAT_VSIZE_FIELD) {
-            out->virtual_bytes = (int64_t)value;
-        } else if (field == STAT_RSS_FIELD) {
-            out->resident_bytes = (int64_t)value * sysconf(_SC_PAGESIZE);
-        }
-        field++;
+    if (read_file("/proc/self/statm", text, sizeof text)) {
+        out->virtual_bytes = strtoll(text, &rest, 10) * sysconf(_SC_PAGESIZE);
+        out->resident_bytes = strtoll(rest, NULL, 10) * sysconf(_SC_PAGESIZE);
     }
 }
 
@@ -78,17 +73,23 @@ static int64_t count_descriptors(int64_t limit)
     return count;
 }
 
-void process_metrics_read(struct process_metrics *out)
+void process_metrics_read_usage(struct process_metrics *out)
 {
     struct rusage usage;
-    struct rlimit limit;
-    *out =
-        (struct process_metrics){.cpu_s = -1, .start_s = -1, .resident_bytes = -1, .virtual_bytes = -1, .max_fds = -1};
-    read_stat(out);
+    *out = (struct process_metrics){
+        .cpu_s = -1, .start_s = -1, .resident_bytes = -1, .virtual_bytes = -1, .open_fds = -1, .max_fds = -1};
+    read_memory(out);
     if (getrusage(RUSAGE_SELF, &usage) == 0) {
         out->cpu_s = (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
                      (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) * 1e-6;
     }
+}
+
+void process_metrics_read(struct process_metrics *out)
+{
+    struct rlimit limit;
+    process_metrics_read_usage(out);
+    out->start_s = start_time_s();
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
         out->max_fds = (int64_t)limit.rlim_cur;
     }
