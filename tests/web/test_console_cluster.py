@@ -228,14 +228,17 @@ class Changes(ConsoleTest):
         def shows_load():
             self.put("m/load", "x" * 1000)
             self.stored("m/load")
-            for figure in self.lines(".legend dd"):
+            figures = self.lines("section:not(#errors, #backlog) > .legend dd")
+            self.assertEqual(len(figures), 21)
+            for figure in figures:
                 self.assertRegex(figure, r"[1-9]")
             self.assertRegex(self.lines("#partitions")[0],
                              r"apps the start m/ \S+ .iB 0/s n\d metrics m/ the end \S+ .iB [0.]*[1-9]\S* n\d")
             return True
 
         e2e.wait_until(shows_load, "graphs and partitions show the load", every_s=0.2)
-        self.wait_equal(lambda: len(re.findall(r"n\d \w+ up \d+ [\d,]+ 0 [\d.,]+ .?s [\d.,]+ .iB \d\.\d", self.lines("#nodes")[0])), 3)
+        row = r"n\d \w+ up \d+ [\d,]+ 0 [\d.]+ % [\d.,]+ .iB [\d.,]+ .?s [\d.,]+ .iB (?:\d+ (?:min|s) )+\d\.\d"
+        self.wait_equal(lambda: len(re.findall(row, self.lines("#nodes")[0])), 3)
         b.wait_text("idle", "#autopilot")
         b.wait_text("no backup service", "#findings")
         self.assertEqual(b.texts("#findings [data-key=not_checked]"), [])
@@ -438,7 +441,8 @@ class Insight(ConsoleTest):
         for view, text in ("top", "127.0.0.1"), ("clients", "n1/"), ("events", "is the leader"), ("node", "1 replica"):
             self.go(view, name="n3")
             self.browser.wait_text(text, ".card")
-            self.wait_lines("main :is(.note, .problem)", ["No data from n3: it runs holdfast 0.2.0, but this requires 0.3."])
+            self.wait_lines("main :is(.note, .problem)", [f"No data from n3: it runs holdfast 0.2.0, but this requires {version}."
+                                                          for version in (["0.3", "0.5"] if view == "node" else ["0.3"])])
 
 
 class Access(ConsoleTest):
@@ -482,7 +486,7 @@ class Access(ConsoleTest):
         for view in "top", "clients", "events", "node", "partitions", "users":
             self.go(view, name="n1")
             b.wait_text("the root role.", "main")
-            self.assertLessEqual(set(b.texts("main :is(button, .problem)")), {"Copy as command", "Find"})
+            self.assertLessEqual(set(b.texts("main :is(button:not(#history *), .problem)")), {"Copy as command", "Find"})
         self.wait_lines(".chips li", ["app", "read and write: the prefix app/", "read: the key docs/one"])
         b.press("Sizes")
         b.press("app/")

@@ -26,9 +26,9 @@ import {firstOrigins, originOf} from "./page.js";
  *     upgrade?: {release?: string, waits_for?: string}, catch_ups?: CatchUp[]}} Cluster
  * @typedef {{group?: number, member_id: string, member: string, phase: string, attempt?: number, stalled?: boolean, throttles?: boolean}
  *     & Partial<Record<"sender_id" | "sender" | "done_bytes" | "total_bytes" | "bytes_per_second" | "left_s" | "cause", string>>} CatchUp
- * @typedef {"writes" | "ranges" | "syncs" | "stage_disk" | "stage_commit" | "stage_apply"} Timed
+ * @typedef {"writes" | "syncs"} Timed
  * @typedef {"clock_ms" | "applied_index" | "revision" | "compact_revision" | "free_bytes" | "connections" | "watchers" | "leases"
- *     | "reads"} Counted
+ *     | "reads" | "uptime_ms" | "cpu_us" | "memory_bytes"} Counted
  * @typedef {{cluster: Cluster, user?: string, low_space?: boolean, writes_refused?: boolean, disk_hangs?: boolean,
  *     links?: {member_id: string, round_trip_us?: number, delayed_permille?: number, silent?: boolean}[],
  *     groups?: {group?: number, writes?: string, used_bytes?: string}[]}

@@ -1,14 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Rates and mean durations from the counters of the nodes, and their recent past for the graphs.
+// Rates and mean durations from the counters of the nodes.
 
-import {liveFeeds, onStatus} from "./cluster.js";
+import {liveFeeds} from "./cluster.js";
 
 /** @typedef {import("./cluster.js").Feed} Feed */
 /** @typedef {import("./cluster.js").Status} Status */
-/** @typedef {import("./cluster.js").Timed} Timed */
-
-export const PAST_MS = 120000;
-const SAMPLE_MS = 900;
 
 /** @param {number[]} values */
 export const sum = values => values.reduce((a, b) => a + b, 0);
@@ -30,45 +26,30 @@ function growth({recent}, counter, back = 1) {
 export const perSecond = (feed, counter) => 1000 * growth(feed, counter) / growth(feed, status => status.clock_ms);
 
 /**
- * In µs; NaN if nothing happened.
- * @param {Feed[]} feeds
- * @param {Timed} name
- * @param {number} back
- */
-function mean(feeds, name, back = 1) {
-    return sum(feeds.map(feed => growth(feed, status => status[name]?.sum_us, back))) /
-        sum(feeds.map(feed => growth(feed, status => status[name]?.count, back)));
-}
-
-/**
- * The mean of the recent writes to the log. On an idle node: of all since its start.
+ * The mean of the recent writes to the log, in µs. On an idle node: of all since its start.
  * @param {Feed} feed
  */
 export function diskDelay(feed) {
     const {syncs} = feed.recent[0];
-    return mean([feed], "syncs", Infinity) || Number(syncs?.sum_us) / Number(syncs?.count);
+    const recent = growth(feed, status => status.syncs?.sum_us, Infinity) / growth(feed, status => status.syncs?.count, Infinity);
+    return recent || Number(syncs?.sum_us) / Number(syncs?.count);
 }
 
 /**
- * Figures of the whole cluster, the oldest first.
- * @type {Record<string, number>[]}
+ * The cores that the node has recently used. NaN for a version before 0.5.
+ * @param {Feed} feed
  */
-export let samples = [];
+export function cpuCores(feed) {
+    const usPerMs = growth(feed, status => status.cpu_us, Infinity) / growth(feed, status => status.clock_ms, Infinity);
+    return feed.recent[0].cpu_us ? usPerMs / 1000 : NaN;
+}
 
-onStatus(() => {
-    const at = performance.now();
-    const feeds = liveFeeds().filter(feed => feed.recent.length > 1);
-    if (feeds.length === 0 || at - (samples.at(-1)?.at ?? -Infinity) < SAMPLE_MS) {
-        return;
+/** The size of one copy of all data: that of each group's largest replica. */
+export function storeBytes() {
+    /** @type {Map<number | undefined, number>} */
+    const sizes = new Map();
+    for (const {group, used_bytes: bytes = 0} of liveFeeds().flatMap(feed => feed.recent[0].groups ?? [])) {
+        sizes.set(group, Math.max(sizes.get(group) ?? 0, Number(bytes)));
     }
-    samples = [...samples.filter(sample => at - sample.at <= PAST_MS), {
-        at,
-        reads: sum(feeds.map(feed => perSecond(feed, status => status.reads))),
-        writes: sum(feeds.map(feed => perSecond(feed, status => status.writes?.count))),
-        read: mean(feeds, "ranges"),
-        write: mean(feeds, "writes"),
-        disk: mean(feeds, "stage_disk"),
-        commit: mean(feeds, "stage_commit"),
-        apply: mean(feeds, "stage_apply"),
-    }];
-});
+    return sizes.size > 0 ? sum([...sizes.values()]) : NaN;
+}

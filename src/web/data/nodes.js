@@ -13,16 +13,20 @@ import {originOf} from "./page.js";
 /** The path of each request of MemberRequest, for a node that forwards nothing. */
 const PATHS = {
     examine: "cluster/examine", load: "cluster/load", clients: "cluster/clients", events: "cluster/events", config: "cluster/config",
-    check: "cluster/check", close_client: "cluster/clients/close", move_leader: "maintenance/transfer-leadership",
+    check: "cluster/check", history: "cluster/history", close_client: "cluster/clients/close",
+    move_leader: "maintenance/transfer-leadership",
 };
 /** @typedef {keyof PATHS} Method */
 
-/** @param {string | undefined} version */
-const isOld = version => /^0\.[12]\./.test(version ?? "");
+/**
+ * @param {string | undefined} version
+ * @param {number} minor  of the release 0.minor
+ */
+const isBefore = (version, minor) => Number(/^0\.(\d+)\./.exec(version ?? "")?.[1]) < minor;
 
 /** A node that has the calls of the newest version, if possible the one that gets the page's other calls. */
 export function newOrigin() {
-    const links = liveLinks().filter(link => !isOld(ownStatus(link)?.cluster.version));
+    const links = liveLinks().filter(link => !isBefore(ownStatus(link)?.cluster.version, 3));
     return (links.find(link => link.forwards) ?? links[0] ?? connection).origin;
 }
 
@@ -90,11 +94,13 @@ export async function tell(member, method, request) {
  * @throws {Error} only if the user lacks the right
  */
 export async function ask(member, method, request, signal) {
+    const minor = method === "history" ? 5 : 3; // the first release with the method
+    const isOld = (/** @type {string | undefined} */ version) => isBefore(version, minor);
     const isGone = () => !members().some(one => one.id === member.id);
     await untilStatus(() => isOld(member.version) || feedOf(member.id) || failureOf(member) || isGone(), signal);
     const feed = feedOf(member.id), version = feed?.recent[0].cluster.version ?? member.version;
     if (isOld(version) || !feed) {
-        const problem = isOld(version) ? `it runs holdfast ${version}, but this requires 0.3` : failureOf(member)?.problem;
+        const problem = isOld(version) ? `it runs holdfast ${version}, but this requires 0.${minor}` : failureOf(member)?.problem;
         return {member, problem: problem ?? "it is no longer a member"};
     }
     const waiting = within(signal);

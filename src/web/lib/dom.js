@@ -6,7 +6,7 @@
 /** @typedef {Record<string, string | number | boolean | undefined | ((event: Event) => unknown)>} Attributes */
 
 const SVG_TAGS = ["svg", "path", "rect", "title"];
-const HANDLERS = ["onclick", "oninput", "onchange", "onsubmit"];
+const HANDLERS = ["onclick", "oninput", "onchange", "onsubmit", "onpointermove", "onpointerleave", "onkeydown", "onblur"];
 
 /** @param {Children[]} children */
 const nodesOf = children => children.flat().filter(Boolean).map(child => child instanceof Node ? child : new Text(String(child)));

@@ -18,6 +18,9 @@ export const count = (value, noun) => `${number(value)} ${noun}${value === 1 ? "
 /** @param {number} perSecond */
 export const rate = perSecond => Number.isNaN(perSecond) ? UNKNOWN : perSecond > 0 && perSecond < 0.05 ? "<0.1/s" : `${short(perSecond)}/s`;
 
+/** @param {number} fraction */
+export const percent = fraction => Number.isNaN(fraction) ? UNKNOWN : `${short(100 * fraction)} %`;
+
 /** @param {number} bytes */
 export function size(bytes) {
     const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
@@ -52,6 +55,15 @@ export function moment(ms) {
     const digits = (/** @type {number} */ value) => new Date(value).toISOString().replace("T", " ");
     const zone = eastMinutes ? (eastMinutes < 0 ? "-" : "+") + digits(Math.abs(eastMinutes) * 60000).slice(11, 16) : "UTC";
     return `${digits(ms + eastMinutes * 60000).slice(0, 19)} ${zone}`;
+}
+
+/**
+ * The local time of day, with the weekday unless it is today.
+ * @param {number} ms  since 1970
+ */
+export function clock(ms) {
+    const [day, time] = moment(ms).split(" ");
+    return day === moment(Date.now()).split(" ")[0] ? time : `${new Date(ms).toLocaleDateString("en", {weekday: "short"})} ${time}`;
 }
 
 /**

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// #/node?name=&skip=: one node, with its figures, replicas, certificates, events, clients and settings.
+// #/node?name=&skip=: one node, with its figures, history, replicas, certificates, events, clients and settings.
 
 import {cluster, feedOf, members, nameOf, onStatus} from "../data/cluster.js";
 import {isImportant, mergeEvents} from "../data/events.js";
@@ -16,6 +16,7 @@ import {clientsOf, clientsTable} from "../parts/clients.js";
 import {commandButton, curlTo} from "../parts/commands.js";
 import {confirmAction} from "../parts/dialog.js";
 import {eventsTable} from "../parts/events.js";
+import {liveGraphs} from "../parts/graphs.js";
 import {paging} from "../parts/paging.js";
 import {asideNote, CONDITIONS, healthOf, missingNote, progressOf, roleBadges} from "../parts/status.js";
 import {address, badge, button, card, empty, facts, heading, problem, quiet, row, table} from "../parts/widgets.js";
@@ -141,6 +142,7 @@ export function node({parameters, signal, draw}) {
         askAll("check", {}, signal, name), askAll("config", {}, signal, name), askAll("events", {}, signal, name),
         askAll("clients", {limit: ROWS_SHOWN}, signal, name),
     ])).flat(), RELOAD_MS);
+    const graphs = liveGraphs(signal, draw, name);
     const linkToAll = (/** @type {string} */ view) => h("a", {href: address(view, {node: name})}, `All ${view}`);
     onStatus(draw, signal);
     return () => {
@@ -154,7 +156,7 @@ export function node({parameters, signal, draw}) {
         return [
             heading(`Node ${name}`, member.client && commandButton(() => commandsOf(member))),
             problem(details.problem), missingNote(replies.filter(reply => reply.problem).slice(0, 1)),
-            feed && tiles(feed), memberCard(member),
+            feed && tiles(feed), memberCard(member), feed && graphs(),
             replicasCard(member, map.value ?? [], check?.answer?.replicas, paging(parameters)),
             feed && certificatesCard(feed.recent[0].cluster),
             details.value === null && h("p.quiet", {}, "Checks, events, clients and settings require the root role."),

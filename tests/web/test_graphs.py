@@ -1,0 +1,125 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""The console's graphs show what happened before the page was opened."""
+import os
+import re
+import sys
+
+from console import ConsoleTest
+from selenium.webdriver import ActionChains, Keys
+
+import cluster as e2e
+import conditions
+import odd_machine
+
+sys.path.append(os.path.join(e2e.ROOT, "tests", "upgrade"))
+
+import released  # noqa: E402
+
+HOUR_S = 3600
+UNITS_MS = {"µs": 0.001, "ms": 1, "s": 1000}
+
+# The highest point of a line, as an offset from the center of its graph.
+PEAK = """const line = document.querySelector(arguments[0]), graph = line.ownerSVGElement;
+    graph.scrollIntoView({block: "center"});
+    const [x] = [...line.getAttribute("d").matchAll(/([\\d.]+) ([\\d.]+)/g)].map(pair => pair.slice(1)).sort((a, b) => a[1] - b[1])[0];
+    return [graph, Math.round(graph.getBoundingClientRect().width * (x / graph.viewBox.baseVal.width - 0.5))];"""
+
+
+class Graphs(ConsoleTest):
+    def wait_recorded(self, what, holds, meanwhile=lambda: None):
+        def recorded():
+            meanwhile()
+            return any(map(holds, self.call("cluster/history", seconds=1800).get("points", [])))
+
+        e2e.wait_until(recorded, f"{self.node.name} has recorded {what}", every_s=0.1)
+
+    def legend(self, graph):
+        return dict(zip(self.lines(f"#{graph} .legend dt"), self.lines(f"#{graph} .legend dd")))
+
+    def wait_slow_fsync(self, name, line):
+        """Points at the peak of the node's line, which moves to the left as time passes."""
+        def shown():
+            graph, offset = self.browser.execute_script(PEAK, f"#fsync path.series-{line}")
+            ActionChains(self.browser).move_to_element_with_offset(graph, offset, 0).pause(0.2).perform()
+            self.assertRegex(self.lines("#fsync .axis")[0], r"^(\w+ )?\d\d:\d\d:\d\d – ")
+            self.assertRegex(self.legend("fsync")[name], r"\d")
+            value, unit = self.legend("fsync")[name].split()
+            return float(value.replace(",", "")) * UNITS_MS[unit] >= conditions.SLOW_SYNC_MS / 2
+
+        e2e.wait_until(shown, "the graph shows the slow fsync under the pointer")
+
+    def test_a_slow_disk_and_a_leader_crash_are_found_afterwards(self):
+        b = self.browser
+        cluster = self.new_cluster(3, election_timeout_ms=1000, heartbeat_ms=100)
+        machines = {node: odd_machine.Machine(node) for node in cluster}
+        cluster.start()
+        slow = self.node = next(node for node in cluster if node is not cluster.leader())
+        self.wait_recorded("the first leader", lambda point: "writes" in point, lambda: self.put("k", "v"))
+
+        machines[slow].add(sync_ms=conditions.SLOW_SYNC_MS)
+        slow_id = self.call("cluster")["header"]["member_id"]
+        self.wait_recorded("its slow disk", lambda point: point.get("degraded_id") == slow_id and "fsync_p99_us" in point,
+                           lambda: conditions.put(cluster.leader()))
+        machines[slow].add(sync_ms=-conditions.SLOW_SYNC_MS)
+
+        crashed = e2e.wait_until(lambda: cluster.leader() is not slow and cluster.leader(), "a healthy node leads")
+        crashed.kill9()
+        successor = cluster.leader()
+        successor_id = str(successor.client.status().header.member_id)
+        self.wait_recorded("the election", lambda point: point.get("leader_id") == successor_id)
+        crashed.start()
+
+        self.load()
+        b.wait_text(f"{slow.name} degraded: slow disk", "#marks")
+        b.wait_text(f"{successor.name} elected leader", "#marks")
+        graphs = len(b.texts(".chart"))
+        self.assertEqual(graphs, 10)
+        for mark in "path.election", "rect.degraded":
+            self.assertEqual(len(b.texts(f".chart:has({mark})")), graphs)
+        self.wait_equal(lambda: list(self.legend("fsync")), ["n1", "n2", "n3"])
+        line = list(self.legend("fsync")).index(slow.name)
+        self.wait_slow_fsync(slow.name, line)
+        self.check_looks("history")
+
+        for machine in machines.values():
+            machine.add(steady_s=8 * HOUR_S)
+        self.wait_equal(lambda: all(re.match(r"8 h", text) for text in self.lines("td[data-title=Uptime]")), True)
+        self.wait_equal(lambda: b.execute_script("return document.querySelector('#requests .series-0').getBBox().x > 180"), True)
+        b.press("24 h")
+        self.wait_equal(lambda: b.execute_script("return document.querySelector('#fsync rect.degraded')?.getBBox().x < 10"), True)
+        self.wait_slow_fsync(slow.name, line)
+
+        self.go("node", name=slow.name)
+        self.wait_lines("#fsync .legend dt", [slow.name])
+        self.wait_lines("#history [aria-pressed=true]", ["24 h"])
+        ActionChains(b).move_to_element(b.find_element("css selector", "h1")).perform()
+
+        def oldest_mark_by_keyboard():
+            b.find_element("css selector", "#fsync .chart").send_keys(Keys.HOME)
+            for _ in range(10):
+                ActionChains(b).pause(0.1).perform()
+                if "degraded: slow disk" in self.lines("#fsync .happened")[0]:
+                    return True
+                ActionChains(b).send_keys(Keys.ARROW_RIGHT).perform()
+            return False
+
+        e2e.wait_until(oldest_mark_by_keyboard, "the arrow keys reach the mark")
+
+    def test_the_overview_beside_a_node_of_0_4(self):
+        cluster = self.new_cluster(3, election_timeout_ms=2000, heartbeat_ms=200)
+        cluster["n3"].program = str(released.programs(released.V0_4) / "holdfastd")
+        cluster.start()
+        for key in "a", "b":
+            self.put(key, "v")
+        self.load()
+        self.browser.wait_text("No data from n3: it runs holdfast 0.4.0, but this requires 0.5.", "#history")
+        self.wait_lines("#memory .legend dt", ["n1", "n2"])
+        self.wait_equal(lambda: bool(re.search(r"Keys 2 Store size [\d.]+ .iB ", self.lines(".tiles")[0])), True)
+        for column, known in ("CPU", r"[\d.]+ %"), ("Memory", r"[\d.]+ MiB"), ("Uptime", r"\d+ (s|min.*)"):
+            self.wait_equal(lambda: [bool(re.fullmatch(known, text)) or text for text in self.lines(f"td[data-title={column}]")],
+                            [True, True, "–"])
+
+
+if __name__ == "__main__":
+    e2e.main()
