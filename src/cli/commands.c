@@ -119,7 +119,7 @@ static const struct usage_set *const sets[] = {
     &export_options,        &files_options,
     &sql_options,           &config_options,
     &certs_options,         &user_get_options,
-    &bench_options,
+    &bench_options,         &member_options,
 };
 
 /* ---- commands -------------------------------------------------------------------------------------------- */
@@ -131,6 +131,8 @@ static const struct usage_set *const sets[] = {
 #define CERTS   "Configuration and certificates"
 #define USERS   "Users and roles"
 #define TOOLS   "Tools"
+
+#define MEMBER_IS "MEMBER is a name or a hexadecimal ID from member list."
 
 static const struct usage_command commands[] = {
     {.group = KEYS,
@@ -349,6 +351,39 @@ static const struct usage_command commands[] = {
      .text = "List the members and their addresses",
      .example = "holdfastctl member list -o table"},
     {.group = CLUSTER,
+     .name = "member add",
+     .arguments = "NAME --peer-urls=URL",
+     .run = command_member_add,
+     .text = "Announce a new member, so that its node may join",
+     .options = {"peer-urls", "learner"},
+     .details = "The member is identified by URL, and has no name until its node starts. NAME appears only in the "
+                "printed ETCD_* variables, which holdfast-etcd(8) needs and holdfastd does not. Without --learner, "
+                "the target number of voters is raised if necessary.",
+     .example = "holdfastctl member add n4 --learner --peer-urls=http://host4:2380"},
+    {.group = CLUSTER,
+     .name = "member update",
+     .arguments = "MEMBER --peer-urls=URL",
+     .run = command_member_update,
+     .text = "Change a member's peer address",
+     .options = {"peer-urls"},
+     .details = MEMBER_IS,
+     .example = "holdfastctl member update n2 --peer-urls=https://host5:2380"},
+    {.group = CLUSTER,
+     .name = "member promote",
+     .arguments = "MEMBER",
+     .run = command_member_promote,
+     .text = "Make a standby a voter, raising the target number of voters if necessary",
+     .details = MEMBER_IS,
+     .example = "holdfastctl member promote n4"},
+    {.group = CLUSTER,
+     .name = "member remove",
+     .arguments = "MEMBER",
+     .run = command_member_remove,
+     .text = "Remove a member immediately, or withdraw one that was added but never started",
+     .details = MEMBER_IS " The member cannot rejoin with its old data directory. For a running member, prefer "
+                          "cluster leave, which drains it first.",
+     .example = "holdfastctl member remove 1bfc4dda0e43c3ed"},
+    {.group = CLUSTER,
      .name = "cluster status",
      .arguments = "",
      .run = command_cluster_status,
@@ -382,6 +417,14 @@ static const struct usage_command commands[] = {
      .run = command_cluster_undrain,
      .text = "Allow a drained member to vote and lead again",
      .example = "holdfastctl cluster undrain n2"},
+    {.group = CLUSTER,
+     .name = "cluster move-leader",
+     .arguments = "MEMBER",
+     .run = command_cluster_move_leader,
+     .text = "Transfer leadership to another voter",
+     .details = MEMBER_IS " The endpoint need not be the leader. In a partitioned cluster, this applies to group 0. "
+                          "Leadership moves on if another voter has a higher leader_priority.",
+     .example = "holdfastctl cluster move-leader n2"},
     {.group = CLUSTER,
      .name = "cluster leave",
      .arguments = "[NAME]",

@@ -35,6 +35,11 @@ int command_status(const struct cli_arguments *arguments);
 int command_top(const struct cli_arguments *arguments);
 int command_clients(const struct cli_arguments *arguments);
 int command_member_list(const struct cli_arguments *arguments);
+int command_member_add(const struct cli_arguments *arguments);
+int command_member_update(const struct cli_arguments *arguments);
+int command_member_promote(const struct cli_arguments *arguments);
+int command_member_remove(const struct cli_arguments *arguments);
+int command_cluster_move_leader(const struct cli_arguments *arguments);
 int command_cluster_status(const struct cli_arguments *arguments);
 int command_cluster_scale(const struct cli_arguments *arguments);
 int command_cluster_replace(const struct cli_arguments *arguments);
@@ -101,6 +106,6 @@ int command_bench(const struct cli_arguments *arguments);
 extern const struct usage_set get_options, put_options, compact_options, du_options, top_options, txn_options,
     watch_command_options, lease_options, elect_options, partition_options, archive_options, backup_restore_options,
     check_options, snapshot_restore_options, export_options, files_options, sql_options, config_options, certs_options,
-    user_get_options, bench_options;
+    user_get_options, bench_options, member_options;
 
 #endif

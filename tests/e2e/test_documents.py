@@ -143,7 +143,7 @@ class OneNode(Shell):
     def test_fencing_token(self):
         """No client holds the lock of the example, so its transaction writes nothing."""
         (_, lines), = document.shell_blocks(os.path.join(e2e.ROOT, "docs", "clients.md"), "Fencing tokens")
-        out, _ = self.run_script("\n".join(lines), self.node.client_address)
+        out, _ = self.run_script("\n".join(["set +e", *lines, "test $? = 2"]), self.node.client_address)
         self.assertTrue(out.startswith("FAILURE"), out)
         self.assertEqual(len(self.node.client.prefix("report").kvs), 0)
 

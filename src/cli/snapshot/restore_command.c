@@ -35,7 +35,7 @@ static void warn_of_fewer_voters(const struct config *config, const struct sourc
     if (voters != POLICY_VOTERS_AUTO && voters < file->members) {
         fprintf(stderr,
                 "holdfastctl: warning: etcd had %" PRIu64 " members, but only %" PRIu32 " will vote here. List all "
-                "members, and once they are running, use holdfastctl cluster scale or etcdctl member promote\n",
+                "members, and once they are running, use holdfastctl cluster scale or member promote\n",
                 file->members, voters);
     }
 }

@@ -90,7 +90,7 @@ static enum err check_log(struct source *s, struct etcd_log *log, bool force, st
         return OK;
     }
     problem_set(problem,
-                "%s. Start etcd again, and use a snapshot from etcdctl snapshot save. --force uses the database as "
+                "%s. Start etcd again, and use a snapshot from holdfastctl snapshot save. --force uses the database as "
                 "is. That is safe after a clean shutdown of a healthy etcd 3.4, which does not record all entries "
                 "that it has applied",
                 doubt.text);
@@ -103,7 +103,7 @@ static enum err open_etcd(int fd, bool force, struct source *s, struct problem *
     struct etcd_log log = {0};
     /* This lock also keeps etcd from starting while the file is read. */
     if (flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-        problem_set(problem, "etcd is running on it; stop etcd, or use a snapshot from etcdctl snapshot save");
+        problem_set(problem, "etcd is running on it; stop etcd, or use a snapshot from holdfastctl snapshot save");
         return ERR_BUSY_FILE;
     }
     s->has_digest = s->bytes % SECTOR_BYTES != 0;
