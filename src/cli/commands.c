@@ -941,6 +941,91 @@ static const struct usage_command commands[] = {
                 "holdfastctl bench put --rate 2000 --duration 10s --streams 100"},
 };
 
+/* ---- etcdctl's spellings --------------------------------------------------------------------------------- */
+
+#define OTHER_JSON   "use -o json, but note that its fields differ from etcdctl's and that text is not base64-encoded"
+#define OTHER_FORMAT "use -o simple, -o json or -o table"
+#define FROM_CONFIG  "snapshot restore takes the data directory and members from the node configuration; use --file"
+#define NO_DISCOVERY "list the nodes with --endpoints"
+#define NO_SUCH_NEED "holdfastctl has no equivalent; omit it"
+
+/* Commands and options that both programs spell alike need no row. docs/holdfastctl.md has a summary. */
+static const struct usage_alias aliases[] = {
+    {"compaction", .means = {"compact"}},
+    {"move-leader", .means = {"cluster", "move-leader"}},
+    {"endpoint status", .means = {"status"}},
+    {"endpoint hashkv", .means = {"hash"}},
+    /* Not an alias, because status succeeds while the endpoint is unhealthy, as long as the cluster has a leader. */
+    {"endpoint health", .advice = "use status or doctor for the cluster, or HTTP GET /readyz for one node"},
+    {"endpoint", .advice = "use status, doctor or hash"},
+    {"alarm", .advice = "use doctor to list problems; holdfast's alarms clear themselves"},
+    {"defrag", .advice = "holdfast needs no defragmentation; use compact to discard history"},
+    {"check perf", .advice = "use bench to measure throughput and latency"},
+    {"check datascale", .advice = "use bench put to write keys, and du to show their size"},
+    {"make-mirror", .advice = "holdfastctl cannot mirror continuously; use export and import to copy a prefix once"},
+    {"migrate", .advice = "holdfast has no v2 store; use snapshot restore for etcd's v3 data"},
+    {"downgrade", .advice = "holdfast has no downgrade command; see upgrading.md in the manual for rollback"},
+    {"completion", .advice = "completions for bash, zsh and fish are installed with holdfast"},
+
+    /* A script that parses etcdctl's JSON would silently misread holdfastctl's, so that format is no alias. */
+    {"-w=simple", .means = {"--output", "simple"}},
+    {"-w=table", .means = {"--output", "table"}},
+    {"-w=json", .advice = OTHER_JSON},
+    {"-w=", .advice = OTHER_FORMAT},
+    {"--write-out=simple", .means = {"--output", "simple"}},
+    {"--write-out=table", .means = {"--output", "table"}},
+    {"--write-out=json", .advice = OTHER_JSON},
+    {"--write-out=", .advice = OTHER_FORMAT},
+    {"--command-timeout=", .means = {"--timeout"}},
+    {"--dial-timeout=", .advice = "use --timeout, which covers both the connection and the request"},
+    {"--keepalive-time=", .advice = NO_SUCH_NEED},
+    {"--keepalive-timeout=", .advice = NO_SUCH_NEED},
+    {"--debug", .advice = NO_SUCH_NEED},
+    {"-d=", .advice = NO_DISCOVERY},
+    {"--discovery-srv=", .advice = NO_DISCOVERY},
+    {"--discovery-srv-name=", .advice = NO_DISCOVERY},
+    {"--insecure-discovery", .advice = NO_DISCOVERY},
+    {"--insecure-transport", .advice = "use https:// or http:// in --endpoints"},
+    {"--insecure-skip-tls-verify", .advice = "certificates are always verified; use --cacert and --server-name"},
+    {"--hex", .after = "get|put|del|txn|watch", .advice = "use -o json, which prints binary data as base64"},
+
+    {"--print-value-only", .means = {"--value-only"}},
+    {"--consistency=", .after = "member", .advice = "member list always reads the node's local state; omit it"},
+    {"--consistency=s", .means = {"--serializable"}},
+    {"--consistency=l", .means = {NULL}},
+    {"--consistency=", .advice = "expected l, or s for --serializable"},
+    {"--cluster", .after = "endpoint", .means = {NULL}},
+    {"-l", .after = "elect", .means = {"--listen"}},
+    {"--interactive=false", .after = "user", .means = {NULL}},
+    {"--interactive", .after = "user", .advice = "omit it; the password is prompted for on a terminal"},
+    {"--interactive", .after = "watch", .advice = "run one watch command per key or range"},
+    {"-i", .after = "watch", .advice = "run one watch command per key or range"},
+    {"--data-dir=", .after = "snapshot", .advice = FROM_CONFIG},
+    {"--wal-dir=", .after = "snapshot", .advice = FROM_CONFIG},
+    {"--name=", .after = "snapshot", .advice = FROM_CONFIG},
+    {"--initial-cluster=", .after = "snapshot", .advice = FROM_CONFIG},
+    {"--initial-cluster-token=", .after = "snapshot", .advice = FROM_CONFIG},
+    {"--initial-advertise-peer-urls=", .after = "snapshot", .advice = FROM_CONFIG},
+    {"--skip-hash-check", .after = "snapshot", .advice = "omit it; a file without a hash is accepted"},
+
+    /* Not etcdctl's: these abbreviations work in 0.4, and --learner would make them ambiguous. */
+    {"--le=", .after = "put", .means = {"--lease"}},
+    {"--lea=", .after = "put", .means = {"--lease"}},
+};
+
+/* Using these would redirect the scripts of everyone who has them set for an etcd cluster. */
+static const struct usage_ignored_variable ignored_variables[] = {
+    {"ETCDCTL_ENDPOINTS", "endpoints", .unless = "config|node-config"},
+    {"ETCDCTL_DISCOVERY_SRV", "endpoints", .unless = "config|node-config"},
+    {"ETCDCTL_CACERT", "cacert", .unless = "config|node-config"},
+    {"ETCDCTL_CERT", "cert", .unless = "config|node-config"},
+    {"ETCDCTL_KEY", "key", .unless = "config|node-config"},
+    {"ETCDCTL_USER", "user", .unless = NULL},
+    {"ETCDCTL_PASSWORD", "password", .unless = "user|password-file"},
+};
+
+/* ---- the program ----------------------------------------------------------------------------------------- */
+
 static const struct usage_exit exits[] = {
     {CLI_OK, "success"},
     {CLI_FAILED, "failure: the server rejected the request, members disagree, or a watch's revision was compacted"},
@@ -981,13 +1066,19 @@ const struct usage_program cli_program = {
         "server_name. If there is no such file and no endpoint is given, holdfastctl connects to the node configured "
         "in " CLI_CONFIG_DEFAULT ".\n\n"
         "With -o json, each response or event is one line of JSON. Keys and values that are not valid UTF-8 appear "
-        "as key_base64 and value_base64.",
+        "as key_base64 and value_base64.\n\n"
+        "etcdctl's commands and options are accepted where they mean the same; otherwise the error names the "
+        "equivalent. ETCDCTL_* variables are ignored, with a warning for those that select a cluster or identity.",
     .commands = commands,
     .command_count = ARRAY_COUNT(commands),
     .options = options,
     .option_count = ARRAY_COUNT(options),
     .sets = sets,
     .set_count = ARRAY_COUNT(sets),
+    .aliases = aliases,
+    .alias_count = ARRAY_COUNT(aliases),
+    .ignored_variables = ignored_variables,
+    .ignored_variable_count = ARRAY_COUNT(ignored_variables),
     .harmless = "serializable|max-staleness|force|physical|detail|prev-kv|keys-only|value-only|order|sort-by|"
                 "progress-notify|from-now|exec",
     .exits = exits,

@@ -42,21 +42,28 @@ static const struct usage_option *option_open(const struct usage_program *progra
     return option != NULL && option->kind != USAGE_FLAG ? option : NULL;
 }
 
+/* count: of the words before the one that is being typed, which is words[count]. */
 static void read_said(const struct usage_program *program, char **words, size_t count, struct said *out)
 {
+    static const struct usage_option any_value = {.kind = USAGE_TEXT};
+    struct usage_spelling alias;
     memset(out, 0, sizeof(*out));
     for (size_t i = 0; i < count && !out->user_command; i++) {
         if (out->option != NULL) {
             out->option = NULL; /* this word was its value */
         } else if (strcmp(words[i], "--") == 0) {
             out->user_command = true;
+        } else if (usage_alias_option(program, &out->line, words[i], words[i + 1], &alias)) {
+            out->option = alias.word_count == 2 ? &any_value : NULL;
         } else if (words[i][0] == '-') {
             out->option = option_open(program, words[i]);
         } else if (out->line.word_count < USAGE_WORDS_MAX) {
             out->line.words[out->line.word_count++] = words[i];
         }
     }
-    out->line.command = usage_command_of(program, &out->line);
+    if (usage_alias_command(program, &out->line) == NULL) {
+        out->line.command = usage_command_of(program, &out->line);
+    }
 }
 
 static void offer(const char *before, const char *word, size_t word_size, const char *typed, const char *text)

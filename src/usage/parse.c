@@ -159,14 +159,61 @@ static void refuse_option(struct parse *p, int found, const char *word)
     }
 }
 
+/* name: without "--". The program must have this option. */
+static struct known_option *option_named(struct parse *p, const char *name)
+{
+    size_t i = 0;
+    while (i < p->option_count && strcmp(p->options[i].row->name, name) != 0) {
+        i++;
+    }
+    ASSERT(i < p->option_count); /* a test checks every row */
+    return &p->options[i];
+}
+
+/* What is wrong with an option's alias, or NULL. */
+static const char *alias_problem(const struct usage_spelling *typed)
+{
+    const char *equals = strchr(typed->row->word, '=');
+    if (typed->row->advice != NULL) {
+        return typed->row->advice;
+    }
+    if (equals == NULL && typed->value != NULL) {
+        return "takes no value";
+    }
+    return equals != NULL && equals[1] == '\0' && typed->value == NULL ? "a value is missing" : NULL;
+}
+
+static void take_alias(struct parse *p, const struct usage_spelling *typed)
+{
+    const struct usage_alias *row = typed->row;
+    const char *problem = alias_problem(typed);
+    if (problem != NULL && p->problem[0] == '\0') {
+        int size = (int)strlen(row->word);
+        (void)snprintf(p->problem, sizeof(p->problem), "%.*s: %s", size - (row->word[size - 1] == '='), row->word,
+                       problem);
+    }
+    if (problem == NULL && row->means[0] != NULL) {
+        take_option(p, option_named(p, row->means[0] + strlen("--")),
+                    row->means[1] != NULL ? row->means[1] : typed->value);
+    }
+}
+
+/* getopt_long does not know the aliases, because they would make abbreviations of the own options ambiguous. */
 static void read_words(struct parse *p, int argc, char **argv)
 {
     struct getopt_table table;
     fill_getopt_table(p, &table);
     opterr = 0;
     optind = 0; /* start again: getopt_long keeps its position between calls */
-    for (;;) {
-        int at = optind == 0 ? 1 : optind;
+    (void)getopt_long(1, argv, table.letters, table.names, NULL); /* reads no word; now optind can skip an alias */
+    while (optind < argc) {
+        int at = optind;
+        struct usage_spelling alias;
+        if (usage_alias_option(p->program, p->line, argv[at], at + 1 < argc ? argv[at + 1] : NULL, &alias)) {
+            take_alias(p, &alias);
+            optind += alias.word_count;
+            continue;
+        }
         int found = getopt_long(argc, argv, table.letters, table.names, NULL);
         switch (found) {
         case -1:
@@ -225,7 +272,54 @@ static void take_environment(struct parse *p)
     }
 }
 
+/*
+ * Whether the user may expect an effect from this variable. The program's own variable settles that only if it has the
+ * same value, because it may come from a shell profile while the ignored one was set for this very command.
+ */
+static bool may_mislead(struct parse *p, const struct usage_ignored_variable *variable)
+{
+    const struct known_option *own = option_named(p, variable->option);
+    ASSERT(own->row->environment != NULL);
+    const char *value = getenv(variable->name);
+    const char *own_value = getenv(own->row->environment);
+    if (value == NULL || value[0] == '\0' || own->given || (own_value != NULL && strcmp(value, own_value) == 0)) {
+        return false;
+    }
+    for (size_t i = 0; variable->unless != NULL && i < p->option_count; i++) {
+        if (p->options[i].given && usage_choice(p->options[i].row->name, variable->unless) >= 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Values are never printed, because they may be passwords. */
+static void warn_of_ignored_variables(struct parse *p)
+{
+    for (size_t i = 0; i < p->program->ignored_variable_count; i++) {
+        const struct usage_ignored_variable *variable = &p->program->ignored_variables[i];
+        if (may_mislead(p, variable)) {
+            fprintf(stderr, "%s: warning: %s is ignored; use %s or --%s\n", p->program->name, variable->name,
+                    option_named(p, variable->option)->row->environment, variable->option);
+        }
+    }
+}
+
 /* ---- the command ----------------------------------------------------------------------------------------- */
+
+/* Set the line's command, if its words name one. False: they name a rejected alias, whose advice has been printed. */
+static bool find_command(const struct parse *p)
+{
+    const struct usage_alias *rejected = usage_alias_command(p->program, p->line);
+    if (rejected != NULL) {
+        char problem[USAGE_PROBLEM_MAX];
+        (void)snprintf(problem, sizeof(problem), "%s: %s", rejected->word, rejected->advice);
+        usage_mistake(p->program, NULL, problem);
+        return false;
+    }
+    p->line->command = usage_command_of(p->program, p->line);
+    return true;
+}
 
 /* Check the words against the command's arguments. */
 static void check_words(struct parse *p)
@@ -246,8 +340,10 @@ static void check_words(struct parse *p)
         at += at < line->word_count;
     }
     if (p->problem[0] == '\0' && at < line->word_count) {
-        (void)snprintf(p->problem, sizeof(p->problem),
-                       "\"%s\" is one argument too many; quote arguments that contain spaces", line->words[at]);
+        (void)snprintf(p->problem, sizeof(p->problem), "\"%s\" is one argument too many; %s", line->words[at],
+                       usage_takes_user_command(line->command)
+                           ? "quote arguments that contain spaces, and write -- where the usage line has it"
+                           : "quote arguments that contain spaces");
     }
 }
 
@@ -296,10 +392,13 @@ static void take_rest(struct parse *p, char **rest)
 
 /* ---- help -------------------------------------------------------------------------------------------------- */
 
-/* `holdfastctl help get` is `holdfastctl get --help`. */
+/* `holdfastctl help get` is `holdfastctl get --help`, and `holdfastctl version` is `holdfastctl --version`. */
 static void take_help_command(struct parse *p)
 {
     struct usage_line *line = p->line;
+    if (p->program->command_count > 0 && line->word_count == 1 && strcmp(line->words[0], "version") == 0) {
+        p->version = true;
+    }
     if (p->program->command_count > 0 && line->word_count > 0 && strcmp(line->words[0], "help") == 0) {
         p->help = true;
         line->word_count--;
@@ -401,7 +500,9 @@ int usage_parse(const struct usage_program *program, int argc, char **argv, void
     take_fallbacks(&p);
     read_words(&p, own, argv);
     take_help_command(&p);
-    out->command = usage_command_of(program, out);
+    if (!find_command(&p)) {
+        return EXIT_CODE_USAGE;
+    }
     int code = answer_question(&p);
     if (code != USAGE_GO_ON) {
         return code;
@@ -409,11 +510,16 @@ int usage_parse(const struct usage_program *program, int argc, char **argv, void
     if (own < argc) {
         take_rest(&p, argv + own + 1);
     }
-    if (out->command == NULL) { /* its name may follow "--" */
-        out->command = usage_command_of(program, out);
+    if (out->command == NULL && !find_command(&p)) { /* its name may follow "--" */
+        return EXIT_CODE_USAGE;
     }
-    if (out->command == NULL || !out->command->offline) {
-        take_environment(&p);
+    if (out->command != NULL && out->command->offline) {
+        return check_line(&p);
     }
-    return check_line(&p);
+    take_environment(&p);
+    code = check_line(&p);
+    if (code == USAGE_GO_ON) {
+        warn_of_ignored_variables(&p);
+    }
+    return code;
 }

@@ -92,6 +92,34 @@ struct usage_command {
     const char *example; /* shell commands, one in each line */
 };
 
+/*
+ * A command or option as another program spells it. It is accepted where it means the same, and is otherwise rejected
+ * with advice. Help and completions list only the program's own words, and aliases cannot be abbreviated. The first
+ * row that matches applies, even if the program has an option of that name.
+ *
+ *   "endpoint status"    a command of one or two words
+ *   "--debug", "-l"      an option without a value
+ *   "--dial-timeout="    an option with any value, which follows "=" or is the next word
+ *   "--consistency=s"    an option with this value
+ */
+struct usage_alias {
+    const char *word;
+    const char *after; /* an option's row applies only after one of these first words: "get|put". NULL: anywhere */
+    /*
+     * The words of the program's own command, or its own option and value. Without a value, the option gets the one
+     * that was typed. No words: the option asks for what the program does anyway.
+     */
+    const char *means[2];
+    const char *advice; /* if not NULL, the word is rejected, and this says what to do instead */
+};
+
+/* A variable that selects the server or identity for another program. It is never used, but gets a warning. */
+struct usage_ignored_variable {
+    const char *name;
+    const char *option; /* the program's own option for this purpose, which has a variable too */
+    const char *unless; /* further options that, like `option`, show on the command line what the user wants: "a|b" */
+};
+
 struct usage_term {
     const char *name, *text;
 };
@@ -113,6 +141,10 @@ struct usage_program {
     size_t option_count;
     const struct usage_set *const *sets;
     size_t set_count;
+    const struct usage_alias *aliases;
+    size_t alias_count;
+    const struct usage_ignored_variable *ignored_variables;
+    size_t ignored_variable_count;
     /* Options that a command may ignore, because they cannot change its result: "force|detail". Others are refused. May
      * be NULL. */
     const char *harmless;

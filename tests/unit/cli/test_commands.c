@@ -113,6 +113,43 @@ static void each_option_is_unique_and_used(void)
     }
 }
 
+/* Advice must not send the user to an option that does not exist. */
+static void check_options_in(const char *advice)
+{
+    for (const char *at = strstr(advice, "--"); at != NULL; at = strstr(at, "--")) {
+        at += strlen("--");
+        CU_ASSERT_PTR_NOT_NULL(usage_option_find(&cli_program, at, strcspn(at, " ,;")));
+    }
+}
+
+static void aliases_lead_to_own_words(void)
+{
+    for (size_t i = 0; i < cli_program.alias_count; i++) {
+        const struct usage_alias *row = &cli_program.aliases[i];
+        const char *first = row->means[0], *second = row->means[1];
+        CU_ASSERT_PTR_NULL(usage_command_find(&cli_program, row->word));
+        if (row->advice != NULL) {
+            CU_ASSERT_PTR_NULL(first);
+            check_options_in(row->advice);
+        } else if (row->word[0] != '-') {
+            char name[64];
+            (void)snprintf(name, sizeof(name), "%s%s%s", first, second != NULL ? " " : "",
+                           second != NULL ? second : "");
+            CU_ASSERT_PTR_NOT_NULL(usage_command_find(&cli_program, name));
+        } else if (first != NULL) {
+            const struct usage_option *own = usage_option_find(&cli_program, first + 2, strlen(first + 2));
+            CU_ASSERT_PTR_NOT_NULL_FATAL(own);
+            bool gives_value = second != NULL || row->word[strlen(row->word) - 1] == '=';
+            CU_ASSERT_EQUAL(gives_value, own->kind != USAGE_FLAG);
+        }
+    }
+    for (size_t i = 0; i < cli_program.ignored_variable_count; i++) {
+        const char *name = cli_program.ignored_variables[i].option;
+        const struct usage_option *own = usage_option_find(&cli_program, name, strlen(name));
+        CU_ASSERT_TRUE(own != NULL && own->environment != NULL);
+    }
+}
+
 static void document_has_every_command(void)
 {
     read_file(DOCUMENT);
@@ -224,5 +261,5 @@ static void endpoints_as_they_are_typed(void)
 }
 
 SUITE("holdfastctl's commands", TEST(table_describes_each_command), TEST(each_option_is_unique_and_used),
-      TEST(document_has_every_command), TEST(command_lines_of_all_documents_are_right),
+      TEST(aliases_lead_to_own_words), TEST(document_has_every_command), TEST(command_lines_of_all_documents_are_right),
       TEST(document_has_every_exit_code), TEST(endpoints_as_they_are_typed))
