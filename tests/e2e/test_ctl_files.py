@@ -235,6 +235,45 @@ class Lines(Base):
         self.assertIn("1 keys lose their flags", self.run_ctl("import", "c/", "-", text=consul)[1])
         self.assertEqual(self.state("c/"), {b"c/a": b"\xff"})
 
+    def test_consul_enterprise(self):
+        def export(*pairs):
+            return json.dumps([{"key": key, "flags": 0, "value": "MQ==", "namespace": namespace, "partition": "default"}
+                               for key, namespace in pairs])
+
+        self.refused("share one key space", "import", "p/", "-", input_text=export(("p/a", "default"), ("p/a", "team")))
+        self.assertEqual(self.run_ctl("import", "p/", "-", text=export(("p/a", "default")))[1], "")
+        self.assertIn("1 keys lose their Consul namespace", self.run_ctl("import", "p/", "-", text=export(("p/b", "team")))[1])
+        self.assertEqual(self.state(), {b"p/a": b"1", b"p/b": b"1"})
+
+    def test_a_wrong_file_is_rejected_by_its_start(self):
+        """The input never ends, so an import that reads on runs into its size limit."""
+        script = 'yes "$1" | "$0" -e "$2" import p/ -'
+        for line, cause in (("a,b", 'found "a"'), ('{"level":"info"}', 'unknown field "level"'), ('{"items":[', "more than 1024"),
+                            ('{"key":"q","value":""}', "does not begin with the prefix")):
+            code, _, err = e2e.run(["sh", "-c", script, e2e.HOLDFASTCTL, line, self.node.client_address])
+            self.assertEqual(code, ctl.REFUSED, err)
+            self.assertRegex(err, f"standard input:1: .*{cause}")
+
+    def test_a_huge_file_is_rejected_unread(self):
+        file = self.folder / "huge"
+        for start, cause in (("SQLite format 3", ":1: this is an SQLite database"),
+                             (lines({"p/a": "v" * (2 << 20)}), ": it is larger than 4 GiB")):
+            file.write_text(start, encoding="utf-8")
+            os.truncate(file, 5 << 30)
+            self.refused(f"{file}{cause}", "import", "p/", file)
+
+    def test_a_prefix_without_a_separator_gets_a_warning(self):
+        self.tree.mkdir()
+        (self.tree / "LICENSE").write_text("1")
+        snapshot = self.folder / "backup.db"
+        self.run_ctl("snapshot", "save", snapshot)
+        for prefix, warns in ("app", True), ("app/", False), ("app:", False), ("", False):
+            for words in (("import", prefix, self.tree), ("export", prefix), ("undo", prefix, "--rev=1", "--plan"),
+                          ("snapshot", "restore", snapshot, "--prefix", prefix, "--plan")):
+                self.assertEqual("does not end with a separator" in self.run_ctl(*words)[1], warns, words)
+        self.assertEqual(self.state("appL"), {b"appLICENSE": b"1"})
+        self.assertEqual(self.run_ctl("import", "app", "-", text=lines({"app/a": "1"}))[1], "", "the file has whole keys")
+
     def test_nothing_is_written_after_a_mistake(self):
         file = self.folder / "p.jsonl"
         self.refused("p.jsonl: No such file", "import", "p/", file)

@@ -62,6 +62,9 @@ static void use_as_json(struct view text)
     struct problem problem;
     if (pair_json_read(&list, "file", text, view_of_text(""), &problem) == OK) {
         check_lines(&list);
+        enum err error =
+            pair_json_check_start(list.prefix, "file", view_of(text.data, text.size / 2), view_of_text(""), &problem);
+        ASSERT(error == OK);
     } else {
         ASSERT(strncmp(problem.text, "file:", 5) == 0);
     }

@@ -151,6 +151,7 @@ int command_export(const struct cli_arguments *arguments)
     if (job.directory == NULL && job.prunes) {
         return cli_misuse(arguments, "--prune needs a DIRECTORY");
     }
+    cli_warn_of_open_prefix(job.list.prefix, CLI_SELECTS_LONGER_NAMES);
     enum cli_exit code = read_prefix(&job);
     if (code == CLI_OK && job.list.leased > 0) {
         fprintf(stderr, "holdfastctl: %" PRIu64 " keys with a lease or a time to live are left out\n", job.list.leased);

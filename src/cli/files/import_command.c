@@ -6,20 +6,13 @@
 #include "files_options.h"
 #include "import_source.h"
 #include "cli/commands.h"
+#include "cli/keys/key_range.h"
 #include "cli/restore/restore_keys.h"
-
-#include <ctype.h>
 
 static const struct usage_option option_rows[] = {
     OPTION_FLAG(files_options, prunes, "prune", "Delete keys under PREFIX that are not in FILE"),
 };
 const struct usage_set files_options = OPTION_SET(files_options, option_rows);
-
-/* The prefix "app" would also cover the keys of "apple/", and an empty one often is a variable that was not set. */
-static bool ends_with_separator(struct view prefix)
-{
-    return prefix.size > 0 && ispunct(prefix.data[prefix.size - 1]);
-}
 
 /* Without --prune it is only a warning, because scripts import selected lines of an export. */
 static enum err reject_truncated(const struct restore_job *job, const struct pair_list *list, struct problem *problem)
@@ -62,6 +55,9 @@ static enum cli_exit read_source(const struct restore_job *job, struct pair_list
     }
     if (list->flagged > 0) {
         fprintf(stderr, "holdfastctl: %" PRIu64 " keys lose their flags, which only Consul has\n", list->flagged);
+    }
+    if (list->namespaced > 0) {
+        fprintf(stderr, "holdfastctl: %" PRIu64 " keys lose their Consul namespace or partition\n", list->namespaced);
     }
     return CLI_OK;
 }
@@ -127,7 +123,8 @@ int command_import(const struct cli_arguments *arguments)
                               .list = &list,
                               .seen_revision = arguments->seen_revision,
                               .deletes = CLI_OPTIONS(arguments, files_options)->prunes};
-    if (job.deletes && !ends_with_separator(list.prefix)) {
+    /* An empty prefix is rejected too, because it often is a variable that was not set. */
+    if (job.deletes && !cli_prefix_is_closed(list.prefix)) {
         return cli_misuse(arguments, "--prune needs a PREFIX that ends with a separator, such as config/");
     }
     enum cli_exit code = read_source(&job, &list, arguments->words[2]);

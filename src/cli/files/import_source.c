@@ -5,15 +5,66 @@
 #include "pair_json.h"
 #include "tree_layout.h"
 #include "tree_walk.h"
+#include "cli/keys/key_range.h"
 #include "cli/output/escape.h"
 #include "text.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#define START_BYTES ((size_t)1 << 20) /* of a JSON text; they are checked before the rest is read */
+
+/* ---- a file of JSON ------------------------------------------------------------------------------------------ */
+
+static enum err reject_too_large(const char *name, struct problem *problem)
+{
+    return pair_mistake(problem, (struct pair_origin){.file = name},
+                        "it is larger than %zu GiB; split it, or export and import narrower prefixes",
+                        PAIR_JSON_BYTES_MAX >> 30);
+}
+
+/* Read a whole file, unless its start or its size shows that it cannot be imported. A wrong file may be huge. */
+static enum err read_text(const struct pair_list *list, int file, const char *name, struct view base,
+                          struct buffer *text, struct problem *problem)
+{
+    struct stat facts;
+    if (tree_read_all(file, START_BYTES, text)) {
+        return OK;
+    }
+    if (errno != EFBIG) {
+        return tree_problem(problem, name);
+    }
+    enum err error = pair_json_check_start(list->prefix, name, view_of(text->data, text->size), base, problem);
+    if (error != OK) {
+        return error;
+    }
+    if (fstat(file, &facts) == 0 && S_ISREG(facts.st_mode) && (uint64_t)facts.st_size > PAIR_JSON_BYTES_MAX) {
+        return reject_too_large(name, problem);
+    }
+    if (tree_read_on(file, PAIR_JSON_BYTES_MAX, text)) {
+        return OK;
+    }
+    return errno == EFBIG ? reject_too_large(name, problem) : tree_problem(problem, name);
+}
+
+/* base: comes before each key of the file. */
+static enum err read_json(struct pair_list *list, int file, const char *name, struct view base, struct problem *problem)
+{
+    struct buffer text = {0};
+    enum err error = read_text(list, file, name, base, &text, problem);
+    if (error == OK) {
+        error = pair_json_read(list, name, view_of(text.data, text.size), base, problem);
+    }
+    buffer_free(&text);
+    return error;
+}
+
+/* ---- a directory tree ---------------------------------------------------------------------------------------- */
 
 struct tree_reading {
     struct pair_list *list;
@@ -43,19 +94,29 @@ static enum err check_complete(const char *directory, struct problem *problem)
     return OK;
 }
 
+static enum err read_long_keys(struct pair_list *list, const struct tree_item *item, struct problem *problem)
+{
+    int file = openat(item->folder, item->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (file < 0) {
+        return tree_problem(problem, item->shown);
+    }
+    enum err error = read_json(list, file, item->shown, list->prefix, problem);
+    (void)close(file);
+    return error;
+}
+
 static enum err read_file(struct tree_reading *r, const struct tree_item *item, struct problem *problem)
 {
     if (strcmp(item->name, TREE_INCOMPLETE) == 0) {
         return reject_incomplete(item->shown, problem);
     }
-    bool has_long_keys = strcmp(item->path, TREE_LONG_KEYS) == 0;
-    if (!tree_read_file(item->folder, item->name, has_long_keys ? PAIR_JSON_BYTES_MAX : PAIR_BYTES_MAX, &r->content)) {
+    if (strcmp(item->path, TREE_LONG_KEYS) == 0) {
+        return read_long_keys(r->list, item, problem);
+    }
+    if (!tree_read_file(item->folder, item->name, PAIR_BYTES_MAX, &r->content)) {
         return tree_problem(problem, item->shown);
     }
     struct view content = view_of(r->content.data, r->content.size);
-    if (has_long_keys) {
-        return pair_json_read(r->list, item->shown, content, r->list->prefix, problem);
-    }
     const struct pair_origin origin = {.file = pair_list_keep_name(r->list, item->shown)};
     r->key.size = 0;
     buffer_append(&r->key, r->list->prefix.data, r->list->prefix.size);
@@ -88,6 +149,7 @@ static enum err read_item(void *context, const struct tree_item *item, struct pr
 static enum err read_tree(struct pair_list *list, int root, const char *directory, struct problem *problem)
 {
     struct tree_reading r = {.list = list};
+    cli_warn_of_open_prefix(list->prefix, "file names are appended to it directly");
     enum err error = check_complete(directory, problem);
     if (error == OK) {
         error = tree_walk(root, directory, read_item, &r, problem);
@@ -97,15 +159,7 @@ static enum err read_tree(struct pair_list *list, int root, const char *director
     return error;
 }
 
-static enum err read_json(struct pair_list *list, int file, const char *name, struct problem *problem)
-{
-    struct buffer text = {0};
-    enum err error = tree_read_all(file, PAIR_JSON_BYTES_MAX, &text)
-                         ? pair_json_read(list, name, view_of(text.data, text.size), view_of_text(""), problem)
-                         : tree_problem(problem, name);
-    buffer_free(&text);
-    return error;
-}
+/* ---- either of them ------------------------------------------------------------------------------------------ */
 
 static enum err read_path(struct pair_list *list, const char *path, struct problem *problem)
 {
@@ -115,14 +169,15 @@ static enum err read_path(struct pair_list *list, const char *path, struct probl
         return tree_problem(problem, path);
     }
     bool is_tree = fstat(file, &facts) == 0 && S_ISDIR(facts.st_mode);
-    enum err error = is_tree ? read_tree(list, file, path, problem) : read_json(list, file, path, problem);
+    enum err error =
+        is_tree ? read_tree(list, file, path, problem) : read_json(list, file, path, view_of_text(""), problem);
     (void)close(file);
     return error;
 }
 
 enum err import_source_read(struct pair_list *list, const char *path, struct problem *problem)
 {
-    enum err error = strcmp(path, "-") == 0 ? read_json(list, STDIN_FILENO, "standard input", problem)
+    enum err error = strcmp(path, "-") == 0 ? read_json(list, STDIN_FILENO, "standard input", view_of_text(""), problem)
                                             : read_path(list, path, problem);
     if (error != OK) {
         return error;

@@ -7,7 +7,7 @@
 
 /*
  * Add all pairs to the list, and sort it. In a tree, names that begin with a dot are left out. They are named on
- * stderr, unless they belong to git or to an export.
+ * stderr, unless they belong to git or to an export. A tree also gets a warning if the prefix has no separator.
  *
  * path  a file, a directory, or "-" for standard input
  *

@@ -17,10 +17,15 @@
 
 /* Of the text of one pair, in which a byte may take six. jansson counts them in an int. */
 #define VALUE_TEXT_BYTES_MAX (8 * PAIR_BYTES_MAX)
-#define END                  (-1)
-#define FIRST_LINE_MARK      " \t }"
-#define LAST_LINE_MARK       "\t \t}"
-#define ABORTED_LINE         "{\"error\":\"the export failed, so this output is incomplete\""
+/* Fields and elements of one value. In jansson's tree, each takes many times the size of its text. */
+#define VALUE_PARTS_MAX 1024
+/* A mistake so close to the end of an incomplete text may be a word or character that was cut. */
+#define CUT_BYTES_MAX   64
+#define SQLITE_MAGIC    "SQLite format 3"
+#define END             (-1)
+#define FIRST_LINE_MARK " \t }"
+#define LAST_LINE_MARK  "\t \t}"
+#define ABORTED_LINE    "{\"error\":\"the export failed, so this output is incomplete\""
 
 static void end_inner_line(const struct pair_json_writer *writer)
 {
@@ -110,6 +115,7 @@ static enum err convert_utf16(struct reading *r, struct buffer *out)
             code = 0x10000 + ((code & 0x3ff) << 10) + (low & 0x3ff);
         }
         if (!is_valid || units.failed || code == 0) {
+            r->rest = view_of(units.data, units.failed ? 0 : units.size);
             return pair_mistake(r->problem, at, "the text is neither UTF-8 nor UTF-16; save it as UTF-8");
         }
         at.line += code == '\n';
@@ -168,6 +174,10 @@ static enum err unexpected(struct reading *r, const char *expected)
     if (next == END) {
         return pair_mistake(r->problem, r->at, "the text ends; expected %s", expected);
     }
+    if (continues_with(r, SQLITE_MAGIC)) {
+        return pair_mistake(r->problem, r->at,
+                            "this is an SQLite database; for a snapshot, use snapshot restore --prefix");
+    }
     if (next >= 0x80) {
         text_name_stray(r->rest, stray);
         return pair_mistake(r->problem, r->at, "%s", stray);
@@ -197,6 +207,30 @@ static enum err explain_syntax(const struct reading *r, const json_error_t *caus
     return pair_mistake(r->problem, at, "%s, in the object that begins in line %zu", text, r->at.line);
 }
 
+/* If the text begins with a value of more than VALUE_PARTS_MAX parts, the size of those that are allowed. Else 0. */
+static size_t find_excess(struct view text)
+{
+    size_t depth = 0, parts = 0;
+    bool in_string = false;
+    for (size_t i = 0; i < text.size && (i == 0 || depth > 0); i++) {
+        uint8_t byte = text.data[i];
+        if (in_string) {
+            i += byte == '\\';
+            in_string = byte != '"';
+            continue;
+        }
+        bool opens = byte == '{' || byte == '[';
+        in_string = byte == '"';
+        depth += opens;
+        depth -= depth > 0 && (byte == '}' || byte == ']');
+        parts += opens || byte == ',';
+        if (parts > VALUE_PARTS_MAX) {
+            return i;
+        }
+    }
+    return 0;
+}
+
 /* Parse the next value of any type. After OK the caller frees *out. */
 static enum err take_json(struct reading *r, json_t **out)
 {
@@ -205,12 +239,21 @@ static enum err take_json(struct reading *r, json_t **out)
         JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK | JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL;
     json_error_t cause;
     (void)peek(r);
-    *out = json_loadb((const char *)r->rest.data, MIN(r->rest.size, VALUE_TEXT_BYTES_MAX), flags, &cause);
-    if (*out == NULL) {
-        return explain_syntax(r, &cause);
+    struct view text = view_of(r->rest.data, MIN(r->rest.size, VALUE_TEXT_BYTES_MAX));
+    size_t excess_at = find_excess(text);
+    /* jansson gets the allowed parts in any case, because a missing bracket or quote also looks like an excess. */
+    *out = json_loadb((const char *)text.data, excess_at > 0 ? excess_at : text.size, flags, &cause);
+    enum err error = OK;
+    if (*out == NULL && excess_at > 0 && json_error_code(&cause) == json_error_premature_end_of_input) {
+        error = pair_mistake(r->problem, r->at,
+                             "this JSON value has more than %d fields or elements; expected pairs such as "
+                             "{\"key\":\"a\",\"value\":\"1\"}",
+                             VALUE_PARTS_MAX);
+    } else if (*out == NULL) {
+        error = explain_syntax(r, &cause);
     }
     advance(r, (size_t)cause.position);
-    return OK;
+    return error;
 }
 
 static struct view string_view(const json_t *string)
@@ -313,8 +356,9 @@ struct parsed_pair {
 /* An unknown field is a mistake, because it is most likely a known one with a wrong letter. */
 static enum err check_fields(const struct reading *r, const struct parsed_pair *pair)
 {
-    static const char *const known[] = {"key",   "key_base64",      "value",        "value_base64", "lease",
-                                        "flags", "create_revision", "mod_revision", "version",      "ttl_s"};
+    static const char *const known[] = {"key",     "key_base64", "value",           "value_base64",
+                                        "lease",   "flags",      "create_revision", "mod_revision",
+                                        "version", "ttl_s",      "namespace",       "partition"};
     for (void *at = json_object_iter(pair->object); at != NULL; at = json_object_iter_next(pair->object, at)) {
         struct view name = view_of_text(json_object_iter_key(at));
         if (!is_one_of(name, known, ARRAY_COUNT(known))) {
@@ -382,6 +426,31 @@ static enum err check_expiry(const struct reading *r, const struct parsed_pair *
     return OK;
 }
 
+/*
+ * Consul Enterprise has a key space for each namespace of each partition. Their keys are merged, so those outside the
+ * default one are counted for a warning, and pair_list_sort rejects a key that two of them have.
+ */
+static enum err check_namespace(const struct reading *r, const struct parsed_pair *pair)
+{
+    static const char *const names[] = {"namespace", "partition"};
+    static const char *const defaults[] = {"", "default"};
+    bool is_default = true;
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        const json_t *field = json_object_get(pair->object, names[i]);
+        if (field == NULL) {
+            continue;
+        }
+        if (!json_is_string(field) || json_object_get(pair->object, "flags") == NULL) {
+            return pair_mistake(r->problem, pair->origin,
+                                "expected \"%s\" only as consul kv export prints it: as a string, and with \"flags\"",
+                                names[i]);
+        }
+        is_default = is_default && is_one_of(string_view(field), defaults, ARRAY_COUNT(defaults));
+    }
+    r->list->namespaced += !is_default;
+    return OK;
+}
+
 static enum err add_pair(struct reading *r, const struct parsed_pair *pair, bool is_of_etcd, struct list_counts *counts)
 {
     const json_t *flags = json_object_get(pair->object, "flags");
@@ -392,6 +461,9 @@ static enum err add_pair(struct reading *r, const struct parsed_pair *pair, bool
     enum err error = check_fields(r, pair);
     if (error == OK) {
         error = check_expiry(r, pair);
+    }
+    if (error == OK) {
+        error = check_namespace(r, pair);
     }
     if (error == OK) {
         error = take_bytes(r, pair, "key", "key_base64", is_of_etcd, &r->key);
@@ -579,20 +651,39 @@ static enum err read_next(struct reading *r)
     return error == OK ? check_encoding(r, &r->counts, origin, true) : error;
 }
 
+/* ---- a whole text -------------------------------------------------------------------------------------------- */
+
+static struct reading reading_of(struct pair_list *list, const char *file, struct view text, struct view base,
+                                 struct problem *problem)
+{
+    return (struct reading){.list = list,
+                            .base = base,
+                            .problem = problem,
+                            .rest = text,
+                            .at = {.file = pair_list_keep_name(list, file), .line = 1}};
+}
+
+/* Read to the end or to the first mistake. Afterwards only the size of r->rest is valid, not its bytes. */
+static enum err read_all(struct reading *r)
+{
+    struct buffer converted = {0};
+    enum err error = text_begin(&r->rest) != NULL ? convert_utf16(r, &converted) : OK;
+    while (error == OK && peek(r) != END) {
+        error = read_next(r);
+        (void)skip(r, ','); /* the lines may have been cut from a list */
+    }
+    r->rest.data = NULL;
+    buffer_free(&converted);
+    buffer_free(&r->key);
+    buffer_free(&r->value);
+    return error;
+}
+
 enum err pair_json_read(struct pair_list *list, const char *file, struct view text, struct view base,
                         struct problem *problem)
 {
-    struct reading r = {.list = list,
-                        .base = base,
-                        .problem = problem,
-                        .rest = text,
-                        .at = {.file = pair_list_keep_name(list, file), .line = 1}};
-    struct buffer converted = {0};
-    enum err error = text_begin(&r.rest) != NULL ? convert_utf16(&r, &converted) : OK;
-    while (error == OK && peek(&r) != END) {
-        error = read_next(&r);
-        (void)skip(&r, ','); /* the lines may have been cut from a list */
-    }
+    struct reading r = reading_of(list, file, text, base, problem);
+    enum err error = read_all(&r);
     if (error == OK) {
         error = check_encoding(&r, &r.lines, (struct pair_origin){.file = r.at.file}, r.lines.of_consul > 0);
     }
@@ -600,8 +691,15 @@ enum err pair_json_read(struct pair_list *list, const char *file, struct view te
         ASSERT(r.first_line.file != NULL);
         list->truncated = r.first_line;
     }
-    buffer_free(&converted);
-    buffer_free(&r.key);
-    buffer_free(&r.value);
     return error;
+}
+
+enum err pair_json_check_start(struct view prefix, const char *file, struct view start, struct view base,
+                               struct problem *problem)
+{
+    struct pair_list scratch = {.prefix = prefix};
+    struct reading r = reading_of(&scratch, file, start, base, problem);
+    enum err error = read_all(&r);
+    pair_list_free(&scratch);
+    return r.rest.size > CUT_BYTES_MAX ? error : OK;
 }

@@ -3,7 +3,7 @@
  * pair_json.h: keys and values as JSON. It writes JSON Lines. It reads a text with any number of these:
  *
  *   {"key":"a","value":"1"}                        a pair, also with key_base64 or value_base64
- *   {"key":"a","flags":0,"value":"MQ=="}           a pair of `consul kv export`
+ *   {"key":"a","flags":0,"value":"MQ=="}           a pair of `consul kv export`, also with namespace and partition
  *   [PAIR, ...]                                    a list, as from Consul or from GET /kv/PREFIX?prefix
  *   {"revision":2,"kvs":[PAIR, ...]}               the answer of `holdfastctl get -o json`
  *   {"header":{},"kvs":[{"key":"YQ==", ...}]}      the answer of `etcdctl get -w json`
@@ -48,5 +48,14 @@ void pair_json_abort(struct pair_json_writer *writer);
  */
 MUST_USE enum err pair_json_read(struct pair_list *list, const char *file, struct view text, struct view base,
                                  struct problem *problem);
+/*
+ * Look for a mistake in the first part of a text, so that the caller need not read the rest of a wrong file.
+ *
+ * prefix  that of the list; the other arguments are those of pair_json_read
+ *
+ * ERR_INVALID: the text has this mistake however it continues.
+ */
+MUST_USE enum err pair_json_check_start(struct view prefix, const char *file, struct view start, struct view base,
+                                        struct problem *problem);
 
 #endif

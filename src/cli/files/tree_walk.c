@@ -22,10 +22,9 @@ enum err tree_problem(struct problem *problem, const char *shown)
     return ERR_IO;
 }
 
-bool tree_read_all(int file, size_t bytes_max, struct buffer *out)
+bool tree_read_on(int file, size_t bytes_max, struct buffer *out)
 {
     ssize_t count = 0;
-    out->size = 0;
     do {
         count = read(file, buffer_extend(out, READ_BYTES), READ_BYTES);
         out->size -= READ_BYTES - (count > 0 ? (size_t)count : 0);
@@ -35,6 +34,12 @@ bool tree_read_all(int file, size_t bytes_max, struct buffer *out)
         }
     } while (count > 0);
     return count == 0;
+}
+
+bool tree_read_all(int file, size_t bytes_max, struct buffer *out)
+{
+    out->size = 0;
+    return tree_read_on(file, bytes_max, out);
 }
 
 bool tree_read_file(int folder, const char *name, size_t bytes_max, struct buffer *out)

@@ -33,7 +33,9 @@ MUST_USE enum err tree_walk(int root, const char *directory, tree_visit_fn *visi
 
 /* Replace `out` by all that a file has. False: errno says why, EFBIG if the file has more than bytes_max. */
 MUST_USE bool tree_read_all(int file, size_t bytes_max, struct buffer *out);
-/* The same for a name in a folder. It does not follow a symbolic link, and does not wait for a pipe. */
+/* The same, but it appends to `out`. After EFBIG, `out` has all that was read, and a further call can continue. */
+MUST_USE bool tree_read_on(int file, size_t bytes_max, struct buffer *out);
+/* As tree_read_all, for a name in a folder. It follows no symbolic link, and does not wait for a pipe. */
 MUST_USE bool tree_read_file(int folder, const char *name, size_t bytes_max, struct buffer *out);
 /* Set the problem to the path and the text of errno, and return ERR_IO. */
 enum err tree_problem(struct problem *problem, const char *shown);

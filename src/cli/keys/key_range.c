@@ -2,6 +2,10 @@
 /* key_range.c: see key_range.h. */
 #include "key_range.h"
 
+#include "cli/restore/pair_list.h"
+
+#include <ctype.h>
+
 const char *cli_key_end(struct view *key, const struct view *range_end, bool prefix, bool from_key, struct bytes *end)
 {
     static const uint8_t zero[] = {0};
@@ -47,4 +51,17 @@ enum cli_exit cli_key_range(const struct cli_arguments *arguments, struct view *
         return CLI_USAGE;
     }
     return CLI_OK;
+}
+
+bool cli_prefix_is_closed(struct view prefix)
+{
+    return prefix.size > 0 && ispunct(prefix.data[prefix.size - 1]);
+}
+
+void cli_warn_of_open_prefix(struct view prefix, const char *consequence)
+{
+    if (prefix.size > 0 && !cli_prefix_is_closed(prefix)) {
+        fprintf(stderr, "holdfastctl: warning: the prefix %s does not end with a separator such as /, so %s\n",
+                pair_quote(prefix).text, consequence);
+    }
 }

@@ -14,4 +14,11 @@ const char *cli_key_end(struct view *key, const struct view *range_end, bool pre
 /* As cli_key_end, with KEY and RANGE_END from words[1] and words[2]. Errors are printed. */
 enum cli_exit cli_key_range(const struct cli_arguments *arguments, struct view *key, struct bytes *end);
 
+/* Whether a prefix ends with a separator, which is any punctuation. The prefix "app" also covers "apple/". */
+bool cli_prefix_is_closed(struct view prefix);
+/* Warn on stderr about a prefix that is neither empty nor closed. consequence: what follows for this command. */
+void cli_warn_of_open_prefix(struct view prefix, const char *consequence);
+
+#define CLI_SELECTS_LONGER_NAMES "it also selects longer names that begin with it"
+
 #endif

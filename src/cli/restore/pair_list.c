@@ -88,10 +88,14 @@ static int compare_pairs(const void *left, const void *right)
     return (a->origin.line > b->origin.line) - (a->origin.line < b->origin.line);
 }
 
-static enum err name_duplicate(const struct pair *first, const struct pair *second, struct problem *problem)
+static enum err name_duplicate(const struct pair_list *list, const struct pair *first, const struct pair *second,
+                               struct problem *problem)
 {
     struct buffer other = {0};
     append_origin(&other, first->origin);
+    if (list->namespaced > 0) {
+        buffer_printf(&other, "; Consul's namespaces and partitions share one key space here, so rename a key");
+    }
     enum err error = pair_mistake(problem, second->origin, "the key %s is also in %.*s",
                                   pair_quote(bytes_view(&second->key)).text, (int)other.size, (const char *)other.data);
     buffer_free(&other);
@@ -106,7 +110,7 @@ enum err pair_list_sort(struct pair_list *list, struct problem *problem)
     qsort(list->pairs, list->count, sizeof(*list->pairs), compare_pairs);
     for (size_t i = 1; i < list->count; i++) {
         if (view_equal(bytes_view(&list->pairs[i - 1].key), bytes_view(&list->pairs[i].key))) {
-            return name_duplicate(&list->pairs[i - 1], &list->pairs[i], problem);
+            return name_duplicate(list, &list->pairs[i - 1], &list->pairs[i], problem);
         }
     }
     return OK;

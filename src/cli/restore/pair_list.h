@@ -30,8 +30,9 @@ struct pair_list {
     size_t name_count, name_capacity;
 
     /* These count the parts of the files that the list leaves out. */
-    uint64_t leased;  /* pairs that are left out because they have a lease */
-    uint64_t flagged; /* pairs of Consul whose flags are not 0 */
+    uint64_t leased;     /* pairs that are left out because they have a lease */
+    uint64_t flagged;    /* pairs of Consul whose flags are not 0 */
+    uint64_t namespaced; /* pairs of Consul Enterprise outside the default namespace or partition */
 
     /* Reasons to doubt a file (pair_json.h). Their `file` is NULL if there is none. */
     struct pair_origin truncated;     /* the first line of an export whose last line is missing */

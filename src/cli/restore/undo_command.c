@@ -269,6 +269,7 @@ int command_undo(const struct cli_arguments *arguments)
     if (archive_config_cluster_id(arguments, &chosen_id, &problem) != OK) {
         return cli_misuse(arguments, problem.text);
     }
+    cli_warn_of_open_prefix(u.job.prefix, CLI_SELECTS_LONGER_NAMES);
     enum cli_exit code = find_revisions(&u, chosen_id != 0);
     if (code != CLI_OK) {
         return code;

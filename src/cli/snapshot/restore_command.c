@@ -5,6 +5,7 @@
  * (restore_keys.h). --plan checks everything and says what would happen.
  */
 #include "cli/commands.h"
+#include "cli/keys/key_range.h"
 #include "cli/options.h"
 #include "cli/restore/restore_keys.h"
 #include "cli/restore/restore_node.h"
@@ -118,5 +119,7 @@ int command_snapshot_restore(const struct cli_arguments *arguments)
                           "--file and --bump-revision cannot be combined with --prefix, which changes a running "
                           "cluster");
     }
-    return (int)restore_keys(arguments, path, view_of_text(arguments->words[prefix_at]), options->exact);
+    struct view prefix = view_of_text(arguments->words[prefix_at]);
+    cli_warn_of_open_prefix(prefix, CLI_SELECTS_LONGER_NAMES);
+    return (int)restore_keys(arguments, path, prefix, options->exact);
 }

@@ -120,5 +120,66 @@ static void mistakes_name_their_line(void)
     expect(A_1 "\n<<<<<<< HEAD", "f:2: found \"<\"; expected a pair");
 }
 
+static void consul_enterprise(void)
+{
+#define CONSUL(key, more) "{\"key\":\"" key "\",\"flags\":0,\"value\":\"MQ==\"," more "}"
+    expect("[" CONSUL("p/a", "\"namespace\":\"x\"") ",\n" CONSUL("p/b", "\"partition\":\"y\"") "]", "1 p/a=1;2 p/b=1;");
+    expect("[" CONSUL("p/a", "\"namespace\":\"default\"") ",\n" CONSUL("p/a", "\"namespace\":\"x\"") "]",
+           "f:2: the key \"p/a\" is also in f:1; Consul's namespaces");
+    expect(CONSUL("p/a", "\"partition\":1"), "f:1: expected \"partition\" only as consul");
+    expect("{\"key\":\"p/a\",\"value\":\"MQ==\",\"namespace\":\"x\"}", "f:1: expected \"namespace\" only as consul");
+}
+
+static void expect_repeated(const char *first, const char *piece, const char *last, const char *expected)
+{
+    struct buffer text = {0};
+    buffer_printf(&text, "%s", first);
+    for (size_t i = 0; i < 3000; i++) {
+        buffer_printf(&text, "%s", piece);
+    }
+    buffer_printf(&text, "%s", last);
+    expect_bytes(view_of(text.data, text.size), expected);
+    buffer_free(&text);
+}
+
+static void a_large_foreign_document_is_not_parsed(void)
+{
+    static const char too_many[] = "f:1: this JSON value has more than 1024 fields or elements";
+    expect_repeated("{\"items\":[", "{\"a\":1},", "1]}", too_many);
+    expect_repeated("[{\"items\":[", "1,", "1]}]", too_many);
+    expect_repeated("{\"count\":1,\"items\":", "[", "", too_many);
+    expect_repeated("{\"key\":\"p/a\",\"value\":\"1\"\n", B_2 "\n", "", "f:2: '}' expected near '{'");
+    expect_repeated("{\"key\":\"p/a\",\"value\":\"1\",\"version\":\"", "\\\",[{", "\\\\\"}", "1 p/a=1;");
+    expect("SQLite format 3", "f:1: this is an SQLite database");
+}
+
+static void expect_every_start_to_pass(struct view text)
+{
+    struct problem problem;
+    for (size_t size = 0; size <= text.size; size++) {
+        enum err error =
+            pair_json_check_start(view_of_text("p/"), "f", view_of(text.data, size), view_of_text(""), &problem);
+        CU_ASSERT_EQUAL(error, OK);
+    }
+}
+
+static void a_cut_is_no_mistake_in_the_start(void)
+{
+#define LONG "0123456789 0123456789 0123456789 0123456789 0123456789 0123456789 0123456789 "
+    static const char text[] =
+        "{\"key\":\"p/a\",\"value\":\"" LONG "\\ud83d\\ude00 \u00fc\"}\n\ufeff[" B_2 ",\n" B_2 "]\n"
+        "{\"header\":{\"revision\":12},\"kvs\":[{\"key\":\"cC9h\",\"value\":\"MQ==\"}],\"more\":false,\"count\":1}";
+    static const uint_least16_t wide[] = u"\ufeff{\"key\":\"p/a\",\"value\":\"" LONG "\U0001f600\"}\n" B_2;
+    expect_every_start_to_pass(view_of_text(text));
+    expect_every_start_to_pass(view_of(wide, sizeof(wide) - sizeof(wide[0])));
+
+    struct problem problem;
+    enum err error = pair_json_check_start(view_of_text("p/"), "f", view_of_text(A_1 "\n{\"level\":\"info\"}" LONG),
+                                           view_of_text(""), &problem);
+    CU_ASSERT_EQUAL_FATAL(error, ERR_INVALID);
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "f:2: unknown field"));
+}
+
 SUITE("pairs as JSON", TEST(lines_as_editors_save_them), TEST(utf16_in_both_orders), TEST(output_of_other_programs),
-      TEST(incomplete_answers_are_refused), TEST(mistakes_name_their_line))
+      TEST(incomplete_answers_are_refused), TEST(mistakes_name_their_line), TEST(consul_enterprise),
+      TEST(a_large_foreign_document_is_not_parsed), TEST(a_cut_is_no_mistake_in_the_start))
