@@ -80,7 +80,12 @@ struct query {
     int64_t min_create_revision, max_create_revision;
     enum sort_order sort_order; /* from the network: may be any number */
     enum sort_target sort_target;
-    bool keys_only;
+    union {
+        bool keys_only;
+        /* lease ttl: answer with the seconds after which the keys are gone, not with the whole seconds that are left.
+         * Holdfast 0.4 ignores it. */
+        bool until_gone;
+    };
     union {
         bool count_only;
         bool names_groups;     /* lease ttl: after the lease, the answer lists the groups that may have keys of it */

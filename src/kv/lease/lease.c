@@ -369,6 +369,12 @@ static int64_t seconds_left(uint64_t deadline_us, uint64_t now_us)
     return deadline_us > now_us ? (int64_t)((deadline_us - now_us - 1) / SECOND_US) : 0;
 }
 
+/* Rounds up, and allows for the expiry, which the leader proposes only after the deadline. */
+static int64_t seconds_until_gone(uint64_t deadline_us, uint64_t now_us)
+{
+    return seconds_left(MAX(deadline_us, now_us) + LEASE_SHARING_EXPIRY_US, now_us) + 1;
+}
+
 void lease_answer_renewals(const struct kv *kv, const struct query *q, struct result *result)
 {
     struct reader ids = {.data = q->body.data, .size = q->body.size};
@@ -416,7 +422,8 @@ void lease_time_to_live(const struct kv *kv, const struct query *q, struct resul
     }
     uint64_t now_us = MAX(MAX(q->cluster_time_us, q->renewed_us), kv->cluster_time_us);
     uint64_t renewed_us = MAX(q->renewed_us, MIN(kv->leases.takeover_us, now_us));
-    info.ttl_s = seconds_left(lease_table_deadline_us(&kv->leases, lease, renewed_us), now_us);
+    uint64_t deadline_us = lease_table_deadline_us(&kv->leases, lease, renewed_us);
+    info.ttl_s = q->until_gone ? seconds_until_gone(deadline_us, now_us) : seconds_left(deadline_us, now_us);
     info.granted_ttl_s = lease->ttl_s;
     result_add_lease(result, &info);
     if (q->names_groups) {

@@ -16,6 +16,8 @@
 #define GROUP_STRIDE UINT64_C(0x9e3779b1)
 #define TRY_STRIDE   UINT64_C(0x85ebca6b)
 
+_Static_assert(STEP_MIN_US + LEASE_SHARING_EXPIRY_US <= SECOND_US, "a key with a short TTL is at most a second late");
+
 static uint64_t step_us(uint64_t ttl_us)
 {
     uint64_t step = STEP_MIN_US;

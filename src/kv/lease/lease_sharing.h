@@ -13,6 +13,9 @@
 
 #include "lease_table.h"
 
+/* What the smallest step leaves of the allowed second, for the leader to notice a deadline and commit the expiry. */
+#define LEASE_SHARING_EXPIRY_US UINT64_C(475000)
+
 struct lease_share {
     int64_t id; /* 0: all ids that were tried belong to other leases */
     uint64_t deadline_us;

@@ -99,8 +99,7 @@ static void read_reply(struct client_actor *a, struct client_call *call, const s
         carrier->read->revision = result->revision;
         result_add(carrier->read, kv, false);
         bool needs_no_leader = r->serializable || r->max_staleness_ms > 0;
-        call_query(a, call,
-                   &(struct query){.kind = QUERY_LEASE_TTL, .lease = kv->lease, .serializable = needs_no_leader});
+        key_write_ask_time(a, call, kv->lease, needs_no_leader);
     }
 }
 

@@ -20,6 +20,14 @@ struct command key_write_grant(const struct client_actor *a, struct view key, in
         .op = COMMAND_LEASE_GRANT, .flags = COMMAND_FORM_0_4, .group = group_of(a, key), .ttl_s = ttl_s};
 }
 
+void key_write_ask_time(struct client_actor *a, struct client_call *call, int64_t lease, bool serializable)
+{
+    ASSERT(shared_lease_has_id(lease));
+    const struct query query = {
+        .kind = QUERY_LEASE_TTL, .lease = lease, .until_gone = true, .serializable = serializable};
+    call_query(a, call, &query);
+}
+
 int64_t key_write_left_s(const struct result *result)
 {
     ASSERT(result->lease_count > 0);
@@ -103,7 +111,7 @@ bool key_write_reply(struct client_actor *a, struct client_call *call, struct ke
             return true;
         }
         w->step = WRITE_ASKS_TIME;
-        call_query(a, call, &(struct query){.kind = QUERY_LEASE_TTL, .lease = w->outcome.pair.lease});
+        key_write_ask_time(a, call, w->outcome.pair.lease, false);
         return false;
     case WRITE_ASKS_TIME:
         w->left_s = key_write_left_s(result);

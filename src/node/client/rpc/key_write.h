@@ -48,7 +48,9 @@ MUST_USE enum err key_write_refused(struct client_actor *a, struct client_call *
 
 /* The grant of a shared lease for this key. */
 struct command key_write_grant(const struct client_actor *a, struct view key, int64_t ttl_s);
-/* The whole seconds that are left, in the answer to a QUERY_LEASE_TTL. A lease that has just ended has 0. */
+/* Begins a step that asks when the keys of this shared lease will be gone. */
+void key_write_ask_time(struct client_actor *a, struct client_call *call, int64_t lease, bool serializable);
+/* The seconds until then, from the reply to that step. A lease that has just ended has 0. */
 int64_t key_write_left_s(const struct result *result);
 
 #endif
