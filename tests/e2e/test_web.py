@@ -432,6 +432,22 @@ class PlainHttp(HttpTest):
         self.assertEqual(curl(*h2, f"http://{address}/kv/names"), b"200")
         self.assertEqual(curl(*h2, "-H", "Accept-Language: en", f"http://{address}/kv/names"), b"421")
 
+    def test_runtimes_are_not_browsers_and_a_page_cannot_pose_as_one(self):
+        def status(headers):
+            return ask(self.addresses()[0], "GET", "/version", None, {"Host": "alias.example", **headers}).status
+
+        node = {"User-Agent": "node", "Accept-Language": "*", "Accept-Encoding": "gzip, deflate", "Sec-Fetch-Mode": "cors"}
+        deno = {"User-Agent": "Deno/2.9.6", "Accept-Language": "*", "Accept-Encoding": "gzip,br"}
+        bun = {"User-Agent": "Bun/1.5.0", "Accept-Encoding": "gzip, deflate, br, zstd"}
+        powershell = {"User-Agent": "Mozilla/5.0 (Windows NT 10.0; Microsoft Windows 10.0.19045; en-US) PowerShell/7.4.6"}
+        for runtime in node, deno, bun, powershell:
+            self.assertEqual(status(runtime), 200, runtime)
+            # A page in Firefox chooses these two fields, and the browser adds the others.
+            chosen = {"User-Agent": runtime["User-Agent"], "Accept-Language": "*"}
+            for added in ({"Accept-Encoding": "gzip, deflate"}, {"Accept-Encoding": "identity"},
+                          {"Accept-Encoding": "gzip, br", "Sec-Fetch-Mode": "cors", "Sec-Fetch-Site": "same-origin"}):
+                self.assertEqual(status({**chosen, **added}), 421, (chosen, added))
+
 
 class Health(HttpTest):
     def test_checks(self):

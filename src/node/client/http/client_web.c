@@ -43,23 +43,6 @@ static bool is_grpc(const struct web_request *request)
            (web_method_is(request, "POST") && method_find(request->target.path, &known) != NULL);
 }
 
-/*
- * Did a browser send this request? A page cannot hide two signs: browsers always send Accept-Language, which a page can
- * change but not remove, and most send their User-Agent. Sec-Fetch-* is sent only to trustworthy addresses, and a page
- * can omit Referer. These fields are checked too, because other programs do not send them.
- */
-static bool shows_a_browser(const struct http_fields *fields)
-{
-    static const char *const names[] = {"accept-language", "origin", "referer", "sec-fetch-site", "sec-fetch-mode"};
-    struct view agent = http_fields_get(fields, "user-agent");
-    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
-        if (http_fields_has(fields, names[i])) {
-            return true;
-        }
-    }
-    return web_path_take(&agent, "Mozilla/");
-}
-
 /* Why a request from this page is refused. NULL: it is allowed. */
 static const char *refusal_of_page(const struct client_actor *a, const struct web_request *request, struct view origin)
 {
@@ -99,7 +82,7 @@ static bool is_turned_away(const struct client_actor *a, const struct web_reques
         web_answer_request(request, &answer);
         return true;
     }
-    if (!web_host_allowed(&a->config, host) && shows_a_browser(request->fields)) {
+    if (!web_host_allowed(&a->config, host) && web_is_from_browser(request->fields)) {
         answer = web_text(421, "421 browsers may not use this host name: see web.hosts in the node's configuration\n");
         web_answer_request(request, &answer);
         return true;

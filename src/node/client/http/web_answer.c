@@ -34,6 +34,38 @@ bool web_is_from_console(const struct client_connection *c, const struct http2_s
     return web_origin_is_console(&a->config, &a->state.configuration, origin, web_host_of(c, s), secure);
 }
 
+/* Windows PowerShell and PowerShell 7 also begin their User-Agent with "Mozilla/". */
+static bool has_browser_agent(const struct http_fields *fields)
+{
+    static const char powershell[] = "PowerShell/";
+    struct view agent = http_fields_get(fields, "user-agent");
+    return web_path_take(&agent, "Mozilla/") && memmem(agent.data, agent.size, powershell, strlen(powershell)) == NULL;
+}
+
+/*
+ * Runtimes that implement fetch() send Accept-Language, as the standard demands. Their User-Agent proves nothing,
+ * because some browsers let a page set it. So they are recognized by fields that no page can set or remove:
+ *  - Node.js (undici) sends Sec-Fetch-Mode alone. A browser adds Sec-Fetch-Site, or Origin in a preflight.
+ *  - Deno accepts only gzip and Brotli. A browser lists deflate or identity.
+ */
+static bool has_runtime_fields(const struct http_fields *fields)
+{
+    struct view encodings = http_fields_get(fields, "accept-encoding");
+    return http_fields_has(fields, "sec-fetch-mode") || view_equal(encodings, view_of_text("gzip,br")) ||
+           view_equal(encodings, view_of_text("gzip, br"));
+}
+
+/* A page can omit Origin and Referer, and Sec-Fetch-* is not sent over plain HTTP to another host. What remains is
+ * Accept-Language, which a page can change but not remove. */
+bool web_is_from_browser(const struct http_fields *fields)
+{
+    if (http_fields_has(fields, "origin") || http_fields_has(fields, "referer") ||
+        http_fields_has(fields, "sec-fetch-site") || has_browser_agent(fields)) {
+        return true;
+    }
+    return http_fields_has(fields, "accept-language") && !has_runtime_fields(fields);
+}
+
 /* ---- answers -------------------------------------------------------------------------------------- */
 
 /* Add the headers of every answer: the browser must not guess the content type, and a page that is allowed to may read
@@ -44,8 +76,8 @@ static void add_common(const struct client_connection *c, const struct http2_str
     web_add_header(answer, "x-content-type-options", view_of_text("nosniff"));
     if (answer->status == 401) {
         /* A browser is not offered Basic, because it would remember the password and send it with the requests of any
-         * page. */
-        bool browser = http_fields_get(fields_of(c, s), "accept-language").size > 0;
+         * page. Without Accept-Language it is a tool that imitates one, and that may wait for the offer. */
+        bool browser = web_is_from_browser(fields_of(c, s)) && http_fields_has(fields_of(c, s), "accept-language");
         web_add_header(answer, "www-authenticate", view_of_text(browser ? "Bearer" : "Basic realm=\"holdfast\""));
     }
     if (answer->status == 429) {

@@ -50,6 +50,8 @@ static inline bool web_method_is(const struct web_request *request, const char *
 struct view web_host_of(const struct client_connection *c, const struct http2_stream *s);
 /* Does the current request, which has this Origin, come from the web console of this cluster? */
 bool web_is_from_console(const struct client_connection *c, const struct http2_stream *s, struct view origin);
+/* Might a browser have sent these fields? No web page can make this false. */
+bool web_is_from_browser(const struct http_fields *fields);
 
 /* Answer a request that has no call. */
 void web_answer_request(const struct web_request *request, const struct web_answer *answer);
