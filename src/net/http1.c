@@ -198,6 +198,7 @@ static int on_headers_complete(http1_parser *parser)
         .target = view_of(h->target.data, h->target.size),
         .fields = &h->fields,
         .body_size = body_size(parser),
+        .is_1_0 = parser->http_minor == 0,
     };
     http1_strict_body(&h->strict, request.body_size);
     h->callbacks->request(h->context, &request);

@@ -33,6 +33,7 @@ struct http1_request {
     struct view target; /* path and query as the client sent them */
     const struct http_fields *fields;
     uint64_t body_size; /* 0: no body; HTTP1_LENGTH_UNKNOWN: it is sent in chunks */
+    bool is_1_0;        /* the client speaks HTTP/1.0 */
 };
 
 /*

@@ -55,6 +55,7 @@ void call_check(const struct client_call *call)
         ASSERT(call->cursor == NULL);
         ASSERT(!deadline_is_set(&call->deadline));
         ASSERT(!deadline_is_set(&call->timer));
+        ASSERT(!deadline_is_set(&call->keepalive));
         ASSERT(!call->drain_wanted);
         ASSERT(call->stream_number == 0);
         ASSERT(call->watchers == 0);

@@ -176,6 +176,7 @@ struct client_call {
     /* Time */
     struct deadline deadline;
     struct deadline timer;
+    struct deadline keepalive; /* the transport's timer */
     uint64_t client_until_us;  /* the client's deadline; UINT64_MAX: none */
     uint64_t message_until_us; /* for the rest of a message, if the call is long-lived; UINT64_MAX: none */
     uint64_t started_us;

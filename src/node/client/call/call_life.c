@@ -13,6 +13,7 @@
 
 static void call_expired(void *self, struct deadline *d);
 static void call_timer_expired(void *self, struct deadline *d);
+static void call_keepalive_expired(void *self, struct deadline *d);
 
 /* ---- the list of long-lived calls ------------------------------------------------------------ */
 
@@ -56,6 +57,7 @@ struct client_call *call_create(struct client_actor *a)
                                  .message_until_us = UINT64_MAX};
     call->deadline.expired = call_expired;
     call->timer.expired = call_timer_expired;
+    call->keepalive.expired = call_keepalive_expired;
     a->call_count++;
     return call;
 }
@@ -93,6 +95,7 @@ static void end_with(struct client_actor *a, struct client_call *call, uint8_t c
     call_drop_read(call);
     deadlines_clear(&a->deadlines, &call->deadline);
     deadlines_clear(&a->deadlines, &call->timer);
+    deadlines_clear(&a->deadlines, &call->keepalive);
     if (call->stream_number != 0) {
         (void)id_map_take(&a->numbers, call->stream_number);
     }
@@ -257,6 +260,23 @@ static void call_timer_expired(void *self, struct deadline *d)
     struct client_actor *a = self;
     struct client_call *call = CONTAINER_OF(d, struct client_call, timer);
     call->ops->timer(a, call);
+}
+
+void call_keep_alive(struct client_actor *a, struct client_call *call)
+{
+    ASSERT(!call_has_ended(call));
+    ASSERT(call->transport->keepalive != NULL);
+    deadlines_set(&a->deadlines, &call->keepalive, a->now_us + CALL_KEEPALIVE_US);
+}
+
+static void call_keepalive_expired(void *self, struct deadline *d)
+{
+    struct client_actor *a = self;
+    struct client_call *call = CONTAINER_OF(d, struct client_call, keepalive);
+    call_keep_alive(a, call);
+    if (call_queued_bytes(call) == 0) {
+        call->transport->keepalive(call);
+    }
 }
 
 uint64_t call_stream_number(struct client_actor *a, struct client_call *call)

@@ -40,11 +40,19 @@ struct call_transport {
     void (*want_drained)(struct client_actor *a, struct client_call *call, uint64_t mark);
     /* call->paused has ended: let the client send again. NULL: only credits limit the messages that wait. */
     void (*resume)(struct client_call *call);
+    /* For call_keep_alive: send something that the client ignores. Must not end the call. */
+    void (*keepalive)(struct client_call *call);
     /* The call is about to be freed: free call->carrier. NULL: there is none. */
     void (*release)(struct client_call *call);
     /* The client ends the call at its deadline by itself. */
     bool client_keeps_deadline;
 };
+
+#define CALL_KEEPALIVE_US UINT64_C(15000000)
+
+/* Call transport->keepalive every CALL_KEEPALIVE_US from now until the call ends, unless output is still queued. Then
+ * proxies keep a quiet stream open, and a dead connection is noticed. Calling this again restarts the interval. */
+void call_keep_alive(struct client_actor *a, struct client_call *call);
 
 /* ---- what a transport calls ------------------------------------------------------------------ */
 

@@ -24,9 +24,7 @@
 
 #include <stdio.h>
 
-/* An idle stream gets a comment line this often, so that proxies keep it open and a dead connection is noticed. */
-#define KEEPALIVE_US UINT64_C(15000000)
-#define NUMBER_MAX   24
+#define NUMBER_MAX 24
 
 struct events_carrier {
     struct web_carrier base;
@@ -165,7 +163,7 @@ static void stream_begin(struct client_actor *a, struct client_call *call, const
     }
     json_write_raw(&carrier->text, "\n");
     (void)send_text(call);
-    call_set_timer(a, call, a->now_us + KEEPALIVE_US);
+    call_keep_alive(a, call);
 }
 
 /* The server has ended the watch: tell the client why, and end the stream. */
@@ -201,7 +199,7 @@ static void stream_watch(struct client_actor *a, struct client_call *call, const
     case WATCH_RESPONSE_EVENTS:
         write_events(m->batch, response, &carrier->text);
         call_watch_sent(a, call, &carrier->watches, response, send_text(call));
-        call_set_timer(a, call, a->now_us + KEEPALIVE_US);
+        call_keep_alive(a, call);
         break;
     case WATCH_RESPONSE_REFUSED:
         answer_error(a, call, 503, (struct rpc_error){GRPC_UNAVAILABLE, response->cancel_reason});
@@ -216,13 +214,10 @@ static void stream_watch(struct client_actor *a, struct client_call *call, const
     }
 }
 
-static void stream_timer(struct client_actor *a, struct client_call *call)
+static void stream_keepalive(struct client_call *call)
 {
-    struct events_carrier *carrier = carrier_of(call);
-    if (carrier->begun && call_queued_bytes(call) == 0) {
-        web_write(call, view_of_text(": still here\n\n"));
-    }
-    call_set_timer(a, call, a->now_us + KEEPALIVE_US);
+    ASSERT(carrier_of(call)->begun);
+    web_write(call, view_of_text(": still here\n\n"));
 }
 
 static void stream_finish(struct client_actor *a, struct client_call *call)
@@ -253,12 +248,12 @@ static const struct call_ops stream_ops = {
     .rights_changed = events_rights_changed,
     .watch = stream_watch,
     .drained = events_drained,
-    .timer = stream_timer,
 };
 static const struct call_transport stream_transport = {
     .finish = stream_finish,
     .fail = stream_fail,
     .want_drained = web_want_drained,
+    .keepalive = stream_keepalive,
     .release = events_release,
 };
 

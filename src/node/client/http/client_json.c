@@ -176,6 +176,16 @@ static void json_fail(struct client_actor *a, struct client_call *call, struct r
     web_answer_call(a, call, &answer);
 }
 
+/* The space becomes the start of the next line. An empty line would break clients that parse each line as JSON. */
+static void json_keepalive(struct client_call *call)
+{
+    const struct json_carrier *carrier = call->carrier;
+    ASSERT(is_stream(call));
+    if (carrier->begun) {
+        web_write(call, view_of_text(" "));
+    }
+}
+
 static void carrier_free(struct json_carrier *carrier)
 {
     json_stream_free(&carrier->stream);
@@ -200,6 +210,7 @@ static const struct call_transport json_transport = {
     .finish = json_finish,
     .fail = json_fail,
     .want_drained = web_want_drained,
+    .keepalive = json_keepalive,
     .release = json_release,
 };
 
@@ -456,10 +467,14 @@ static void start(struct client_actor *a, const struct web_request *request, con
     carrier->stream.size_max = carrier->body_bytes_max;
     carrier->base.data = method->client_streams ? stream_data : unary_data;
     carrier->base.ended = method->client_streams ? stream_ended : unary_ended;
-    if (web_admit(a, request, &what, &carrier->base, &error) == NULL) {
+    struct client_call *call = web_admit(a, request, &what, &carrier->base, &error);
+    if (call == NULL) {
         carrier_free(carrier);
         refuse(request, method->server_streams, error);
         return;
+    }
+    if (method->server_streams && web_is_proxied(request)) { /* a direct client gets exactly what etcd sends */
+        call_keep_alive(a, call);
     }
     if (method->client_streams && request->stream == NULL) {
         http1_body_is_stream(request->connection->http1);

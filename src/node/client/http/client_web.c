@@ -131,6 +131,7 @@ static void on_http1_request(void *context, const struct http1_request *in)
         .fields = in->fields,
         .content_type = http_fields_get(in->fields, "content-type"),
         .body_size = in->body_size,
+        .is_http_1_0 = in->is_1_0,
     };
     take_request(client_actor_of(c), &request, http_fields_get(in->fields, "host"));
 }

@@ -66,6 +66,18 @@ bool web_is_from_browser(const struct http_fields *fields)
     return http_fields_has(fields, "accept-language") && !has_runtime_fields(fields);
 }
 
+/* With nothing but proxy_pass, nginx adds no field, but it speaks HTTP/1.0. */
+bool web_is_proxied(const struct web_request *request)
+{
+    static const char *const names[] = {"x-forwarded-proto", "x-forwarded-for", "x-forwarded-host", "forwarded", "via"};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        if (http_fields_has(request->fields, names[i])) {
+            return true;
+        }
+    }
+    return request->is_http_1_0;
+}
+
 /* ---- answers -------------------------------------------------------------------------------------- */
 
 /* Add the headers of every answer: the browser must not guess the content type, and a page that is allowed to may read
@@ -187,6 +199,10 @@ void web_begin(struct client_call *call, const struct web_answer *given)
 {
     struct client_connection *c = call->connection;
     struct web_answer answer = *given;
+    if (!call_is_in_parts(call)) {
+        /* It is a stream, which nginx would hold back until a buffer is full. */
+        web_add_header(&answer, "x-accel-buffering", view_of_text("no"));
+    }
     add_common(c, call->stream, &answer);
     if (call->stream != NULL) {
         stream_header(call->stream, &answer, false);

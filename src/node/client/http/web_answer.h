@@ -30,6 +30,7 @@ struct web_request {
     const struct http_fields *fields; /* may be NULL */
     struct view content_type;
     uint64_t body_size; /* HTTP1_LENGTH_UNKNOWN: unknown */
+    bool is_http_1_0;
 };
 
 /* First member of every carrier. */
@@ -52,6 +53,8 @@ struct view web_host_of(const struct client_connection *c, const struct http2_st
 bool web_is_from_console(const struct client_connection *c, const struct http2_stream *s, struct view origin);
 /* Might a browser have sent these fields? No web page can make this false. */
 bool web_is_from_browser(const struct http_fields *fields);
+/* Does the request seem to come through a reverse proxy? Any client can claim that, so it must not grant access. */
+bool web_is_proxied(const struct web_request *request);
 
 /* Answer a request that has no call. */
 void web_answer_request(const struct web_request *request, const struct web_answer *answer);

@@ -53,9 +53,9 @@ static void send_response(struct door *d, struct watch_response response)
     ACTOR_SEND(d->f.client, m);
 }
 
-#define HEADER                                                                                  \
-    "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\ncache-control: no-store\r\n" NOSNIFF \
-    "Transfer-Encoding: chunked\r\n\r\n"
+#define HEADER                                                                          \
+    "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\ncache-control: no-store\r\n" \
+    "x-accel-buffering: no\r\n" NOSNIFF "Transfer-Encoding: chunked\r\n\r\n"
 
 /* Expect one HTTP chunk with this content. */
 static void expect_chunk(int fd, const char *content)

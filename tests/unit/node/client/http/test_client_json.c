@@ -153,7 +153,8 @@ static void a_stream_ends_with_its_client(void)
         (struct watch_response){.stream = stream, .kind = WATCH_RESPONSE_CREATED, .revision = 7};
     ACTOR_SEND(f.client, m);
     expect_text(fd, "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
-                    "grpc-metadata-content-type: application/grpc\r\n" NOSNIFF "Transfer-Encoding: chunked\r\n\r\n"
+                    "grpc-metadata-content-type: application/grpc\r\nx-accel-buffering: no\r\n" NOSNIFF
+                    "Transfer-Encoding: chunked\r\n\r\n"
                     "6a\r\n{\"result\":{\"header\":{\"cluster_id\":\"10\",\"member_id\":\"20\","
                     "\"revision\":\"7\",\"raft_term\":\"30\"},\"created\":true}}\n\r\n");
     close(fd);
