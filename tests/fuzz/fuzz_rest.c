@@ -28,7 +28,7 @@ static void look_at_link(const struct rest_request *r)
     rest_page_set_last(&page, view_of(r->after.data, r->after.size));
     ASSERT(!rest_page_next_key(r, &page, &from) ||
            view_compare(view_of(from.data, from.size), view_of(r->after.data, r->after.size)) > 0);
-    rest_page_link(r, &page, 7, &link);
+    rest_page_link(r, &page, 7, false, &link);
     const uint8_t *end = memchr(link.data, '>', link.size);
     struct web_target parts = web_target_split(view_of(link.data + 1, (size_t)(end - link.data) - 1));
     ASSERT(web_path_take(&parts.path, "/kv/"));

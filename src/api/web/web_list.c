@@ -98,7 +98,8 @@ static void add_number(struct buffer *out, const char *before, int64_t number)
     }
 }
 
-void rest_page_link(const struct rest_request *r, const struct rest_page *page, int64_t revision, struct buffer *out)
+void rest_page_link(const struct rest_request *r, const struct rest_page *page, int64_t revision, bool relative,
+                    struct buffer *out)
 {
     struct view prefix = view_of(r->key.data, r->prefix_size);
     size_t begin = out->size;
@@ -110,6 +111,8 @@ void rest_page_link(const struct rest_request *r, const struct rest_page *page, 
     bool has_dots = prefix.size > 0 && (prefix.data[0] == '.' || memmem(prefix.data, prefix.size, "/.", 2) != NULL);
     json_write_raw(out, "</kv/");
     web_percent_encode(prefix, !has_dots, out);
+    size_t omitted = relative ? out->size - begin - strlen("<") : 0; /* the next request still has the path */
+    out->size -= omitted;
     json_write_raw(out, r->keys_only ? "?prefix&keys" : "?prefix");
     json_write_raw(out, r->serializable ? "&serializable" : "");
     add_number(out, "&max_staleness_ms=", r->max_staleness_ms);
@@ -122,7 +125,7 @@ void rest_page_link(const struct rest_request *r, const struct rest_page *page, 
     json_write_raw(out, "&after=");
     web_percent_encode(view_in(&page->last), true, out);
     json_write_raw(out, ">; rel=\"next\"");
-    if (out->size - begin > REST_LINK_MAX) {
+    if (out->size - begin + omitted > REST_LINK_MAX) {
         out->size = begin;
     }
 }

@@ -32,7 +32,9 @@ void rest_level_take(const struct rest_request *r, const struct result *result, 
 /* Closes the JSON array. */
 void rest_level_end(struct rest_page *page);
 
-/* Appends the value of the field Link that names the page after this one. Nothing, if it would be too long. */
-void rest_page_link(const struct rest_request *r, const struct rest_page *page, int64_t revision, struct buffer *out);
+/* Appends the value of the field Link that names the page after this one. Nothing, if it would be too long.
+ * relative: omit the path, so that the client keeps the one that it used, with a proxy's prefix. */
+void rest_page_link(const struct rest_request *r, const struct rest_page *page, int64_t revision, bool relative,
+                    struct buffer *out);
 
 #endif

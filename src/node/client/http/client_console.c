@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_console.c: the files of the web console under /ui/, and /openapi.json. They need no log-in. A request is a
- * call without a step, so that answers which a client does not read count against the limits.
+ * client_console.c: the files of the web console under /ui/, the redirects to it, and /openapi.json. They need no
+ * log-in. A request is a call without a step, so that answers which a client does not read count against the limits.
  */
 #include "client_web.h"
 
@@ -61,11 +61,19 @@ bool handle_openapi_request(struct client_actor *a, const struct web_request *re
     return true;
 }
 
+/* Has someone opened the node's bare address in a browser? For other clients, such as probes, "/" does not exist. */
+static bool is_visit_to_root(const struct web_request *request)
+{
+    struct view accept = http_fields_get(request->fields, "accept");
+    return view_equal(request->target.path, view_of_text("/")) && web_path_take(&accept, "text/html") &&
+           web_is_from_browser(request->fields);
+}
+
 bool handle_console_request(struct client_actor *a, const struct web_request *request)
 {
     struct view name = request->target.path;
-    bool without_slash = view_equal(name, view_of_text("/ui"));
-    if (!without_slash && !web_path_take(&name, "/ui/")) {
+    bool redirects = view_equal(name, view_of_text("/ui")) || is_visit_to_root(request);
+    if (!redirects && !web_path_take(&name, "/ui/")) {
         return false;
     }
     struct web_answer answer;
@@ -73,9 +81,9 @@ bool handle_console_request(struct client_actor *a, const struct web_request *re
         answer = web_text(404, "404 the console is turned off: see web.console in the node's configuration\n");
     } else if (!web_method_is(request, "GET") && !web_method_is(request, "HEAD")) {
         answer = web_not_allowed("GET");
-    } else if (without_slash) {
+    } else if (redirects) {
         answer = web_text(302, "302 the console is at /ui/\n");
-        web_add_header(&answer, "location", view_of_text("/ui/"));
+        web_add_header(&answer, "location", view_of_text("ui/")); /* relative, to keep a proxy's path prefix */
     } else {
         send_file(a, request, name);
         return true;

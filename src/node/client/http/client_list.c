@@ -25,7 +25,8 @@ enum list_step { LIST_READS, LIST_FINDS_LAST, LIST_READS_AGAIN, LIST_READS_LEVEL
 struct list_carrier {
     struct web_carrier base;
     struct rest_request request;
-    bool head; /* a HEAD request: the answer has no body */
+    bool head;    /* a HEAD request: the answer has no body */
+    bool proxied; /* the client may have used another path than the node sees */
     enum list_step step;
     struct rest_page page;
     struct buffer from;     /* the first key of the next read */
@@ -61,7 +62,7 @@ static void read_from(struct client_actor *a, struct client_call *call, enum lis
 static void add_next_page(const struct list_carrier *c, struct web_answer *answer, struct buffer *link)
 {
     web_add_header(answer, "x-holdfast-more", view_of_text("true"));
-    rest_page_link(&c->request, &c->page, revision_of(c), link);
+    rest_page_link(&c->request, &c->page, revision_of(c), c->proxied, link);
     if (link->size > 0) {
         web_add_header(answer, "link", view_of(link->data, link->size));
     }
@@ -239,6 +240,7 @@ void list_start(struct client_actor *a, const struct web_request *request, struc
     struct rpc_error error;
     c->request = *parsed;
     c->head = web_method_is(request, "HEAD");
+    c->proxied = web_is_proxied(request);
     struct client_call *call = web_admit(a, request, &what, &c->base, &error);
     if (call == NULL) {
         rest_refuse(request, web_status_of_error(error), error.text);
