@@ -60,6 +60,7 @@ static void write_page(const struct web_console_request *request, struct view pa
     size_t before = (size_t)(mark - page.data);
     buffer_append(out, page.data, before);
     append(out, request->read_only ? "read-only" : "read-write");
+    append(out, request->http_only ? " http-only" : "");
     for (size_t i = 0; i < request->members->count; i++) {
         const char *address = request->members->members[i].client;
         if (port_of(address) != NULL) {

@@ -28,6 +28,7 @@ struct web_console_request {
     struct view accept_encoding, if_none_match; /* fields of the request; empty: absent */
     const struct configuration *members;        /* the page may connect to their client addresses */
     bool read_only;
+    bool http_only; /* the page goes through a proxy that speaks HTTP/1 to the node, so its address is not for gRPC */
 };
 
 /* The answer to a GET: 200, 304 or 404. It points into `policy` and `body`, which must be empty; the caller frees

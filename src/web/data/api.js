@@ -3,12 +3,13 @@
 // In its answers, 64-bit numbers are strings, and zeros are left out.
 
 import {within} from "../lib/time.js";
-import {firstOrigins} from "./page.js";
+import {firstOrigins, homeOrigin} from "./page.js";
 
 /** Codes of gRPC, and one for a node that does not answer. */
 export const Code = {NO_ANSWER: -1, UNKNOWN: 2, NOT_FOUND: 5, DENIED: 7, OUT_OF_RANGE: 11, UNAVAILABLE: 14, UNAUTHENTICATED: 16};
 
 const CALL_MS = 30000;
+const PROXY_FAILURES = [502, 503, 504];
 const NEEDS_LOGIN = /user name is empty|invalid auth token|revision of auth store is old/;
 
 export class ApiError extends Error {
@@ -30,7 +31,7 @@ export const hasCode = (error, ...codes) => error instanceof ApiError && codes.i
 
 export const connection = {
     /** The node that gets calls. */
-    origin: location.origin,
+    origin: homeOrigin,
     /** The nodes to try if it fails. */
     others: firstOrigins,
     /** Ends when `origin` changes. */
@@ -70,6 +71,20 @@ function refusal(text, current) {
 }
 
 /**
+ * A node's errors are JSON or plain text. A proxy answers with a page of its own, also if no node has answered it.
+ * @param {Response} response
+ * @param {() => boolean} isCurrent  see `refusal`
+ */
+async function failureOf(response, isCurrent) {
+    const type = response.headers.get("content-type") ?? "";
+    if (PROXY_FAILURES.includes(response.status) && !type.includes("json")) {
+        return new ApiError(Code.NO_ANSWER, `no node behind ${new URL(response.url).host} is responding`);
+    }
+    const text = type.includes("html") ? "" : await response.text();
+    return refusal(text || `HTTP status ${response.status}`, isCurrent());
+}
+
+/**
  * Call a method at one node, and yield each object of its answer.
  * @param {string} origin
  * @param {string} path  after /v3/
@@ -95,7 +110,7 @@ export async function* stream(origin, path, requests, signal, credentials = "inc
             signal: request.signal,
         });
         if (!response.ok || !response.body) {
-            throw refusal(await response.text() || `HTTP status ${response.status}`, isCurrent());
+            throw await failureOf(response, isCurrent);
         }
         const reader = response.body.getReader();
         const decoder = new TextDecoder();
@@ -106,7 +121,7 @@ export async function* stream(origin, path, requests, signal, credentials = "inc
             const lines = (done ? "\n" : decoder.decode(piece.value, {stream: true})).split("\n");
             lines[0] = rest + lines[0];
             rest = lines.pop() ?? "";
-            for (const line of lines.filter(Boolean)) {
+            for (const line of lines.filter(one => one.trim())) {
                 const answer = JSON.parse(line);
                 if (answer.error) {
                     throw refusal(line, isCurrent());

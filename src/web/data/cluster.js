@@ -8,7 +8,7 @@
 import {message} from "../lib/format.js";
 import {pause, within} from "../lib/time.js";
 import {call, Code, connection, hasCode, stream, useNode} from "./api.js";
-import {firstOrigins, originOf} from "./page.js";
+import {firstOrigins, homeOrigin, originOf} from "./page.js";
 
 /**
  * @typedef {{id: string, name?: string, peer: string, client?: string, role: string, leader?: boolean, alive?: boolean,
@@ -83,11 +83,11 @@ export const currentMember = () => members().find(member => member.id === links.
 export const caller = () => ownStatus(links.get(connection.origin))?.user;
 /** Has the page's own address left the cluster? */
 export function isHomeRemoved() {
-    const home = links.get(location.origin);
+    const home = links.get(homeOrigin);
     return Boolean(home?.problem && home.id && !members().some(m => m.id === home.id || originOf(m.client ?? "") === home.origin));
 }
 /** Why no node answers; empty if one does, or may still. */
-export const outage = () => [...links.values()].every(link => link.problem) ? links.get(location.origin)?.problem ?? "" : "";
+export const outage = () => [...links.values()].every(link => link.problem) ? links.get(homeOrigin)?.problem ?? "" : "";
 /**
  * Why a member has no live feed; undefined if it has one, or is about to get one.
  * @param {Member} member
@@ -170,7 +170,7 @@ async function listen(link) {
     try {
         for await (const {member_id: id, status, error} of reportsOf(link, attempt.signal)) {
             if (link.feeds.size === 0) { // the first message is about the node itself
-                if (link.origin !== location.origin && cluster && status?.cluster.header.cluster_id !== cluster.header.cluster_id) {
+                if (link.origin !== homeOrigin && cluster && status?.cluster.header.cluster_id !== cluster.header.cluster_id) {
                     return "the node belongs to another cluster";
                 }
                 [link.id, link.problem] = [id, undefined];
@@ -235,7 +235,7 @@ function keepLinks(origins) {
 
 /** The addresses of the members for which the node that gets calls cannot speak. */
 function directOrigins() {
-    const home = links.get(location.origin), current = links.get(connection.origin);
+    const home = links.get(homeOrigin), current = links.get(connection.origin);
     const speaksForAll = current?.forwards && ownStatus(current)?.cluster.leader_id;
     return members()
         .filter(member => !speaksForAll || current.feeds.get(member.id)?.problem)
@@ -259,7 +259,7 @@ function takeNews(urgent) {
     if (usable.length && !usable.includes(connection.origin)) {
         useNode(usable[0]);
     }
-    keepLinks(cluster ? [location.origin, connection.origin, ...directOrigins()] : firstOrigins);
+    keepLinks(cluster ? [homeOrigin, connection.origin, ...directOrigins()] : firstOrigins);
     connection.others = [...usable, ...links.keys(), ...firstOrigins];
     if (outage() && [...links.values()].some(link => link.refusesToken)) {
         connection.onLoginNeeded();
@@ -279,6 +279,6 @@ function takeNews(urgent) {
  */
 export function setListening(on) {
     if (on !== links.size > 0) {
-        keepLinks(on ? [location.origin] : []);
+        keepLinks(on ? [homeOrigin] : []);
     }
 }

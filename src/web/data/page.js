@@ -1,10 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the node has written into this page.
+// Where this page came from, and what the node has written into it.
 
-const [mode, ...addresses] = document.documentElement.dataset.settings?.split(" ") ?? [];
+const settings = document.documentElement.dataset.settings?.split(" ") ?? [];
+const addresses = settings.filter(word => word.includes(":"));
 
 /** web.console_read_only of the node that served the page. */
-export const readOnly = mode === "read-only";
+export const readOnly = settings.includes("read-only");
+
+/** The path under which a proxy serves the node, such as "/store". Usually empty. */
+export const pathPrefix = new URL("..", location.href).pathname.slice(0, -1);
+
+/** The URL of the node that served the page. Wherever the console speaks of that node's origin, it includes the path prefix. */
+export const homeOrigin = location.origin + pathPrefix;
+
+/** Can holdfastctl and etcdctl use that URL? */
+export const homeServesGrpc = !pathPrefix && !settings.includes("http-only");
 
 /**
  * @param {string} address  host:port
@@ -19,4 +29,4 @@ export function originOf(address) {
 }
 
 /** The content security policy allows these: this page's origin, and the members that the cluster had when the page was loaded. */
-export const firstOrigins = [...new Set([location.origin, ...addresses.map(originOf).filter(Boolean)])];
+export const firstOrigins = [...new Set([homeOrigin, ...addresses.map(originOf).filter(Boolean)])];

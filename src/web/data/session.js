@@ -3,7 +3,7 @@
 
 import {END} from "../lib/bytes.js";
 import {connection, read} from "./api.js";
-import {readOnly} from "./page.js";
+import {pathPrefix, readOnly} from "./page.js";
 
 /** @typedef {{from: string, to: string}} Range  keys from `from` on and before `to` */
 /** @typedef {{permType?: "WRITE" | "READWRITE", key?: string, range_end?: string}} Permission */
@@ -18,10 +18,14 @@ const NOTHING = {root: false, readable: [], writable: []};
  */
 export const tasks = new Set();
 
+// Clusters behind one proxy share the origin, and with it the storage.
+const TOKEN_ITEM = `${pathPrefix}/token`;
+const USER_ITEM = `${pathPrefix}/user`;
+
 // The token lasts as long as the tab. The password is not kept.
-connection.token = sessionStorage.getItem("token") ?? "";
+connection.token = sessionStorage.getItem(TOKEN_ITEM) ?? "";
 let certified = "";
-export const user = () => sessionStorage.getItem("user") ?? certified;
+export const user = () => sessionStorage.getItem(USER_ITEM) ?? certified;
 let rights = connection.token ? NOTHING : EVERYTHING;
 
 /** @param {Permission} permission */
@@ -80,8 +84,8 @@ export async function logIn(name, password) {
     if (name !== user()) {
         rights = NOTHING;
     }
-    sessionStorage.setItem("token", connection.token);
-    sessionStorage.setItem("user", name);
+    sessionStorage.setItem(TOKEN_ITEM, connection.token);
+    sessionStorage.setItem(USER_ITEM, name);
 }
 
 /**
@@ -96,7 +100,8 @@ export function logInByCertificate(name) {
 export function logOut() {
     certified = "";
     tasks.forEach(task => task.abort());
-    sessionStorage.clear();
+    sessionStorage.removeItem(TOKEN_ITEM);
+    sessionStorage.removeItem(USER_ITEM);
     connection.token = "";
     rights = EVERYTHING;
 }

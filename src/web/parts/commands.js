@@ -2,7 +2,9 @@
 // "Copy as command": what a view shows, as command lines for curl, etcdctl and holdfastctl.
 
 import {connection} from "../data/api.js";
+import {members} from "../data/cluster.js";
 import {routeTo} from "../data/nodes.js";
+import {homeOrigin, homeServesGrpc} from "../data/page.js";
 import {user} from "../data/session.js";
 import {fromText, showKey, toHex} from "../lib/bytes.js";
 import {byId, h} from "../lib/dom.js";
@@ -43,6 +45,12 @@ export const inPath = key => key.replace(/[^\w/.~-]/g, byte => toHex(byte, "%"))
 export const asArgument = key => key.startsWith("-") ? ["--", key] : [key];
 
 /**
+ * Where holdfastctl and etcdctl reach the cluster. They bypass a proxy that cannot forward gRPC.
+ * @param {string} origin
+ */
+const endpointsOf = origin => origin !== homeOrigin || homeServesGrpc ? origin : members().flatMap(member => member.client ?? []).join();
+
+/**
  * With --user and no password, each tool asks for the password.
  * @param {Command} command
  * @param {string} tool
@@ -59,7 +67,7 @@ function lineOf({path = "", body, words, etcdctl = words, origin = connection.or
         const data = body ? ["-d", fromText(JSON.stringify(body))] : [];
         return ["curl", "-sSN", ...asIs, ...login, origin + path, ...data].map(quote).join(" ");
     }
-    return own && !own.join().includes("\0") ? [tool, `--endpoints=${origin}`, ...login, ...own].map(quote).join(" ") : "";
+    return own && !own.join().includes("\0") ? [tool, `--endpoints=${endpointsOf(origin)}`, ...login, ...own].map(quote).join(" ") : "";
 }
 
 /**

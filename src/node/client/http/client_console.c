@@ -33,6 +33,7 @@ static void send_file(struct client_actor *a, const struct web_request *request,
         .if_none_match = http_fields_get(request->fields, "if-none-match"),
         .members = &a->state.configuration,
         .read_only = a->config.web_console_read_only,
+        .http_only = request->stream == NULL && web_is_proxied(request),
     };
     struct buffer policy = {0};
     struct buffer body = {0};
