@@ -128,6 +128,17 @@ class OneNode(Shell):
     def test_keys_as_files(self):
         self.assertEqual(self.statuses("http.md", "Keys as files: `/kv/KEY`"), [200] * 5)
 
+    def test_counters(self):
+        self.assertEqual(self.statuses("http.md", "Counters"), [200] * 3)
+
+    def test_the_rate_limiter_admits_a_client_below_its_limit(self):
+        """The client sends 8 requests in each second of its clock, which the test sets. So no count exceeds 8."""
+        (_, (line,)), = document.shell_blocks(os.path.join(e2e.ROOT, "docs", "http.md"), "Rate limiting")
+        request = line.replace("node:2379", self.node.client_address)
+        out, _ = self.run_script(f"date() {{ echo $((1800000000 + i / 8)); }}\nfor i in {{0..23}}; do {request}\ndone", "")
+        self.assertEqual(len(out.split()), 24)
+        self.assertIn(max(map(int, out.split())), range(2, 9))
+
     def test_conditions(self):
         """The key is at revision 41, as the document says; the second command changes it."""
         self.write_at_named_revision("config")

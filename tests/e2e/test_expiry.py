@@ -57,6 +57,13 @@ class Expiry(e2e.ClusterTest):
             self.assertLessEqual(int(get(node, "c/left").headers["x-holdfast-ttl"]), ttl_s * 1.01)
             self.assertNotIn("x-holdfast-ttl", get(node, f"c/left?rev={revision}").headers)
 
+    def test_the_time_in_the_header_outlasts_the_lease(self):
+        """etcd's TimeToLive rounds down. The header is above what that has said later, or waiting for it would not be enough."""
+        for node in self.cluster:
+            for answer in web.ask(node.client_address, "POST", "/kv/c/wait?add=1&ttl=1000"), get(node, "c/wait"):
+                lease = web.post(node.client_address, "/v3/lease/timetolive", {"ID": answer.headers["x-holdfast-lease"]})
+                self.assertGreater(int(answer.headers["x-holdfast-ttl"]), int(lease.json["TTL"]))
+
     def test_another_put_sets_the_time_again_or_takes_it_away(self):
         node = self.cluster["n1"]
         for key in ("x/longer", "x/permanent", "x/witness"):

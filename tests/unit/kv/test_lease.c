@@ -276,6 +276,26 @@ static void time_to_live(void)
     fixture_end(&f);
 }
 
+/* A client that waits for these seconds must find the keys gone, so a part of a second is left for the expiry. */
+static void time_until_gone(void)
+{
+    static const struct {
+        uint64_t now_us;
+        int64_t seconds;
+    } cases[] = {{5000000, 101}, {5400000, 101}, {5500000, 100}, {104400000, 2}, {104500000, 1}, {1000000000, 1}};
+    struct fixture f;
+    fixture_start(&f);
+    granted(&f, 1, 100, 5 * SECOND_US);
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        struct query q = {.kind = QUERY_LEASE_TTL, .lease = 1, .until_gone = true, .cluster_time_us = cases[i].now_us};
+        struct result *result = fixture_query(&f, &q);
+        CU_ASSERT_EQUAL_FATAL(result->lease_count, 1);
+        CU_ASSERT_EQUAL(result->leases[0].ttl_s, cases[i].seconds);
+        result_free(&result);
+    }
+    fixture_end(&f);
+}
+
 /* ---- keepalive, expiry ------------------------------------------------------------------------------- */
 
 /* One entry renews many leases. The answer has one item for each, in order; unknown ones have 0. */
@@ -689,7 +709,7 @@ static void the_keys_of_a_lease_are_not_newer_than_the_answer(void)
 
 SUITE("kv: leases", TEST(the_keys_of_a_lease_are_not_newer_than_the_answer), TEST(grants_and_their_refusals),
       TEST(a_revoked_lease_takes_its_keys_in_one_revision), TEST(puts_attach_move_and_detach),
-      TEST(time_is_the_greatest_stamp), TEST(time_to_live), TEST(a_keepalive_is_a_batch),
+      TEST(time_is_the_greatest_stamp), TEST(time_to_live), TEST(time_until_gone), TEST(a_keepalive_is_a_batch),
       TEST(an_expiry_ends_the_lease_it_names), TEST(an_expiry_of_an_older_renewal_is_void),
       TEST(nothing_ends_by_time_alone), TEST(leases_are_listed_by_their_end), TEST(a_list_is_of_one_moment),
       TEST(a_restart_brings_leases_back), TEST(the_hash_covers_leases), TEST(only_the_grace_spares_the_log),
