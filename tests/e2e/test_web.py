@@ -432,6 +432,23 @@ class PlainHttp(HttpTest):
         self.assertEqual(curl(*h2, f"http://{address}/kv/names"), b"200")
         self.assertEqual(curl(*h2, "-H", "Accept-Language: en", f"http://{address}/kv/names"), b"421")
 
+    def test_fetch_of_node_js_works_under_an_alias(self):
+        script = """
+            const address = "127.0.0.1";
+            require("dns").lookup = (name, {all}, done) => done(null, all ? [{address, family: 4}] : address, 4);
+            fetch(process.argv[1], {method: "PUT", body: "x"}).then(answer => console.log(answer.status));"""
+        url = f"http://{self.addresses()[0].replace('127.0.0.1', 'alias.example')}/kv/alias"
+        code, out, err = e2e.run(["node", "-e", script, url])
+        self.assertEqual((code, out), (0, "200\n"), err)
+
+    def test_only_a_browser_is_led_from_the_root_to_the_console(self):
+        address = self.addresses()[0]
+        answer = ask(address, "GET", "/", None, {"Accept": "text/html,*/*;q=0.8", "Accept-Language": "en"})
+        self.assertEqual((answer.status, answer.headers["location"]), (302, "ui/"))
+        for headers in {}, {"Accept": "text/html, image/gif", "User-Agent": "Java/17"}, {"Accept": "*/*", "User-Agent": "Mozilla/5.0"}:
+            answer = ask(address, "GET", "/", None, headers)
+            self.assertEqual((answer.status, answer.text), (404, "404 page not found\n"), headers)
+
     def test_runtimes_are_not_browsers_and_a_page_cannot_pose_as_one(self):
         def status(headers):
             return ask(self.addresses()[0], "GET", "/version", None, {"Host": "alias.example", **headers}).status
