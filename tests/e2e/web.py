@@ -10,6 +10,7 @@ import http.client
 import json
 import os
 import shutil
+import ssl
 import subprocess
 import tempfile
 from typing import Any
@@ -45,10 +46,16 @@ class Answer:
         return f"{self.status} {self.headers} {self.body[:300]!r}"
 
 
+def connect(address: str, timeout_s: float, tls: ssl.SSLContext | None) -> http.client.HTTPConnection:
+    if tls is not None:
+        return http.client.HTTPSConnection(address, timeout=timeout_s, context=tls)
+    return http.client.HTTPConnection(address, timeout=timeout_s)
+
+
 def ask(address: str, method: str, path: str, body: str | bytes | None = None, headers: dict[str, str] | None = None,
-        timeout_s: float = e2e.LIMIT_S) -> Answer:
+        timeout_s: float = e2e.LIMIT_S, tls: ssl.SSLContext | None = None) -> Answer:
     """One request on a connection of its own."""
-    connection = http.client.HTTPConnection(address, timeout=timeout_s)
+    connection = connect(address, timeout_s, tls)
     try:
         connection.request(method, path, body=body, headers=headers or {})
         answer = connection.getresponse()
@@ -66,8 +73,8 @@ class Stream:
     """An answer that is read as it comes, closed by the test."""
 
     def __init__(self, address: str, method: str, path: str, body: str | bytes | None = None,
-                 headers: dict[str, str] | None = None) -> None:
-        self.connection = http.client.HTTPConnection(address, timeout=e2e.LIMIT_S)
+                 headers: dict[str, str] | None = None, tls: ssl.SSLContext | None = None) -> None:
+        self.connection = connect(address, e2e.LIMIT_S, tls)
         self.connection.request(method, path, body=body, headers=headers or {})
         self.answer = self.connection.getresponse()
 

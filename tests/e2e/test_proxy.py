@@ -1,0 +1,166 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The HTTP API behind the manual's nginx and HAProxy, with TLS and users, and behind an nginx that has nothing but proxy_pass."""
+import json
+import re
+from urllib.parse import quote, urljoin, urlsplit
+
+import cluster as e2e
+import proxies
+import users
+import web
+from web import b64
+
+BROWSER = {"Accept": "text/html", "Accept-Language": "en"}
+# As written in a path, and the key that it names.
+ODD_KEYS = {"a/b": b"a/b", "a//b": b"a//b", "a/../b": b"a/../b", "a/./b": b"a/./b", "c%2Fd": b"c/d", "c%252Fd": b"c%2Fd",
+            "%2e%2e/x": b"../x", "../../y": b"../../y", "q%3Fr%23s%20t+u;v": b"q?r#s t+u;v", "%FF%0A": b"\xff\n", "store/": b"store/"}
+
+
+class Behind:
+    """What works behind every proxy."""
+
+    prefix = "/store"
+    tls = None
+    headers = {}
+
+    def ask(self, method, path, body=None, headers=None):
+        return web.ask(self.proxy.address, method, self.prefix + path, body, {**self.headers, **(headers or {})}, tls=self.tls)
+
+    def stream(self, method, path, request=None):
+        body = None if request is None else json.dumps(request)
+        return self.enterContext(web.Stream(self.proxy.address, method, self.prefix + path, body, self.headers, tls=self.tls))
+
+    def put(self, key, value="v"):
+        answer = self.ask("PUT", "/kv/" + key, value)
+        self.assertEqual(answer.status, 200, (key, answer))
+        return answer.json["revision"]
+
+    def follow(self, path, reference):
+        """The path that a client requests next, without the prefix."""
+        target = urlsplit(urljoin(f"//{self.proxy.address}{self.prefix}{path}", reference))
+        self.assertEqual(target.netloc, self.proxy.address)
+        self.assertTrue(target.path.startswith(self.prefix + "/"), reference)
+        return target.path.removeprefix(self.prefix) + ("?" + target.query if target.query else "")
+
+    def pages(self, path):
+        keys = []
+        while path:
+            answer = self.ask("GET", path)
+            self.assertEqual(answer.status, 200, answer)
+            keys += [pair["key"].encode() if "key" in pair else web.unb64(pair["key_base64"]) for pair in answer.json]
+            path = "link" in answer.headers and self.follow(path, re.fullmatch(r'<(.*)>; rel="next"', answer.headers["link"])[1])
+        return keys
+
+    def test_streams_deliver_each_message_while_they_stay_open(self):
+        events = self.stream("GET", "/watch/live")
+        watch = self.stream("POST", "/v3/watch", {"create_request": {"key": b64("live")}})
+        self.assertTrue(watch.json()["result"]["created"])
+        for value in "one", "two":
+            self.put("live", value)
+            self.assertIn(value, next(line for line in iter(events.line, "") if line.startswith("data:")))
+            self.assertEqual(watch.json()["result"]["events"][0]["kv"]["value"], b64(value))
+        self.assertIn("status", self.stream("POST", "/v3/cluster/member/watch", {}).json()["result"])
+        lease = self.ask("POST", "/v3/lease/grant", '{"TTL": 1000}').json["ID"]
+        self.assertEqual(self.stream("POST", "/v3/lease/keepalive", {"ID": lease}).json()["result"]["TTL"], "1000")
+
+    def test_a_long_poll_gets_the_change(self):
+        revision = self.put("job", "old")
+        waiting = web.connect(self.proxy.address, e2e.LIMIT_S, self.tls)
+        self.addCleanup(waiting.close)
+        waiting.request("GET", f"{self.prefix}/kv/job?wait={revision}", headers=self.headers)
+        self.put("job", "new")
+        self.assertEqual(waiting.getresponse().read(), b"new")
+
+    def test_links_and_redirects_stay_under_the_prefix(self):
+        keys = [f"pages/{i}" for i in range(5)]
+        for key in keys:
+            self.put(key)
+        self.assertEqual(self.pages("/kv/pages/?prefix&limit=2"), [key.encode() for key in keys])
+        for path in "/", "/ui":
+            self.assertEqual(self.follow(path, self.ask("GET", path, None, BROWSER).headers["location"]), "/ui/")
+        self.assertIn("<html", self.ask("GET", "/ui/", None, BROWSER).text)
+        self.assertEqual(self.ask("GET", "/").status, 404)
+        self.assertEqual(self.follow("/openapi.json", self.ask("GET", "/openapi.json").json["servers"][0]["url"]), "/")
+
+
+class PlainNginx(Behind, e2e.ClusterTest):
+    count = 1
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.proxy = proxies.Proxy("nginx")
+        cls.addClassCleanup(cls.proxy.close)
+        cls.proxy.start(f"server {{ listen {cls.proxy.address}; proxy_http_version 1.0;"  # the default before nginx 1.29.7
+                        f" location /store/ {{ proxy_pass http://{cls.cluster['n1'].client_address}/; }} }}")
+
+    def test_idle_streams_keep_the_proxy_from_closing_them(self):
+        request = {"create_request": {"key": b64("idle")}}
+        direct = self.enterContext(web.Stream(self.cluster["n1"].client_address, "POST", "/v3/watch", json.dumps(request)))
+        direct.json()
+        watch, events = self.stream("POST", "/v3/watch", request), self.stream("GET", "/watch/idle")
+        watch.json()
+        self.assertEqual(watch.answer.read(1), b" ")
+        self.assertIn(": still here\n", iter(events.line, ""))
+        self.put("idle")
+        self.assertIn("events", watch.json()["result"])
+        self.assertRegex(direct.line(), r'^\{"result"')
+
+
+class Manual(Behind):
+    extra = proxies.NODE_SETTINGS + "auth = { bcrypt_cost = 4; };"
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        root = users.User(cls.cluster["n1"].client_address)
+        root.enable()
+        root.close()
+        cls.proxy = proxies.Proxy(cls.kind)
+        cls.addClassCleanup(cls.proxy.close)
+        cls.proxy.start(cls.proxy.from_manual(cls.cluster, cls.prefix))
+        cls.tls = cls.proxy.context
+        cls.headers = {"Host": f"{proxies.NAME}:{cls.proxy.port}", **users.basic("root")}
+
+    def test_keys_arrive_unchanged(self):
+        for path in ODD_KEYS:
+            self.put("odd/" + path, path)
+        self.assertEqual(self.pages("/kv/odd/?prefix&limit=1"), sorted(b"odd/" + key for key in ODD_KEYS.values()))
+        self.assertEqual([self.ask("GET", "/kv/odd/" + path).text for path in ODD_KEYS], list(ODD_KEYS))
+        self.put("/registry//1")
+        self.put("/registry//2")
+        self.assertEqual(self.pages("/kv//registry//?prefix&limit=1"), [b"/registry//1", b"/registry//2"])
+
+    def test_the_longest_keys_and_large_values_pass(self):
+        keys = [b"long/" + bytes([byte]) * 2000 for byte in (0xfe, 0xff)]
+        value = b"x" * 1_500_000
+        self.put(quote(keys[0]), value)
+        self.assertEqual(self.ask("POST", "/v3/kv/put", json.dumps({"key": b64(keys[1]), "value": b64(value)})).status, 200)
+        self.assertEqual(self.pages("/kv/long/?prefix&limit=1"), keys)
+        self.assertEqual(self.ask("GET", "/kv/" + quote(keys[1])).body, value)
+
+    def test_users_and_origins_are_checked(self):
+        self.assertEqual(self.ask("GET", "/kv/a", None, users.basic("root", "wrong")).status, 401)
+        for origin, status in (self.proxy.origin, 200), (self.proxy.origin.replace("https", "http"), 403), ("https://evil.example", 403):
+            self.assertEqual(self.ask("PUT", "/kv/a", "v", {"Origin": origin, "X-Forwarded-Proto": "http"}).status, status, origin)
+        self.assertEqual(self.ask("GET", "/kv/a", None, {**BROWSER, "Host": "evil.example"}).status, 421)
+
+
+class Nginx(Manual, e2e.ClusterTest):
+    kind = "nginx"
+
+
+class NginxAtTheRoot(Nginx):
+    prefix = ""
+
+
+class Haproxy(Manual, e2e.ClusterTest):
+    kind = "haproxy"
+
+
+class HaproxyAtTheRoot(Haproxy):
+    prefix = ""
+
+
+if __name__ == "__main__":
+    e2e.main()
