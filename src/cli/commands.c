@@ -182,7 +182,7 @@ static const struct usage_command commands[] = {
                 "value is not an integer or the result would overflow 64 bits.",
      .example = "holdfastctl add visits\n"
                 "holdfastctl add stock/apples -- -3\n"
-                "holdfastctl add requests/ann --ttl 1m    # requests in this minute"},
+                "holdfastctl add requests/ann --ttl 1m    # expires a minute after the first"},
     {.group = KEYS,
      .name = "du",
      .arguments = "[PREFIX]",

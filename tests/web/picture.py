@@ -1,6 +1,9 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""picture.py: renews docs/images/console.png, the overview of the console. It starts three nodes on loopback, with a light load."""
+"""
+picture.py: renews docs/images/console.png, the overview of the console. It runs three nodes on loopback for five minutes, with a
+light load, and slows down the leader's disk for a while.
+"""
 import base64
 import os
 import pathlib
@@ -10,10 +13,12 @@ import time
 from browser import Browser
 
 import cluster as e2e
+import odd_machine
 
 PICTURE = pathlib.Path(e2e.ROOT, "docs", "images", "console.png")
-SIZE = (1200, 834)
-GRAPH_S = 19  # the graphs begin with a width of 20 s
+WIDTH = 1200
+BEFORE_S, SLOW_S, AFTER_S = 110, 20, 160  # together they almost fill the graphs
+SLOW_SYNC_MS = 150
 LOADS = ("watch --watchers 200 --rate 60", "get --rate 180")
 
 
@@ -21,15 +26,24 @@ def main() -> None:
     cluster = e2e.Cluster(3, name="shop", election_timeout_ms=1000, heartbeat_ms=100)
     loads: list[subprocess.Popen[bytes]] = []
     try:
+        machines = {node: odd_machine.Machine(node) for node in cluster}
         node = cluster.start().leader()
         for words in LOADS:
             loads.append(e2e.start_process([e2e.HOLDFASTCTL, "--endpoints", cluster.endpoints, "bench", *words.split(),
-                                            "--key-count", "200", "--duration", "120s"], stdout=subprocess.DEVNULL))
+                                            "--key-count", "200", "--duration", "600s"], stdout=subprocess.DEVNULL))
+        time.sleep(BEFORE_S)
+        machines[node].add(sync_ms=SLOW_SYNC_MS)
+        time.sleep(SLOW_S)
+        machines[node].add(sync_ms=-SLOW_SYNC_MS)
+        time.sleep(AFTER_S)
         with Browser(["--hide-scrollbars"]) as browser:
-            browser.look(SIZE)
+            browser.look((WIDTH, WIDTH))
             browser.get(f"http://{node.client_address}/ui/")
             browser.wait_text("Healthy")
-            time.sleep(GRAPH_S)
+            browser.wait_text("degraded", "#marks")
+            browser.wait_text("%", "#nodes")
+            bottom = browser.execute_script("return document.querySelector('#fsync').getBoundingClientRect().bottom")
+            browser.look((WIDTH, round(bottom) + 12))
             PICTURE.write_bytes(base64.b64decode(browser.devtools("Page.captureScreenshot", format="png")["data"]))
         e2e.say(f"written: {os.path.relpath(PICTURE)}, {PICTURE.stat().st_size:,} bytes")
     finally:
