@@ -88,9 +88,10 @@ export function chart(history, {id, title, note, lines, format, base = 1000}, cu
             h("span.happened", {}, pointedAt.map(mark => mark.text).join(", "))),
         h("svg.chart", {viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", tabindex: 0,
             "aria-label": `${title}: at most ${format(peak)}`, ...handlersOf(steps, cursor)},
-        marks.map(({kind, first, last}) => kind === "election" ? h("path.election", {d: upright(first)}) :
-            h("rect.degraded", {x: xOf(first), width: xOf(last + 1 - first), height: HEIGHT})),
+        marks.map(({kind, first, last}) =>
+            kind === "degraded" && h("rect.degraded", {x: xOf(first), width: xOf(last + 1 - first), height: HEIGHT})),
         h("path.grid", {d: `M0 0H${WIDTH}M0 ${HEIGHT / 2}H${WIDTH}M0 ${HEIGHT}H${WIDTH}`}),
+        marks.map(({kind, first}) => kind === "election" && h("path.election", {d: upright(first)})), // above the opaque bands
         lines.map((line, i) => h(`path.series-${i}`, {d: pathOf(line)})),
         step !== undefined && h("path.cursor", {d: upright(step)})),
         h("p.axis", {}, step !== undefined ? h("strong", {}, periodOf(history, step, step)) :
