@@ -179,6 +179,23 @@ static void check_alarm(struct cluster *c, size_t node, uint32_t group, const ch
     d->found = d->found || (d->node == node && d->group == group);
 }
 
+void damage_disk_copied(struct cluster *c, size_t node)
+{
+    struct damage *d = &c->damage;
+    d->copied_partly[node] = 0;
+    for (uint32_t group = 0; group < ARRAY_COUNT(d->generations[node]); group++) {
+        char next[DISK_NAME_MAX + 1];
+        (void)snprintf(next, sizeof(next), "/group-%" PRIu32 "/kv-%" PRIu64 ".db", group,
+                       d->generations[node][group] + 1);
+        d->copied_partly[node] |= disk_file_bytes(c->disk, node + 1, next) > 0 ? bit_of(group) : 0;
+    }
+}
+
+void damage_tables_put_back(struct cluster *c, size_t node)
+{
+    c->damage.ever[node] |= c->damage.copied_partly[node];
+}
+
 void damage_opened(struct cluster *c, size_t node, uint32_t group, const struct kv_meta *meta)
 {
     c->damage.generations[node][group] = meta->generation;

@@ -38,6 +38,7 @@ struct damage {
     uint64_t ever[CHECKS_NODES_MAX];   /* a bit for each group */
     uint64_t unsafe[CHECKS_NODES_MAX]; /* the same: it is open, or was when the node left the cluster */
     uint64_t marked[CHECKS_NODES_MAX]; /* the same: it was damaged since it came, also if scans have found nothing */
+    uint64_t copied_partly[CHECKS_NODES_MAX]; /* the same: the copy of the disk has a part of a snapshot */
     uint64_t generations[CHECKS_NODES_MAX][64];
     struct damage_figures figures;
 };
@@ -51,6 +52,12 @@ bool damage_table(struct cluster *c, size_t node, uint32_t group, enum harm harm
 void damage_next_put(struct cluster *c, size_t node, uint32_t group);
 /* The scenario corrupts the table itself. */
 void damage_open(struct cluster *c, size_t node, uint32_t group);
+
+/* The node's disk has been copied (losses.h). */
+void damage_disk_copied(struct cluster *c, size_t node);
+/* Only the tables have gone back to that copy. If it caught a snapshot in transit, raft.db may by now name that file,
+ * which is incomplete. The replica is then right to call it damaged. */
+void damage_tables_put_back(struct cluster *c, size_t node);
 
 /* The replica has opened its table. */
 void damage_opened(struct cluster *c, size_t node, uint32_t group, const struct kv_meta *meta);

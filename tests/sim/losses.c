@@ -9,6 +9,7 @@
 void loss_copy(struct cluster *c, size_t node)
 {
     disk_copy(c->disk, PATH_NODE(node));
+    damage_disk_copied(c, node);
     c->machines[node].copied_id = c->checks.nodes[node].member_id;
 }
 
@@ -67,6 +68,7 @@ bool loss_happens(struct cluster *c, size_t node, enum loss loss)
         break;
     case LOSS_TABLE_OLDER:
         (void)disk_put_back(c->disk, disk, "kv-");
+        damage_tables_put_back(c, node);
         break;
     case LOSS_ALL_OLDER:
         (void)disk_put_back(c->disk, disk, "");
