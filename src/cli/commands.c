@@ -995,6 +995,7 @@ static const struct usage_alias aliases[] = {
     {"--consistency=l", .means = {NULL}},
     {"--consistency=", .advice = "expected l, or s for --serializable"},
     {"--cluster", .after = "endpoint", .means = {NULL}},
+    {"--range", .after = "del", .means = {NULL}},
     {"-l", .after = "elect", .means = {"--listen"}},
     {"--interactive=false", .after = "user", .means = {NULL}},
     {"--interactive", .after = "user", .advice = "omit it; the password is prompted for on a terminal"},
@@ -1006,6 +1007,7 @@ static const struct usage_alias aliases[] = {
     {"--initial-cluster=", .after = "snapshot", .advice = FROM_CONFIG},
     {"--initial-cluster-token=", .after = "snapshot", .advice = FROM_CONFIG},
     {"--initial-advertise-peer-urls=", .after = "snapshot", .advice = FROM_CONFIG},
+    {"--mark-compacted", .after = "snapshot", .advice = "omit it; --bump-revision implies it"},
     {"--skip-hash-check", .after = "snapshot", .advice = "omit it; a file without a hash is accepted"},
 
     /* Not etcdctl's: these abbreviations work in 0.4, and --learner would make them ambiguous. */

@@ -130,6 +130,35 @@ static void take_option(struct parse *p, struct known_option *known, const char 
     take_value(p, known, source, value);
 }
 
+static bool is_boolean(const char *value)
+{
+    return strcmp(value, "true") == 0 || strcmp(value, "false") == 0;
+}
+
+/* A flag as Go programs accept it: "--prefix=true". The last value wins, so "false" also undoes an earlier flag. */
+static void take_boolean(struct parse *p, struct known_option *known, const char *value)
+{
+    ASSERT(known->row != NULL && known->row->kind == USAGE_FLAG && is_boolean(value));
+    if (strcmp(value, "true") == 0) {
+        take_option(p, known, NULL);
+        return;
+    }
+    known->given = false;
+    memset((uint8_t *)known->values + known->row->offset, 0, sizeof(bool));
+}
+
+/* For a word that getopt_long did not accept. False: it is not a flag with a boolean value. */
+static bool take_flag_with_value(struct parse *p, const char *word)
+{
+    const char *equals = strchr(word, '=');
+    /* With "=" in the word, getopt_long names a long option of the table only if that takes no value. */
+    if (optopt < OPTION_TABLE || equals == NULL || !is_boolean(equals + 1)) {
+        return false;
+    }
+    take_boolean(p, option_of(p, optopt), equals + 1);
+    return true;
+}
+
 static void take_word(struct parse *p, const char *word)
 {
     if (p->line->word_count < USAGE_WORDS_MAX) {
@@ -177,7 +206,7 @@ static const char *alias_problem(const struct usage_spelling *typed)
     if (typed->row->advice != NULL) {
         return typed->row->advice;
     }
-    if (equals == NULL && typed->value != NULL) {
+    if (equals == NULL && typed->value != NULL && !is_boolean(typed->value)) {
         return "takes no value";
     }
     return equals != NULL && equals[1] == '\0' && typed->value == NULL ? "a value is missing" : NULL;
@@ -192,9 +221,14 @@ static void take_alias(struct parse *p, const struct usage_spelling *typed)
         (void)snprintf(p->problem, sizeof(p->problem), "%.*s: %s", size - (row->word[size - 1] == '='), row->word,
                        problem);
     }
-    if (problem == NULL && row->means[0] != NULL) {
-        take_option(p, option_named(p, row->means[0] + strlen("--")),
-                    row->means[1] != NULL ? row->means[1] : typed->value);
+    if (problem != NULL || row->means[0] == NULL) {
+        return;
+    }
+    struct known_option *known = option_named(p, row->means[0] + strlen("--"));
+    if (strchr(row->word, '=') == NULL && typed->value != NULL) {
+        take_boolean(p, known, typed->value);
+    } else {
+        take_option(p, known, row->means[1] != NULL ? row->means[1] : typed->value);
     }
 }
 
@@ -238,7 +272,9 @@ static void read_words(struct parse *p, int argc, char **argv)
                 break;
             }
             p->all = p->all || strcmp(argv[at], "--all") == 0;
-            refuse_option(p, found, argv[at]);
+            if (!take_flag_with_value(p, argv[at])) {
+                refuse_option(p, found, argv[at]);
+            }
             break;
         case ':':
             refuse_option(p, found, argv[at]);
