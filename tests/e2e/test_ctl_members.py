@@ -93,6 +93,20 @@ class Members(Base):
         self.ok(address, "member", "remove", added["id"].lstrip("0"))  # etcdctl prints IDs without leading zeros
         self.assertEqual(list(self.members(address)), ["n1"])
 
+    def test_a_removal_that_would_cost_the_quorum_is_a_definite_failure(self):
+        cluster = self.cluster(3).start()
+        dead, alive = cluster.followers()
+        dead.kill9()
+        address = cluster.leader().client_address
+
+        def living():
+            members = json.loads(self.ok(address, "cluster", "status", "-o", "json"))["members"]
+            return sorted(member["name"] for member in members if member["alive"])
+
+        e2e.wait_until(lambda: living() == sorted(node.name for node in cluster if node is not dead), "the leader misses the dead member")
+        self.rejected("not enough started members", address, "member", "remove", alive.name)
+        self.assertEqual(len(self.members(address)), 3)
+
     def test_update_and_remove_at_a_follower(self):
         cluster = self.cluster(3).start()
         entry, moved = cluster.followers()

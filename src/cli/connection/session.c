@@ -145,8 +145,9 @@ static bool certainly_not_done(const struct cli_answer *answer)
 static bool may_be_done(const struct cli_answer *answer)
 {
     switch (answer->status) {
+    case GRPC_UNKNOWN: /* also the status with which etcd rejects a change of members that would cost the quorum */
+        return strcmp(answer->message, rpc_error_of(ERR_NOT_ENOUGH_STARTED).text) != 0 && !certainly_not_done(answer);
     case GRPC_CANCELED:
-    case GRPC_UNKNOWN:
     case GRPC_DEADLINE_EXCEEDED:
     case GRPC_ABORTED:
     case GRPC_INTERNAL:
@@ -188,7 +189,7 @@ static enum cli_exit report_unknown(const struct cli_session *session, struct cl
     if (!policy.quiet && !policy.settles_unknown) {
         fprintf(stderr,
                 "holdfastctl: %s\n"
-                "  the write may have happened; read the key before retrying\n",
+                "  the write may have happened; check its effect before retrying\n",
                 session->problem);
     }
     return CLI_UNKNOWN;
