@@ -215,6 +215,7 @@ class Changes(ConsoleTest):
         self.load()
         cluster["n3"].kill9()
         self.browser.wait_text("partition m", "#findings [data-key=partition_down]")
+        self.wait_equal(lambda: "Keys – Store size – " in self.lines(".tiles")[0], True)
         self.browser.press("Partitions")
         self.browser.wait_text('partition m (the keys from "m" on) has no leader', "#outage .problem")
 

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """The console's graphs show what happened before the page was opened."""
+import itertools
 import os
 import re
 import sys
@@ -11,6 +12,7 @@ from selenium.webdriver import ActionChains, Keys
 import cluster as e2e
 import conditions
 import odd_machine
+import users
 
 sys.path.append(os.path.join(e2e.ROOT, "tests", "upgrade"))
 
@@ -27,10 +29,13 @@ PEAK = """const line = document.querySelector(arguments[0]), graph = line.ownerS
 
 
 class Graphs(ConsoleTest):
-    def wait_recorded(self, what, holds, meanwhile=lambda: None):
+    def points(self):
+        return self.call("cluster/history", seconds=1800).get("points", [])
+
+    def wait_recorded(self, what, holds, meanwhile):
         def recorded():
             meanwhile()
-            return any(map(holds, self.call("cluster/history", seconds=1800).get("points", [])))
+            return any(map(holds, self.points()))
 
         e2e.wait_until(recorded, f"{self.node.name} has recorded {what}", every_s=0.1)
 
@@ -38,10 +43,12 @@ class Graphs(ConsoleTest):
         return dict(zip(self.lines(f"#{graph} .legend dt"), self.lines(f"#{graph} .legend dd")))
 
     def wait_slow_fsync(self, name, line):
-        """Points at the peak of the node's line, which moves to the left as time passes."""
+        """Points at the peak of the node's line, which moves to the left as time passes. A step may be only one pixel wide."""
+        nudges = itertools.cycle((0, -1, 1))
+
         def shown():
             graph, offset = self.browser.execute_script(PEAK, f"#fsync path.series-{line}")
-            ActionChains(self.browser).move_to_element_with_offset(graph, offset, 0).pause(0.2).perform()
+            ActionChains(self.browser).move_to_element_with_offset(graph, offset + next(nudges), 0).pause(0.2).perform()
             self.assertRegex(self.lines("#fsync .axis")[0], r"^(\w+ )?\d\d:\d\d:\d\d – ")
             self.assertRegex(self.legend("fsync")[name], r"\d")
             value, unit = self.legend("fsync")[name].split()
@@ -65,9 +72,14 @@ class Graphs(ConsoleTest):
 
         crashed = e2e.wait_until(lambda: cluster.leader() is not slow and cluster.leader(), "a healthy node leads")
         crashed.kill9()
-        successor = cluster.leader()
-        successor_id = str(successor.client.status().header.member_id)
-        self.wait_recorded("the election", lambda point: point.get("leader_id") == successor_id)
+
+        def recorded_successor():
+            """If the degraded node wins, it hands over at once, and a sample has only the later of the two."""
+            leader = cluster.leader()
+            winners = [point["leader_id"] for point in self.points() if "leader_id" in point]
+            return winners[-1:] == [str(leader.client.status().header.member_id)] and leader
+
+        successor = e2e.wait_until(recorded_successor, "the election is recorded", every_s=0.1)
         crashed.start()
 
         self.load()
@@ -77,7 +89,8 @@ class Graphs(ConsoleTest):
         self.assertEqual(graphs, 10)
         for mark in "path.election", "rect.degraded":
             self.assertEqual(len(b.texts(f".chart:has({mark})")), graphs)
-        self.wait_equal(lambda: list(self.legend("fsync")), ["n1", "n2", "n3"])
+        self.assertEqual(b.texts("path.election ~ rect.degraded"), [], "no band is painted over a line")
+        self.wait_equal(lambda: sorted(self.legend("fsync")), ["n1", "n2", "n3"])
         line = list(self.legend("fsync")).index(slow.name)
         self.wait_slow_fsync(slow.name, line)
         self.check_looks("history")
@@ -106,6 +119,30 @@ class Graphs(ConsoleTest):
 
         e2e.wait_until(oldest_mark_by_keyboard, "the arrow keys reach the mark")
 
+    def test_a_user_sees_the_history_without_quorum(self):
+        """Reading the user's roles would need a leader."""
+        b = self.browser
+        cluster = self.new_cluster(3, extra="auth = { bcrypt_cost = 4; };").start()
+        self.node = cluster["n3"]
+        self.put("k", "v")
+        with users.User(self.node.client_address) as root:
+            root.add("app")
+            root.enable()
+        self.load()
+        b.fill("User", "app")
+        b.fill("Password", users.password("app") + "\n")
+        self.wait_equal(lambda: sorted(self.legend("memory")), ["n1", "n2", "n3"])
+        style = "return [...document.querySelectorAll('#memory dt')].find(name => name.textContent === 'n3').className"
+        own_style = b.execute_script(style)
+        for name in "n1", "n2":
+            cluster[name].kill9()
+        b.wait_text("no leader", "body")
+        self.go("overview")
+        self.wait_lines("#memory .legend dt", ["n3"])
+        self.assertEqual(b.execute_script(style), own_style)
+        b.wait_text("No data from n1", "#history")
+        self.wait_equal(lambda: "Keys 1 " in self.lines(".tiles")[0], True)
+
     def test_the_overview_beside_a_node_of_0_4(self):
         cluster = self.new_cluster(3, election_timeout_ms=2000, heartbeat_ms=200)
         cluster["n3"].program = str(released.programs(released.V0_4) / "holdfastd")
@@ -114,7 +151,7 @@ class Graphs(ConsoleTest):
             self.put(key, "v")
         self.load()
         self.browser.wait_text("No data from n3: it runs holdfast 0.4.0, but this requires 0.5.", "#history")
-        self.wait_lines("#memory .legend dt", ["n1", "n2"])
+        self.wait_equal(lambda: sorted(self.legend("memory")), ["n1", "n2"])
         self.wait_equal(lambda: bool(re.search(r"Keys 2 Store size [\d.]+ .iB ", self.lines(".tiles")[0])), True)
         for column, known in ("CPU", r"[\d.]+ %"), ("Memory", r"[\d.]+ MiB"), ("Uptime", r"\d+ (s|min.*)"):
             self.wait_equal(lambda: [bool(re.fullmatch(known, text)) or text for text in self.lines(f"td[data-title={column}]")],

@@ -44,12 +44,15 @@ export function cpuCores(feed) {
     return feed.recent[0].cpu_us ? usPerMs / 1000 : NaN;
 }
 
-/** The size of one copy of all data: that of each group's largest replica. */
-export function storeBytes() {
+/**
+ * The size of one copy of all data: that of each group's largest replica. NaN if no replica of a partition responds.
+ * @param {{group?: number}[]} partitions
+ */
+export function storeBytes(partitions) {
     /** @type {Map<number | undefined, number>} */
     const sizes = new Map();
     for (const {group, used_bytes: bytes = 0} of liveFeeds().flatMap(feed => feed.recent[0].groups ?? [])) {
         sizes.set(group, Math.max(sizes.get(group) ?? 0, Number(bytes)));
     }
-    return sizes.size > 0 ? sum([...sizes.values()]) : NaN;
+    return sizes.size > 0 && partitions.every(({group}) => sizes.has(group)) ? sum([...sizes.values()]) : NaN;
 }

@@ -12,9 +12,11 @@ import {ask, startedMembers} from "./nodes.js";
  *     | "compaction_backlog"} Figure
  * @typedef {{age_steps?: number, leader_id?: string, degraded_id?: string, degraded_reason?: string}
  *     & Partial<Record<Figure, string>>} Point
- * @typedef {{kind: "election" | "degraded", first: number, last: number, text: string}} Mark  covers the steps from first to last
- * @typedef {{startMs: number, stepMs: number, steps: number, nodes: {name: string, points: (Point | undefined)[]}[], marks: Mark[],
- *     replies: import("./nodes.js").Reply[]}} History  step 0 is the oldest, and begins at startMs
+ * @typedef {{kind: "election" | "degraded", first: number, last: number, text: string, count: number}} Mark
+ *     covers the steps from first to last; count: the most elections that one node saw in a step
+ * @typedef {{startMs: number, stepMs: number, steps: number, marks: Mark[], replies: import("./nodes.js").Reply[],
+ *     nodes: {name: string, place: number, points: (Point | undefined)[]}[]}} History
+ *     step 0 is the oldest, and begins at startMs; place: among the members
  */
 
 /** In seconds. */
@@ -34,20 +36,25 @@ function nameOfId(id) {
 }
 
 /**
- * What the nodes recorded in one step. An election in a partition has no name, because its leader is not recorded.
- * @param {Point[]} points
- * @returns {Pick<Mark, "kind" | "text">[]}
+ * What a node recorded in one step. An election in a partition has no name, because its leader is not recorded.
+ * @param {Point} point
  */
-function happenings(points) {
-    return points.flatMap(({leader_id: leader, elections, degraded_id: degraded, degraded_reason: reason = ""}) => [
-        ...leader ? [{kind: /** @type {const} */ ("election"), text: `${nameOfId(leader)} elected leader`}] : [],
-        ...!leader && elections ? [{kind: /** @type {const} */ ("election"), text: "election in a partition"}] : [],
-        ...degraded ? [{kind: /** @type {const} */ ("degraded"), text: `${nameOfId(degraded)} degraded: ${REASONS[reason] ?? reason}`}] : [],
-    ]);
+function happenings({leader_id: leader, elections, degraded_id: degraded, degraded_reason: reason = ""}) {
+    /** @type {Pick<Mark, "kind" | "text" | "count">[]} */
+    const found = [];
+    if (elections) {
+        const text = leader ? `${nameOfId(leader)} elected leader` : "election in a partition";
+        found.push({kind: "election", text, count: Number(elections)});
+    }
+    if (degraded) {
+        found.push({kind: "degraded", text: `${nameOfId(degraded)} degraded: ${REASONS[reason] ?? reason}`, count: 1});
+    }
+    return found;
 }
 
 /**
- * Nodes sample at different moments, so they may report one event in adjacent steps. Such reports become one mark.
+ * Nodes sample at different moments, so they may report one election in two adjacent steps. Such reports become one mark, and so do
+ * all steps of a degraded period.
  * @param {History["nodes"]} nodes
  * @param {number} steps
  */
@@ -57,19 +64,23 @@ function marksOf(nodes, steps) {
     /** @type {Map<string, Mark>} */
     const latest = new Map();
     for (let step = 0; step < steps; step++) {
-        for (const {kind, text} of happenings(nodes.flatMap(node => node.points[step] ?? []))) {
+        for (const {kind, text, count} of nodes.flatMap(node => node.points[step] ?? []).flatMap(happenings)) {
             const same = latest.get(text);
-            if (same && step - same.last <= 1) {
+            if (same && step - (kind === "election" ? same.first : same.last) <= 1) {
                 same.last = step;
+                same.count = Math.max(same.count, count);
                 continue;
             }
-            const mark = {kind, text, first: step, last: step};
+            const mark = {kind, text, count, first: step, last: step};
             marks.push(mark);
             latest.set(text, mark);
         }
     }
     return marks;
 }
+
+/** @param {Mark} mark */
+export const labelOf = ({text, count}) => count > 1 ? `${text} (${count} elections)` : text;
 
 /**
  * Times are those of the browser's clock, so a node with a wrong clock does not shift its graph.
@@ -85,7 +96,7 @@ function merge(replies) {
         for (const point of answer.points ?? []) {
             points[steps - 1 - (point.age_steps ?? 0)] = point;
         }
-        return {name: nameOf(member), points};
+        return {name: nameOf(member), place: Math.max(0, members().findIndex(one => one.id === member.id)), points};
     });
     return {startMs: Date.now() - 1000 * stepS * steps, stepMs: 1000 * stepS, steps, nodes, marks: marksOf(nodes, steps), replies};
 }
@@ -114,7 +125,7 @@ let range = "1 h";
  * @param {string} [name]  of the only member to ask
  */
 export function historyLoader(signal, draw, name) {
-    const loaded = loader(signal, draw, () => readHistory(RANGES[range], signal, name), SAMPLE_MS);
+    const loaded = loader(signal, draw, () => readHistory(RANGES[range], signal, name), SAMPLE_MS, {needsRights: false});
     return {
         loaded,
         range: () => range,

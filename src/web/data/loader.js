@@ -20,8 +20,9 @@ const DENIALS_MAX = 3; // then the view stops asking, because each refusal is a 
  * @param {() => void} draw  is called after each read
  * @param {() => Promise<T>} load
  * @param {number} everyMs  also read again so often, while the tab is visible
+ * @param {{needsRights?: boolean}} options  needsRights: first read what the user may do, which requires a leader
  */
-export function loader(signal, draw, load, everyMs = Infinity) {
+export function loader(signal, draw, load, everyMs = Infinity, {needsRights = true} = {}) {
     let wanted = false;
     let running = false;
     let denials = 0;
@@ -31,7 +32,7 @@ export function loader(signal, draw, load, everyMs = Infinity) {
 
     async function once() {
         try {
-            await (rightsKnown || loadRights(signal));
+            await (rightsKnown || !needsRights || loadRights(signal));
             rightsKnown = true;
             state.value = await load();
             state.problem = "";

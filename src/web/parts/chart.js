@@ -2,16 +2,17 @@
 // One graph over the steps of a history. Its lines differ by color and by dashes, and its legend has their values as text: those at the
 // cursor, or else the latest. The cursor follows the pointer and the arrow keys.
 
+import {labelOf} from "../data/history.js";
 import {h} from "../lib/dom.js";
 import {clock} from "../lib/format.js";
 import {card} from "./widgets.js";
 
 /** @typedef {import("../data/history.js").History} History */
-/** @typedef {{name: string, values: number[]}} Line  one value for each step; NaN: unknown */
+/** @typedef {{name: string, series: number, values: number[]}} Line  series: its style; values: one for each step, NaN if unknown */
 /** @typedef {{id: string, title: string, note?: string, lines: Line[], format: (value: number) => string, base?: number}} Graph */
 /** @typedef {{step: number | undefined, move: (step: number | undefined) => void}} Cursor */
 
-export const LINES_MAX = 5; // as many as style.css has series
+export const SERIES_COUNT = 7; // as in style.css
 
 const WIDTH = 360;
 const HEIGHT = 80;
@@ -85,16 +86,17 @@ export function chart(history, {id, title, note, lines, format, base = 1000}, cu
     const pointedAt = marks.filter(mark => step !== undefined && mark.first <= step && step <= mark.last);
     return card(id, title, note && h("small.quiet", {}, note),
         h("p.scale", {}, h("span", {}, peak > 0 ? format(top) : "none"),
-            h("span.happened", {}, pointedAt.map(mark => mark.text).join(", "))),
+            h("span.happened", {}, pointedAt.map(labelOf).join(", "))),
         h("svg.chart", {viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", tabindex: 0,
             "aria-label": `${title}: at most ${format(peak)}`, ...handlersOf(steps, cursor)},
         marks.map(({kind, first, last}) =>
             kind === "degraded" && h("rect.degraded", {x: xOf(first), width: xOf(last + 1 - first), height: HEIGHT})),
         h("path.grid", {d: `M0 0H${WIDTH}M0 ${HEIGHT / 2}H${WIDTH}M0 ${HEIGHT}H${WIDTH}`}),
         marks.map(({kind, first}) => kind === "election" && h("path.election", {d: upright(first)})), // above the opaque bands
-        lines.map((line, i) => h(`path.series-${i}`, {d: pathOf(line)})),
+        lines.map(line => h(`path.series-${line.series}`, {d: pathOf(line)})),
         step !== undefined && h("path.cursor", {d: upright(step)})),
         h("p.axis", {}, step !== undefined ? h("strong", {}, periodOf(history, step, step)) :
             [h("span", {}, clock(history.startMs)), h("span", {}, "now")]),
-        h("dl.legend", {}, lines.map((line, i) => h("div", {}, h(`dt.series-${i}`, {}, line.name), h("dd", {}, format(valueOf(line)))))));
+        h("dl.legend", {}, lines.map(line =>
+            h("div", {}, h(`dt.series-${line.series}`, {}, line.name), h("dd", {}, format(valueOf(line)))))));
 }

@@ -2,12 +2,12 @@
 // The graphs of the history, for the cluster or for one node: the choice of range, what each graph shows, and the list of marks.
 
 import {sum} from "../data/figures.js";
-import {historyLoader, RANGES} from "../data/history.js";
+import {historyLoader, labelOf, RANGES} from "../data/history.js";
 import {h} from "../lib/dom.js";
 import {delay, number, percent, rate, size} from "../lib/format.js";
-import {chart, LINES_MAX, peakOf, periodOf} from "./chart.js";
+import {chart, peakOf, periodOf, SERIES_COUNT} from "./chart.js";
 import {missingNote} from "./status.js";
-import {choice, whenLoaded} from "./widgets.js";
+import {choice, quiet, whenLoaded} from "./widgets.js";
 
 /** @typedef {import("../data/history.js").History} History */
 /** @typedef {import("../data/history.js").Point} Point */
@@ -16,6 +16,7 @@ import {choice, whenLoaded} from "./widgets.js";
 /** @typedef {(point: Point) => number} Measure  NaN: unknown */
 
 const MARKS_LISTED = 12;
+const NODES_SHOWN = 5;
 
 /** @type {(figure: Figure) => Measure} */
 const amount = figure => point => Number(point[figure] ?? 0);
@@ -31,21 +32,28 @@ const time = figure => point => Number(point[figure]);
  * @param {Record<string, Measure>} measures
  */
 function combined({nodes, steps}, combine, measures) {
-    return Object.entries(measures).map(([name, measure]) => ({name, values: Array.from({length: steps}, (_, step) => {
+    return Object.entries(measures).map(([name, measure], series) => ({name, series, values: Array.from({length: steps}, (_, step) => {
         const values = nodes.flatMap(node => node.points[step] ?? []).map(measure).filter(Number.isFinite);
         return values.length > 0 ? combine(values) : NaN;
     })}));
 }
 
 /**
- * One line for each node. If there are too many, those with the highest peaks remain.
+ * One line for each node, in the same style in all graphs. If there are too many, those with the highest peaks remain.
  * @param {History} history
  * @param {Measure} measure
  */
 function byNode({nodes}, measure) {
-    const all = nodes.map(({name, points}) => ({name, values: points.map(point => point ? measure(point) : NaN)}));
-    const highest = [...all].sort((a, b) => peakOf([b]) - peakOf([a])).slice(0, LINES_MAX);
-    return {lines: all.filter(line => highest.includes(line)), note: all.length > LINES_MAX ? `top ${LINES_MAX} of ${all.length} nodes` : ""};
+    const all = nodes.map(({name, place, points}) =>
+        ({name, series: place % SERIES_COUNT, values: points.map(point => point ? measure(point) : NaN)}));
+    const highest = [...all].sort((a, b) => peakOf([b]) - peakOf([a])).slice(0, NODES_SHOWN);
+    const lines = all.filter(line => highest.includes(line));
+    lines.forEach((line, i) => { // only in a cluster with more members than styles
+        while (lines.slice(0, i).some(other => other.series === line.series)) {
+            line.series = (line.series + 1) % SERIES_COUNT;
+        }
+    });
+    return {lines, note: all.length > lines.length ? `top ${lines.length} of ${all.length} nodes` : ""};
 }
 
 /**
@@ -54,8 +62,9 @@ function byNode({nodes}, measure) {
  */
 function graphsOf(history) {
     const total = (/** @type {Record<string, Measure>} */ measures) => ({lines: combined(history, sum, measures), format: rate});
+    const note = history.nodes.length > 1 ? "slowest node" : "";
     const slowest = (/** @type {Record<string, Measure>} */ measures) =>
-        ({lines: combined(history, values => Math.max(...values), measures), note: history.nodes.length > 1 ? "slowest node" : "", format: delay});
+        ({lines: combined(history, values => Math.max(...values), measures), note, format: delay});
     return [[
         {id: "requests", title: "Requests", ...total({writes: perSecond("writes"), reads: perSecond("reads")})},
         {id: "write-latency", title: "Write latency", ...slowest({p50: time("write_p50_us"), p99: time("write_p99_us")})},
@@ -81,7 +90,7 @@ function marksList(history) {
     const listed = history.marks.slice(-MARKS_LISTED).reverse();
     const more = history.marks.length - listed.length;
     return listed.length > 0 && h("ul.chips", {id: "marks", "aria-label": "Elections and degraded nodes"},
-        listed.map(({kind, first, last, text}) => h(`li.${kind}`, {}, h("span", {}, text, " ", h("span.quiet", {}, periodOf(history, first, last))))),
+        listed.map(mark => h(`li.${mark.kind}`, {}, h("span", {}, labelOf(mark), " ", quiet(periodOf(history, mark.first, mark.last))))),
         more > 0 && h("li", {}, `and ${more} earlier`));
 }
 

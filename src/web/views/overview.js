@@ -65,7 +65,8 @@ const ifKnown = value => number(liveFeeds().length ? value : NaN);
 export function overview({signal, draw}) {
     const findings = liveFindings(signal, draw);
     const map = partitionsLoader(signal, draw);
-    const keys = loader(signal, draw, async () => Number((await read("cluster/keys", {}, signal)).keys ?? 0), COUNT_KEYS_MS);
+    const countKeys = async () => Number((await read("cluster/keys", {}, signal)).keys ?? 0);
+    const keys = loader(signal, draw, countKeys, COUNT_KEYS_MS, {needsRights: false});
     const graphs = liveGraphs(signal, draw);
     onStatus(draw, signal);
     return () => [heading("Overview", commandButton(() => COMMANDS)), !cluster ? empty("Connecting…") : [
@@ -73,7 +74,7 @@ export function overview({signal, draw}) {
         facts("tiles", {
             "Cluster": findings.verdict(),
             "Keys": number(keys.problem ? NaN : keys.value ?? NaN),
-            "Store size": size(storeBytes()),
+            "Store size": size(storeBytes(map.value ?? [])),
             "Revision": ifKnown(greatest("revision")),
             "Client connections": ifKnown(total("connections")),
             "Watchers": ifKnown(total("watchers")),
