@@ -36,6 +36,8 @@ REJECTED = {
     "del a --write-out json": "use -o json",
     "del a -w fields": "-w: use -o simple, -o json or -o table",
     "del a --dial-timeout 5s": "use --timeout",
+    "get a --stream": "--stream: holdfastctl has no equivalent",
+    "get a --auth-jwt-token x": "log in with --user",
     "del a --hex": "use -o json",
     "del a --insecure-skip-tls-verify=true": "use --cacert",
     "del a --command-timeout": "--command-timeout: a value is missing",
