@@ -30,7 +30,7 @@
  * 13. A stream that requires a leader gets "no leader" only after its node has known none for an election timeout. In
  *     scenarios whose majority lives, no stream gets that, or another error after which etcd's Go client gives its
  *     watchers up.
- * 14. While a scenario measures, no call fails, and watchers lack no acknowledged put for long.
+ * 14. While a scenario measures, no call fails, and watchers whose clients read lack no acknowledged put for long.
  * 15. An addition that is repeated is carried out once, and gets its first answer. A counter lives for its TTL.
  */
 #ifndef HOLDFAST_SIM_WHOLE_H
@@ -242,8 +242,10 @@ void whole_call(struct whole_slot *slot, enum method_kind method, const Protobuf
 void whole_watchers_start(struct cluster *c, size_t node);
 /* Each open watcher has all rows of its keys, and none is open without its right. */
 bool whole_watchers_reached(const struct cluster *c);
-/* Whether an open watcher of the key has not reached this revision, although it was created before that time. */
-bool whole_watchers_lack(const struct cluster *c, uint32_t key, int64_t revision, uint64_t before_us);
+/* Whether an open watcher of the key has not reached this revision, although it was created before before_us and its
+ * client has been reading since reading_since_us. */
+bool whole_watchers_lack(const struct cluster *c, uint32_t key, int64_t revision, uint64_t before_us,
+                         uint64_t reading_since_us);
 
 /* ---- whole_users.c ----------------------------------------------------------------------------------- */
 

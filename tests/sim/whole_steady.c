@@ -61,7 +61,8 @@ static void expect_nothing_overdue(struct cluster *c)
         }
         if (op->error == ERR_TIMEOUT) {
             cluster_fail(c, "rule 14 of whole.h: a call has no answer");
-        } else if (op->error == OK && whole_watchers_lack(c, op->first, op->revision, op->asked_us - CATCH_UP_US)) {
+        } else if (op->error == OK &&
+                   whole_watchers_lack(c, op->first, op->revision, op->asked_us - CATCH_UP_US, due_us)) {
             cluster_fail(c, "rule 14 of whole.h: a watcher lacks revision %" PRId64, op->revision);
         }
     }

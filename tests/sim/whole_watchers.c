@@ -35,6 +35,7 @@ struct whole_stream {
     struct cluster *cluster;
     struct port *port; /* at which it was opened last */
     struct rights_call user;
+    uint64_t stall_ended_us; /* when the client last began to read again */
     size_t count;
     struct watcher watchers[STREAM_WATCHERS]; /* in the order of their requests */
 };
@@ -265,6 +266,9 @@ static void use_stream(struct whole_stream *s, const struct port_facts *at)
 {
     struct whole *w = s->cluster->whole;
     uint32_t of_30 = s->cluster->load.finishing ? 29 : whole_draw_below(w, 30);
+    if (s->call.stalls) {
+        s->stall_ended_us = runner_now_us(s->cluster->runner);
+    }
     s->call.stalls = of_30 % 10 == 3 && !w->spares_watchers;
     /* Rule 14 measures only watchers that have caught up, so none is cancelled before or during a measurement. */
     bool keeps_watchers = w->steady.knows_all_nodes || w->steady.from_us != 0;
@@ -344,10 +348,12 @@ bool whole_watchers_reached(const struct cluster *c)
     return true;
 }
 
-bool whole_watchers_lack(const struct cluster *c, uint32_t key, int64_t revision, uint64_t before_us)
+bool whole_watchers_lack(const struct cluster *c, uint32_t key, int64_t revision, uint64_t before_us,
+                         uint64_t reading_since_us)
 {
     for (const struct whole_stream *s = c->whole->streams; s < c->whole->streams + STREAMS_MAX; s++) {
-        for (const struct watcher *w = s->watchers; s->call.port != NULL && w < s->watchers + s->count; w++) {
+        bool reads = s->call.port != NULL && !s->call.stalls && s->stall_ended_us <= reading_since_us;
+        for (const struct watcher *w = s->watchers; reads && w < s->watchers + s->count; w++) {
             const struct whole_watch *watch = watch_of(s, w);
             bool is_served = w->created && !w->leaving && !w->must_end && watch->created_us < before_us;
             if (is_served && key >= watch->first && key <= watch->last && watch->through < revision) {
