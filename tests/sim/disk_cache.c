@@ -39,14 +39,19 @@ static uint64_t now_of(const struct disk_handle *h)
     return h->disk->hooks.now_us(h->disk->hooks.context);
 }
 
-/* Returns when the read finishes. */
+/* Returns when the read finishes. It takes the first free time slot. A handler that waits for several reads runs ahead
+ * of the others in virtual time, and must leave them the slots between its own. */
 static uint64_t queue_read(const struct disk_handle *h)
 {
     struct disk_unit *unit = h->unit;
-    uint64_t start_us = MAX(now_of(h), unit->next_read_us);
-    unit->next_read_us = start_us + unit->cache.between_reads_us;
+    uint64_t slot_us = MAX(unit->cache.between_reads_us, UINT64_C(1));
+    uint64_t slot = now_of(h) / slot_us;
+    while (unit->read_slots[slot % DISK_READ_SLOTS] == slot) {
+        slot++;
+    }
+    unit->read_slots[slot % DISK_READ_SLOTS] = slot;
     h->disk->figures.reads++;
-    return start_us + unit->cache.read_us;
+    return MAX(now_of(h), slot * slot_us) + unit->cache.read_us;
 }
 
 uint64_t disk_cache_fetch(struct disk_handle *h, uint64_t offset, uint64_t size)

@@ -72,6 +72,8 @@ struct disk_journal_entry {
     struct disk_inode *inode;     /* NULL: deletion */
 };
 
+#define DISK_READ_SLOTS 4096
+
 struct disk_unit {
     struct disk_folder seen, platter;
     struct disk_folder copy; /* a copy that an operator made */
@@ -80,7 +82,8 @@ struct disk_unit {
     uint64_t journal_next;
     struct disk_faults faults;
     struct disk_cache cache;
-    uint64_t pages_loaded, next_read_us;
+    uint64_t pages_loaded;
+    uint64_t read_slots[DISK_READ_SLOTS]; /* a ring: the numbers of the time slots in which a read starts */
     bool dead;
     uint64_t generation; /* power-ons */
     uint64_t die_after;  /* 0: not armed */
