@@ -107,6 +107,7 @@ struct apply_actor {
     bool installing;                    /* a received snapshot is being opened: entries and reads wait */
     uint64_t installed_index;           /* of the last received snapshot */
     uint64_t applied_reported;          /* index of the last RAFT_APPLIED */
+    bool has_rejected_prepare;          /* for the next RAFT_APPLIED */
     uint64_t used_bytes, measure_at_us; /* the size that RAFT_APPLIED reports, and when to measure it again */
     bool sequencer_told;                /* RAFT_SEQUENCER_STATE was sent for this table */
     uint64_t sequencer_changes;         /* kv_system_changes when it was sent last */
@@ -292,6 +293,9 @@ static void count_command(struct apply_actor *a, const struct entry *e, int64_t 
     a->leases_granted += kv_lease_count(a->kv) > leases_before ? 1 : 0;
     a->leases_revoked += op == COMMAND_LEASE_REVOKE && fewer_leases ? 1 : 0;
     a->leases_expired += op == COMMAND_LEASE_EXPIRE && fewer_leases ? 1 : 0;
+    if (op == COMMAND_PREPARE) {
+        a->has_rejected_prepare = kv_prepared(a->kv) == 0;
+    }
     if (op == COMMAND_DECIDE && fewer_leases) {
         uint64_t ran_out = kv_leases_expired_together(a->kv) - expired_before;
         a->leases_expired += ran_out;
@@ -887,8 +891,10 @@ static void flush(void *self, uint64_t now_us)
         struct kv_commit change;
         report->decider =
             kv_prepared(a->kv) != 0 && kv_unfinished_commit(a->kv, &change) ? change.decider : report->group;
+        report->has_rejected_prepare = a->has_rejected_prepare;
         ACTOR_SEND(a->raft, report);
         a->applied_reported = applied;
+        a->has_rejected_prepare = false;
         lease_expiry_applied(&a->leases, a->kv, a->raft);
     }
     map_report_look(&a->map, a->kv, a->links);

@@ -227,7 +227,7 @@ static void take_applied(struct raft_actor *a, const struct raft_applied *m, uin
     event.cluster_time_us = m->cluster_time_us;
     event.has_leases = m->lease_count > 0;
     a->lease_count = m->lease_count;
-    a->revisions.applied_revision = m->revision;
+    raft_revisions_applied(a, m);
     a->placement.size_bytes = m->used_bytes;
     a->placement.decider = m->decider;
     a->placement.prepared = m->decider != a->to.group;

@@ -23,7 +23,8 @@
  * A prepared group refuses writes (two_phase.h). If their nodes proposed them again, the next PREPARE could come first
  * each time. So after a PREPARE the leader blocks such writes, and lets them follow the FINISH in their order. This is
  * only for fairness. If the FINISH is late or too many writes are blocked, the leader appends them all and the state
- * machine refuses them. So a blocked PREPARE does not wait long after its coordinator has failed.
+ * machine refuses them. So a blocked PREPARE does not wait long after its coordinator has failed. A PREPARE that is
+ * rejected, for example because its keys have moved, gets no FINISH. So its rejection ends the wait.
  *
  * The commands that a leader holds belong to its term. If it is replaced, it gives them back without having appended
  * them.
@@ -233,6 +234,14 @@ static void blocked_take(struct raft_actor *a, struct entry e, struct held_write
         admit(a, write);
     }
     if (r->blocked.until_us == 0 || op_of(&e) == COMMAND_FINISH) {
+        blocked_release(a, false);
+    }
+}
+
+void raft_revisions_applied(struct raft_actor *a, const struct raft_applied *m)
+{
+    a->revisions.applied_revision = m->revision;
+    if (m->has_rejected_prepare) {
         blocked_release(a, false);
     }
 }

@@ -326,6 +326,8 @@ bool raft_revisions_wanted(const struct entries *block);
  * and gives it back if it must be refused later. After an error, ERR_NOT_LEADER or ERR_OVERLOAD, it is still the
  * caller's. */
 MUST_USE enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, const struct raft_message *forward);
+/* Takes RAFT_APPLIED, which is borrowed. */
+void raft_revisions_applied(struct raft_actor *a, const struct raft_applied *m);
 /* The sequencer is no longer the one that requests wait to confirm. They get their tickets without proof. */
 void raft_revisions_admit_unconfirmed(struct raft_actor *a);
 /* A message of another node, or of another group on this node. */

@@ -6,25 +6,35 @@
 
 #define GROUP 3
 
-static struct bytes wrapped_put(void)
+static struct bytes wrapped(const struct command *command)
 {
-    const struct command put = {.op = COMMAND_PUT, .key = view_of("k", 1), .value = view_of("v", 1)};
     uint8_t inner[64];
-    command_encode(&put, inner);
-    const struct command at = {.op = COMMAND_AT, .inner = view_of(inner, command_size(&put))};
+    command_encode(command, inner);
+    const struct command at = {.op = COMMAND_AT, .inner = view_of(inner, command_size(command))};
     struct bytes out = {.size = command_size(&at)};
     out.data = mem_alloc(out.size);
     command_encode(&at, out.data);
     return out;
 }
 
-static void propose(struct raft_harness *h, uint64_t number)
+static struct bytes wrapped_put(void)
+{
+    return wrapped(&(struct command){.op = COMMAND_PUT, .key = view_of("k", 1), .value = view_of("v", 1)});
+}
+
+/* The command moves. */
+static void propose_command(struct raft_harness *h, uint64_t number, struct bytes command)
 {
     struct raft_propose *m = MSG_NEW(struct raft_propose, RAFT_PROPOSE, release_propose);
     m->request_id = REQUEST_ID(0, number);
     m->deadline_us = h->now_us + 60 * HARNESS_SECOND;
-    m->command = wrapped_put();
+    m->command = command;
     ACTOR_SEND(h->actor, m);
+}
+
+static void propose(struct raft_harness *h, uint64_t number)
+{
+    propose_command(h, number, wrapped_put());
 }
 
 static void forward_from(struct raft_harness *h, uint64_t node, uint64_t term, uint64_t number, uint64_t sequencer_term)
@@ -107,6 +117,35 @@ static void a_write_gets_a_revision_before_it_is_appended(void)
     raft_harness_round(&h);
     CU_ASSERT_EQUAL_FATAL(h.command_count, 3);
     CU_ASSERT_EQUAL(h.commands[2].content.revision, 51);
+    raft_harness_destroy(&h);
+}
+
+static void a_rejected_prepare_blocks_no_write(void)
+{
+    struct raft_harness h;
+    raft_harness_start_group(&h, GROUP, 3, 3);
+    raft_harness_await_lead(&h);
+    uint64_t late_us = h.now_us + h.raft->config.raft.heartbeat_ms * UINT64_C(1000);
+    propose_command(&h, 1, wrapped(&(struct command){.op = COMMAND_PREPARE, .second = view_of("p", 1)}));
+    propose(&h, 2);
+    raft_harness_round(&h);
+    answer(&h, 40);
+    raft_harness_round(&h);
+    CU_ASSERT_EQUAL_FATAL(h.command_count, 1);
+    CU_ASSERT_EQUAL(h.raft->revisions.blocked.count, 1);
+
+    struct raft_status status;
+    raft_status(h.raft->core, &status);
+    struct raft_applied *applied = MSG_NEW(struct raft_applied, RAFT_APPLIED, NULL);
+    applied->index = status.commit_index;
+    applied->has_rejected_prepare = true;
+    ACTOR_SEND(h.actor, applied);
+    raft_harness_round(&h);
+    answer(&h, 41);
+    raft_harness_round(&h);
+    CU_ASSERT_EQUAL_FATAL(h.command_count, 2);
+    CU_ASSERT_EQUAL(h.commands[1].request_id, REQUEST_ID(0, 2));
+    CU_ASSERT(h.now_us < late_us);
     raft_harness_destroy(&h);
 }
 
@@ -548,9 +587,10 @@ static void trap_3_a_read_leaves_out_a_write_only_with_a_quorum(void)
 
 SUITE("node: revisions", TEST(trap_3_a_read_leaves_out_a_write_only_with_a_quorum),
       TEST(the_sequencer_forgets_a_group_that_has_ended), TEST(a_write_gets_a_revision_before_it_is_appended),
-      TEST(the_end_of_a_lease_gets_a_revision), TEST(a_write_waits_for_its_turn), TEST(a_question_is_repeated),
-      TEST(a_replaced_leader_gives_back_what_waits), TEST(trap_4_a_read_waits_for_writes_on_their_way),
-      TEST(trap_8_a_read_asks_the_next_leader), TEST(the_leader_of_group_0_gives_out_revisions),
-      TEST(an_unconfirmed_sequencer_does_not_answer), TEST(a_follower_passes_questions_on),
-      TEST(a_vouched_write_overtakes_those_that_need_a_round), TEST(a_round_confirms_nothing_that_came_later),
-      TEST(requests_stop_waiting_when_the_sequencer_changes), TEST(a_replica_that_ends_refuses_its_reads))
+      TEST(a_rejected_prepare_blocks_no_write), TEST(the_end_of_a_lease_gets_a_revision),
+      TEST(a_write_waits_for_its_turn), TEST(a_question_is_repeated), TEST(a_replaced_leader_gives_back_what_waits),
+      TEST(trap_4_a_read_waits_for_writes_on_their_way), TEST(trap_8_a_read_asks_the_next_leader),
+      TEST(the_leader_of_group_0_gives_out_revisions), TEST(an_unconfirmed_sequencer_does_not_answer),
+      TEST(a_follower_passes_questions_on), TEST(a_vouched_write_overtakes_those_that_need_a_round),
+      TEST(a_round_confirms_nothing_that_came_later), TEST(requests_stop_waiting_when_the_sequencer_changes),
+      TEST(a_replica_that_ends_refuses_its_reads))
