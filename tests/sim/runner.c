@@ -87,6 +87,7 @@ struct runner {
     size_t entered_node;
     struct actor *running;
     bool halted;
+    bool keeps_caches;
     uint64_t digest;
     struct actor **shells;
     size_t shell_count, shell_capacity;
@@ -168,6 +169,11 @@ static uint64_t virtual_time_of(const struct runner_node *n, uint64_t at_us)
         t_us += 1 + (at_us - node_clock_at(n, t_us)) / 2;
     }
     return t_us;
+}
+
+void runner_keep_caches(struct runner *r)
+{
+    r->keeps_caches = true;
 }
 
 uint64_t runner_now_us(const struct runner *r)
@@ -429,7 +435,7 @@ static void run_handlers(struct runner *r, struct actor *a)
     if (a->ops->flush != NULL && !a->stopped) {
         a->ops->flush(a->self, node_clock_at(n, runner_exact_us(r)));
     }
-    if (a->ops->release_idle != NULL && !a->stopped && ++a->rounds % RELEASE_EVERY_ROUNDS == 0) {
+    if (a->ops->release_idle != NULL && !a->stopped && !r->keeps_caches && ++a->rounds % RELEASE_EVERY_ROUNDS == 0) {
         a->ops->release_idle(a->self);
     }
 }

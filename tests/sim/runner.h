@@ -50,6 +50,9 @@ struct runner *runner_create(uint64_t seed, const struct runner_hooks *hooks);
 void runner_destroy(struct runner **runner);
 
 void runner_set_pace(struct runner *r, const struct runner_pace *pace);
+/* By default even a busy actor is told to free its caches now and then, whereas holdfastd waits until it is idle. This
+ * ends that, for scenarios that measure what the caches achieve. */
+void runner_keep_caches(struct runner *r);
 /* The node's clock: origin_us at virtual time 0, gaining drift_parts of a million. */
 void runner_set_clock(struct runner *r, size_t node, uint64_t origin_us, int64_t drift_parts);
 

@@ -225,6 +225,7 @@ static struct whole_percentiles saturate_disk(struct cluster *c, size_t node, po
 static void read_beside_others(struct cluster *c, size_t readers, uint64_t keys_per_read)
 {
     fill_store(c, keys_per_read);
+    runner_keep_caches(c->runner);
     const struct whole_percentiles idle = whole_steady_measure(c, MEASURE_S * 1000);
     const struct whole_percentiles busy = saturate_disk(c, 0, read_at_random, readers);
     for (enum whole_measure m = MEASURE_WRITES; m <= MEASURE_READS; m++) {

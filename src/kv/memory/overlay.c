@@ -2,8 +2,9 @@
 /*
  * overlay.c: nodes, their hash, the two batches and the cache of clean nodes.
  *
- * After a flush, a node keeps its value if the value was read while the node was dirty. A put needs the node's numbers
- * but not its old value. So other values, and those that a scan reads, only use spare room (overlay_has_room).
+ * After a flush, a node keeps its value if the key was read lately, even before its last write. Otherwise a hot key
+ * would lose its value at every flush that directly follows a write. A put needs the node's numbers but not its old
+ * value. So other values, and those that a scan reads, only use spare room (overlay_has_room).
  * A node that loses its value is freed if the key cache has its numbers, unless its jump pointers are of use.
  */
 #include "overlay.h"
@@ -62,7 +63,6 @@ static void node_own_value(struct overlay_node *node, struct view value)
     node->value = node->owned;
     node->value_size = value.size;
     node->value_known = true;
-    node->value_read = true;
 }
 
 /* Including its bucket and its place among the clean nodes. */
@@ -89,7 +89,7 @@ struct view overlay_key(const struct overlay_node *node)
 struct view overlay_value(struct overlay_node *node)
 {
     ASSERT(node->value_known);
-    node->value_read = true;
+    node->keeps_left = OVERLAY_KEEPS_PER_READ;
     return view_of(node->value, node->value_size);
 }
 
@@ -371,7 +371,6 @@ void overlay_write(struct overlay *o, struct overlay_node *node, const struct kv
     node->value = value.data;
     node->value_size = value.size;
     node->value_known = true;
-    node->value_read = false;
     node->referenced = true;
 
     ARRAY_RESERVE(b->rows, b->row_capacity, b->row_count + 1);
@@ -443,8 +442,11 @@ static void node_turn_clean(struct overlay *o, struct overlay_node *node, struct
 {
     o->dirty_node_bytes -= node_bytes(node);
     struct view value = view_of(node->value, node->value_size);
-    bool keep = node->value_read ? value.size <= OVERLAY_CACHED_VALUE_BYTES_MAX
-                                 : overlay_has_room(o, node->key_size, value.size);
+    bool keep = overlay_has_room(o, node->key_size, value.size);
+    if (node->keeps_left > 0) {
+        node->keeps_left--;
+        keep = value.size <= OVERLAY_CACHED_VALUE_BYTES_MAX;
+    }
     const struct kv_current row = overlay_current(node);
     if (key_cache_update(keys, &row) && !keep && !has_useful_jumps(node)) {
         node_remove(o, node);

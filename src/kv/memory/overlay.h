@@ -27,6 +27,9 @@
 #include "key_index.h"
 #include "kv_table.h"
 
+/* After a read, a key keeps its value through so many of the flushes that write it. */
+#define OVERLAY_KEEPS_PER_READ 4
+
 #define OVERLAY_CACHED_VALUE_BYTES_MAX ((size_t)64 * 1024) /* larger values are read from disk */
 #define OVERLAY_SPARE_VALUE_BYTES_MAX  ((size_t)4096) /* up to a page, finding a value costs more than copying it */
 #define OVERLAY_IDLE_BYTES_MAX \
@@ -82,7 +85,7 @@ struct overlay_node {
     bool dirty_open, dirty_sealed;
     bool clean;          /* in overlay.clean; false between overlay_hold and overlay_write */
     bool value_known;    /* value is the newest row's value */
-    bool value_read;     /* it was read since it was written, so it is worth keeping when the node becomes clean */
+    uint8_t keeps_left;  /* counts down from OVERLAY_KEEPS_PER_READ each time the node becomes clean */
     bool seldom_written; /* the row before the newest one was far (overlay_is_far) */
     bool referenced;     /* second chance of the CLOCK algorithm */
     uint8_t key[];

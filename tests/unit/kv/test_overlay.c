@@ -95,16 +95,15 @@ static void rows_are_found_in_both_batches(void)
     overlay_free(&o);
 }
 
-/* A value that was read while dirty stays in memory over the flush; one that was only written needs spare room. */
+/* A key that was read keeps its newest value over a few flushes; one that was only written needs spare room. */
 static void flush_keeps_values_that_were_read(void)
 {
     struct overlay o;
     overlay_init(&o, 3 * sizeof(struct overlay_node)); /* half of it holds one key */
-    write_key(&o, view_of_text("read"), 2, view_of_text("r"));
-    write_key(&o, view_of_text("written"), 3, view_of_text("old"));
+    write_key(&o, view_of_text("read"), 2, view_of_text("old"));
     (void)overlay_value(overlay_find(&o, view_of_text("read")));
-    (void)overlay_value(overlay_find(&o, view_of_text("written")));
-    write_key(&o, view_of_text("written"), 4, view_of_text("w")); /* not read since the write */
+    write_key(&o, view_of_text("read"), 3, view_of_text("r"));
+    write_key(&o, view_of_text("written"), 4, view_of_text("w"));
     overlay_seal(&o);
     overlay_flushed(&o);
     overlay_tidy(&o, &no_keys, SIZE_MAX);
@@ -119,6 +118,15 @@ static void flush_keeps_values_that_were_read(void)
     CU_ASSERT_EQUAL(written->change, change_id(4, 0));
     overlay_cache_value(&o, written, view_of_text("w"));
     CU_ASSERT(view_equal(overlay_value(written), view_of_text("w")));
+
+    for (int64_t i = 0; i <= OVERLAY_KEEPS_PER_READ; i++) {
+        CU_ASSERT_TRUE(written->value_known);
+        write_key(&o, view_of_text("written"), 5 + i, view_of_text("x"));
+        overlay_seal(&o);
+        overlay_flushed(&o);
+        overlay_tidy(&o, &no_keys, SIZE_MAX);
+    }
+    CU_ASSERT_FALSE(written->value_known);
     overlay_check(&o);
     overlay_free(&o);
 }
