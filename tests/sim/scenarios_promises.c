@@ -342,11 +342,14 @@ static void catch_up_with_a_dead_partition(struct cluster *c, bool merges)
     if (c->failed) {
         return;
     }
-    runner_pause_actor(c->machines[node].actors->apply, runner_now_us(c->runner) + 20000000);
+    uint64_t paused_until_us = runner_now_us(c->runner) + 20000000;
+    runner_pause_actor(c->machines[node].actors->apply, paused_until_us);
     split_off_to(c, host);
     stage_pass(c, 5000);
+    /* With some seeds, the paused node delays the split by several seconds. */
+    stage_wait(c, stage_is_in_phase, TRANSFER_NONE, 8000, "the split is complete");
     stage_crash(c, host);
-    stage_pass(c, 13000);
+    stage_pass(c, (paused_until_us - runner_now_us(c->runner)) / 1000 - 2000);
     if (merges) {
         merge_2_into_3(c);
     }
