@@ -740,9 +740,8 @@ struct apply_clock {
     uint32_t group;
     uint64_t term;
     uint64_t cluster_time_us;
-    /* Not 0 for a while after a connection has broken, because the coordinator of a two-phase commit may be gone. A
-     * PREPARE that has waited for this long is then recovered, which is earlier than usual
-     * (apply/silent_coordinator.h). */
+    /* Not 0 while the coordinator of a two-phase commit may be gone or may have lost its result. A PREPARE that has
+     * waited for this long is then recovered, which is earlier than usual (apply/silent_coordinator.h). */
     uint64_t patience_us;
     bool leads;
 };

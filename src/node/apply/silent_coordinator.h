@@ -4,7 +4,8 @@
  * actor recover it. If the coordinator is only slow, the commit may be aborted and begins again, which does no harm.
  *
  * After a connection to any node has broken, a prepared group waits much less. Even a live coordinator abandons its
- * PREPARE if the node that relayed it has died.
+ * PREPARE if the node that relayed it has died. The same holds after a member has installed a snapshot, because that
+ * node never learns the results of the entries in it.
  */
 #ifndef HOLDFAST_NODE_SILENT_COORDINATOR_H
 #define HOLDFAST_NODE_SILENT_COORDINATOR_H

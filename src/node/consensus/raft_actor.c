@@ -161,11 +161,16 @@ static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, ui
     raft_actor_peer_up(a, up->hello.member_id, now_us);
 }
 
+void raft_actor_suspect_coordinator(struct raft_actor *a, uint64_t now_us)
+{
+    a->clock.alert_until_us = now_us + APPLY_CLOCK_ALERT_TIMEOUTS * a->config.raft.election_timeout_ms * 1000;
+}
+
 /* The node may have been the coordinator of a transaction for which this data group is prepared. */
 static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *down, uint64_t now_us)
 {
     if (raft_peers_down(&a->peers, down)) {
-        a->clock.alert_until_us = now_us + APPLY_CLOCK_ALERT_TIMEOUTS * a->config.raft.election_timeout_ms * 1000;
+        raft_actor_suspect_coordinator(a, now_us);
         raft_actor_step(a,
                         &(struct raft_event){.type = RAFT_EVENT_PEER_DOWN, .now_us = now_us, .peer = down->member_id});
     }

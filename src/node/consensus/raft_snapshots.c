@@ -306,6 +306,7 @@ void raft_snapshots_take_reply(struct raft_snapshots *s, const struct raft_messa
     if (message->done) {
         log_event(LOG_NOTICE, "snapshot installed by member", "member=%016" PRIx64 " index=%" PRIu64, send->member,
                   send->index);
+        raft_actor_suspect_coordinator(s->actor, now_us);
     } else {
         bool is_given = message->offset > CATCH_UP_REJECTED && message->offset <= CATCH_UP_CHECKSUM;
         cause = is_given ? (enum catch_up_cause)message->offset : CATCH_UP_REJECTED;

@@ -158,6 +158,8 @@ void raft_actor_start(struct raft_actor *a, uint64_t now_us);
 void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us);
 /* The member has connected, and a->peers has its handshake. */
 void raft_actor_peer_up(struct raft_actor *a, uint64_t member_id, uint64_t now_us);
+/* A coordinator may have abandoned its PREPARE, so the group recovers early for a while (apply/silent_coordinator.h). */
+void raft_actor_suspect_coordinator(struct raft_actor *a, uint64_t now_us);
 
 /* ---- raft_state.c -------------------------------------------------------------------------------------- */
 
