@@ -194,7 +194,10 @@ static void install_cut_short(struct cluster *c)
     stage_start(c, 0, 3);
     size_t leader = stage_settle(c, 3);
     size_t away = next_to(c, leader);
-    for (size_t round = 0; round < ROUNDS && !c->failed; round++) {
+    for (size_t round = 0; round < 4 * ROUNDS && !c->failed; round++) {
+        if (round >= ROUNDS && c->checks.snapshots_installed > 3) {
+            break; /* only installs without a crash count, so some seeds need more rounds */
+        }
         stage_crash(c, away);
         stage_pass(c, 1500);
         c->dies_at_installs = true;
