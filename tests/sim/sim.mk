@@ -107,7 +107,9 @@ SIM_FIXED_ITEMS = $(foreach k,10 19 28 37,$(call sim_item,--scenario $(k)/45)) $
     $(call sim_item,--seed 1022155741 --groups) $(call sim_item,--scenario pauses_behind_transactions --seed 39) \
     $(call sim_item,--scenario cold_gets --seed 27) $(call sim_item,--scenario cold_list_alone --seed 21) \
     $(call sim_item,--scenario cold_lists_with_partitions --seed 2021947675) \
-    $(call sim_item,--scenario pauses_in_moves --seed 503) $(call sim_item,--scenario health_asks_again_after_a_merge --seed 604)
+    $(call sim_item,--scenario pauses_in_moves --seed 503) $(call sim_item,--scenario health_asks_again_after_a_merge --seed 604) \
+    $(call sim_item,--scenario follower_applies_slowly_with_partitions --seed 606) \
+    $(call sim_item,--scenario install_cut_short --seed 704)
 # The seeds of part $(1), if each part has $(2)
 part_seeds = --seeds $$(($(1) * $(2) - $(2) + 1))-$$(($(1) * $(2)))
 SIM_LONG_ITEMS = $(foreach k,$(call in_half,2 3 4 5 6 7 8 9),$(call sim_item,--scenario $(k)/9)) $(call sim_item,--fresh 8) \

@@ -117,5 +117,7 @@ uint64_t lane_meter_overdue_window(const struct lane_meter *m, uint64_t waited_u
 {
     uint64_t span_us = MIN(timeout_us / OVERDUE_TIMEOUT_PARTS, BASE_MAX_US);
     bool is_moving = m->period.done > 0 || m->recent_us > 0;
-    return is_moving && !m->is_overloaded && waited_us >= span_us ? m->usual_per_second / 1000 * span_us / 1000 : 0;
+    /* At a high latency, a step that has waited for the whole span is late or nearly so (turn_is_late). */
+    uint64_t overdue_us = m->recent_us > span_us + span_us / 2 ? span_us / 2 : span_us;
+    return is_moving && !m->is_overloaded && waited_us >= overdue_us ? m->usual_per_second / 1000 * span_us / 1000 : 0;
 }

@@ -35,6 +35,15 @@ static void overdue_steps_pass_a_collapsed_window(void)
     CU_ASSERT(lane_meter_overdue_window(&m, 2 * SECOND_US, TIMEOUT_US) >= CLIENTS * STEP_COST);
 }
 
+/* With a latency of half the timeout, a step is late after a quarter. */
+static void they_pass_before_they_are_late(void)
+{
+    struct lane_meter m = slowed_down();
+    pass_periods(&m, 1, 2, TIMEOUT_US / 2, 0);
+    CU_ASSERT_EQUAL(lane_meter_overdue_window(&m, SECOND_US / 2, TIMEOUT_US), 0);
+    CU_ASSERT(lane_meter_overdue_window(&m, SECOND_US, TIMEOUT_US) >= CLIENTS * STEP_COST);
+}
+
 static void they_stay_queued_in_a_stall(void)
 {
     struct lane_meter m = slowed_down();
@@ -49,5 +58,5 @@ static void they_stay_queued_under_overload(void)
     CU_ASSERT_EQUAL(lane_meter_overdue_window(&m, 2 * SECOND_US, TIMEOUT_US), 0);
 }
 
-SUITE("node: lane meter", TEST(overdue_steps_pass_a_collapsed_window), TEST(they_stay_queued_in_a_stall),
-      TEST(they_stay_queued_under_overload))
+SUITE("node: lane meter", TEST(overdue_steps_pass_a_collapsed_window), TEST(they_pass_before_they_are_late),
+      TEST(they_stay_queued_in_a_stall), TEST(they_stay_queued_under_overload))
