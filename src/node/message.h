@@ -378,7 +378,7 @@ struct raft_applied {
     /* While this group is prepared for a two-phase commit, the group that decides it (two_phase.h). Otherwise this
      * group's own number. */
     uint32_t decider;
-    bool has_rejected_prepare; /* the last PREPARE since the previous report has left the group free */
+    bool has_rejected_prepare; /* the last PREPARE since the previous report did not prepare the group */
     uint64_t index;
     uint64_t cluster_time_us; /* the greatest time stamp in the applied entries; 0: none */
     uint64_t lease_count;

@@ -346,7 +346,7 @@ static void catch_up_with_a_dead_partition(struct cluster *c, bool merges)
     runner_pause_actor(c->machines[node].actors->apply, paused_until_us);
     split_off_to(c, host);
     stage_pass(c, 5000);
-    /* With some seeds, the paused node delays the split by several seconds. */
+    /* With some seeds, the paused node delays the split by several seconds, which shortens the outage. */
     stage_wait(c, stage_is_in_phase, TRANSFER_NONE, 8000, "the split is complete");
     stage_crash(c, host);
     stage_pass(c, (paused_until_us - runner_now_us(c->runner)) / 1000 - 2000);

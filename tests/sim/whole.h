@@ -243,7 +243,7 @@ void whole_watchers_start(struct cluster *c, size_t node);
 /* Each open watcher has all rows of its keys, and none is open without its right. */
 bool whole_watchers_reached(const struct cluster *c);
 /* Whether an open watcher of the key has not reached this revision, although it was created before before_us and its
- * client has been reading since reading_since_us. */
+ * client has been reading since reading_since_us. A client that has stalled since then is not checked at all. */
 bool whole_watchers_lack(const struct cluster *c, uint32_t key, int64_t revision, uint64_t before_us,
                          uint64_t reading_since_us);
 

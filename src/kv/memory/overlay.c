@@ -2,9 +2,9 @@
 /*
  * overlay.c: nodes, their hash, the two batches and the cache of clean nodes.
  *
- * After a flush, a node keeps its value if the key was read lately, even before its last write. Otherwise a hot key
+ * After a flush, a node keeps its value if a read has lately hit it, even before its last write. Otherwise a hot key
  * would lose its value at every flush that directly follows a write. A put needs the node's numbers but not its old
- * value. So other values, and those that a scan reads, only use spare room (overlay_has_room).
+ * value. So other values, and those that a scan reads from kv.db, only use spare room (overlay_has_room).
  * A node that loses its value is freed if the key cache has its numbers, unless its jump pointers are of use.
  */
 #include "overlay.h"

@@ -27,7 +27,7 @@
 #include "key_index.h"
 #include "kv_table.h"
 
-/* After a read, a key keeps its value through so many of the flushes that write it. */
+/* After a cache hit, a key keeps its value through this many flushes that write it. */
 #define OVERLAY_KEEPS_PER_READ 4
 
 #define OVERLAY_CACHED_VALUE_BYTES_MAX ((size_t)64 * 1024) /* larger values are read from disk */

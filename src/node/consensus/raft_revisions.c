@@ -241,6 +241,7 @@ static void blocked_take(struct raft_actor *a, struct entry e, struct held_write
 void raft_revisions_applied(struct raft_actor *a, const struct raft_applied *m)
 {
     a->revisions.applied_revision = m->revision;
+    /* If apply lags, that may have been an earlier PREPARE. Ending the wrong wait only costs fairness. */
     if (m->has_rejected_prepare) {
         blocked_release(a, false);
     }

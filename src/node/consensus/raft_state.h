@@ -158,7 +158,7 @@ void raft_actor_start(struct raft_actor *a, uint64_t now_us);
 void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us);
 /* The member has connected, and a->peers has its handshake. */
 void raft_actor_peer_up(struct raft_actor *a, uint64_t member_id, uint64_t now_us);
-/* A coordinator may have abandoned its PREPARE, so the group recovers early for a while (apply/silent_coordinator.h). */
+/* A PREPARE may have been abandoned, so the group recovers early for a while (apply/silent_coordinator.h). */
 void raft_actor_suspect_coordinator(struct raft_actor *a, uint64_t now_us);
 
 /* ---- raft_state.c -------------------------------------------------------------------------------------- */
@@ -328,7 +328,7 @@ bool raft_revisions_wanted(const struct entries *block);
  * and gives it back if it must be refused later. After an error, ERR_NOT_LEADER or ERR_OVERLOAD, it is still the
  * caller's. */
 MUST_USE enum err raft_revisions_hold(struct raft_actor *a, struct entries **block, const struct raft_message *forward);
-/* Takes RAFT_APPLIED, which is borrowed. */
+/* Handles RAFT_APPLIED. The message is borrowed. */
 void raft_revisions_applied(struct raft_actor *a, const struct raft_applied *m);
 /* The sequencer is no longer the one that requests wait to confirm. They get their tickets without proof. */
 void raft_revisions_admit_unconfirmed(struct raft_actor *a);
