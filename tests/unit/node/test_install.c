@@ -212,7 +212,7 @@ static uint64_t applied(struct rig *r)
     struct msg *m = NULL;
     while ((m = harness_take(r->actors.raft)) != NULL) {
         if (m->kind == RAFT_APPLIED) {
-            index = ((struct raft_index *)m)->index;
+            index = ((struct raft_applied *)m)->index;
         }
         msg_free_base(&m);
     }
