@@ -10,6 +10,7 @@ find them, and what the released version answered from them. test_data.py opens 
            0.2-partitions.tar.xz  the same with three partitions and users
     0.3.0  0.3-one.tar.xz, 0.3-partitions.tar.xz   as those of 0.2.0, and the archive of a backup service
     0.4.0  0.4-one.tar.xz, 0.4-partitions.tar.xz   as those of 0.3.0, with counters, TTL keys and receipts
+    0.5.0  0.5-one.tar.xz, 0.5-partitions.tar.xz   as those of 0.4.0
 
 Each holds NAME.data per node and expected.json: the answers, and of 0.1.0 the rows of kv.db. Run it again only to add another
 released version.
@@ -29,7 +30,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 import released  # noqa: E402
 
-RELEASE = {release.version: release for release in (released.V0_1, released.V0_2, released.V0_3, released.V0_4)}[sys.argv[1]]
+RELEASES = (released.V0_1, released.V0_2, released.V0_3, released.V0_4, released.V0_5)
+RELEASE = {release.version: release for release in RELEASES}[sys.argv[1]]
 os.environ["HOLDFAST_BIN"] = str(released.programs(RELEASE, names=("holdfastd", "holdfastctl")))  # before cluster.py reads it
 
 import stored  # noqa: E402

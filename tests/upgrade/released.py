@@ -3,8 +3,8 @@
 released.py: the programs of a released holdfast, built from the repository's history and kept under build/.
 
 Without the commit (a shallow clone, an unpacked archive) there is nothing to build from: programs() then raises
-unittest.SkipTest with the reason, and the test's last line says "skipped". HOLDFAST_OLD_BIN (0.1.0),
-HOLDFAST_OLD_BIN_0_2, HOLDFAST_OLD_BIN_0_3 and HOLDFAST_OLD_BIN_0_4 name directories that have the programs already. As a
+unittest.SkipTest with the reason, and the test's last line says "skipped". HOLDFAST_OLD_BIN (0.1.0) and
+HOLDFAST_OLD_BIN_0_2 to HOLDFAST_OLD_BIN_0_5 name directories that have the programs already. As a
 program, this file builds the releases that `make test-long` uses.
 """
 from __future__ import annotations
@@ -23,6 +23,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+TODAYS_VERSION = (ROOT / "VERSION").read_text(encoding="ascii").strip()
 
 
 class Release(NamedTuple):
@@ -35,6 +36,7 @@ V0_1 = Release("0.1.0", "6d09a45", "HOLDFAST_OLD_BIN")
 V0_2 = Release("0.2.0", "1a11426", "HOLDFAST_OLD_BIN_0_2")
 V0_3 = Release("0.3.0", "90a18a51", "HOLDFAST_OLD_BIN_0_3")
 V0_4 = Release("0.4.0", "394588cf", "HOLDFAST_OLD_BIN_0_4")
+V0_5 = Release("0.5.0", "7612325e", "HOLDFAST_OLD_BIN_0_5")
 
 
 def todays_level() -> tuple[int, str]:
@@ -89,5 +91,5 @@ def programs(release: Release = V0_1, optimized: bool = False, names: Sequence[s
 if __name__ == "__main__":
     with contextlib.suppress(unittest.SkipTest):  # the tests report it
         programs(V0_2)
-        for recent in (V0_3, V0_4):
+        for recent in (V0_3, V0_4, V0_5):
             programs(recent, names=("holdfastd", "holdfastctl"))

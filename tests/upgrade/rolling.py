@@ -20,6 +20,7 @@ EXIT_DATA_FORMAT = 65
 
 class Rolling(AcknowledgedTest):
     release: released.Release
+    cluster_version: str  # the highest that the release knows
 
     def setUp(self) -> None:
         self.old = str(released.programs(self.release) / "holdfastd")
@@ -95,7 +96,7 @@ class Rolling(AcknowledgedTest):
         load.start()
         try:
             upgrade(load)
-            if not self.release.version.startswith(version_after + "."):
+            if version_after != self.cluster_version:
                 self.old_programs_are_refused(version_after)
                 self.progress(load, "old programs refused, n4 joined")
         finally:

@@ -126,6 +126,12 @@ class KeptData(unittest.TestCase):
     def test_partitions_and_users_of_0_4(self) -> None:
         self.check_with_backup("0.4-partitions", contents.PARTITIONS, has_archive=True)
 
+    def test_one_group_of_0_5(self) -> None:
+        self.check_with_backup("0.5-one", "", has_archive=True)
+
+    def test_partitions_and_users_of_0_5(self) -> None:
+        self.check_with_backup("0.5-partitions", contents.PARTITIONS, has_archive=True)
+
 
 if __name__ == "__main__":
     e2e.main()

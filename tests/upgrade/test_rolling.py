@@ -24,7 +24,7 @@ from users import User, refusal  # noqa: E402
 
 
 class From0_1(rolling.Rolling):
-    release = released.V0_1
+    release, cluster_version = released.V0_1, "0.1"
 
     def drain(self, name: str, expected: int) -> str:
         """The command that 0.2 brought; what it says on standard error."""
@@ -46,7 +46,7 @@ class From0_1(rolling.Rolling):
         self.progress(load, "n1 upgraded")
         self.lead(n2)
         status = self.status(n1)
-        self.assertEqual([m["version"] for m in status["members"]], ["0.5.0", "0.1", "0.1"])
+        self.assertEqual([m["version"] for m in status["members"]], [released.TODAYS_VERSION, "0.1", "0.1"])
         self.assertEqual((status["upgrade"]["release"], status["from_leader"]), ("0.1", True))
         self.users_must_wait(n1)
         self.exchange(n2, e2e.HOLDFASTD)

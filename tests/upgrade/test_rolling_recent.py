@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-Three nodes of holdfast 0.3.0 or 0.4.0 are upgraded one after the other while clients write and read through all of them,
-taken back, and upgraded again. Each version leads the other one, and each holdfastctl works with the other version's nodes.
+Three nodes of holdfast 0.3.0, 0.4.0 or 0.5.0 are upgraded one after the other while clients write and read through all of
+them, taken back, and upgraded again. Each version leads the other one, and each holdfastctl works with the other version's
+nodes.
 """
 from __future__ import annotations
 
@@ -19,12 +20,11 @@ import cluster as e2e  # noqa: E402
 from acknowledged import Load  # noqa: E402
 
 DOCTOR_FOUND_SOMETHING = 1
-VERSION = (released.ROOT / "VERSION").read_text(encoding="ascii").strip()
 _, CLUSTER_VERSION = released.todays_level()
 
 
 class From0_3(rolling.Rolling):
-    release = released.V0_3
+    release, cluster_version = released.V0_3, "0.3"
 
     def both_commands_work(self) -> None:
         for program in (e2e.HOLDFASTCTL, str(released.programs(self.release, names=("holdfastctl",)) / "holdfastctl")):
@@ -35,14 +35,15 @@ class From0_3(rolling.Rolling):
 
     def upgrade(self, load: Load) -> None:
         n1, n2, n3 = self.cluster
-        old_version = self.release.version.rpartition(".")[0]
+        old_version = self.cluster_version
         self.progress(load, "three nodes of the old version")
         self.exchange(n1, e2e.HOLDFASTD)
         self.lead(n2)
         self.progress(load, "n1 upgraded, the old version leads")
         self.lead(n1)
         self.progress(load, "n1 leads")
-        self.assertEqual([m["version"] for m in self.status(n1)["members"]], [VERSION, self.release.version, self.release.version])
+        self.assertEqual([m["version"] for m in self.status(n1)["members"]],
+                         [released.TODAYS_VERSION, self.release.version, self.release.version])
         if old_version != CLUSTER_VERSION:
             self.waits_for("older version")
         self.both_commands_work()
@@ -71,7 +72,11 @@ class From0_3(rolling.Rolling):
 
 
 class From0_4(From0_3):
-    release = released.V0_4
+    release, cluster_version = released.V0_4, "0.4"
+
+
+class From0_5(From0_3):
+    release, cluster_version = released.V0_5, "0.4"
 
 
 if __name__ == "__main__":
