@@ -8,6 +8,7 @@ import shutil
 import socket
 import ssl
 import tempfile
+from collections.abc import Sequence
 
 import cluster as e2e
 import document
@@ -44,13 +45,13 @@ class Proxy:
                      "-addext", f"subjectAltName=DNS:{NAME},IP:127.0.0.1", "-keyout", self.certificate, "-out", self.certificate)
         self.context = ssl.create_default_context(cafile=self.certificate)
 
-    def from_manual(self, cluster: e2e.Cluster, prefix: str) -> str:
-        """The manual's text with this test's addresses and files. An empty prefix is the root."""
+    def from_manual(self, cluster: e2e.Cluster, prefix: str, addresses: Sequence[str] = ()) -> str:
+        """The manual's text with this test's addresses and files. An empty prefix is the root. addresses: instead of the nodes'."""
         text, = document.listings(MANUAL, self.kind)
         text = replaced(text, ":443" if self.kind == "haproxy" else "443", self.address)
         text = replaced(text, "/store", prefix)
-        for i, node in enumerate(cluster):
-            text = replaced(text, f"10.0.0.{i + 1}:2379", node.client_address)
+        for i, address in enumerate(addresses or [node.client_address for node in cluster]):
+            text = replaced(text, f"10.0.0.{i + 1}:2379", address)
         assert "10.0.0." not in text, "the manual has more nodes than the cluster"
         return replaced(text, "/etc/ssl/private/ops.pem", self.certificate)
 

@@ -1,7 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The HTTP API behind the manual's nginx and HAProxy, with TLS and users, and behind an nginx that has nothing but proxy_pass."""
+import contextlib
+import http.client
 import json
 import re
+import select
+import socket
+import socketserver
+import threading
 from urllib.parse import quote, urljoin, urlsplit
 
 import cluster as e2e
@@ -160,6 +166,94 @@ class Haproxy(Manual, e2e.ClusterTest):
 
 class HaproxyAtTheRoot(Haproxy):
     prefix = ""
+
+
+class Link(socketserver.ThreadingTCPServer):
+    """The network between a proxy and a node. It breaks a connection instead of delivering the response to a request for a path
+    with "lost" in it. `requests` gets the first bytes of each such request."""
+
+    daemon_threads = True
+
+    def __init__(self, node, requests):
+        super().__init__(("127.0.0.1", 0), None)
+        self.node, self.requests = node, requests
+        self.address = f"127.0.0.1:{self.server_address[1]}"
+        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
+
+    def finish_request(self, front, _):
+        host, port = self.node.client_address.rsplit(":", 1)
+        breaks = False
+        with contextlib.suppress(OSError), socket.create_connection((host, int(port))) as back:
+            while True:
+                source = select.select([front, back], [], [])[0][0]
+                data = source.recv(65536)
+                if not data or (breaks and source is back):
+                    return
+                if re.match(rb"[A-Z]+ /\S*lost", data):
+                    breaks = True
+                    self.requests.append(data[:40])
+                (back if source is front else front).sendall(data)
+
+    def close(self):
+        self.shutdown()
+        self.server_close()
+
+
+class NginxFailures(e2e.ClusterTest):
+    """The manual's configuration sends a write at most once, but still avoids nodes that are down."""
+
+    kind, count, extra = "nginx", 1, proxies.NODE_SETTINGS
+    nodes_down = 2
+
+    def setUp(self):
+        self.requests = []
+        self.link = Link(self.cluster["n1"], self.requests)
+        self.addCleanup(self.link.close)
+
+    def start_proxy(self, addresses):
+        self.proxy = proxies.Proxy(self.kind)
+        self.addCleanup(self.proxy.close)
+        # Without health checks, HAProxy does not know beforehand which nodes are down.
+        self.proxy.start(re.sub(r"(?m) check$", "", self.proxy.from_manual(self.cluster, "/store", addresses)))
+
+    def ask(self, method, path, body=None, headers=None):
+        return web.ask(self.proxy.address, method, "/store" + path, body, headers, tls=self.proxy.context)
+
+    def test_a_write_is_not_resent_when_its_response_is_lost(self):
+        writes = [("PUT", "/kv/lost", "v"), ("PUT", "/kv/lost", "v" * 1_000_000), ("DELETE", "/kv/lost", None),
+                  ("DELETE", "/kv/lost?prefix", None), ("POST", "/kv/lost?add=1", None),
+                  ("POST", "/v3/kv/put?lost", json.dumps({"key": b64("lost")}))]
+        for write in writes:
+            for reuses_connection in False, True:
+                self.start_proxy([self.link.address] * 3)
+                if reuses_connection:
+                    self.assertEqual(self.ask("PUT", "/kv/warm", "v").status, 200)
+                self.requests.clear()
+                with contextlib.suppress(http.client.RemoteDisconnected):
+                    self.assertIn(self.ask(*write).status, (502, 503), write[:2])
+                self.assertEqual(len(self.requests), 1, self.requests)
+
+    def test_a_write_goes_to_the_node_that_is_up(self):
+        for position in range(3):
+            for method, body in ("PUT", "v" * 1_000_000), ("DELETE", None):
+                is_down = [(position + i) % 3 < self.nodes_down for i in range(3)]
+                self.start_proxy([f"127.0.0.1:{e2e.free_port()}" if down else self.link.address for down in is_down])
+                self.assertEqual(self.ask(method, "/kv/up", body).status, 200, (position, method))
+                self.assertEqual([kv.value.decode() for kv in self.cluster["n1"].client.range("up").kvs], [body] if body else [])
+
+    def test_a_write_fails_when_no_node_is_up(self):
+        self.start_proxy([f"127.0.0.1:{e2e.free_port()}" for _ in range(3)])
+        self.assertIn(self.ask("PUT", "/kv/down", "v").status, (500, 503))
+
+    def test_the_client_can_retry_with_its_idempotency_key(self):
+        self.start_proxy([self.link.address] * 3)
+        responses = [self.ask("PUT", "/kv/again", "v", {"Idempotency-Key": "a", "If-None-Match": "*"}) for _ in range(2)]
+        self.assertEqual([(r.status, r.text) for r in responses], [(200, responses[0].text)] * 2)
+
+
+class HaproxyFailures(NginxFailures):
+    kind = "haproxy"
+    nodes_down = 1  # for more, it needs its health checks
 
 
 if __name__ == "__main__":

@@ -267,7 +267,8 @@ class Rest(HttpTest):
         cases = [["If-Match;"], ["If-Match;", "If-Match;"], ["If-Match: ,"], ["If-Match: **"], ["If-None-Match: 5"],
                  ["Content-Range: bytes 6-9/10"], ["Content-Range;"],
                  ["If-Unmodified-Since: Sat, 01 Jan 2000 00:00:00 GMT"], ["Expect: 100-continue", "Expect: more"],
-                 ["Authorization: a", "Authorization: b"]]
+                 ["Authorization: a", "Authorization: b"], ["Idempotency-Key;"], ["Idempotency-Key: " + "x" * 256],
+                 ["Idempotency-Key: ä"], ["Idempotency-Key: a", "Idempotency-Key: b"], ["Idempotency-Key: a", "Idempotency-Key;"]]
 
         def send(version, method, path, fields, *more):
             headers = [f"-H{field}" for field in fields]
@@ -286,6 +287,19 @@ class Rest(HttpTest):
         harmless = [f"If-Match: {tag}", "If-Unmodified-Since: x", "If-None-Match;", "Content-Encoding: Identity", "Range: bytes=1-"]
         self.assertRegex(send(http2, *routes[0], harmless, "-d", "2"), "200$")
 
+    def test_the_gateway_rejects_writes_with_an_idempotency_key(self):
+        address, key = self.addresses()[0], {"key": b64("once")}
+        ask(address, "PUT", "/kv/once", "1")
+        writes = {"/v3/kv/put": key, "/v3beta/kv/deleterange": key, "/v3/kv/txn": {"success": [{"request_put": key}]},
+                  "/v3/lease/grant": {"TTL": 100, "ID": 77001}, "/v3/auth/role/add": {"name": "once"}}
+        for path, body in writes.items():
+            # In HTTP/2, curl 7.88 drops a response that arrives while it is still sending a body.
+            for words in ["--http1.1", "-d", json.dumps(body)], ["--http2-prior-knowledge", "-XPOST"]:
+                response = curl(*words, "-w", "%{http_code}", "-HIdempotency-Key: a", f"http://{address}{path}")
+                self.assertRegex(response.decode(), "(?s)Idempotency-Key works only with /kv/.*400$", (words, path))
+        self.assertEqual(ask(address, "GET", "/kv/once").headers["x-holdfast-version"], "1")
+        self.assertEqual(post(address, "/v3/lease/timetolive", {"ID": 77001}).json["TTL"], "-1")
+
     def test_harmless_headers_are_ignored(self):
         def check(method, path, body, headers):
             self.assertEqual(ask(self.addresses()[0], method, path, body, headers=headers).status, 200, (path, headers))
@@ -296,7 +310,7 @@ class Rest(HttpTest):
         for encoding in "UTF-8", "ISO-8859-1", "hebrew", "identity, identity", "":
             check("PUT", "/kv/harmless", "1", {"Content-Encoding": encoding})
         check("DELETE", "/kv/harmless", None, {"Content-Encoding": "gzip"})
-        for name in "If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range":
+        for name in "If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range", "Idempotency-Key":
             check("POST", "/v3/kv/range", key, {name: "*"})
             check("POST", "/v3/maintenance/status", "{}", {name: "*"})
 

@@ -68,6 +68,10 @@ struct header_problem write_headers_check(const struct web_request *request, boo
     if (!is_rest && (http_fields_has(fields, "if-match") || has_other_than(fields, "if-none-match", ""))) {
         return (struct header_problem){400, "If-Match and If-None-Match work only with /kv/: use a transaction"};
     }
+    if (!is_rest && http_fields_has(fields, "idempotency-key")) {
+        return (struct header_problem){400, "Idempotency-Key works only with /kv/: use a transaction that compares "
+                                            "the key's mod_revision"};
+    }
     if (http_fields_has(fields, "if-unmodified-since") && !http_fields_has(fields, "if-match")) { /* §13.1.4 */
         return (struct header_problem){400, "If-Unmodified-Since is not supported: use If-Match with the key's ETag"};
     }
