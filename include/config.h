@@ -365,6 +365,8 @@ struct listen_address config_listen_first(const char *list);
 void config_fit_memory(struct config *c, uint64_t bytes);
 /* Divides the memory for replicas among this many. It may be called again with another number. */
 void config_fit_replicas(struct config *c, size_t replicas);
+/* The part of watch.bytes_max that one replica's events may take. All of it if the file sets it. */
+uint64_t config_replica_watch_bytes(const struct config *c);
 /* Logs a warning if the limits that the file sets cannot fit that memory. */
 void config_warn_memory(const struct config *c, size_t replicas);
 

@@ -112,6 +112,18 @@ void config_fit_replicas(struct config *c, size_t replicas)
     derive(c, replicas, true);
 }
 
+uint64_t config_replica_watch_bytes(const struct config *c)
+{
+    size_t rule = 0;
+    while (rules[rule].offset != FIELD(watch.bytes_max)) {
+        rule++;
+    }
+    if (is_given(c, rule) || c->memory.cut_permille == 0) {
+        return c->watch.bytes_max;
+    }
+    return MIN(c->watch.bytes_max, mem_cut(config_key_at(rules[rule].offset)->fallback, c->memory.cut_permille));
+}
+
 void config_warn_memory(const struct config *c, size_t replicas)
 {
     struct buffer names = {0};

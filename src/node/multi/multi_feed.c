@@ -317,6 +317,18 @@ void feed_leave(struct multi_actor *a, struct multi_watcher *w)
     }
 }
 
+/* Whether the feed holds events although none of its clients reads. */
+static bool is_stalled(const struct multi_actor *a, const struct multi_feed *f)
+{
+    const struct multi_watcher *w = NULL;
+    LIST_FOREACH (w, &f->watchers, of_feed) {
+        if (!w->hungry || watch_table_has_credit(&a->table, w->base.stream)) {
+            return false;
+        }
+    }
+    return feed_held(f) != 0;
+}
+
 void feed_advance(struct multi_actor *a, struct multi_feed *f)
 {
     struct multi_watcher *w = NULL;
@@ -334,6 +346,14 @@ void feed_advance(struct multi_actor *a, struct multi_feed *f)
         if (stream_of(w)->progress_serial != 0) {
             stream_set_ready(a, stream_of(w));
         }
+    }
+    /* Each part may hold a response beyond its group's limit, so many stalled feeds would fill the memory. */
+    if (spare_memory_is_low(&a->links->spare) && is_stalled(a, f)) {
+        for (struct multi_watcher *first = LIST_FIRST(&f->watchers), *next = NULL; first != NULL; first = next) {
+            next = LIST_NEXT(first, of_feed);
+            feed_leave(a, first); /* the last one ends the feed */
+        }
+        return;
     }
     struct multi_feed *other =
         f->shared && f->live && f->first == NULL ? find_shared(a, &f->range, f->through, true, f) : NULL;

@@ -30,7 +30,8 @@
  * Memory: the group's watch actor charges what it has sent to a part until it is acknowledged, and stops at a limit. So
  * if one group is silent, the others stop for the feeds that need it, and read the rest from history later (trap P15).
  * A feed makes a chunk only when one of its watchers can take it. A watcher that is more than watch.stream_bytes_max
- * behind loses its feed, and gets another one when its client reads again.
+ * behind loses its feed, and gets another one when its client reads again. While memory is low, so do all watchers of
+ * a feed that none of them can read.
  *
  * Invariants
  *  1. A client gets the responses to its requests on one stream in the order of the requests. While a watcher waits for

@@ -294,6 +294,7 @@ static void started(void *self, uint64_t now_us)
 static void take_limits(struct watch_actor *a, const struct config *config)
 {
     a->table.watchers_max = config->watchers_max;
+    a->table.in_flight_max = config_replica_watch_bytes(config);
     a->progress_interval_us = (uint64_t)config->watch.progress_interval_ms * 1000;
     a->response_bytes_max = config->watch.response_bytes_max;
     a->ring.bytes_max = config->watch.ring_bytes_max;

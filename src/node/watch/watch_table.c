@@ -34,7 +34,8 @@ void watch_table_init(struct watch_table *t, const struct config *config)
 {
     *t = (struct watch_table){.watchers_max = config->watchers_max,
                               .stream_bytes_max = config->watch.stream_bytes_max,
-                              .bytes_max = config->watch.bytes_max};
+                              .range_bytes_max = config->watch.bytes_max,
+                              .in_flight_max = config->watch.bytes_max};
 }
 
 void watch_table_free(struct watch_table *t)
@@ -132,7 +133,7 @@ const char *watch_table_refusal(const struct watch_table *t, const struct stream
     }
     uint64_t pool = pool_with_reserve(t->watchers_max);
     if (!pool_allows(pool - MIN(pool, t->watchers.count), pool - t->watchers_max, request->held, 1) ||
-        t->range_bytes + request->key.size + request->range_end.size > t->bytes_max) {
+        t->range_bytes + request->key.size + request->range_end.size > t->range_bytes_max) {
         return WATCH_REASON_TOO_MANY;
     }
     return request->lacks_memory ? WATCH_REASON_NO_MEMORY : NULL;

@@ -45,7 +45,7 @@ struct watch_table {
     uint64_t range_bytes; /* keys and ends of all watchers */
     uint64_t in_flight;
     uint64_t watchers_max, stream_bytes_max;
-    uint64_t bytes_max; /* for in_flight, and also for range_bytes */
+    uint64_t range_bytes_max, in_flight_max;
 };
 
 /* Visits the watchers of stream s. Both w and s point to the actor's own structs. The body must not remove w. */
@@ -71,7 +71,7 @@ void watch_table_remove_stream(struct watch_table *t, struct stream_base *s);
 /* Whether the stream may get more events now. */
 static inline bool watch_table_has_credit(const struct watch_table *t, const struct stream_base *s)
 {
-    return s->in_flight < WATCH_STREAM_SHARE || (s->in_flight < t->stream_bytes_max && t->in_flight < t->bytes_max);
+    return s->in_flight < WATCH_STREAM_SHARE || (s->in_flight < t->stream_bytes_max && t->in_flight < t->in_flight_max);
 }
 
 /* Charges the cost of a response, even if the stream has no credit. */
