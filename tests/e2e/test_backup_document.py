@@ -97,8 +97,6 @@ class Document(unittest.TestCase):
         server = self.start_s3()
         self.section("Enabling continuous backup")
         self.put_and_archive("shop/z", "zinc")
-        e2e.wait_until(lambda: "hole at the beginning" not in self.ctl("backup", "list", *ARCHIVE[:4]),
-                       "changes that were uploaded before the first full backup are pruned", every_s=0.5)
         listed, verified = self.section("Listing and verifying backups")
         document.check_output(PAGE, "backup list", listed)
         self.assertRegex(verified, "(?s)it has the cluster's hash.*backups: active on host")

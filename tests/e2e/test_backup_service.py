@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import signal
+import subprocess
 import tempfile
 import time
 import unittest
@@ -90,6 +91,17 @@ class Service(unittest.TestCase):
         self.put()
         self.assertEqual(len(list(c.archive.iterdir())), 2)
         self.assertNotIn("gets a hole", node.log_text())
+
+    def test_the_status_names_the_partition_that_stops_the_archive(self):
+        c = self.begin(3, extra='partitions = ({ name = "a"; to = "k"; }, { name = "far"; from = "k"; nodes = ("n3"); });').start()
+        e2e.wait_until(lambda: list(groups.partitions(c["n1"])["far"].replicas) == ["n3"], "only n3 has the partition")
+        c.start_service(c["n1"])
+        self.put()
+        c["n3"].kill9()
+        revision = e2e.wait_until(lambda: c["n1"].client.put("a", "2"), "a put").header.revision
+        e2e.wait_until(lambda: "no partition can be backed up while partition far" in c.report().problem, "the problem is named")
+        c["n3"].start()
+        c.wait_archived(revision)
 
     def test_verify_tries_each_endpoint(self):
         c = self.begin(1).start_all()
@@ -205,7 +217,7 @@ class Service(unittest.TestCase):
                 e2e.wait_until(lambda end=revision: list(c.archive.glob(f"*/changes/*-*-{end:013}-*")), "the changes")
                 test_export_keys.compact(client, revision)
         c.wait_archived(revision)
-        self.assertNotIn("the full copy has failed", c["n1"].log_text())
+        self.assertNotIn("the full backup has failed", c["n1"].log_text())
         empty = c.empty_node()
         c.restored(empty, "--rev", "401")
         empty.start()
@@ -244,6 +256,101 @@ class Service(unittest.TestCase):
         self.assertNotIn("hole", c.backup("list")[1])
         min(c.archive.glob("*/full/*/*.last.zst")).unlink()
         self.assertIn("hole at the beginning: the full copy before", c.backup("list")[1])
+
+    def begin_in_s3(self, settings):
+        self.s3 = s3_server.S3Server(self.enterContext(tempfile.TemporaryDirectory()))
+        self.addCleanup(self.s3.start().kill)
+        return self.begin(1, self.s3.settings() + settings)
+
+    def stored(self, pattern):
+        return sorted(self.s3.directory.glob("bucket/archive/*/" + pattern))
+
+    def end_stall(self):
+        self.s3.kill()
+        self.s3.start()
+
+    def interrupted(self, command, requests_before, meanwhile):
+        """Runs `backup COMMAND` while no service runs, and calls `meanwhile` after that many of its requests to S3.
+        Returns the exit code and the output."""
+        first = len(self.s3.requests())
+        self.s3.inject(*["none"] * requests_before, "stall")
+        process = e2e.start_process([e2e.HOLDFASTCTL, "backup", command, "-f", self.cluster["n1"].config_path], text=True,
+                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=self.cluster.environment)
+        self.addCleanup(process.kill)
+        e2e.wait_until(lambda: self.s3.requests()[first + requests_before:], "the request stalls")
+        process.send_signal(signal.SIGSTOP)
+        meanwhile()
+        self.end_stall()
+        process.send_signal(signal.SIGCONT)
+        output = process.communicate(timeout=e2e.LIMIT_S)[0]
+        return process.returncode, output
+
+    def test_a_new_archive_never_has_a_hole(self):
+        """The first full copy waits for the survey, so changes are uploaded before it begins."""
+        c = self.begin_in_s3("verify_every_s = 0;").start()
+        first = len(self.s3.requests())
+        self.s3.inject("stall")
+        c.start_service(c["n1"])
+        e2e.wait_until(lambda: self.s3.requests()[first:], "the survey stalls")
+        c["n1"].client.put("a", "1")
+        e2e.wait_until(lambda: self.stored("changes/*"), "changes are uploaded")
+        self.end_stall()
+        c.wait_archived()
+        requests = self.s3.requests()
+        until_complete = requests[:next(i for i, request in enumerate(requests) if ".last" in request)]
+        self.assertRegex(" ".join(until_complete), r"DELETE \S*/changes/")
+        self.assertNotIn("hole", c.backup("list")[1])
+
+    def test_list_sees_no_hole_where_retention_removes_files(self):
+        c = self.begin_in_s3("full_every_s = 1; verify_every_s = 0;").start_all()
+        c.wait_archived()
+        first_copy, = self.stored("full/*/*")
+        revision = self.put()
+        e2e.wait_until(lambda: self.stored(f"full/{revision:013}-*/*.last.zst"), "a second copy")
+        c.stop_services()
+        for i in range(s3_server.PAGE_KEYS):  # push the full copies to the second page of the listing
+            self.stored("changes")[0].joinpath(f"padding-{i}").touch()
+
+        def remove_oldest():
+            for file in (*self.stored("changes/*"), first_copy):
+                file.unlink()
+
+        code, output = self.interrupted("list", 1, remove_oldest)
+        self.assertEqual((code, "hole" in output), (0, False), output)
+
+    def test_verify_outlasts_retention_but_not_the_loss_of_a_file(self):
+        c = self.begin_in_s3("full_every_s = 1; keep_hourly = 0; keep_daily = 0; keep_weekly = 0; verify_every_s = 0;").start_all()
+        c.wait_archived()
+        c.stop_services()
+        copy, = self.stored("full/*/*")
+
+        def replace_copy():
+            c.start_service(c["n1"])
+            self.put()
+            e2e.wait_until(lambda: not copy.exists(), "retention removes the copy")
+            c.stop_services()
+
+        code, output = self.interrupted("verify", 1, replace_copy)
+        self.assertEqual((code, c.report().verified_ms > 0), (0, True), output)
+        copy, = self.stored("full/*/*")
+        code, output = self.interrupted("verify", 1, copy.unlink)
+        self.assertEqual((code, "is missing" in output, c.report().verified_ms), (1, True, 0), output)
+
+    def test_old_backups_stay_after_a_failed_verification(self):
+        """The second copy is corrupt, so the first one stays until the third is verified."""
+        c = self.begin(1, "full_every_s = 1; verify_every_s = 0;").start_all()
+        c.wait_archived()
+        revision = self.put()
+        second, = e2e.wait_until(lambda: list(c.archive.glob(f"*/full/{revision:013}-*/*.last.zst")), "a second copy")
+        c.stop_services()
+        second.write_bytes(b"corrupt")
+        c.extra = c.extra.replace("verify_every_s = 0;", "keep_hourly = 0; keep_daily = 0; keep_weekly = 0;")
+        c.extra = c.extra.replace("full_every_s = 1;", "")
+        c["n1"].write_config()
+        start = len(c["n1"].log_text())
+        c.start_service(c["n1"])
+        e2e.wait_until(lambda: "old backups removed" in c["n1"].log_text()[start:], "retention runs")
+        self.assertRegex(c["n1"].log_text()[start:], "(?s)verification has failed.*restore verified.*old backups removed")
 
     def test_gaps_that_retention_makes_are_no_holes(self):
         c = self.begin(1, "full_every_s = 1; keep_hourly = 0; keep_daily = 0;").start_all()

@@ -269,6 +269,15 @@ enum err archive_file_fetch(struct bucket *bucket, const struct archive_file *f,
                : refuse(f, "is damaged, cut off or replaced: it does not have the SHA-256 of its name", problem);
 }
 
+bool archive_file_is_gone(struct bucket *bucket, const struct archive_file *f)
+{
+    struct buffer bytes = {0};
+    struct problem problem;
+    enum err error = bucket_get(bucket, archive_file_name(f).text, &bytes, &problem);
+    buffer_free(&bytes);
+    return error == ERR_NOT_FOUND;
+}
+
 static void replace(struct buffer *old, struct buffer *new)
 {
     buffer_free(old);

@@ -113,6 +113,8 @@ MUST_USE enum err archive_file_write(struct bucket *bucket, const struct config_
 /* Fetches the stored bytes. ERR_CORRUPT: the file is missing, or does not have the SHA-256 of its name. ERR_IO. */
 MUST_USE enum err archive_file_fetch(struct bucket *bucket, const struct archive_file *f, struct buffer *bytes,
                                      struct problem *problem);
+/* Whether the file has been removed since it was listed. False if the archive cannot tell. */
+bool archive_file_is_gone(struct bucket *bucket, const struct archive_file *f);
 /*
  * Replaces the stored bytes by the contents. *records points into them.
  * ERR_CORRUPT: damaged, or not the file that its name says. ERR_NEWER_FORMAT. ERR_CONFIG, ERR_PERMISSION_DENIED: no key

@@ -7,6 +7,7 @@
 #include "retention.h"
 
 struct lister {
+    struct bucket *bucket;
     const struct family *family;
     uint64_t cluster_id;
     const struct config_backup *settings;
@@ -73,6 +74,10 @@ static void list_hole(struct lister *l, const struct catalog *c, struct point af
     if (next == NULL || (listed_is_copy(next) && after.stamp < retention_horizon(c, l->settings))) {
         return;
     }
+    /* A listing is not atomic. It may have seen old changes just before retention removed them and their full copy. */
+    if (archive_file_is_gone(l->bucket, &next->file)) {
+        return;
+    }
     (void)catalog_explain_end(c, after, &why);
     if (l->listing.json) {
         listing_object(&l->listing, NULL);
@@ -122,9 +127,11 @@ static void list_origin(struct lister *l, const struct relative *r)
     }
 }
 
-size_t archive_list_print(const struct family *f, uint64_t cluster_id, const struct config_backup *settings, bool json)
+size_t archive_list_print(struct bucket *bucket, const struct family *f, uint64_t cluster_id,
+                          const struct config_backup *settings, bool json)
 {
-    struct lister l = {.family = f, .cluster_id = cluster_id, .settings = settings, .listing.json = json};
+    struct lister l = {
+        .bucket = bucket, .family = f, .cluster_id = cluster_id, .settings = settings, .listing.json = json};
     each_cluster(&l, count_files);
     listing_object(&l.listing, NULL);
     listing_value(&l.listing, "full_copies", NULL, "%" PRIu64, l.copies);

@@ -9,6 +9,7 @@
 #include "family.h"
 
 /* Prints one cluster, or all if cluster_id is 0. Returns the number of spans. */
-size_t archive_list_print(const struct family *f, uint64_t cluster_id, const struct config_backup *settings, bool json);
+size_t archive_list_print(struct bucket *bucket, const struct family *f, uint64_t cluster_id,
+                          const struct config_backup *settings, bool json);
 
 #endif

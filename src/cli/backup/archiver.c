@@ -258,7 +258,7 @@ static enum err extend_chain(struct archiver *a, int64_t revision, struct side_s
         break_chain(a, lag == ERR_COMPACTED ? "the changes after it were compacted" : problem->text);
     }
     if (lag == OK && !present) {
-        problem_set(problem, "the watch does not get beyond revision %" PRId64, a->feed.through);
+        problem_set(problem, "the node has not delivered the changes after revision %" PRId64, a->feed.through);
         return ERR_TIMEOUT;
     }
     return lost ? OK : lag;

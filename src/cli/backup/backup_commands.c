@@ -213,7 +213,8 @@ static enum cli_exit list(struct setup *s)
         return code;
     }
     struct relative *head = NULL;
-    size_t spans = archive_list_print(&s->family, s->cluster_id, &s->config.backup, s->arguments.output == OUTPUT_JSON);
+    size_t spans =
+        archive_list_print(s->bucket, &s->family, s->cluster_id, &s->config.backup, s->arguments.output == OUTPUT_JSON);
     if (s->cluster_id == 0 && family_head(&s->family, &head, &s->problem) != OK) {
         fprintf(stderr, "holdfastctl: warning: %s\n", s->problem.text);
     }

@@ -206,7 +206,8 @@ static void explain_gap(const struct catalog *c, const struct listed *e, struct 
         lacking.part = parts;
         problem_set(out, "%s is missing, or this full copy was not finished", archive_file_pattern(&lacking).text);
     } else if (end.stamp == 0) {
-        problem_set(out, "the full copy before %s is missing", archive_file_name(&e->file).text);
+        problem_set(out, "the full copy before %s is missing%s", archive_file_name(&e->file).text,
+                    catalog_newest(c) == NULL ? ", or not finished yet" : "");
     } else {
         lacking = (struct archive_file){.folder = e->file.folder, .from = end};
         problem_set(out, "%s is missing%s", archive_file_pattern(&lacking).text,

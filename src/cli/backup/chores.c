@@ -52,6 +52,7 @@ void chores_begin(struct chores *c, int64_t copy_ms, uint64_t verified_ago_ms)
 
 void chores_note_verification(struct chores *c, bool sound)
 {
+    c->is_suspect = c->is_suspect && !sound;
     c->due_ms[CHORE_VERIFY] = sound ? due_after(c->config->backup.verify_every_s, 0) : 0;
 }
 
@@ -132,7 +133,8 @@ static void repair_chain(struct chores *c)
               "to=\"%s\" next=\"unless you have moved the archive, check that all nodes see the same one\"",
               c->config->backup.to);
     a->anchored = false;
-    problem_set(&c->troubles->of[TROUBLE_COPY], "the archive lacks files, and cannot be restored until the next one");
+    problem_set(&c->troubles->of[TROUBLE_COPY],
+                "files are missing from the archive, so recent changes cannot be restored until the next full backup");
 }
 
 static void end_survey(struct chores *c, bool same_chain)
@@ -190,7 +192,9 @@ static void take_success(struct chores *c)
 
 static void take_failure(struct chores *c, enum err error)
 {
-    c->wants_copy = c->wants_copy || (c->kind == CHORE_VERIFY && error == ERR_CORRUPT);
+    if (c->kind == CHORE_VERIFY && error == ERR_CORRUPT) {
+        c->wants_copy = c->is_suspect = true;
+    }
     c->copies_hurry = c->copies_hurry || (c->kind == CHORE_COPY && error == ERR_COMPACTED);
     c->broken_exports += c->kind == CHORE_COPY && error == ERR_STOPPED;
     c->pause_ms[c->kind] = MIN(MAX(2 * c->pause_ms[c->kind], RETRY_MS_MIN), RETRY_MS_MAX);
@@ -238,7 +242,7 @@ static bool is_wanted(const struct chores *c, enum chore kind)
         }
         return a->state_known && (!a->anchored || c->wants_copy || (due && !point_equal(c->copy, a->end)));
     case CHORE_PRUNE:
-        return a->anchored && c->wants_prune;
+        return a->anchored && c->wants_prune && !c->is_suspect;
     case CHORE_VERIFY:
         return due && a->anchored && !c->wants_copy && c->config->backup.verify_every_s > 0;
     case CHORE_KINDS:
@@ -262,7 +266,8 @@ static void make_order(struct chores *c)
                                             .point = a->end,
                                             .begun_ms = begun_ms,
                                             .hurries = c->copies_hurry,
-                                            .by_range = c->broken_exports >= BROKEN_EXPORTS_MAX};
+                                            .by_range = c->broken_exports >= BROKEN_EXPORTS_MAX,
+                                            .anchors = !a->anchored};
         buffer_append(&c->copy_order.state, a->state.records.data, a->state.records.size);
     }
 }

@@ -7,7 +7,7 @@
  *                 (survey.h)
  *   full copy     when the chain is not anchored, after a failed verification, and every backup.full_every_s if
  *                 something has changed
- *   removal       of old files, after each full copy
+ *   removal       of old files, after each full copy. After a failed verification, it waits for a successful one
  *   verification  every backup.verify_every_s
  *
  * A chore that fails is retried with exponential backoff.
@@ -46,6 +46,7 @@ struct chores {
     struct point resumed, copy;
     bool copy_is_planned; /* due_ms[CHORE_COPY] has been computed from copy_ms */
     bool has_surveyed, wants_copy, wants_prune;
+    bool is_suspect; /* the last verification has failed, so the old backups may be the only ones that work */
     /*
      * Compaction has removed the revision that a full copy was reading, so the next copy runs at full speed. Kubernetes
      * compacts every five minutes, and does not wait for a backup.

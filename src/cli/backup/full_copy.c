@@ -5,6 +5,7 @@
 #include "net/grpc.h"
 #include "cli/output/progress.h"
 #include "holdfast.pb-c.h"
+#include "retention.h"
 
 #include <poll.h>
 
@@ -160,6 +161,9 @@ enum err full_copy_write(const struct cli_arguments *arguments, const struct con
         use_range(&c, "the last exports were interrupted");
     }
     read_all_keys(&c);
+    if (c.error == OK && order->anchors) {
+        retention_begin_at(bucket, &order->folder, order->point);
+    }
     c.file.last = true;
     write_part(&c);
     if (c.error == OK) {

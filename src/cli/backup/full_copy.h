@@ -18,6 +18,7 @@ struct copy_order {
     int64_t begun_ms;
     bool hurries;  /* read at full speed, and give no way to the node's clients */
     bool by_range; /* do not try an export */
+    bool anchors;  /* it is the first copy of its chain (archiver.h) */
 };
 
 /* ERR_COMPACTED: a compaction has overtaken the copy. ERR_STOPPED: the export broke off.

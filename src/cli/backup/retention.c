@@ -231,3 +231,18 @@ enum err retention_prune(struct bucket *bucket, const struct config_backup *sett
     catalog_free(&c);
     return error;
 }
+
+void retention_begin_at(struct bucket *bucket, const struct archive_folder *folder, struct point first)
+{
+    struct catalog c;
+    struct problem problem;
+    enum err error = catalog_read(bucket, folder, &c, &problem);
+    bool has_copy = catalog_newest(&c) != NULL;
+    for (size_t i = 0; error == OK && !has_copy && i < c.count; i++) {
+        const struct listed *e = &c.entries[i];
+        if (!listed_is_copy(e) && e->file.until.stamp <= first.stamp) {
+            error = bucket_remove(bucket, archive_file_name(&e->file).text, &problem);
+        }
+    }
+    catalog_free(&c);
+}

@@ -24,5 +24,11 @@ bool *retention_keeps(const struct catalog *c, const struct config_backup *setti
  */
 MUST_USE enum err retention_prune(struct bucket *bucket, const struct config_backup *settings,
                                   const struct archive_folder *folder, struct problem *problem);
+/*
+ * Call this just before the full copy of `first` becomes complete. If it is the archive's only one, this removes the
+ * changes that precede it. They were uploaded before the copy began, can never be restored, and would look as if an
+ * older copy had been lost. Whatever cannot be removed is left to retention_prune, which reports the error.
+ */
+void retention_begin_at(struct bucket *bucket, const struct archive_folder *folder, struct point first);
 
 #endif

@@ -327,6 +327,17 @@ static void note_changes(struct service *s, enum err error, const struct problem
     }
 }
 
+/* The archive has one sequence of revisions for all partitions. If one of them is down, `problem` says so instead. */
+static void blame_outage(struct service *s, struct problem *problem)
+{
+    Holdfast__V1__GetClusterResponse *cluster = NULL;
+    struct problem ignored;
+    if (call(s, METHOD_GET_CLUSTER, NULL, &cluster, &ignored) == OK && cluster->outage[0] != '\0') {
+        problem_set(problem, "no partition can be backed up while %s", cluster->outage);
+    }
+    cli_free(cluster);
+}
+
 /* Makes the next file when it is due, and starts its upload. Returns the result of the archiver. */
 static enum err start_upload(struct service *s, uint64_t due_ms)
 {
@@ -343,6 +354,8 @@ static enum err start_upload(struct service *s, uint64_t due_ms)
             return OK;
         }
         archiver_uploaded(a, false);
+    } else if (error == ERR_TIMEOUT || error == ERR_CLOSED) {
+        blame_outage(s, &problem);
     }
     note_changes(s, error, &problem);
     return error;

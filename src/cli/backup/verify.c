@@ -7,6 +7,9 @@
  *  2. The cluster hashes its keys at that revision. This comes early, because compaction may remove the revision.
  *  3. The point is restored into a temporary file, and hashed.
  *  4. The cluster learns the result. After a failure, the service verifies too, and then makes a new full copy.
+ *
+ * Meanwhile the service may complete a newer full copy, and retention may remove files that step 3 needs. Such a
+ * verification is *overtaken*. That says nothing against the archive, so it starts over with the newer copy.
  */
 #include "verify.h"
 
@@ -14,12 +17,17 @@
 #include "cli/output/wall_time.h"
 #include "holdfast.pb-c.h"
 
+#include <stdio.h>
+
+#define ATTEMPTS_MAX 5
+
 struct verifying {
     struct cli_session session;
     struct extract_order order;
     struct catalog catalog;
     struct archive_folder folder;
     struct point reported; /* stamp 0: no service has reported */
+    int64_t copy_ms;       /* the report's newest full copy */
     struct extracted file;
 };
 
@@ -40,9 +48,29 @@ static enum err ask_report(struct verifying *v, struct problem *problem)
     if (cluster->backup != NULL && cluster->backup->report != NULL) {
         const Holdfast__V1__BackupReport *report = cluster->backup->report;
         v->reported = (struct point){report->archived_revision, stamp_join(report->archived_era, report->archived_ms)};
+        v->copy_ms = report->full_copy_ms;
     }
     cli_free(cluster);
     return OK;
+}
+
+/* The service reports a full copy before it removes the files that this copy replaces. */
+static bool is_overtaken(struct verifying *v)
+{
+    struct verifying now = {.session.arguments = v->session.arguments};
+    struct problem problem;
+    bool has_newer_copy = ask_report(&now, &problem) == OK && now.copy_ms != v->copy_ms;
+    cli_session_close(&now.session);
+    if (!has_newer_copy) {
+        return false;
+    }
+    for (const struct listed *e = v->catalog.entries; e < v->catalog.entries + v->catalog.count; e++) {
+        if (e->bad && !archive_file_is_gone(v->order.bucket, &e->file)) {
+            return false;
+        }
+    }
+    fprintf(stderr, "holdfastctl: retention has removed files that a newer full backup replaces; this is no error\n");
+    return true;
 }
 
 static enum err choose_point(struct verifying *v, struct problem *problem)
@@ -133,7 +161,7 @@ static enum err tell_cluster(struct verifying *v, bool sound, struct problem *pr
     return OK;
 }
 
-/* Steps 1 and 2. *wanted stays as it is if the files cannot be decrypted. */
+/* Steps 1 and 2. *wanted stays as it is if the files cannot be decrypted. ERR_STOPPED: overtaken. */
 static enum err find_wanted(struct verifying *v, uint32_t *wanted, struct problem *problem)
 {
     enum err error = ask_report(v, problem);
@@ -144,19 +172,21 @@ static enum err find_wanted(struct verifying *v, uint32_t *wanted, struct proble
     if (error != OK) {
         return error;
     }
-    error = choose_point(v, problem);
-    if (error != OK || v->order.only_fetch) {
-        return error;
+    if (choose_point(v, problem) != OK) {
+        return is_overtaken(v) ? ERR_STOPPED : ERR_CORRUPT;
     }
-    return hash_cluster(v, wanted, problem);
+    return v->order.only_fetch ? OK : hash_cluster(v, wanted, problem);
 }
 
-/* Step 3. */
+/* Step 3. ERR_STOPPED: overtaken. */
 static enum err compare(struct verifying *v, uint32_t wanted, struct problem *problem)
 {
     enum err error = extract(&v->order, &v->file, problem);
+    if (error == ERR_NOT_FOUND) {
+        return is_overtaken(v) ? ERR_STOPPED : ERR_CORRUPT;
+    }
     if (error != OK) {
-        return error == ERR_NOT_FOUND ? ERR_CORRUPT : error;
+        return error;
     }
     ASSERT(v->file.point.stamp <= v->order.target.stamp);
     if (v->file.hash != wanted) {
@@ -168,13 +198,14 @@ static enum err compare(struct verifying *v, uint32_t wanted, struct problem *pr
         if (e->bad) {
             problem_set(problem, "%s cannot be used; the restore needed an older full copy",
                         archive_file_name(&e->file).text);
-            return ERR_CORRUPT;
+            return is_overtaken(v) ? OK : ERR_CORRUPT; /* the older copy and its changes have passed the test */
         }
     }
     return OK;
 }
 
-enum err verify_archive(const struct cli_arguments *arguments, const struct config *config, struct bucket *bucket,
+/* ERR_STOPPED: overtaken. */
+static enum err attempt(const struct cli_arguments *arguments, const struct config *config, struct bucket *bucket,
                         struct verified *out, struct problem *problem)
 {
     struct verifying v = {.session.arguments = arguments,
@@ -196,4 +227,17 @@ enum err verify_archive(const struct cli_arguments *arguments, const struct conf
     out->unreachable = error == ERR_CLOSED && v.session.result == CLI_UNREACHABLE;
     catalog_free(&v.catalog);
     return error;
+}
+
+enum err verify_archive(const struct cli_arguments *arguments, const struct config *config, struct bucket *bucket,
+                        struct verified *out, struct problem *problem)
+{
+    for (int i = 0; i < ATTEMPTS_MAX; i++) {
+        enum err error = attempt(arguments, config, bucket, out, problem);
+        if (error != ERR_STOPPED) {
+            return error;
+        }
+    }
+    problem_set(problem, "retention removes each full backup before it is verified; raise backup.keep_hourly");
+    return ERR_STOPPED;
 }

@@ -17,8 +17,8 @@ struct verified {
 };
 
 /*
- * ERR_CORRUPT: the archive is not sound, and a new full copy would help. ERR_CLOSED: the cluster gives no hash. Other
- * errors are those of extract().
+ * ERR_CORRUPT: the archive is corrupt, and a new full backup would help. ERR_CLOSED: the cluster gives no hash.
+ * ERR_STOPPED: retention removed the files during every attempt. Other errors are those of extract().
  */
 MUST_USE enum err verify_archive(const struct cli_arguments *arguments, const struct config *config,
                                  struct bucket *bucket, struct verified *out, struct problem *problem);
