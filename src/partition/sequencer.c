@@ -71,6 +71,7 @@ void sequencer_start(struct sequencer *s, int64_t revision)
     ASSERT(s->term > 0);
     s->counts = true;
     s->revision = MAX(revision, s->bound);
+    s->first_revision = s->revision;
     s->others_revision = s->revision;
     s->appended_bound = s->bound;
 }
@@ -151,10 +152,12 @@ bool sequencer_wants_entry(const struct sequencer *s, struct sequencer_entry *ou
         }
         wanted += g->question.writes;
     }
-    if (wanted + SEQUENCER_AHEAD / 2 <= s->appended_bound) {
+    int64_t ahead = MAX(wanted - s->first_revision, SEQUENCER_AHEAD_MIN);
+    ahead = MIN(ahead, SEQUENCER_AHEAD_MAX);
+    if (wanted + ahead / 2 <= s->appended_bound) {
         return false;
     }
-    *out = (struct sequencer_entry){.is_bound = true, .bound = wanted + SEQUENCER_AHEAD};
+    *out = (struct sequencer_entry){.is_bound = true, .bound = wanted + ahead};
     return true;
 }
 

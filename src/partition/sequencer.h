@@ -23,11 +23,16 @@
 
 #include "base.h"
 
-/* A new bound is this far above the revisions in use. So a change of the sequencer skips at most so many revisions. */
+/*
+ * A change of the sequencer skips the revisions up to the bound. A new bound is as far ahead as this sequencer has
+ * counted, within these limits. So leader changes alone do not overtake the clock revision (revision_jump.h).
+ */
 #ifdef HOLDFAST_SMALL_BOUNDS
-#define SEQUENCER_AHEAD 20
+#define SEQUENCER_AHEAD_MIN 20
+#define SEQUENCER_AHEAD_MAX 20
 #else
-#define SEQUENCER_AHEAD 100000
+#define SEQUENCER_AHEAD_MIN 4096
+#define SEQUENCER_AHEAD_MAX 100000
 #endif
 
 /* From the leader of a group. */
@@ -71,6 +76,7 @@ struct sequencer {
     uint64_t term;           /* of group 0, in which this node leads; 0: it does not lead */
     bool counts;             /* the first entry of the term is applied */
     int64_t revision;        /* the greatest that was given out */
+    int64_t first_revision;  /* `revision` when it began to count */
     int64_t bound;           /* applied */
     int64_t appended_bound;  /* in the log of this leader */
     uint32_t last_group;     /* has got the last answer */

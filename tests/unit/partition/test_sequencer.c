@@ -227,7 +227,7 @@ static void trap_7_bound(void)
     CU_ASSERT_FALSE(sequencer_take_answer(&s, &answer)); /* an own write may not pass the bound */
     CU_ASSERT_TRUE_FATAL(sequencer_wants_entry(&s, &entry));
     CU_ASSERT_TRUE(entry.is_bound);
-    CU_ASSERT_EQUAL(entry.bound, 21 + SEQUENCER_AHEAD);
+    CU_ASSERT_EQUAL(entry.bound, 21 + SEQUENCER_AHEAD_MIN);
     sequencer_appended(&s, &entry);
     CU_ASSERT_FALSE(sequencer_wants_entry(&s, &entry));
     CU_ASSERT_FALSE(sequencer_take_answer(&s, &answer)); /* appended, but not committed */
@@ -235,6 +235,23 @@ static void trap_7_bound(void)
     CU_ASSERT_TRUE_FATAL(sequencer_take_answer(&s, &answer));
     CU_ASSERT_EQUAL(answer.revision, 20);
     sequencer_free(&s);
+}
+
+/* A busy sequencer rarely needs a new bound, and the successor of an idle one skips few revisions. */
+static void the_bound_is_as_far_ahead_as_the_sequencer_has_counted(void)
+{
+    const uint32_t writes[] = {1, 30000, 1000000};
+    const int64_t ahead[] = {SEQUENCER_AHEAD_MIN, 30000, SEQUENCER_AHEAD_MAX};
+    for (size_t i = 0; i < ARRAY_COUNT(writes); i++) {
+        struct sequencer s = {0};
+        struct sequencer_entry entry;
+        sequencer_lead(&s, 2);
+        sequencer_start(&s, 5000000);
+        sequencer_ask(&s, &(struct sequence_question){.term = 2, .number = 1, .writes = writes[i]}, true);
+        CU_ASSERT_TRUE_FATAL(sequencer_wants_entry(&s, &entry));
+        CU_ASSERT_EQUAL(entry.bound, 5000000 + writes[i] + ahead[i]);
+        sequencer_free(&s);
+    }
 }
 
 /* A cluster that had no partitions until now has revisions, and no bound. */
@@ -273,4 +290,5 @@ static void only_the_leader_answers(void)
 SUITE("partition: revisions", TEST(gives_writes_the_revisions_after_the_present_one),
       TEST(trap_1_late_answer_of_an_old_sequencer), TEST(revisions_never_fall), TEST(trap_2_unconfirmed_sequencer),
       TEST(trap_3_replaced_leader_of_a_group), TEST(trap_5_answer_to_an_earlier_term), TEST(trap_6_surplus_revision),
-      TEST(trap_7_bound), TEST(counts_above_the_store), TEST(only_the_leader_answers))
+      TEST(trap_7_bound), TEST(the_bound_is_as_far_ahead_as_the_sequencer_has_counted), TEST(counts_above_the_store),
+      TEST(only_the_leader_answers))
