@@ -8,6 +8,7 @@
 #define HOLDFAST_BACKUP_REPORT_H
 
 #include "base.h"
+#include "membership.h"
 
 /* Stands for the id of a service. A command with this id brings only the result of a verification. */
 #define BACKUP_NO_SERVICE  0
@@ -77,12 +78,14 @@ struct backup_cluster {
     struct backup_origin origin;
 };
 
-/* These append. */
+/* These append. The policy is that of KV_SAVED_POLICY_ROW (system_rows.h). */
+void backup_policy_encode(const struct membership_policy *policy, struct buffer *out);
 void backup_origin_encode(const struct backup_origin *origin, struct buffer *out);
 void backup_cluster_encode(const struct backup_cluster *cluster, struct buffer *out);
 void backup_call_encode(const struct backup_call *call, struct buffer *out);
 void backup_status_encode(const struct backup_status *status, struct buffer *out);
 /* ERR_MALFORMED; then *out has no meaning. */
+MUST_USE enum err backup_policy_decode(struct view in, struct membership_policy *out);
 MUST_USE enum err backup_origin_decode(struct view in, struct backup_origin *out);
 MUST_USE enum err backup_cluster_decode(struct view in, struct backup_cluster *out);
 MUST_USE enum err backup_call_decode(struct view in, struct backup_call *out);

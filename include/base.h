@@ -352,6 +352,8 @@ uint32_t checksum32(struct view data);
 /* Microseconds since some fixed time, to measure how long an operation took. Virtual time in the simulator. An actor
  * that measures its own work calls actor_stopwatch_us instead. */
 uint64_t stopwatch_us(void);
+/* The time since 1970. Handlers must not call it. */
+int64_t wall_clock_us(void);
 
 /* Deterministic pseudo-random numbers (splitmix64). The caller owns the state. */
 uint64_t random_next(uint64_t *state);

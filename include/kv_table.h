@@ -18,6 +18,7 @@
 
 /* A change id: the main revision, and the order within it (sub). It is one integer of 43 + 20 bits, for SQLite. */
 #define CHANGE_SUB_BITS 20
+#define REVISION_MAX    ((INT64_C(1) << (63 - CHANGE_SUB_BITS)) - 1)
 #define CHANGE_SUB_MAX  ((UINT64_C(1) << CHANGE_SUB_BITS) - 1)
 static inline uint64_t change_id(int64_t revision, uint32_t sub)
 {

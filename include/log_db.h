@@ -174,6 +174,8 @@ MUST_USE enum err log_db_set_member_starts(struct log_db *db, const struct membe
 /* Gives the node a new member id, durably: given_id, or if that is 0 one that is drawn from the seed. Not in a
  * transaction; afterwards the handle can only be closed. ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL */
 MUST_USE enum err log_db_renew(struct log_db *db, uint64_t given_id, uint64_t seed);
+/* As log_db_renew, for a node whose log is empty. It also forgets the cluster that it was joining. */
+MUST_USE enum err log_db_leave(struct log_db *db, uint64_t seed);
 
 /* ---- a file that cannot be repaired: ERR_CORRUPT or ERR_CHECKSUM from any call ------------------------ */
 

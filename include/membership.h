@@ -11,7 +11,7 @@
  * a new member, and ids are never reused (trap 42). So a configuration also lists the ids of former members, the latest
  * REMOVED_MAX of them. The cluster refuses a node with such an id, and tells it so when it asks for a vote (trap 7).
  * A member that was removed for its silence is not among them. Its disk has kept all its promises, so it may join
- * again.
+ * again. After a restore or recovery, the list also has the id of the cluster that this one has replaced (rival.h).
  *
  * The configuration also contains the operator's policy (struct membership_policy): how many members should vote, and
  * after how much silence a voter is replaced. The autopilot (pilot.h) changes the configuration to match the policy. It
@@ -98,8 +98,17 @@ struct member_start {
     uint64_t boot_number, boot_id;
 };
 
+/* The entries of this node's `members` setting whose address the cluster has since replaced. The machine there may
+ * still have the member's old files. */
+struct outdated_addresses {
+    uint64_t list_digest; /* of the listed addresses of the other nodes */
+    uint64_t entries;     /* bit i: the i-th of them */
+};
+_Static_assert(MEMBERS_MAX <= 64, "each listed member has a bit");
+
 struct member_starts {
     struct member_start items[MEMBERS_MAX];
+    struct outdated_addresses outdated;
 };
 
 /* False for members without a zone. */

@@ -50,6 +50,7 @@ struct metrics_peer {
     struct histogram round_trip_us;
     char clone_host[PEER_HOST_MAX + 1]; /* from where a clone of it has recently dialled; "": none has */
     uint64_t clone_ago_s;
+    bool clone_may_have_moved; /* nothing answers at the member's address, so the caller may be the member itself */
 };
 
 /* One Raft group of this node. */
@@ -114,9 +115,11 @@ struct node_metrics {
     struct backup_service backup_service;
     uint64_t now_us; /* the steady clock; the client actor sets it */
     uint64_t leader_changes, recent_leader_changes, proposals_failed;
-    uint64_t late_heartbeats; /* heartbeats sent when the next one was already due */
-    uint64_t reads_slow;      /* linearizable reads that timed out before the leader had confirmed an index */
-    uint64_t reads_failed;    /* linearizable reads that got no index */
+    uint64_t rival_cluster_id;               /* of a rival (rival.h); 0: the node knows none */
+    char rival_node[MEMBER_ADDRESS_MAX + 1]; /* the name or address at which it answers */
+    uint64_t late_heartbeats;                /* heartbeats sent when the next one was already due */
+    uint64_t reads_slow;   /* linearizable reads that timed out before the leader had confirmed an index */
+    uint64_t reads_failed; /* linearizable reads that got no index */
     struct histogram write_disk_us, write_commit_us, write_apply_us; /* node/consensus/stage_times.h */
     struct disk_usage space;                                         /* all 0: not known */
 

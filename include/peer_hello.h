@@ -20,6 +20,9 @@ struct peer_hello {
     uint64_t boot_number; /* grows with each start */
     uint64_t list_digest; /* of members and partitions in its configuration: config_members_digest */
     bool empty;           /* its log is empty, and it knows no cluster */
+    /* An empty node must not join it, because its cluster is dormant or has been replaced (node/cluster/rivals.h). */
+    bool unjoinable;
+    bool dormant; /* not sent: a node knows it only of itself */
     /* It must not help to create a cluster from a list, because it creates one alone or may only join. */
     bool bootstrap;
     char peer[MEMBER_ADDRESS_MAX + 1];   /* host:port for other nodes */
@@ -34,6 +37,10 @@ struct peer_hello {
     bool rejected_as_clone; /* in a HELLO: the receiver has rejected this process as a clone before */
     bool to_seed;     /* in a HELLO: the sender does not know whom it has dialled, and may have a second connection */
     uint64_t call_id; /* in a HELLO: random, of this connection */
+    /* The log index of its newest committed list of members, and its own peer address in that list ("": none). A node
+     * with an older list finds it there. 0: it has no list, or runs holdfast 0.5 or older. */
+    uint64_t members_index;
+    char stored_peer[MEMBER_ADDRESS_MAX + 1];
     /* The remaining fields serve the creation of a cluster from DNS (node/cluster/bootstrap.h). */
     bool expects;           /* its configuration has `expect` */
     uint64_t answer_digest; /* of the answer from DNS that it would create a cluster with; 0: none */

@@ -200,6 +200,7 @@ struct raft_boot {
     /* kv.db is damaged, and applied_index is trimmed_index. Until a snapshot is installed, the node votes and
      * acknowledges, but neither applies nor stands for election. */
     bool lacks_table;
+    bool dormant;                   /* it does not stand for election before RAFT_EVENT_WAKE */
     uint64_t last_persist_sequence; /* sequence numbers continue after this one */
     uint32_t election_timeout_ms, heartbeat_ms;
     uint32_t idle_heartbeat_ms; /* of an idle leader (pace.c); 0: heartbeat_ms */
@@ -254,6 +255,7 @@ enum raft_event_type {
     RAFT_EVENT_PEER_TABLE,           /* the member has said whether it lacks its table; then it cannot take over */
     RAFT_EVENT_PARTITIONED,          /* the cluster has partitions: from now on PEER_DOWN may start an election */
     RAFT_EVENT_REMOVED,              /* a member refused to connect: this node was removed from the cluster */
+    RAFT_EVENT_WAKE,                 /* the node is no longer dormant (struct raft_boot) */
     RAFT_EVENT_BOOTSTRAP,            /* write the first configuration as entry 1; only on an empty log */
     RAFT_EVENT_CHANGE_CONFIGURATION, /* change the members, if this node leads */
     RAFT_EVENT_SNAPSHOT_READY,       /* leader: the snapshot for a member has been made */
@@ -464,6 +466,7 @@ struct raft_status {
     bool removed;                         /* this node was a member and has been removed */
     /* the leader has acknowledgements from this node for entries that are not in its log: its files are older copies */
     bool older_files;
+    bool diverged; /* the leader's log contradicts an entry that is committed here; this replica cannot follow it */
     unsigned feature_level;   /* in use, by the newest committed configuration known here (feature.h) */
     uint64_t transfer_target; /* leader: the member that is to take over; 0: none */
     /* Cluster time as this node knows it. It never goes back while this node leads. Leases expire by it. */

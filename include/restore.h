@@ -6,9 +6,9 @@
  * A backup is a file that `holdfastctl snapshot save` wrote (its last 32 bytes are the SHA-256 of the others), or a
  * copy that SQLite made with VACUUM INTO.
  *
- * The restored node is the only member of a new cluster with a new random id. Nodes of the old cluster are refused by
- * that id. The other nodes start with empty data directories, find the restored node through their configuration, join
- * it, and receive a copy of the data.
+ * The restored node is the only member of a new cluster with a new random id. It starts dormant, and lists the old
+ * cluster as its predecessor (rival.h). The other nodes start with empty data directories, find the restored node
+ * through their configuration, join it, and receive a copy of the data.
  *
  * Invariants
  *  1. backup_open never writes to the backup or beside it.
@@ -20,8 +20,10 @@
 
 #include "backup_report.h"
 #include "backup_sink.h"
+#include "former_members.h"
 #include "log_db.h"
 #include "partition.h"
+#include "revision_jump.h"
 
 /* ---- a backup file ------------------------------------------------------------------------------- */
 
@@ -38,10 +40,14 @@ struct backup_facts {
     int64_t revision;         /* 1 when empty */
     int64_t compact_revision; /* 0: never */
     uint64_t key_count, lease_count;
-    bool partial;                       /* it is one group of a cluster with partitions */
-    struct partition_map partitions;    /* the partitions that a restore creates; count 0: none */
-    uint64_t cluster_id;                /* of the cluster it comes from; 0: from a node without a cluster */
-    char members[BACKUP_NAMES_MAX + 1]; /* names of that cluster's members, separated by ", " */
+    bool partial;                            /* it is one group of a cluster with partitions */
+    struct partition_map partitions;         /* the partitions that a restore creates; count 0: none */
+    uint64_t cluster_id;                     /* of the cluster it comes from; 0: from a node without a cluster */
+    char members[BACKUP_NAMES_MAX + 1];      /* names of that cluster's members, separated by ", " */
+    char peers[FORMER_MEMBERS_TEXT_MAX + 1]; /* their addresses, as in former_members.h */
+    bool has_policy; /* not so for etcd's and kine's files, and archives of holdfast 0.5 or older */
+    struct membership_policy policy;
+    struct revision_past past; /* without a time if the file has no time marks */
 };
 
 struct backup;
@@ -101,12 +107,12 @@ MUST_USE enum err backup_history_end(struct backup *b, int64_t revision, int64_t
 /* The node that a restore makes. All pointers are borrowed. */
 struct restore_settings {
     const char *data_dir;
-    const char *cluster;             /* names and addresses, as of the configuration file */
-    const struct member *own;        /* id and roles are not looked at */
-    struct membership_policy policy; /* how many members should vote in the new cluster */
-    int64_t bump_revision;           /* added to the revision, and everything before is marked compacted; 0: neither */
-    uint64_t seed;                   /* randomness for the member id */
-    uint64_t cluster_id;             /* new, random, never 0 */
+    const char *cluster;                /* names and addresses, as of the configuration file */
+    const struct member *own;           /* id and roles are not looked at */
+    struct membership_policy policy;    /* how many members should vote in the new cluster */
+    int64_t revision;                   /* if it is above the backup's, all earlier ones are marked compacted */
+    uint64_t seed;                      /* randomness for the member id */
+    uint64_t cluster_id;                /* new, random, never 0 */
     const struct backup_origin *origin; /* heir_id is ignored. NULL: the backup's cluster and revision */
     bool may_move; /* the backup is a temporary file, which may become the table. Afterwards only its facts are valid */
 };
@@ -123,13 +129,10 @@ struct restored {
  */
 MUST_USE enum err restore_look(const char *data_dir, struct problem *problem);
 
-/* Whether the revision can be raised by so much: ERR_INVALID if revisions would run out. */
-MUST_USE enum err restore_check_bump(const struct backup *b, int64_t bump_revision, struct problem *problem);
-
 /*
  * Restore. Takes the directory (data_dir_take) for the life of the process.
  *
- * As restore_look and restore_check_bump; ERR_DISK_FULL, ERR_IO, ERR_CHECKSUM (the backup changed while it was copied).
+ * As restore_look; ERR_DISK_FULL, ERR_IO, ERR_CHECKSUM (the backup changed while it was copied).
  * After an error nothing is left but an empty directory, or the file `restoring` if even removing failed.
  */
 MUST_USE enum err restore_run(struct backup *b, const struct restore_settings *settings, struct restored *out,

@@ -63,5 +63,8 @@
 #define KV_EVENTS_FROM_ROW "events_from"
 /* The map of the partitions that a restore creates. The restore removes this row. */
 #define KV_SAVED_MAP_ROW "saved_map"
+/* Only in an archive: voters, heal_after_s and remove_after_s of the membership policy, each as a u32. The restore
+ * removes this row. */
+#define KV_SAVED_POLICY_ROW "saved_policy"
 
 #endif

@@ -37,6 +37,8 @@
 #include "node/service/password_actor.h"
 #include "node/multi/multi_actor.h"
 #include "data_dir.h"
+#include "former_members.h"
+#include "recover.h"
 #include "store/writeback.h"
 #include "usage/holdfastd.h"
 #include "node/table/fetch_actor.h"
@@ -216,7 +218,9 @@ static void create_peers(struct daemon *d)
         };
         if (i < d->config.member_count) {
             memcpy(settings.name, d->config.members[i].name, sizeof(settings.name));
-            memcpy(settings.address, d->config.members[i].peer, sizeof(settings.address));
+            int stored = configuration_find_name(&d->configuration, settings.name); /* the file may be outdated */
+            memcpy(settings.address, stored >= 0 ? d->configuration.members[stored].peer : d->config.members[i].peer,
+                   sizeof(settings.address));
             memcpy(d->actors.peer_names[peer_index], settings.name, sizeof(settings.name));
             listed++;
         }
@@ -307,9 +311,7 @@ static void build(struct daemon *d)
 /* Handlers read no clock, so the time of day comes to them as a message. */
 static void tell_wall_clock(const struct node_actors *a)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    uint64_t offset_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000 - stopwatch_us();
+    uint64_t offset_us = (uint64_t)wall_clock_us() - stopwatch_us();
     for (size_t i = 0; i < a->checking_count; i++) {
         struct client_wall_clock *m = MSG_NEW(struct client_wall_clock, CLIENT_WALL_CLOCK, NULL);
         m->offset_us = offset_us;
@@ -611,6 +613,26 @@ static enum exit_code judge_table(const struct daemon *d)
     return EXIT_CODE_DATA_FORMAT;
 }
 
+/* As recover_jump. The stores are closed meanwhile. */
+static enum exit_code raise_revision(struct daemon *d, bool lost_writes)
+{
+    struct problem problem = {""};
+    int64_t revision = 0;
+    node_stores_close(&d->stores);
+    enum err error = recover_jump(&d->config, lost_writes, wall_clock_us() / 1000, random_id(), &revision, &problem);
+    enum exit_code code = node_exit_code(error);
+    if (code == EXIT_CODE_OK) {
+        code = node_stores_open(&d->config, random_id(), d->accept_damaged_log, &d->stores, &problem);
+    }
+    if (code != EXIT_CODE_OK) {
+        fprintf(stderr, "holdfastd: %s\n", problem.text);
+    } else if (revision != 0) {
+        log_event(LOG_NOTICE, "revision raised",
+                  "revision=%" PRId64 " reason=\"clients may have seen later writes, so they must resync\"", revision);
+    }
+    return code;
+}
+
 /*
  * A damaged node gets what it has lost from the other members, and does not vote until then. The only member of a
  * cluster continues with the keys that it has. But if acknowledged writes are missing, the operator must decide that.
@@ -620,7 +642,7 @@ static enum exit_code judge_damage(struct daemon *d)
     struct log_recovered *found = &d->stores.recovered;
     const char *what = found->damaged ? found->damage_text : "found at an earlier start";
     if (!found->may_not_vote) {
-        return EXIT_CODE_OK;
+        return node_is_dormant(&d->stores) ? raise_revision(d, false) : EXIT_CODE_OK;
     }
     if (!is_alone(d)) {
         log_event(LOG_ERROR, "log damaged",
@@ -642,7 +664,7 @@ static enum exit_code judge_damage(struct daemon *d)
               found->lost_entries ? "accepted by --accept-damaged-log"
                                   : "goes on: the only member, and no acknowledged write is known to be missing");
     found->may_not_vote = false;
-    return EXIT_CODE_OK;
+    return found->configuration.count > 0 ? raise_revision(d, true) : EXIT_CODE_OK;
 }
 
 /*
@@ -743,6 +765,9 @@ static bool may_start(struct daemon *d, const sigset_t *stopping, enum exit_code
     *code = judge_damage(d);
     if (*code != EXIT_CODE_OK) {
         return false;
+    }
+    if (d->stores.recovered.configuration.count == 1) {
+        former_members_load(&d->config);
     }
     if (d->stores.identity.cluster_id != 0) {
         return true;

@@ -104,6 +104,22 @@ enum err backup_status_decode(struct view in, struct backup_status *out)
     return r.failed || r.size > 0 ? ERR_MALFORMED : OK;
 }
 
+void backup_policy_encode(const struct membership_policy *policy, struct buffer *out)
+{
+    buffer_u32(out, policy->voters);
+    buffer_u32(out, policy->heal_after_s);
+    buffer_u32(out, policy->remove_after_s);
+}
+
+enum err backup_policy_decode(struct view in, struct membership_policy *out)
+{
+    struct reader r = {.data = in.data, .size = in.size};
+    *out = (struct membership_policy){.voters = reader_u32(&r)};
+    out->heal_after_s = reader_u32(&r);
+    out->remove_after_s = reader_u32(&r);
+    return r.failed ? ERR_MALFORMED : OK;
+}
+
 void backup_origin_encode(const struct backup_origin *origin, struct buffer *out)
 {
     buffer_u64(out, origin->heir_id);

@@ -11,18 +11,19 @@ static void force(struct dropin *d, const char *source, const struct config *con
 {
     const struct recover_found *found = recover_found(r);
     struct configuration alone;
-    enum err error = recover_force(r, &config->members[config->node_index], random_id(), &alone);
-    if (error != OK) {
-        dropin_refuse(d, source, "%s/raft.db cannot be written: %s; nothing was changed", config->data_dir,
-                      err_text(error));
+    struct problem problem = {""};
+    if (recover_ask(r, config, &problem) != OK ||
+        recover_force(r, &config->members[config->node_index], random_id(), &alone, &problem) != OK) {
+        dropin_refuse(d, source, "%s", problem.text);
         return;
     }
-    dropin_say(d, source,
-               dropin_format(d,
-                             "%s is now the only member of a new cluster, with the log up to entry %" PRIu64
-                             ". Later writes that only other members had are lost. "
-                             "Each of the others needs an empty data directory to join",
-                             found->identity.name, found->last_index));
+    dropin_say(
+        d, source,
+        dropin_format(d,
+                      "%s is now the only member of a new cluster, with the log up to entry %" PRIu64
+                      ". Later writes that only other members had are lost, and the revision continues at %" PRId64 ". "
+                      "Each of the others needs an empty data directory to join",
+                      found->identity.name, found->last_index, found->new_revision));
 }
 
 void new_cluster_force(struct dropin *d, const char *config_path)
@@ -33,7 +34,8 @@ void new_cluster_force(struct dropin *d, const char *config_path)
     struct problem problem = {""};
     enum err error = config_load(config_path, config, &problem);
     if (error == OK) {
-        error = recover_look(config->data_dir, config->cluster, config->node, GROUP_DEFAULT, random_id(), &r, &problem);
+        error = recover_look(config->data_dir, config->cluster, config->node, GROUP_DEFAULT, wall_clock_us() / 1000,
+                             random_id(), &r, &problem);
     }
     if (error == OK && !recover_is_alone(r)) {
         force(d, source, config, r);

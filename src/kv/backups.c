@@ -162,8 +162,9 @@ static void write_origin(struct kv *kv, uint64_t heir_id)
     buffer_free(&row);
 }
 
-void backups_note_cluster(struct kv *kv, uint64_t cluster_id)
+void backups_note_cluster(struct kv *kv, const struct configuration *configuration)
 {
+    uint64_t cluster_id = configuration->cluster_id;
     bool recovered = cluster_id != kv->backups.cluster_id && cluster_id != 0 && kv->backups.cluster_id != 0;
     /* Below FEATURE_LEVEL_0_4, a member with holdfast 0.3 may apply the same entry, and must get the same rows. */
     if (recovered && kv->feature_level >= FEATURE_LEVEL_0_4) {
@@ -174,6 +175,8 @@ void backups_note_cluster(struct kv *kv, uint64_t cluster_id)
         system_remove(kv, view_of_text(KV_BACKUP_ROW));
     }
     kv->backups.cluster_id = cluster_id;
+    kv->backups.policy = configuration->policy;
+    kv->backups.rows_digest = 0;
 }
 
 enum err backups_apply(struct kv *kv, const struct command *c, struct result *result)
@@ -223,7 +226,7 @@ enum err backups_load(struct kv *kv)
 
 /*
  * Adds the system rows that belong in a backup: users, roles and the partition map. kv_snapshot_fill keeps the same
- * ones.
+ * ones. A snapshot has the membership policy in a table, but an archive needs it as a row.
  */
 static void add_rows(const struct kv *kv, struct result *result)
 {
@@ -234,6 +237,11 @@ static void add_rows(const struct kv *kv, struct result *result)
     if (kv_map_version(kv) != 0) {
         result_add(result, &(struct key_value){.key = view_of_text(KV_SAVED_MAP_ROW), .value = kv_map(kv)}, false);
     }
+    struct buffer policy = {0};
+    backup_policy_encode(&kv->backups.policy, &policy);
+    row = (struct key_value){.key = view_of_text(KV_SAVED_POLICY_ROW), .value = view_of(policy.data, policy.size)};
+    result_add(result, &row, false);
+    buffer_free(&policy);
 }
 
 static uint64_t rows_digest(struct kv *kv)

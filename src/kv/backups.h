@@ -11,8 +11,9 @@
 
 /* Zero-initialised: no service has called. */
 struct backups {
-    struct backup_status status; /* as in the row */
-    uint64_t cluster_id;         /* of the last applied configuration */
+    struct backup_status status;     /* as in the row */
+    uint64_t cluster_id;             /* of the last applied configuration ... */
+    struct membership_policy policy; /* ... and its policy */
     /* A cache for backups_read: the digest of the system rows, and the state that it is from. 0: none. */
     uint64_t rows_digest, auth_changes, map_version;
 };
@@ -31,7 +32,7 @@ void backups_note_clock(struct kv *kv, uint64_t cluster_time_us, bool jumped);
 void backups_note_mark(struct kv *kv);
 /* A configuration was applied. After `holdfastctl recover` it is that of a new cluster, which has no archive yet, and
  * whose origin is the cluster before. */
-void backups_note_cluster(struct kv *kv, uint64_t cluster_id);
+void backups_note_cluster(struct kv *kv, const struct configuration *configuration);
 /* Answers QUERY_BACKUP_STATE. */
 void backups_read(struct kv *kv, const struct query *q, struct result *result);
 /* Reads the struct from the system rows, which are loaded. ERR_CORRUPT. */

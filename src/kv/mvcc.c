@@ -54,6 +54,7 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
     kv->applied_term = meta->applied_term;
     raise_feature_level(kv, meta->configuration.feature_level);
     kv->backups.cluster_id = meta->configuration.cluster_id;
+    kv->backups.policy = meta->configuration.policy;
     kv->digest = meta->digest;
     if (meta->applied_index > 0) {
         digests_add(&kv->digests, meta->applied_index, meta->digest);
@@ -337,7 +338,7 @@ static enum err configuration_apply(struct kv *kv, struct view data)
     enum err error = configuration_decode(data, kv->open->members);
     raise_feature_level(kv, kv->open->members->feature_level);
     if (error == OK) {
-        backups_note_cluster(kv, kv->open->members->cluster_id);
+        backups_note_cluster(kv, kv->open->members);
     }
     return error;
 }

@@ -52,8 +52,6 @@
 /* A result that does not fit into one gRPC message is refused, as by etcd. */
 #define RESULT_BYTES_MAX ((size_t)INT32_MAX)
 
-#define REVISION_MAX ((int64_t)((UINT64_C(1) << (63 - CHANGE_SUB_BITS)) - 1))
-
 struct kv {
     struct kv_reader *reader;
     struct kv_limits limits;

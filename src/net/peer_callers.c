@@ -36,13 +36,14 @@ static bool is_members_start(const struct peer_callers *c, uint64_t boot_id)
 
 void peer_callers_answered(struct peer_callers *c, const struct peer_hello *hello, uint64_t now_us)
 {
-    if (!is_members_start(c, hello->boot_id)) {
+    bool is_new = !is_members_start(c, hello->boot_id);
+    if (is_new) {
         c->member = (struct peer_answerer){
             .known = true, .vouches = hello->vouches, .boot_id = hello->boot_id, .since_us = now_us};
-        /* An operator may have given the member's address to a former clone. */
-        for (struct peer_caller *clone = c->clones; clone < c->clones + CLONES_MAX; clone++) {
-            clone->used = clone->used && clone->boot_id != hello->boot_id;
-        }
+    }
+    /* An operator may have given the member's address to a former clone. */
+    for (struct peer_caller *clone = c->clones; clone < c->clones + CLONES_MAX; clone++) {
+        clone->used = clone->used && !clone->may_have_moved && (!is_new || clone->boot_id != hello->boot_id);
     }
     c->member.connected = true;
     c->member.heard_us = now_us;
@@ -87,11 +88,13 @@ bool peer_callers_note_clone(struct peer_callers *c, size_t at, uint64_t now_us)
         if (is_remembered(clone, now_us) && clone->boot_id == caller->boot_id &&
             strcmp(clone->host, caller->host) == 0) {
             clone->at_us = now_us;
+            clone->may_have_moved = !c->member.connected;
             return false;
         }
     }
     struct peer_caller *clone = &c->clones[place_in(c->clones, CLONES_MAX)];
     *clone = *caller;
+    clone->may_have_moved = !c->member.connected;
     clone->at_us = now_us;
     return true;
 }
@@ -117,17 +120,6 @@ const struct peer_caller *peer_callers_last_clone(const struct peer_callers *c, 
     return last;
 }
 
-/* The host identifies a clone that has rebooted, and the caller's own account covers a restart of this node. */
-static bool is_suspect(const struct peer_callers *c, const struct peer_caller *caller, uint64_t now_us)
-{
-    for (const struct peer_caller *clone = c->clones; clone < c->clones + CLONES_MAX; clone++) {
-        if (is_remembered(clone, now_us) && strcmp(clone->host, caller->host) == 0) {
-            return true;
-        }
-    }
-    return caller->rejected_before;
-}
-
 /* ---- callers ------------------------------------------------------------------------------------ */
 
 bool peer_callers_apply(const struct peer_hello *own, const struct peer_hello *other)
@@ -141,18 +133,13 @@ size_t peer_callers_place(const struct peer_callers *c)
 }
 
 void peer_callers_add(struct peer_callers *c, size_t at, const struct peer_hello *hello, const char *host,
-                      bool doubtful, uint64_t now_us)
+                      uint64_t now_us)
 {
     ASSERT(at < CALLERS_MAX);
     struct peer_caller *caller = &c->waiting[at];
     ASSERT(!caller->used);
-    *caller = (struct peer_caller){.used = true,
-                                   .rejected_before = hello->rejected_as_clone,
-                                   .to_seed = hello->to_seed,
-                                   .doubtful = doubtful,
-                                   .boot_id = hello->boot_id,
-                                   .call_id = hello->call_id,
-                                   .at_us = now_us};
+    *caller = (struct peer_caller){
+        .used = true, .to_seed = hello->to_seed, .boot_id = hello->boot_id, .call_id = hello->call_id, .at_us = now_us};
     text_copy(caller->host, sizeof(caller->host), host);
 }
 
@@ -205,26 +192,4 @@ enum caller_verdict peer_callers_verdict(const struct peer_callers *c, size_t at
     enum caller_verdict verdict = is_members_start(c, caller->boot_id) ? judge_same_start(c, caller, now_us)
                                                                        : judge_other_start(c, caller, now_us);
     return verdict == CALLER_WAITS && now_us >= caller->at_us + CALLER_WAIT_MAX_US ? CALLER_TIMED_OUT : verdict;
-}
-
-size_t peer_callers_to_call_back(const struct peer_callers *c, uint64_t now_us)
-{
-    if (c->member.known && now_us < c->member.heard_us + c->patience_us) {
-        return SIZE_MAX; /* the member is alive, although this node cannot dial it */
-    }
-    size_t found = SIZE_MAX;
-    for (size_t i = 0; i < CALLERS_MAX; i++) {
-        const struct peer_caller *caller = &c->waiting[i];
-        if (!caller->used || is_suspect(c, caller, now_us)) {
-            continue;
-        }
-        if (found != SIZE_MAX && strcmp(c->waiting[found].host, caller->host) != 0) {
-            return SIZE_MAX;
-        }
-        found = i;
-    }
-    if (found != SIZE_MAX && c->waiting[found].doubtful && now_us < c->waiting[found].at_us + CALLER_DOUBT_US) {
-        return SIZE_MAX;
-    }
-    return found;
 }

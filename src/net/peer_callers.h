@@ -14,8 +14,8 @@
  *  3. A caller is reported as a clone only if the member was there before it, and was heard again afterwards.
  *  4. If a caller has another boot id and the member is silent, the outbound connection may have outlived a power cut.
  *     It is dialled again.
- *  5. If the member's addresses do not answer, it may have moved, and a caller's host is *called back*. That never
- *     happens for a known clone, or while callers from two hosts compete.
+ *  5. While nothing answers at the member's address, no caller is accepted. A member that has moved looks exactly like
+ *     a clone whose original is switched off, so the host that a caller comes from is never dialled.
  *
  * Timeouts only delay a caller. None of them makes rule 1 or 2 accept one.
  */
@@ -26,20 +26,15 @@
 
 #define CALLERS_MAX        4
 #define CALLER_WAIT_MAX_US UINT64_C(30000000)
-/* A caller that announces the very IP address that does not answer is probably a clone, so its call-back waits. */
-#define CALLER_DOUBT_US UINT64_C(20000000)
 /* For this long after a caller has arrived, bytes from the member may be the last ones of a process that has exited. */
 #define CALLER_OVERLAP_US UINT64_C(250000)
 #define CLONES_MAX        4
 #define CLONE_MEMORY_US   UINT64_C(600000000) /* longer than a reboot of the member's machine */
 
-_Static_assert(CALLER_DOUBT_US < CALLER_WAIT_MAX_US, "a caller still waits when it may be called back");
-
 struct peer_caller {
     bool used;
-    bool rejected_before; /* by its own account */
-    bool to_seed;         /* as in its hello */
-    bool doubtful;        /* CALLER_DOUBT_US applies */
+    bool to_seed;        /* as in its hello */
+    bool may_have_moved; /* of a clone: it was rejected while nothing answered at the member's address */
     uint64_t boot_id, call_id;
     uint64_t at_us; /* when it arrived; for a clone, when it was last rejected */
     char host[PEER_HOST_MAX + 1];
@@ -83,23 +78,22 @@ void peer_callers_heard(struct peer_callers *c, uint64_t now_us);
 bool peer_callers_apply(const struct peer_hello *own, const struct peer_hello *other);
 /* The index for the next caller. If all are in use it is that of the oldest, which the owner must remove first. */
 size_t peer_callers_place(const struct peer_callers *c);
-/* host: where the connection comes from; copied. doubtful: see CALLER_DOUBT_US. */
+/* host: where the connection comes from; copied. */
 void peer_callers_add(struct peer_callers *c, size_t at, const struct peer_hello *hello, const char *host,
-                      bool doubtful, uint64_t now_us);
+                      uint64_t now_us);
 void peer_callers_remove(struct peer_callers *c, size_t at);
 
 /* Ask after each event, and periodically while the caller waits. */
 enum caller_verdict peer_callers_verdict(const struct peer_callers *c, size_t at, uint64_t now_us);
 /* The connection with this HELLO has become the inbound connection. */
 void peer_callers_accepted(struct peer_callers *c, const struct peer_hello *hello, uint64_t now_us);
-/* Remembers the caller as a clone. Returns whether it was unknown, and should be logged. */
+/* Remembers the caller as a clone. Returns whether it was unknown, and should be logged. If the member is not
+ * connected, the caller may be the member itself, and is forgotten as soon as the member's address answers. */
 bool peer_callers_note_clone(struct peer_callers *c, size_t at, uint64_t now_us);
 
 /* Whether a start other than the member's has recently been rejected as a clone. */
 bool peer_callers_is_clone(const struct peer_callers *c, uint64_t boot_id, uint64_t now_us);
 /* The clone that was rejected last, within CLONE_MEMORY_US; borrowed. NULL: none. */
 const struct peer_caller *peer_callers_last_clone(const struct peer_callers *c, uint64_t now_us);
-/* The caller to call back (rule 5); SIZE_MAX: none. */
-size_t peer_callers_to_call_back(const struct peer_callers *c, uint64_t now_us);
 
 #endif

@@ -67,12 +67,20 @@ void peer_handshake_clone(const char *name, struct peer_refusal *why)
     why->is_clone = true;
 }
 
-void peer_handshake_unconfirmed(const char *own, const char *other, const char *host, struct peer_refusal *why)
+void peer_handshake_unconfirmed(const char *own, const char *other, const char *host, const char *address,
+                                struct peer_refusal *why)
 {
     (void)refuse(why, ERR_ADDRESS,
-                 "node '%s' dials from %s, but node '%s' cannot reach it at its peer address; "
-                 "check that address and the firewall, or stop the node if it is a clone",
-                 other, host, own);
+                 "node '%s' connects from %s, but must wait until '%s' reaches it at its peer address %s; "
+                 "if it has moved, update DNS or run 'holdfastctl member update' (without a quorum, correct 'members' "
+                 "on every node); if it is a clone, stop it; otherwise check the firewall",
+                 other, host, own, address);
+    why->is_clone = true;
+}
+
+struct rival peer_handshake_as_rival(const struct peer_hello *hello)
+{
+    return (struct rival){.cluster_id = hello->empty ? 0 : hello->cluster_id, .dormant = hello->dormant};
 }
 
 static bool name_listed(const struct handshake_facts *facts, const char *name)
@@ -163,11 +171,16 @@ enum err peer_handshake_check(const struct handshake_facts *facts, const struct 
                       own->name, facts->expected, other->name, facts->expected, own->name);
     }
     if (own->cluster_id != 0 && other->cluster_id != 0 && own->cluster_id != other->cluster_id) {
-        return refuse(why, ERR_CLUSTER_MISMATCH,
-                      "node '%s' belongs to another cluster (id %016" PRIx64 ") than node '%s' (id %016" PRIx64
-                      ") although both are called '%s'; one of them has a foreign data directory, "
-                      "move it away and let the node join empty",
-                      other->name, other->cluster_id, own->name, own->cluster_id, own->cluster);
+        (void)refuse(why, ERR_CLUSTER_MISMATCH,
+                     "node '%s' belongs to another cluster (id %016" PRIx64 ") than node '%s' (id %016" PRIx64
+                     ") although both are called '%s'; one of them has a foreign data directory, "
+                     "move it away and let the node join empty",
+                     other->name, other->cluster_id, own->name, own->cluster_id, own->cluster);
+        why->is_empty = own->empty;
+        why->rival = peer_handshake_as_rival(own);
+        why->rival.is_successor = configuration_was_removed(facts->configuration, other->cluster_id);
+        why->rival.is_sole_voter = configuration_pair_is_quorum(facts->configuration, own->member_id, own->member_id);
+        return why->error;
     }
     if (other->feature_level < facts->configuration->feature_level) {
         const char *needed = feature_level_release(facts->configuration->feature_level);
@@ -257,6 +270,7 @@ enum err peer_handshake_note(struct peer_hello *known, const struct peer_hello *
         if (hello->boot_id == known->boot_id) {
             /* The two directions may overtake each other: keep what is already known. */
             merged.empty = known->empty && hello->empty;
+            merged.unjoinable = known->unjoinable && hello->unjoinable;
             merged.cluster_id = hello->cluster_id != 0 ? hello->cluster_id : known->cluster_id;
             if (known->answer_number > hello->answer_number) {
                 merged.answer_number = known->answer_number;
@@ -268,8 +282,8 @@ enum err peer_handshake_note(struct peer_hello *known, const struct peer_hello *
     *changed = known->member_id != merged.member_id || known->boot_id != merged.boot_id ||
                known->boot_number != merged.boot_number || known->cluster_id != merged.cluster_id ||
                known->list_digest != merged.list_digest || known->empty != merged.empty ||
-               known->answer_number != merged.answer_number || strcmp(known->peer, merged.peer) != 0 ||
-               strcmp(known->client, merged.client) != 0;
+               known->unjoinable != merged.unjoinable || known->answer_number != merged.answer_number ||
+               strcmp(known->peer, merged.peer) != 0 || strcmp(known->client, merged.client) != 0;
     *known = merged;
     return OK;
 }

@@ -90,8 +90,12 @@ void peer_handshake_wrong_certificate(const char *own, const char *other, const 
 
 /* Fill `why`: the refused process runs beside the member `name` (peer_callers.h). */
 void peer_handshake_clone(const char *name, struct peer_refusal *why);
-/* Fill `why`: node `own` could not find out whether the connection from `host` is that of node `other`. */
-void peer_handshake_unconfirmed(const char *own, const char *other, const char *host, struct peer_refusal *why);
+/* Fill `why`: node `other` has connected from `host`, but node `own` does not reach it at its peer address. */
+void peer_handshake_unconfirmed(const char *own, const char *other, const char *host, const char *address,
+                                struct peer_refusal *why);
+
+/* What a hello tells about its sender as a rival. An empty node has no store, so it is no rival. */
+struct rival peer_handshake_as_rival(const struct peer_hello *hello);
 
 /* The log level of a refusal. That there is no cluster to join yet is normal at a first start. */
 enum log_level peer_refusal_level(const struct peer_refusal *why);

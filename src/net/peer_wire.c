@@ -16,7 +16,7 @@
 _Static_assert(PEER_FRAME_BYTES_MAX <= UINT32_MAX, "a frame's length is a u32");
 _Static_assert(PEER_HELLO_FRAME_BYTES_MAX > PEER_FRAME_HEADER_BYTES + 64 + 3 * (4 + (size_t)MEMBER_NAME_MAX),
                "the longest greeting fits the first frame's limit");
-_Static_assert(PEER_HELLO_FRAME_BYTES_MAX > PEER_FRAME_HEADER_BYTES + 8 + PEER_SENTENCE_MAX,
+_Static_assert(PEER_HELLO_FRAME_BYTES_MAX > PEER_FRAME_HEADER_BYTES + 32 + PEER_SENTENCE_MAX,
                "the longest refusal fits the first frame's limit");
 
 /*
@@ -94,7 +94,15 @@ enum err peer_frame_end(struct buffer *out, size_t begin)
     return OK;
 }
 
-enum { HELLO_EXPECTS = 1, HELLO_UNLISTED = 2, HELLO_VOUCHES = 4, HELLO_REJECTED_AS_CLONE = 8, HELLO_TO_SEED = 16 };
+enum {
+    HELLO_EXPECTS = 1,
+    HELLO_UNLISTED = 2,
+    HELLO_VOUCHES = 4,
+    HELLO_REJECTED_AS_CLONE = 8,
+    HELLO_TO_SEED = 16,
+    HELLO_UNJOINABLE = 128
+};
+enum { RIVAL_DORMANT = 1, RIVAL_IS_SUCCESSOR = 2, RIVAL_IS_SOLE_VOTER = 4, RIVAL_IS_EMPTY = 8 };
 
 void peer_greeting_encode(enum peer_frame_type type, const struct peer_greeting *greeting, struct buffer *out)
 {
@@ -123,12 +131,17 @@ void peer_greeting_encode(enum peer_frame_type type, const struct peer_greeting 
     buffer_u8(out, (uint8_t)((hello->expects ? HELLO_EXPECTS : 0) | (hello->unlisted ? HELLO_UNLISTED : 0) |
                              (hello->vouches ? HELLO_VOUCHES : 0) |
                              (hello->rejected_as_clone ? HELLO_REJECTED_AS_CLONE : 0) |
-                             (hello->to_seed ? HELLO_TO_SEED : 0)));
+                             (hello->to_seed ? HELLO_TO_SEED : 0) | (hello->unjoinable ? HELLO_UNJOINABLE : 0)));
     buffer_u64(out, hello->answer_digest);
     buffer_u32(out, hello->answer_number);
     /* Holdfast 0.4 sends no more than this, and ignores what follows. */
     if (hello->vouches) {
         buffer_u64(out, hello->call_id);
+    }
+    /* Holdfast 0.5 sends no more than this, and ignores what follows. */
+    if (hello->vouches && hello->members_index != 0) {
+        buffer_u64(out, hello->members_index);
+        buffer_view(out, view_of_text(hello->stored_peer));
     }
     enum err error = peer_frame_end(out, begin);
     ASSERT(error == OK);
@@ -139,12 +152,14 @@ void peer_refusal_encode(const struct peer_refusal *refusal, struct buffer *out)
     size_t begin = peer_frame_begin(out, PEER_FRAME_REFUSED, 0);
     buffer_u32(out, refusal_code_wire(refusal->error));
     buffer_view(out, view_of_text(refusal->sentence));
-    if (refusal->given_id != 0 || refusal->is_clone) {
-        buffer_u64(out, refusal->given_id);
-    }
-    if (refusal->is_clone) {
-        buffer_u8(out, 1);
-    }
+    buffer_u64(out, refusal->given_id);
+    buffer_u8(out, refusal->is_clone ? 1 : 0);
+    /* Holdfast 0.5 sends no more than this, and ignores what follows. */
+    buffer_u64(out, refusal->rival.cluster_id);
+    buffer_u8(out, (uint8_t)((refusal->rival.dormant ? RIVAL_DORMANT : 0) |
+                             (refusal->rival.is_successor ? RIVAL_IS_SUCCESSOR : 0) |
+                             (refusal->rival.is_sole_voter ? RIVAL_IS_SOLE_VOTER : 0) |
+                             (refusal->is_empty ? RIVAL_IS_EMPTY : 0)));
     enum err error = peer_frame_end(out, begin);
     ASSERT(error == OK);
 }
@@ -227,7 +242,12 @@ enum err peer_greeting_decode(struct view body, struct peer_greeting *out)
         read.hello.vouches = (traits & HELLO_VOUCHES) != 0;
         read.hello.rejected_as_clone = (traits & HELLO_REJECTED_AS_CLONE) != 0;
         read.hello.to_seed = (traits & HELLO_TO_SEED) != 0;
+        read.hello.unjoinable = (traits & HELLO_UNJOINABLE) != 0;
         read.hello.call_id = read.hello.vouches ? reader_u64(&in) : 0;
+    }
+    if (names && read.hello.vouches && in.size > 0) { /* otherwise it has no list, or is holdfast 0.5 at most */
+        read.hello.members_index = reader_u64(&in);
+        names = read.hello.members_index == 0 || read_text(&in, 0, MEMBER_ADDRESS_MAX, read.hello.stored_peer);
     }
     if (in.failed) {
         return ERR_TRUNCATED;
@@ -256,6 +276,14 @@ enum err peer_refusal_decode(struct view body, struct peer_refusal *out)
     if (in.size >= sizeof(out->given_id)) {
         out->given_id = reader_u64(&in);
         out->is_clone = in.size > 0 && reader_u8(&in) != 0;
+    }
+    if (in.size > sizeof(out->rival.cluster_id)) {
+        out->rival.cluster_id = reader_u64(&in);
+        uint8_t traits = reader_u8(&in);
+        out->rival.dormant = (traits & RIVAL_DORMANT) != 0;
+        out->rival.is_successor = (traits & RIVAL_IS_SUCCESSOR) != 0;
+        out->rival.is_sole_voter = (traits & RIVAL_IS_SOLE_VOTER) != 0;
+        out->is_empty = (traits & RIVAL_IS_EMPTY) != 0;
     }
     for (size_t i = 0; i < size; i++) {
         /* A quotation mark would end the quoted value of a log line. */

@@ -37,6 +37,7 @@
 
 #include "base.h"
 #include "peer_hello.h"
+#include "rival.h"
 
 #define PEER_WIRE_MAGIC  UINT32_C(0x52504648) /* "HFPR" */
 #define PEER_VERSION_MIN 1
@@ -78,8 +79,10 @@ struct peer_greeting {
 struct peer_refusal {
     enum err error;
     char sentence[PEER_SENTENCE_MAX + 1];
-    uint64_t given_id; /* the refused node is a member under this id, and must take it; 0: no */
-    bool is_clone;     /* the refused node runs beside the member of its name */
+    uint64_t given_id;  /* the refused node is a member under this id, and must take it; 0: no */
+    bool is_clone;      /* the refused process does not answer at the address of the member of its name */
+    bool is_empty;      /* the refusing node has another cluster id, but no data */
+    struct rival rival; /* the refusing node belongs to this other cluster of the same name */
 };
 
 /* ---- writing ----------------------------------------------------------------------------------- */

@@ -35,6 +35,7 @@
 #include "pilot.h"
 #include "outlook.h"
 #include "raft.h"
+#include "rival.h"
 #include "kv_snapshot.h"
 #include "kv_table.h"
 #include "log_db.h"
@@ -147,6 +148,7 @@ enum raft_kind {
     RAFT_INSTALLED,
     RAFT_REMOVED,
     RAFT_RENEW,
+    RAFT_RIVAL,
     RAFT_GROUP,
     RAFT_SEQUENCER_STATE,
     RAFT_IDENTITY,
@@ -292,6 +294,20 @@ struct raft_peer_down {
     struct msg base;
     size_t peer_index;
     uint64_t member_id;
+};
+
+/* peer or listener -> raft: what a handshake has shown about rivals (cluster/rivals.h). A peer actor reports each dial
+ * that a rival refuses, or that is rejected as a clone's. While this node is dormant it reports every dial, and
+ * the listener reports rivals that call. */
+struct raft_rival {
+    struct msg base;
+    size_t peer_index;                 /* SIZE_MAX: from the listener */
+    char node[MEMBER_ADDRESS_MAX + 1]; /* as in struct met_rival */
+    struct rival rival;
+    bool is_empty;   /* the node has another cluster id, but no data, so it is no rival */
+    bool as_clone;   /* the node has rejected this process, which does not answer at its member's address */
+    bool unanswered; /* a process has accepted the connection, but has not said who it is ... */
+    bool timed_out;  /* ... and this dial is over */
 };
 
 /* RAFT_ENDS carries nothing, groups -> raft: this replica is about to end, and applies no more entries. */
@@ -521,6 +537,7 @@ struct log_member_starts {
 struct log_renew {
     struct msg base;
     uint64_t given_id; /* the new member id; 0: draw one from the seed */
+    bool leaves;       /* the node is empty, and also forgets the id of its cluster */
     uint64_t seed;
     char told_by[MEMBER_NAME_MAX + 1];
 };
@@ -1144,7 +1161,7 @@ struct client_compacted {
  * while auth.root_password_file is set and authentication is off. */
 enum client_port {
     PORT_SERVES, /* all: this node is a member */
-    PORT_PROBES, /* only questions about the node itself over plain HTTP: this node is not a member yet */
+    PORT_PROBES, /* only questions about the node itself over plain HTTP: it is not a member yet, or yields */
     PORT_CLOSED, /* none: this node was removed, and the port stays closed */
 };
 
@@ -1169,6 +1186,7 @@ struct client_state {
     bool list_ignored;     /* the configuration lists partitions, but the cluster began without them */
     bool archive_has_eras; /* the archive's newest time is from after a jump of the clock (stamp.h) */
     enum client_port port;
+    char yields[RIVAL_TEXT_MAX + 1]; /* why the node yields to another cluster (cluster/rivals.h); "": it does not */
     struct sickness sends_away; /* why this node sends clients to other nodes (sickness.h); SICK_NOT: it does not */
     uint64_t peers_lost;        /* how many connections to other nodes have broken while it did */
     unsigned feature_level;     /* in use (feature.h); features of higher levels must not be used yet */

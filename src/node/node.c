@@ -322,6 +322,14 @@ void node_stores_close(struct node_stores *stores)
     memset(stores, 0, sizeof(*stores));
 }
 
+/* A sole member that has led has voted for itself. A cluster that was bootstrapped begins with entry 1. */
+bool node_is_dormant(const struct node_stores *stores)
+{
+    const struct log_recovered *log = &stores->recovered;
+    bool alone = log->configuration.count == 1 && log->configuration.members[0].id == stores->identity.member_id;
+    return alone && log->voted_for == 0 && log->last_log_index > 1;
+}
+
 void node_hello(const struct config *config, const struct node_stores *stores, uint64_t boot_id, struct peer_hello *out)
 {
     memset(out, 0, sizeof(*out));
@@ -333,6 +341,7 @@ void node_hello(const struct config *config, const struct node_stores *stores, u
     out->boot_number = stores->identity.boot_number;
     out->list_digest = config_members_digest(config);
     out->empty = stores->identity.cluster_id == 0 && stores->recovered.last_log_index == 0;
+    out->dormant = out->unjoinable = node_is_dormant(stores);
     out->bootstrap = config->bootstrap || (config->joins_only && !config_finds_others(config));
     const struct config_member *own = &config->members[config->node_index];
     memcpy(out->peer, own->peer, sizeof(out->peer));
@@ -386,6 +395,7 @@ void node_create_group(const struct config *config, const struct peer_hello *hel
         .last_log_index = found->last_log_index,
         .applied_index = found->applied_index,
         .lacks_table = stores->meta.damaged,
+        .dormant = hello->dormant && actors->group == GROUP_DEFAULT,
         .cluster_time_us = stores->meta.cluster_time_us,
         .configuration_index = MIN(found->configuration_index, found->applied_index),
         .voting_suspended = found->may_not_vote,

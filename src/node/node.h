@@ -54,6 +54,8 @@ MUST_USE enum err node_table_open(const struct config *config, uint32_t group, u
                                   struct problem *problem);
 /* The exit code of a process that cannot open its files. */
 enum exit_code node_exit_code(enum err error);
+/* Whether the node is the only member of a cluster that was restored or recovered, and has not led it since. */
+bool node_is_dormant(const struct node_stores *stores);
 
 /* The hello that this node sends in a handshake. boot_id: random, another one at every start. */
 void node_hello(const struct config *config, const struct node_stores *stores, uint64_t boot_id,

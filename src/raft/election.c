@@ -131,6 +131,9 @@ void election_init(struct raft *r, bool restarted)
 
 bool election_may_campaign(const struct raft *r)
 {
+    if (r->dormant) {
+        return false;
+    }
     return !r->voting_suspended && !r->lacks_table && !membership_is_removed(r) && membership_ever_votes(r) &&
            !disk_health_hangs(r); /* its clients would never hear of a write (trap 49) */
 }

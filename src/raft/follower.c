@@ -161,12 +161,32 @@ static bool prev_matches(const struct raft *r, const struct raft_message *m)
     return matches;
 }
 
+static bool differs_where_committed(const struct raft *r, uint64_t index, uint64_t term)
+{
+    return index > r->log.trimmed_index && index <= r->commit_index && raft_log_term_at(&r->log, index) != term;
+}
+
+/* Raft rules this out (§5.4.3), unless a voter has forgotten what it acknowledged. An operator can cause that by
+ * starting an older copy of a data directory at a member's address. */
+static bool contradicts_committed(const struct raft *r, const struct raft_message *m)
+{
+    bool contradicts = differs_where_committed(r, m->prev_log_index, m->prev_log_term);
+    for (size_t i = 0; m->entries != NULL && i < m->entries->count && !contradicts; i++) {
+        contradicts = differs_where_committed(r, m->entries->items[i].index, m->entries->items[i].term);
+    }
+    return contradicts;
+}
+
 void follower_on_append(struct raft *r, const struct raft_message *m)
 {
     if (!is_well_formed(m)) {
         return;
     }
     election_leader_heard(r, m->from);
+    if (contradicts_committed(r, m)) {
+        r->diverged = true;
+        return;
+    }
     disk_health_note_leader(r, m);
     r->leader_commit_index = raft_max(r->leader_commit_index, m->leader_commit);
     r->older_files = r->older_files || (m->voting_suspended && !r->voting_suspended);

@@ -376,6 +376,7 @@ static bool refresh_status(struct raft *r)
     changed |= set_flag(&s->voting_suspended, r->voting_suspended);
     changed |= set_flag(&s->removed, membership_is_removed(r));
     changed |= set_flag(&s->older_files, r->older_files);
+    changed |= set_flag(&s->diverged, r->diverged);
     changed |= set_flag(&s->disk_hangs, disk_health_hangs(r));
     changed |= set_flag(&s->low_space, r->disk.low_space);
     changed |= set_flag(&s->cluster_low_space, disk_health_cluster_is_low(r));
@@ -456,6 +457,9 @@ void raft_step(struct raft *r, struct raft_event *event, struct raft_effects *ou
         break;
     case RAFT_EVENT_REMOVED:
         election_turned_away(r);
+        break;
+    case RAFT_EVENT_WAKE:
+        r->dormant = false;
         break;
     case RAFT_EVENT_BOOTSTRAP:
         membership_bootstrap(r, event->configuration);
@@ -541,6 +545,7 @@ struct raft *raft_create(const struct raft_boot *boot)
     r->voted_for = boot->voted_for;
     r->voting_suspended = boot->voting_suspended;
     r->lacks_table = boot->lacks_table;
+    r->dormant = boot->dormant;
     r->hard_state_sequence = boot->last_persist_sequence;
     raft_log_init(&r->log, boot);
     ASSERT(raft_log_last_term(&r->log) <= r->current_term);

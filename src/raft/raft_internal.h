@@ -334,6 +334,7 @@ struct raft {
 
     /* Raft Fig. 2, volatile state. */
     enum raft_role role;
+    bool dormant;    /* struct raft_boot */
     uint64_t leader; /* 0: unknown */
     uint64_t commit_index, last_applied;
     uint64_t leader_commit_index; /* the greatest that a leader has named */
@@ -364,6 +365,7 @@ struct raft {
     bool own_vote_counted;  /* a candidate's vote for itself is on disk */
     bool wanted_by_leader;  /* candidate: the leader asked this node to take over (Thesis §3.10) */
     bool older_files;       /* the leader has acknowledgements from us for entries that we do not have */
+    bool diverged;          /* a leader has contradicted a committed entry */
     bool told_removed;      /* a member answered that this node has been removed */
 
     /* follower.c: what this node owes to the leader of the current term */

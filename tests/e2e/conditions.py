@@ -256,6 +256,22 @@ class Conditions(Examined):
         self.see("member_cloned", "A clone of n2", n2, "NOTE")
         self.let_pass(600)
 
+    def test_a_member_is_restored_beside_the_cluster(self) -> None:
+        _, _, n3 = self.begin()
+        self.ignored.add("member_down")
+        path = os.path.join(self.cluster.directory, "backup.db")
+        self.ctl("snapshot", "save", path)
+        n3.kill9()
+        os.rename(n3.data_dir, n3.data_dir + ".aside")
+        self.assertEqual(e2e.run([e2e.HOLDFASTCTL, "snapshot", "restore", path, "-f", n3.config_path])[0], 0)
+        n3.start()
+        self.see("second_cluster", "n3 belongs to another cluster", severity="CRITICAL", more_alerts=["member_down"])
+        n3.kill9()
+        n3.wipe()
+        os.rename(n3.data_dir + ".aside", n3.data_dir)
+        n3.start()
+        self.ignored.remove("member_down")
+
     def test_maintenance(self) -> None:
         n1, *_ = self.begin(4, extra="membership = { voters = 3; };")
         self.ctl("cluster", "pause")

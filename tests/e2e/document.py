@@ -15,12 +15,11 @@ import isolation
 VARYING_TEXT = {
     r"\b[0-9a-f]{16}\b": "ID",
     r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d [\w+:-]+": "TIME",
-    r"(revision +|--rev |--seen-rev |raised by |entry |term |files )\d+": r"\1N",
-    r"entries \d+ to \d+": "entries N to N",
+    r"(revision +|--rev |--seen-rev |jumps to |entry |term |files )\d+": r"\1N",
     r"[\d.]+ (KiB|MiB|days)\b": r"N \1",
     r"(?m)^holdfastctl: .* (so far|N MiB).*\n": "",  # progress reports on a slow machine
     # `recover --plan`: a leader may append an entry just after it has lost its followers.
-    r"\d+ entries behind that, which are not known to be committed: .*": "all of it",
+    r", including \d+ entr\w+ that may never have been acknowledged": "",
 }
 VARYING_COLUMNS = {
     **dict.fromkeys(("TERM", "APPLIED", "LAG", "REVISION", "MiB", "WRITES/S", "VERSION", "LEADER"), (r"\d+", "N")),

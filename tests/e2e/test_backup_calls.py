@@ -5,6 +5,7 @@ import json
 import os
 import re
 import sqlite3
+import struct
 import tempfile
 import unittest
 
@@ -93,7 +94,7 @@ class Calls(unittest.TestCase):
         self.assertEqual(ctl.ctl(self.node.client_address, "snapshot", "save", path)[0], 0)
         with contextlib.closing(sqlite3.connect(path)) as db:
             saved = {n: v for n, v in db.execute("SELECT name, value FROM system") if n.startswith((b"auth", b"saved_map"))}
-        self.assertEqual({row.name: row.value for row in state.rows}, saved)
+        self.assertEqual({row.name: row.value for row in state.rows}, saved | {b"saved_policy": struct.pack("<3I", 3, 60, 3600)})
         self.assertEqual(b"saved_map" in saved, bool(self.extra))
         self.node.kill9()
         self.node.start()

@@ -77,7 +77,7 @@ class Choice(unittest.TestCase):
         self.assertEqual((code, [f"--cluster-id {each}" in err for each in ids]), (1, [True, True]), err)
         self.assertIn("several clusters", prod.backup("list")[2])
         code, out, err = prod.backup("restore", "--cluster-id", ids[0])
-        self.assertRegex(out, f'^takes +the cluster "test" with the id {ids[0]}, as it was at .*, with revision \\d+\n', err)
+        self.assertRegex(out, f'^restores +cluster "test" \\(ID {ids[0]}\\) as of .*, revision \\d+\n', err)
         self.assertEqual(self.owner(prod.start()), b"production")
 
     def test_a_successor_wins_over_an_archive_from_the_future(self):

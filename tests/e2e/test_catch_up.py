@@ -26,7 +26,7 @@ class CatchUp(replacing.Replacing):
     def check_restores(self, file, expected):
         """expected: the response to a range of all keys."""
         alone = self.prepare(e2e.Cluster(1, name="restored"))
-        secured.must(e2e.HOLDFASTCTL, "snapshot", "restore", file, "-f", alone["n1"].config_path)
+        secured.must(e2e.HOLDFASTCTL, "snapshot", "restore", file, "--bump-revision", "0", "-f", alone["n1"].config_path)
         found = alone.start()["n1"].client.prefix(b"bench/", revision=expected.header.revision)
         self.assertTrue(found.kvs == expected.kvs, "the restored keys differ")
 

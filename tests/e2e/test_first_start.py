@@ -204,7 +204,8 @@ class Founding(WithCluster):
         three.start()
         three.wait_log("another cluster")
         e2e.wait_until(lambda: "belongs to another cluster" in one.log_text() + two.log_text(), "the others say it too")
-        self.assertEqual(one.client.range("k").kvs[0].value, b"ours")
+        # Nodes that have only just started give a rival three election timeouts to yield.
+        self.assertEqual(e2e.wait_until(lambda: one.client.range("k"), "a read").kvs[0].value, b"ours")
         self.assertFalse(three.healthy())
         self.finish()
 

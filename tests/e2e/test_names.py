@@ -3,6 +3,7 @@
 Nodes that are known by name, each on a host of its own (network namespaces), with a real name server: one moves, all
 move at once, the name server is dead, frozen or late, and a node finds its cluster by SRV records.
 """
+import re
 import unittest
 
 import clones
@@ -96,14 +97,16 @@ class Names(unittest.TestCase):
         self.finish()
 
     def test_name_server_lags(self):
-        """The name still says the old address when the node is back: it has dialled the others, so they know."""
+        """The name still says the old address when the node is back. It might be a clone, so it waits for DNS."""
         self.started()
         node = self.cluster.followers()[0]
         node.kill9()
         self.network.move(node.name, "10.77.5.9")
         node.start()
-        self.soon(node.healthy, f"{node.name} back before its name is")
-        self.put_through(node, "early")
+        clones.see_waiting(node, (other for other in self.cluster if other is not node))
+        self.network.names_follow()
+        self.soon(node.healthy, f"{node.name} back as soon as its name is")
+        self.put_through(node, "late")
         self.finish()
 
     def test_a_clone_is_not_taken_for_a_move(self):
@@ -124,22 +127,38 @@ class Names(unittest.TestCase):
         self.assertNotIn("receiving from peer", clone.log_text())
         self.finish()
 
-    def test_a_returning_original_displaces_its_clone(self):
-        """The clone boots while its original is down, so it is taken for a move. The two must never share a vote."""
+    def test_a_clone_that_boots_while_its_original_is_off_has_no_vote(self):
+        """With the clone's vote, n1 would acknowledge a write that n2 and n3 never hear of."""
         n1, n2, n3 = self.started()
-        self.network.add_host("n1c", "10.77.6.1")
-        old_id, = (member[0] for member in clones.members(n2) if member[1] == "n1")
-        clone = clones.clone_of(self, n1)
-        n1.kill9()
+        members = clones.members(n1)
+        self.network.add_host("n3c", "10.77.6.3")
+        clone = clones.clone_of(self, n3)
+        for node in self.cluster:
+            node.terminate()
         clone.start()
-        clone.wait_healthy()
-        clone.client.put("through the clone", "kept", timeout_s=e2e.LIMIT_S)
         n1.start()
-        e2e.wait_until(lambda: old_id not in [member[0] for member in clones.members(n2)], "the shared id is retired")
-        self.put_through(n1, "with n1")
-        self.assertEqual(n1.client.range("through the clone").kvs[0].value, b"kept")
-        for node in (n2, n3):
-            self.assertNotIn("clone rejected peer=n1 remote=10.77.1.1 ", node.log_text())
+        clones.see_waiting(clone, [n1])
+        for node in (clone, n1):
+            node.wait_log("majority lost")
+        self.assertNotIn("receiving from peer", clone.log_text())
+        self.assertIn("n3 connects from 10.77.6.3, but does not answer at its peer address",
+                      e2e.run([e2e.HOLDFASTCTL, "-e", n1.client_address, "--timeout=3s", "doctor"])[1])
+        n2.start()
+        n3.start()
+        self.put_through(n3, "with n3")
+        self.assertEqual(clones.members(n3), members)
+        self.finish()
+
+    def test_a_name_that_is_given_to_a_clone_is_taken_from_its_original(self):
+        """Open connections must not keep the original a voter while new ones reach the clone."""
+        n1, n2, n3 = self.started()
+        self.network.add_host("n3c", "10.77.6.3")
+        clone = clones.clone_of(self, n3)
+        clones.start_and_see_rejected(clone, n3)
+        self.network.hosts["n3"] = "10.77.6.3"
+        self.network.names_follow()
+        for node in (n1, n2):
+            node.wait_log("connected to peer peer=n3 remote=10.77.6.3:")
 
     # ---- the name server fails ---------------------------------------------------------------------
 
@@ -167,21 +186,26 @@ class Names(unittest.TestCase):
         self.finish()
 
     def test_name_server_fails_while_it_is_needed(self):
-        """Dead, then frozen: a node that restarts joins again, and messages are not repeated."""
+        """Dead, then frozen: running nodes reconnect, a restarted one waits, and messages are not repeated."""
         self.started()
         for freeze in (False, True):
             if freeze:
-                self.network.names_start()
-                self.cluster.wait_healthy()
                 self.network.names_freeze()
             else:
                 self.network.names_stop()
             node = self.cluster.followers()[0]
+            others = [other for other in self.cluster if other is not node]
+            answer = re.compile(f"(connected to|refused by) peer peer={node.name} ")  # it rejects callers once its own dial fails
+            before = [len(answer.findall(other.log_text())) for other in others]
             node.kill9()
             node.start()
-            self.soon(node.healthy, f"{node.name} back while the name server is {'frozen' if freeze else 'dead'}")
-            self.put_through(node, f"without names {freeze}")
+            e2e.wait_until(lambda: all(len(answer.findall(other.log_text())) > count for other, count in zip(others, before)),
+                           "the running nodes reach it at its last known address")
+            e2e.wait_until(lambda: others[0].client.put("without names", "v", timeout_s=5), "a write without names")
             self.network.names_stop()
+            self.network.names_start()
+            self.soon(node.healthy, f"{node.name} back after the name server was {'frozen' if freeze else 'dead'}")
+            self.put_through(node, f"with names {freeze}")
         for node in self.cluster:
             self.assertLess(node.log_text().count("name cannot be resolved"), 20)
         self.finish()

@@ -4,6 +4,7 @@ import pathlib
 import socket
 import unittest
 
+import clones
 import cluster as e2e
 import machines
 import netns
@@ -68,13 +69,60 @@ class NewAddress(unittest.TestCase):
         self.assertEqual([self.starts(machine) for machine in self.site], [2, 1, 1])
 
     def test_a_node_without_members(self):
-        self.network.pool = ["a", "b", "c"]
-        self.network.names_follow()
-        self.start(f'discovery_dns = "{netns.POOL}"; expect = 3; raft = {{ election_timeout_ms = 500; heartbeat_ms = 50; }};')
+        self.start_in_a_pool()
         self.move(self.a, "10.77.2.11")
         self.serves(self.a)
         e2e.wait_until(lambda: "peer=10.77.2.11:2380 client=10.77.2.11:2379" in self.b.must("holdfastctl", "member", "list"),
                        "the members know the new address", every_s=0.2)
+
+    def start_in_a_pool(self):
+        self.network.pool = ["a", "b", "c"]
+        self.network.names_follow()
+        self.start(f'discovery_dns = "{netns.POOL}"; expect = 3; raft = {{ election_timeout_ms = 500; heartbeat_ms = 50; }};')
+
+    def test_a_copy_in_discovery_does_not_make_up_a_quorum(self):
+        """c may be a clone. With its vote, a would acknowledge a write that b and the real c never hear of."""
+        self.start_in_a_pool()
+        for machine in self.site:
+            machine.terminate()
+        self.network.pool = ["a", "c"]
+        self.move(self.c, "10.77.2.13")
+        self.a.start()
+        self.c.start()
+        clones.see_waiting(self.c, [self.a])
+        self.assertNotEqual(self.a.run("holdfastctl", "put", "k", "v")[0], 0)
+        self.assertNotIn("member has moved", self.a.log_text())
+        self.network.pool = ["a", "b", "c"]
+        self.network.names_follow()
+        self.b.start()
+        self.serves(self.c)
+
+    def test_a_copy_waits_while_discovery_names_the_old_address(self):
+        self.start_in_a_pool()
+        self.c.kill9()
+        self.network.hosts["old"] = self.network.hosts["c"]
+        self.network.pool.append("old")
+        self.move(self.c, "10.77.2.13")
+        self.c.start()
+        clones.see_waiting(self.c, [self.a, self.b])
+        for machine in (self.a, self.b):
+            machine.wait_log("remote=10.77.2.13:2380")  # discovery has found it
+        self.assertNotEqual(self.c.run("holdfastctl", "put", "k", "v")[0], 0)
+        self.network.pool.remove("old")
+        self.network.names_follow()
+        self.serves(self.c)
+
+    def test_a_node_that_only_joins_waits_for_member_update(self):
+        for machine in self.site:
+            finds = "bootstrap = true;" if machine is self.a else 'join = "a:2380, b:2380, c:2380";'
+            pathlib.Path(machine.config_path).write_text('cluster = "prod"; ' + finds)
+        self.site.start()
+        self.c.kill9()
+        self.move(self.c, "10.77.2.13")
+        self.c.start()
+        clones.see_waiting(self.c, [self.a, self.b])
+        e2e.wait_until(lambda: self.a.must("holdfastctl", "member", "update", "c", "--peer-urls=http://10.77.2.13:2380"), "the update")
+        self.serves(self.c)
 
 
 if __name__ == "__main__":

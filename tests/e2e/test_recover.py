@@ -35,16 +35,16 @@ class Recover(unittest.TestCase):
         one.terminate()
         code, plan, _ = recover(one, "--plan")
         self.assertEqual(code, 0)
-        for words in ("goes           n2, voter", "goes           n3, voter", "stays          n1, voter",
-                      "may be lost", "nothing was changed"):
+        for words in ("removed        n2 (voter)", "removed        n3 (voter)", "stays          n1 (voter)",
+                      "may be lost", "Nothing was changed"):
             self.assertIn(words, plan)
         code, text, _ = recover(one, "--plan", "-o", "json")
         facts = json.loads(text)
         self.assertEqual((code, facts["node"], facts["cluster"], facts["alone"], facts["done"]), (0, "n1", "test", False, False))
         self.assertEqual([(m["name"], m["role"], m["stays"]) for m in facts["members"]],
                          [("n1", "voter", True), ("n2", "voter", False), ("n3", "voter", False)])
-        self.assertIn(f"id {facts['member_id']}", plan)
-        self.assertIn(f"entries {facts['first_index']} to {facts['last_index']}, the last of term {facts['last_term']}", plan)
+        self.assertIn(f"ID {facts['member_id']}", plan)
+        self.assertIn(f"ends at entry {facts['last_index']} of term {facts['last_term']}", plan)
         self.assertEqual(facts["uncommitted"], facts["last_index"] - facts["committed_index"])
         self.assertEqual((facts["voted"], facts["damaged"], facts["revision"]), (True, False, 201))
         one.start()  # nothing was changed: it still waits for a majority
@@ -54,7 +54,7 @@ class Recover(unittest.TestCase):
 
         code, done, _ = recover(one, "--force")
         self.assertEqual(code, 0, done)
-        self.assertIn("is a cluster of its own", done)
+        self.assertIn("is the only member of a new cluster", done)
         one.start()
         one.wait_healthy()
         answer = one.client.range("k", range_end="l")
@@ -81,7 +81,7 @@ class Recover(unittest.TestCase):
         code, text, _ = recover(one, "--force", "-o", "json")
         facts = json.loads(text)
         self.assertEqual((code, facts["alone"], facts["done"], "members" in facts), (1, True, False, False))
-        self.assertIn(f"the id {facts['cluster_id']}, from entry", done)
+        self.assertIn(f"the ID {facts['cluster_id']}", done)
         one.start()
         one.wait_healthy()
         self.assertEqual(one.client.range("after").kvs[0].value, b"x")
@@ -129,7 +129,7 @@ class Recover(unittest.TestCase):
         one.terminate()
         code, _, said = recover(one, "--force")
         self.assertEqual(code, 1)
-        self.assertIn("has not joined one yet", said)
+        self.assertIn("has not joined a cluster yet", said)
 
 
 if __name__ == "__main__":

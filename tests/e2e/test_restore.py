@@ -6,6 +6,7 @@ was interrupted is begun again. With --prefix: keys go back into a running clust
 """
 import json
 import os
+import re
 import shutil
 import subprocess
 import threading
@@ -13,8 +14,6 @@ import unittest
 
 import cluster as e2e
 import ctl
-
-BUMP = 1000000
 
 
 def restore(node, backup, *words):
@@ -62,7 +61,7 @@ class NewCluster(unittest.TestCase):
                 old = one.client.put("after the backup", "x").header
                 self.lose(cluster)
 
-                code, said, problem = restore(one, backup, "--bump-revision", str(BUMP))
+                code, said, problem = restore(one, backup)
                 self.assertEqual(code, 0, problem)
                 self.assertIn("is the only member of a new cluster", said)
                 self.assertEqual(os.stat(os.path.join(one.group_dir, "kv-0.db")).st_mode & 0o007, 0, "not for everybody")
@@ -72,7 +71,8 @@ class NewCluster(unittest.TestCase):
                 self.check_voters(cluster)
                 for node in cluster:
                     answer = node.client.range("\0", range_end="\0")
-                    self.assertEqual(answer.header.revision, old.revision - 1 + BUMP)
+                    self.assertGreaterEqual(answer.header.revision, int(re.search(r"jumps to (\d+) or more", said)[1]))
+                    self.assertGreater(answer.header.revision, old.revision)
                     self.assertNotEqual(answer.header.cluster_id, old.cluster_id)
                     self.assertEqual([(kv.key, kv.value, kv.version) for kv in answer.kvs],
                                      [(f"k{i:03}".encode(), f"v{i}".encode() if i else b"again", 1 if i else 2)
@@ -105,7 +105,7 @@ class NewCluster(unittest.TestCase):
             node.terminate()
         one.wipe()
         two.wipe()
-        code, text, problem = restore(one, backup, "-o", "json")
+        code, text, problem = restore(one, backup, "--bump-revision", "0", "-o", "json")
         self.assertEqual(code, 0, problem)
         facts = json.loads(text)
         self.assertEqual((facts["done"], facts["revision"], facts["keys"], facts["leases"], facts["sha256"]),
@@ -141,7 +141,7 @@ class NewCluster(unittest.TestCase):
             one.client.put("k", f"lost {i}")
             watching.line()
         self.lose(cluster)
-        self.assertEqual(restore(one, backup, "--bump-revision", str(BUMP))[0], 0)
+        self.assertEqual(restore(one, backup)[0], 0)
         one.start()
         one.wait_healthy()
         self.assertEqual(watching.wait(), 1)
@@ -192,7 +192,7 @@ class NewCluster(unittest.TestCase):
         code, said, _ = restore(one, backup, "--plan")
         self.assertEqual(code, 0)
         self.assertIn("1 keys", said)
-        self.assertIn("nothing was changed", said)
+        self.assertIn("Nothing was changed", said)
         self.assertFalse(os.path.exists(one.data_dir))
 
         # A backup that was put into the directory by hand: no empty cluster beside it.
@@ -260,8 +260,8 @@ class Keys(ctl.CtlTest):
         plan = self.ok("snapshot", "restore", self.backup, "--plan", "--prefix", "app/")
         self.assertIn("create         app/100\n", plan)
         self.assertIn("change         app/000\n", plan)
-        self.assertIn("100 keys to create, 1 to change, 0 to delete, 199 are the same", plan)
-        self.assertIn("1 keys that the backup does not have", plan)
+        self.assertIn("100 keys to create, 1 to change, 0 to delete, 199 unchanged", plan)
+        self.assertIn("1 key missing from the backup", plan)
         self.assertEqual(self.client.range("app/000").kvs[0].value, b"changed")
         facts = self.restored("--prefix", "app/", "--plan")
         self.assertEqual((len(facts["changes"]), facts["changes"][0], facts["done"]),
@@ -295,7 +295,7 @@ class Keys(ctl.CtlTest):
         self.client.delete("a/deleted")
         said = self.ok("snapshot", "restore", self.backup, "--prefix", "a/", "--rev", str(plan["revision"]))
         for words in ("a/changed: a client changed it meanwhile", "a/created: a client changed it meanwhile",
-                      "a/deleted: a client deleted it meanwhile", "1 keys are as in the backup, 3 were changed by clients"):
+                      "a/deleted: a client deleted it meanwhile", "wrote 1 key; clients changed 3 keys meanwhile"):
             self.assertIn(words, said)
         self.assertEqual(self.pairs("a/"), {"a/changed": "newer", "a/created": "newer", "a/mine": "old"})
 

@@ -2,8 +2,8 @@
 /*
  * clones.h: copies of machines that run beside their originals, at other addresses
  * (docs/decisions/0052-cloned-machines.md). A copy passes every check of names and certificates. It either boots from
- * the copied disk, or resumes a memory snapshot and keeps the boot id. It may reboot, and its original may restart
- * before or while it runs.
+ * the copied disk, or resumes a memory snapshot and keeps the boot id. It may reboot, and its original may be off
+ * or restart, before or while it runs.
  *
  * A clone dials all members, but has no actors of its own: the run fails as soon as a node accepts its connection,
  * before anything that it could send matters. The run also fails if a node takes a real member for a clone.

@@ -74,6 +74,7 @@ struct net_clone {
     bool runs;
     struct peer_hello hello;
     uint32_t rejected_by;                /* set of bits: the nodes that have called this start a clone */
+    uint32_t timed_out_at;               /* set of bits: the nodes that have kept it waiting until they gave up */
     uint64_t connections[NET_NODES_MAX]; /* the newest to each node */
 };
 

@@ -23,7 +23,6 @@ void net_judge_callers(struct net *n, void (*wrong_verdict)(void *context, const
 void net_callers_init(struct sim_peer *p)
 {
     peer_callers_init(&p->callers, 1000 * (uint64_t)MAX(p->settings.election_timeout_ms, 1000));
-    p->rejected_clone = 0;
 }
 
 bool net_callers_apply(const struct sim_peer *p, const struct peer_hello *hello)
@@ -127,7 +126,6 @@ static void reject(struct sim_peer *p, size_t at)
         fail(p, "reports a clone, but it is the real");
     } else {
         clone->rejected_by |= 1U << p->node;
-        p->rejected_clone = clone->number;
     }
     if (peer_callers_note_clone(&p->callers, at, runner_now_us(p->net->runner))) {
         log_event(LOG_INFO, "clone rejected", "by=%s peer=%s", p->own.name, p->settings.name);
@@ -157,20 +155,15 @@ static void review(struct sim_peer *p, size_t at)
     case CALLER_NEEDS_REDIAL:
         net_peer_hung_up(p, NULL);
         return;
-    case CALLER_IS_STALE:
     case CALLER_TIMED_OUT:
+        if (p->calls[at].clone != NULL) {
+            p->calls[at].clone->timed_out_at |= 1U << p->node;
+        }
         end_call(p, at, NULL);
         return;
-    }
-}
-
-/* A clone that has never been rejected looks like a member that has moved. Here the call-back does not reach it. */
-static void check_call_back(const struct sim_peer *p)
-{
-    size_t at = p->up ? SIZE_MAX : peer_callers_to_call_back(&p->callers, runner_now_us(p->net->runner));
-    const struct net_clone *clone = at != SIZE_MAX ? p->calls[at].clone : NULL;
-    if (clone != NULL && (p->rejected_clone == clone->number || p->calls[at].hello.rejected_as_clone)) {
-        fail(p, "calls back a known clone of");
+    case CALLER_IS_STALE:
+        end_call(p, at, NULL);
+        return;
     }
 }
 
@@ -189,7 +182,6 @@ static void call_review(void *context, uint64_t argument)
         }
         p->reviews = p->reviews || p->callers.waiting[i].used;
     }
-    check_call_back(p);
     if (p->reviews) {
         runner_at(n->runner, runner_now_us(n->runner) + REVIEW_EVERY_US, call_review, n, argument);
     }
@@ -206,7 +198,7 @@ void net_callers_add(struct sim_peer *p, const struct sim_call *call)
         end_call(p, at, NULL);
     }
     p->calls[at] = *call;
-    peer_callers_add(&p->callers, at, &call->hello, host, false, now_us);
+    peer_callers_add(&p->callers, at, &call->hello, host, now_us);
     if (!p->reviews) {
         p->reviews = true;
         runner_at(n->runner, now_us, call_review, n, p->node | p->slot << 8 | p->boot << 16);

@@ -38,7 +38,6 @@ struct sim_peer {
     struct peer_callers callers;
     struct sim_call calls[CALLERS_MAX]; /* of callers.waiting */
     bool reviews;                       /* a review of the calls is scheduled */
-    uint64_t rejected_clone;            /* the number of the last one; 0: none */
 };
 
 /* The listener of a node whose members change. It judges connections as listener_actor.c in src/node/peer does. */

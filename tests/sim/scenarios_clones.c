@@ -117,6 +117,31 @@ static void restarts_beside_a_clone(struct cluster *c)
     end_without_a_trace(c);
 }
 
+static bool has_timed_out_at_n1(const struct cluster *c, size_t node)
+{
+    return (c->clones.of[node].timed_out_at & 1) != 0;
+}
+
+/* All machines are off. Then n1 boots beside clones of both others, which would give it a quorum. */
+static void clones_while_originals_are_off(struct cluster *c)
+{
+    (void)begin(c);
+    for (size_t node = 0; node < c->node_count; node++) {
+        stage_crash(c, node);
+    }
+    cluster_start_node(c, 0);
+    for (size_t node = 1; node < c->node_count && !c->failed; node++) {
+        clone_start(c, node, node == 1);
+    }
+    for (size_t node = 1; node < c->node_count; node++) {
+        stage_wait(c, has_timed_out_at_n1, node, 40000, "n1 never accepts the clone");
+    }
+    for (size_t node = 1; node < c->node_count; node++) {
+        cluster_start_node(c, node);
+    }
+    end_without_a_trace(c);
+}
+
 #define SCENARIO(name, play)                              \
     {                                                     \
         name, 3, 3, 3, 3, 200, 3000, false, prepare, play \
@@ -125,6 +150,7 @@ static void restarts_beside_a_clone(struct cluster *c)
 const struct scenario scenarios_clones[] = {
     SCENARIO("all_cloned", all_cloned),
     SCENARIO("clone_while_one_is_down", clone_while_one_is_down),
+    SCENARIO("clones_while_originals_are_off", clones_while_originals_are_off),
     SCENARIO("leader_resumed", leader_resumed),
     SCENARIO("older_clone", older_clone),
     SCENARIO("restarts_beside_a_clone", restarts_beside_a_clone),

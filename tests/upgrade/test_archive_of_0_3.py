@@ -38,7 +38,10 @@ class Continued(unittest.TestCase):
         # A new sequencer skips revisions. The old service reports them as archived, and writes no file for them.
         self.assertEqual(node.terminate(), 0)
         node.program = e2e.HOLDFASTD
-        c.start().wait_archived(revisions[-1] + 1)
+        c.start().wait_archived(node.client.put("b", "v").header.revision)  # with the membership policy, which needs a file
+        archived = c.report().archived_revision
+        self.assertEqual(node.terminate(), 0)
+        c.start().wait_archived(archived + 1)
         c.stop_services()
         self.assertLess(json.loads(c.backup("list", "-o", "json")[1])["restorable"][-1]["until"]["revision"], c.report().archived_revision)
         c.start_service(node)

@@ -44,7 +44,7 @@ class Beside(unittest.TestCase):
         last = self.restore(e2e.HOLDFASTCTL)
         state = backups.call(n1.client, "GetBackupState")
         self.assertEqual((state.feature_level, state.origin.cluster_id, state.origin.revision), (3, last.cluster_id, last.revision))
-        self.assertEqual(backups.call(n2.client, "GetBackupState").digest, state.digest)
+        self.assertEqual(list(backups.call(n2.client, "GetBackupState").rows), [r for r in state.rows if r.name != b"saved_policy"])
         self.assertIn("archived_era must be 0", users.refusal(backups.report, n1.client, archived_ms=1000, archived_era=1))
         revision, time_ms = test_times.marked_put(n2.client, "k")
         backups.report(n1.client, archived_revision=revision, archived_ms=time_ms, verified_ms=time_ms + 10**9)

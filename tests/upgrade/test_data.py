@@ -101,6 +101,8 @@ class KeptData(unittest.TestCase):
         e2e.wait_until(lambda: level in e2e.http_get(node.client_address, "/metrics")[1], "the newest feature level")
         self.check_answers(node, expected, False)
         self.restore(node, "snapshot", "restore", f"{cluster.directory}/backup.db")
+        self.check_answers(node, expected, True, history=False)
+        self.restore(node, "snapshot", "restore", f"{cluster.directory}/backup.db", "--bump-revision", "0")
         self.check_answers(node, expected, True, history=not extra)  # a backup of partitions has none
         if has_archive:
             node.write_config(extra=f'backup = {{ to = "{cluster.directory}/archive"; }};')

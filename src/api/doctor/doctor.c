@@ -214,6 +214,18 @@ static void report_no_facts(struct doctor *d, Holdfast__V1__Examination *const *
                   error[0] != '\0' ? ": " : "", error);
 }
 
+/* The answers may come from two clusters, if a member was restored or recovered and the others do not yield. */
+static void compare_cluster_ids(struct doctor *d, Holdfast__V1__Examination *const *asked, size_t count)
+{
+    uint64_t own_id = d->view->header->cluster_id;
+    for (size_t i = 0; i < count; i++) {
+        const Holdfast__V1__ExamineResponse *f = asked[i]->facts;
+        if (f != NULL && f->header != NULL && f->header->cluster_id != own_id) {
+            doctor_report_rival(d, "The node at a member's address", f->header->cluster_id, own_id);
+        }
+    }
+}
+
 void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagnosis *out)
 {
     struct doctor *d = mem_zalloc(sizeof(*d));
@@ -221,6 +233,7 @@ void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagno
     *out = (struct diagnosis){.examined = find_members(d, request->members, count)};
     if (out->examined > 0) {
         (void)snprintf(out->cluster, sizeof(out->cluster), "%s", d->cluster->cluster);
+        compare_cluster_ids(d, request->members, count);
         doctor_check_nodes(d);
         doctor_check_clients(d);
         doctor_check_cluster(d);
@@ -249,6 +262,28 @@ void doctor_diagnose_outage(const char *waiting, struct diagnosis *out)
                    "permissions.",
                    waiting);
     *out = (struct diagnosis){.count = 1, .findings = {message_of(&f)}};
+}
+
+void doctor_add_second_cluster(const char *const endpoints[2], const uint64_t cluster_ids[2], struct diagnosis *out)
+{
+    struct doctor_finding f = {
+        .name = "second_cluster",
+        .severity = CRITICAL,
+        .advice = "Correct the endpoints, unless both are meant to be one cluster. " SECOND_CLUSTER_ADVICE};
+    for (size_t i = 0; i < out->count; i++) {
+        if (strcmp(out->findings[i]->name, f.name) == 0) {
+            return;
+        }
+    }
+    (void)snprintf(f.text, sizeof(f.text),
+                   "The endpoints belong to different clusters: %s has the cluster ID %016" PRIx64
+                   ", and %s has %016" PRIx64 ".",
+                   endpoints[0], cluster_ids[0], endpoints[1], cluster_ids[1]);
+    ASSERT(out->count < DOCTOR_FINDINGS_MAX);
+    for (size_t i = out->count++; i > 0; i--) {
+        out->findings[i] = out->findings[i - 1];
+    }
+    out->findings[0] = message_of(&f);
 }
 
 void doctor_free(struct diagnosis *diagnosis)

@@ -308,7 +308,17 @@ static void check_clones_of(struct doctor *d, const struct doctor_member *origin
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         for (size_t i = 0; m->facts != NULL && i < m->facts->n_clones; i++) {
             const Holdfast__V1__Clone *clone = m->facts->clones[i];
-            if (strcmp(clone->name, original->name) == 0) {
+            if (strcmp(clone->name, original->name) != 0) {
+                continue;
+            }
+            if (clone->may_have_moved) {
+                doctor_report(d, "member_cloned", clone->ago_s < CLONE_GONE_S ? WARNING : NOTE, original,
+                              "If it has moved, update DNS or run `holdfastctl member update`. If it is a clone, "
+                              "stop it. Otherwise check the firewall.",
+                              "%s connects from %s, but does not answer at its peer address, so it cannot vote. %s "
+                              "last rejected it %s ago.",
+                              original->name, clone->host, m->name, phrase_of_seconds(clone->ago_s).text);
+            } else {
                 doctor_report(d, "member_cloned", clone->ago_s < CLONE_GONE_S ? WARNING : NOTE, original,
                               "Stop holdfastd on the cloned machine and empty its data directory.",
                               "A clone of %s connects from %s. %s last rejected it %s ago.", original->name,
@@ -318,8 +328,25 @@ static void check_clones_of(struct doctor *d, const struct doctor_member *origin
     }
 }
 
+void doctor_report_rival(struct doctor *d, const char *node, uint64_t cluster_id, uint64_t own_cluster_id)
+{
+    doctor_report(d, "second_cluster", CRITICAL, NULL, SECOND_CLUSTER_ADVICE,
+                  "%s belongs to another cluster: it has the cluster ID %016" PRIx64 " instead of %016" PRIx64 ".",
+                  node, cluster_id, own_cluster_id);
+}
+
+static void check_rivals(struct doctor *d)
+{
+    for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
+        if (m->facts != NULL && m->facts->rival_cluster_id != 0) {
+            doctor_report_rival(d, m->facts->rival_node, m->facts->rival_cluster_id, m->facts->header->cluster_id);
+        }
+    }
+}
+
 void doctor_check_cluster(struct doctor *d)
 {
+    check_rivals(d);
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
         check_clones_of(d, m);
     }

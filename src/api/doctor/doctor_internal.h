@@ -20,6 +20,9 @@
 #define DISK_SLOW_ADVICE "Move the node to a faster or dedicated disk."
 #define DISK_FULL_ADVICE \
     "Free or add disk space. `holdfastctl du` shows usage by prefix, and `holdfastctl compact` removes history."
+#define SECOND_CLUSTER_ADVICE                                                                                      \
+    "Decide which cluster's data to keep. Stop the nodes of the other one, move their data directories aside and " \
+    "start them, so that they join."
 #define NO_LEADER_ADVICE                                                                                        \
     "Restore quorum: start a majority of the voters and check connectivity between them. If they are running, " \
     "check their logs."
@@ -60,6 +63,8 @@ struct doctor {
  */
 void doctor_report(struct doctor *d, const char *name, Holdfast__V1__Finding__Severity severity,
                    const struct doctor_member *member, const char *advice, const char *format, ...) PRINTF_LIKE(6, 7);
+/* Reports that this node, which is a name or an address, belongs to another cluster. */
+void doctor_report_rival(struct doctor *d, const char *node, uint64_t cluster_id, uint64_t own_cluster_id);
 /* Whether there is a finding of this name. A check uses it to leave out findings that only follow from an earlier
  * one. */
 bool doctor_has(const struct doctor *d, const char *name);

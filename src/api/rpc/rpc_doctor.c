@@ -101,6 +101,7 @@ static void add_clones(const struct node_metrics *m, struct clones *room, Holdfa
             item->name = memcpy(room->names[i], m->peers[i].name, sizeof(room->names[i]));
             item->host = memcpy(room->hosts[i], m->peers[i].clone_host, sizeof(room->hosts[i]));
             item->ago_s = m->peers[i].clone_ago_s;
+            item->may_have_moved = m->peers[i].clone_may_have_moved;
         }
     }
 }
@@ -144,6 +145,9 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
     add_expiring_clients(metrics, &certificates, &out);
     struct clones clones;
     add_clones(metrics, &clones, &out);
+    char rival_node[sizeof(metrics->rival_node)];
+    out.rival_node = memcpy(rival_node, metrics->rival_node, sizeof(rival_node));
+    out.rival_cluster_id = metrics->rival_cluster_id;
     struct differences differences;
     add_differences(config, stored, &differences, &out);
     out.settings = list;

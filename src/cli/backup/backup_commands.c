@@ -267,22 +267,20 @@ static int64_t greatest_revision(const struct restoring *r)
     return greatest;
 }
 
-static int64_t revisions_to_skip(const struct restoring *r)
+/* Where the revisions of the archived clusters end, and when. */
+static struct revision_past past_of(const struct restoring *r)
 {
     const struct catalog *newest = r->head->catalog.count > 0 ? &r->head->catalog : &r->choice.cluster->catalog;
-    int64_t silent_ms = r->request.now_ms - stamp_time_ms(catalog_end(newest).stamp);
-    int64_t skip = family_skip(silent_ms);
-    /* A cluster that was lost before its first backup has used revisions, too. */
-    return r->head->catalog.count > 0 ? skip : skip + FAMILY_SKIP_MAX;
+    const struct point end = catalog_end(newest);
+    return (struct revision_past){greatest_revision(r), end.revision, stamp_time_ms(end.stamp)};
 }
 
 static void announce(void *context, struct point point)
 {
     const struct restoring *r = context;
     const struct relative *cluster = r->choice.cluster;
-    printf("takes          the cluster \"%s\" with the id %016" PRIx64 ", as it was at %s, with revision %" PRId64 "\n",
-           cluster->folder.label, cluster->folder.cluster_id, wall_time_text(stamp_time_ms(point.stamp)).text,
-           point.revision);
+    printf("restores       cluster \"%s\" (ID %016" PRIx64 ") as of %s, revision %" PRId64 "\n", cluster->folder.label,
+           cluster->folder.cluster_id, wall_time_text(stamp_time_ms(point.stamp)).text, point.revision);
     if (r->request.time_ms / 1000 > stamp_time_ms(point.stamp) / 1000 + 1 && !r->choice.ends_earlier) {
         printf("               the archive has no later change up to %s\n", wall_time_text(r->request.time_ms).text);
     }
@@ -326,9 +324,9 @@ static enum cli_exit restore_file(const struct restoring *r, const struct extrac
                                           .time_ms = time_ms,
                                           .origin = &origin,
                                           .is_drill = r->drill_dir != NULL,
-                                          .bump = origin.revision + revisions_to_skip(r) - file->point.revision};
+                                          .past = past_of(r)};
     ASSERT(file->cluster_id == r->choice.cluster->folder.cluster_id);
-    ASSERT(source.bump >= FAMILY_SKIP_MIN);
+    ASSERT(source.past.revision >= backup_facts(file->backup)->revision);
     return restore_node(&s->arguments, node, &source);
 }
 

@@ -15,13 +15,10 @@
 
 #include "catalog.h"
 
-/*
- * A cluster that is restored from an archive skips revisions, so that it never reuses one that clients have seen. These
- * are the limits of that skip.
- */
+/* Holdfast 0.3 recorded no origin, but its restores can be recognized by the revisions that they skipped. */
 #define FAMILY_SKIP_MIN INT64_C(1000000000)
 #define FAMILY_SKIP_MAX INT64_C(100000000000)
-/* How many revisions to skip: more than the old cluster can have used in the silent_ms since its archive ended. */
+/* How many it skipped if the archive had ended silent_ms before. */
 int64_t family_skip(int64_t silent_ms);
 
 struct relative {

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * recover_command.c: recover works without any running server. It reads a survivor's data directory and prints the
+ * recover_command.c: recover runs on a stopped node. It reads a survivor's data directory and prints the
  * contents of a cluster of this node alone (--plan), or creates that cluster (--force). recover.h has the rules. With
  * -o json it prints one object with the same facts.
  */
 #include "cli/commands.h"
 #include "cli/output/listing.h"
+#include "cli/restore/restore_node.h"
 
 #include "partition.h"
 #include "recover.h"
@@ -19,47 +20,58 @@ static const char *role_text(const struct member *m)
 
 static void print_log(const struct recover_found *f)
 {
-    printf("log            entries %" PRIu64 " to %" PRIu64 ", the last of term %" PRIu64 "\n", f->first_index,
-           f->last_index, f->last_term);
-    printf("committed      at least to entry %" PRIu64 "; on disk in the table to entry %" PRIu64 ", revision %" PRId64
-           "\n",
-           f->committed_index, f->kv.applied_index, f->kv.revision);
+    printf("log            ends at entry %" PRIu64 " of term %" PRIu64 "\n", f->last_index, f->last_term);
     uint64_t open = f->last_index - f->committed_index;
     if (open > 0) {
-        printf("kept           %" PRIu64
-               " entries behind that, which are not known to be committed: their clients were told "
-               "that they are done, or failed, or nothing\n",
-               open);
+        printf("kept           all writes in this log, including %" PRIu64
+               " %s that may never have been acknowledged\n",
+               open, open == 1 ? "entry" : "entries");
     } else {
-        printf("kept           all of it\n");
+        printf("kept           all writes in this log\n");
     }
-    printf("may be lost    what was acknowledged after entry %" PRIu64
-           ": if members that are gone had more, it was only there; how much cannot be known here\n",
-           f->last_index);
+    printf("may be lost    later writes that only the other members had; this node cannot tell if there were any\n");
     if (f->damaged) {
-        printf("               and this disk has lost entries that it had acknowledged (%s)\n",
+        printf("               writes that this node had acknowledged, because its log is corrupt (%s)\n",
                f->damage_text[0] != '\0' ? f->damage_text : "found at an earlier start");
     }
     if (!f->configuration.members[f->own_index].voter_incoming) {
-        printf("               and this node did not vote: entries were acknowledged without it\n");
+        printf("               this node was a standby, so its log may be well behind\n");
     }
+    printf("revision       jumps to %" PRId64 " or more; earlier revisions are compacted, so watchers resync\n",
+           f->new_revision);
+}
+
+/* What the node at this peer address has answered; NULL: it was not asked. */
+static const struct recover_asked *asked_at(const struct recover_found *f, const char *address)
+{
+    for (const struct recover_asked *a = f->asked; a < f->asked + f->asked_count; a++) {
+        if (strcmp(a->address, address) == 0) {
+            return a;
+        }
+    }
+    return NULL;
 }
 
 static void print_members(const struct recover_found *f)
 {
-    for (size_t i = 0; i < f->configuration.count; i++) {
-        const struct member *m = &f->configuration.members[i];
-        printf("%-14s %s, %s, id %016" PRIx64 ", %s\n", i == f->own_index ? "stays" : "goes", m->name, role_text(m),
-               m->id, m->peer);
+    const struct configuration *c = &f->configuration;
+    printf("stays          %s (%s) becomes the only member\n", f->identity.name, role_text(&c->members[f->own_index]));
+    for (const struct recover_asked *a = f->asked; a < f->asked + f->asked_count; a++) {
+        int at = configuration_find_name(c, a->name);
+        if (at >= 0) {
+            printf("removed        %s (%s) at %s: %s\n", a->name, role_text(&c->members[at]), a->address, a->answer);
+        } else {
+            printf("also checked   %s, from the configuration file: %s\n", a->address, a->answer);
+        }
     }
 }
 
 static void print_found(const struct recover_found *f, const char *data_dir, bool alone)
 {
-    printf("data directory %s of node %s, id %016" PRIx64 "\n", data_dir, f->identity.name, f->identity.member_id);
-    printf("cluster        %s, id %016" PRIx64 "\n", f->identity.cluster, f->identity.cluster_id);
+    printf("data directory %s of node %s, ID %016" PRIx64 "\n", data_dir, f->identity.name, f->identity.member_id);
+    printf("cluster        %s, ID %016" PRIx64 "\n", f->identity.cluster, f->identity.cluster_id);
     if (alone) {
-        printf("nothing to do  it is the only member of its cluster: start holdfastd\n");
+        printf("nothing to do  this node is already the only member of its cluster; start holdfastd\n");
         return;
     }
     print_log(f);
@@ -87,6 +99,7 @@ static void list_facts(struct listing *l, const struct recover_found *f, const c
     listing_value(l, "committed_index", NULL, "%" PRIu64, f->committed_index);
     listing_value(l, "applied_index", NULL, "%" PRIu64, f->kv.applied_index);
     listing_value(l, "revision", NULL, "%" PRId64, f->kv.revision);
+    listing_value(l, "new_revision", NULL, "%" PRId64, f->new_revision);
     listing_value(l, "uncommitted", NULL, "%" PRIu64, f->last_index - f->committed_index);
     listing_flag(l, "voted", NULL, f->configuration.members[f->own_index].voter_incoming);
     listing_flag(l, "damaged", NULL, f->damaged);
@@ -102,6 +115,8 @@ static void list_facts(struct listing *l, const struct recover_found *f, const c
         listing_text(l, "role", NULL, role_text(m));
         listing_text(l, "peer", NULL, m->peer);
         listing_flag(l, "stays", NULL, i == f->own_index);
+        const struct recover_asked *asked = asked_at(f, m->peer);
+        listing_flag(l, "running", NULL, asked != NULL && asked->runs);
         listing_close(l);
     }
     listing_close(l);
@@ -112,10 +127,10 @@ static enum cli_exit force(struct recover *r, const struct config *config, bool 
     const struct recover_found *f = recover_found(r);
     const struct config_member *listed = &config->members[config->node_index];
     struct configuration alone;
-    enum err error = recover_force(r, listed, random_id(), &alone);
-    if (error != OK) {
-        fprintf(stderr, "holdfastctl: %s/raft.db cannot be written: %s; nothing was changed\n", config->data_dir,
-                err_text(error));
+    struct problem problem = {""};
+    if (recover_force(r, listed, random_id(), &alone, &problem) != OK) {
+        (void)fflush(stdout);
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
         return CLI_FAILED;
     }
     if (json) {
@@ -128,12 +143,21 @@ static enum cli_exit force(struct recover *r, const struct config *config, bool 
         listing_end(&l);
         return CLI_OK;
     }
-    printf("done           %s is a cluster of its own with the id %016" PRIx64 ", from entry %" PRIu64
-           " of term %" PRIu64 " on\n"
-           "next           start holdfastd here; on each of the others empty the data directory, set "
-           "join = \"%s\", and start it\n",
-           f->identity.name, alone.cluster_id, f->last_index + 1, f->current_term + 1, listed->peer);
+    printf("done           %s is the only member of a new cluster with the ID %016" PRIx64 "\n", f->identity.name,
+           alone.cluster_id);
+    restore_print_next(config, false);
     return CLI_OK;
+}
+
+static void print_plan_next(const struct recover *r)
+{
+    struct problem problem = {""};
+    if (recover_check_gone(r, &problem) != OK) {
+        printf("next           %s\n", problem.text);
+        return;
+    }
+    printf("next           Nothing was changed. Make sure that the removed members never return with their data, and\n"
+           "               that no other survivor's log ends at a higher term or entry. Then rerun with --force\n");
 }
 
 int command_recover(const struct cli_arguments *arguments)
@@ -148,13 +172,18 @@ int command_recover(const struct cli_arguments *arguments)
     }
     const char *path = arguments->file != NULL ? arguments->file : CLI_CONFIG_DEFAULT;
     if (config_load(path, config, &problem) != OK || data_dir_take(config->data_dir, false, &problem) != OK ||
-        recover_look(config->data_dir, config->cluster, config->node, GROUP_DEFAULT, random_id(), &r, &problem) != OK) {
+        recover_look(config->data_dir, config->cluster, config->node, GROUP_DEFAULT, wall_clock_us() / 1000,
+                     random_id(), &r, &problem) != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
         goto out;
     }
     const struct recover_found *f = recover_found(r);
     bool json = arguments->output == OUTPUT_JSON;
     bool alone = recover_is_alone(r);
+    if (!alone && recover_ask(r, config, &problem) != OK) {
+        fprintf(stderr, "holdfastctl: the other members cannot be checked: %s\n", problem.text);
+        goto out;
+    }
     if (!json) {
         print_found(f, config->data_dir, alone);
     }
@@ -169,8 +198,7 @@ int command_recover(const struct cli_arguments *arguments)
         listing_flag(&l, "done", NULL, false);
         listing_end(&l);
     } else if (!alone) {
-        printf("next           nothing was changed. Only if the members that go never come back, and "
-               "no other survivor's log ends later: the same with --force instead of --plan\n");
+        print_plan_next(r);
     }
 out:
     recover_close(&r);

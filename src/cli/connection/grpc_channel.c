@@ -855,8 +855,8 @@ static enum err exchange(struct grpc_channel *channel)
     return is_over ? ERR_CLOSED : OK;
 }
 
-#define CLOSED_AT_ONCE                                                                                       \
-    "closed the connection at once: a node that is not yet a member of its cluster or has a damaged kv.db, " \
+#define CLOSED_AT_ONCE                                                                              \
+    "closed the connection at once: a node that does not serve yet (its log and /health say why), " \
     "a balancer without a server, or a server "
 
 static enum err work(struct grpc_channel *channel)

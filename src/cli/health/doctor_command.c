@@ -7,6 +7,7 @@
 #include "cli/commands.h"
 #include "cli/output/listing.h"
 #include "cli/output/wall_time.h"
+#include "cli/connection/ask.h"
 #include "cli/connection/each_member.h"
 #include "cli/connection/grpc_channel.h"
 #include "net/grpc.h"
@@ -14,8 +15,10 @@
 /*
  * The command has three steps: it fetches the list of members, calls Examine, and calls GetLoad or Status. They share
  * --timeout, because a monitor ends a slow check. If the time of one step is left, it also tries a read at each member.
+ * With what is left after that, it compares the cluster IDs of the endpoints.
  */
-#define STEPS 3
+#define STEPS          3
+#define COMPARE_MS_MAX 1000 /* an endpoint that hangs must not use up the whole timeout */
 
 /* The state is the exit code. The first three have the values of the severities NOTE, WARNING and CRITICAL. */
 enum state { STATE_OK, STATE_WARNING, STATE_CRITICAL, STATE_UNKNOWN };
@@ -118,6 +121,33 @@ static void examine(struct each_member *all, uint64_t end_ms, struct diagnosis *
     }
 }
 
+/* The members that were examined are those of one endpoint's cluster. Another endpoint may belong to a second one. */
+static void compare_endpoints(const struct cli_arguments *a, const struct each_member *all, uint64_t end_ms,
+                              struct diagnosis *out)
+{
+    struct cli_question questions[ENDPOINTS_MAX] = {0};
+    struct cli_asking asking;
+    uint64_t now_ms = grpc_channel_clock_ms();
+    if (a->endpoint_count < 2 || now_ms >= end_ms || all->list->header == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < a->endpoint_count; i++) {
+        questions[i] = (struct cli_question){.address = a->endpoints[i], .method = METHOD_MEMBER_LIST};
+    }
+    cli_ask_start(&asking, questions, a->endpoint_count, a->credentials,
+                  (uint32_t)MIN(end_ms - now_ms, COMPARE_MS_MAX));
+    (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
+    for (size_t i = 0; i < a->endpoint_count; i++) {
+        Etcdserverpb__MemberListResponse *list = cli_ask_response(&questions[i]);
+        if (list != NULL && list->header != NULL && list->header->cluster_id != all->list->header->cluster_id) {
+            doctor_add_second_cluster((const char *[]){all->entry, a->endpoints[i]},
+                                      (uint64_t[]){all->list->header->cluster_id, list->header->cluster_id}, out);
+        }
+        cli_free(list);
+    }
+    cli_ask_end(&asking);
+}
+
 static void print_text(enum state state, const struct diagnosis *d, size_t member_count)
 {
     printf("%s: ", states[state]);
@@ -172,6 +202,7 @@ int command_doctor(const struct cli_arguments *arguments)
     if (each_member_open(&step, &all) == CLI_OK) {
         member_count = all.count;
         examine(&all, end_ms, &d);
+        compare_endpoints(arguments, &all, end_ms, &d);
         each_member_close(&all);
     }
     enum state state = d.count == 0 ? STATE_OK : (enum state)d.findings[0]->severity;

@@ -18,9 +18,7 @@
 
 int64_t wall_time_now_ms(void)
 {
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return wall_clock_us() / 1000;
 }
 
 static struct tm utc_time(int64_t s)

@@ -4,24 +4,35 @@
 
 #include "cli/output/listing.h"
 #include "cli/output/progress.h"
+#include "cli/output/wall_time.h"
 
 #include <string.h>
 #include <sys/stat.h>
 
 #define FILES_UMASK 0027 /* as in the systemd unit, because the restored files hold all keys and values */
-/*
- * The --bump-revision that the output recommends. It covers 100,000 revisions a second for 11 days. In a cluster with
- * partitions, where a change of leader skips revisions, it covers a million such changes.
- */
+/* For a migration from an older file of etcd. It covers 100,000 revisions a second for 11 days. */
 #define BUMP_ADVICE "100000000000"
 
-struct membership_policy restore_policy_of(const struct config *config)
+static struct membership_policy configured_policy(const struct config *config)
 {
     struct membership_policy policy = {
         .voters = config->voters, .heal_after_s = config->heal_after_s, .remove_after_s = config->remove_after_s};
     if (config->voters == CONFIG_VOTERS_LISTED) {
         bool others_join = config->bootstrap || config_finds_others(config);
         policy.voters = others_join || config->member_count == 1 ? POLICY_VOTERS_AUTO : (uint32_t)config->member_count;
+    }
+    return policy;
+}
+
+struct membership_policy restore_policy_of(const struct config *config, const struct backup_facts *f)
+{
+    struct membership_policy policy = f->has_policy ? f->policy : configured_policy(config);
+    ASSERT(!policy.paused);
+    /* A member list can have any length, but `cluster scale` accepts only odd numbers up to POLICY_VOTERS_MAX. An even
+     * number survives no more failures than the next lower one. Two would leave a single copy, so they become auto. */
+    policy.voters = MIN(policy.voters, POLICY_VOTERS_MAX);
+    if (policy.voters % 2 == 0) {
+        policy.voters = policy.voters > 2 ? policy.voters - 1 : POLICY_VOTERS_AUTO;
     }
     return policy;
 }
@@ -36,7 +47,7 @@ void restore_print_backup(const char *path, const struct backup_facts *f, const 
     printf("backup         %s: %" PRIu64 " keys, %" PRIu64 " leases, revision %" PRId64 "\n", path, f->key_count,
            f->lease_count, f->revision);
     if (f->cluster_id != 0) {
-        printf("               of the cluster with the id %016" PRIx64 "%s%s\n", f->cluster_id,
+        printf("               from the cluster with the ID %016" PRIx64 "%s%s\n", f->cluster_id,
                f->members[0] != '\0' ? " and the members " : "", f->members);
     }
     if (is_foreign(file)) {
@@ -50,30 +61,50 @@ void restore_print_backup(const char *path, const struct backup_facts *f, const 
     printf("checked        its structure, that every key has its value, and %s\n",
            f->has_digest ? "its SHA-256" : "its length (a copy by SQLite has no SHA-256)");
     if (f->plain_copy) {
-        printf("               a plain copy of a node's file: if the node ran meanwhile, newer writes are missing\n");
+        printf(
+            "               this is a plain copy of a node's file; if the node was running, it lacks recent writes\n");
     }
 }
 
 /* ---- offline ------------------------------------------------------------------------------------- */
 
-static void print_revisions(const struct backup_facts *f, int64_t bump, bool moves)
+static enum err choose_revision(const struct restore_source *source, int64_t *out, struct problem *problem)
 {
-    if (bump > 0) {
-        printf("revision       %" PRId64 ", raised by %" PRId64
-               "; older ones are marked as compacted, so that watchers and caches read everything again\n",
-               f->revision + bump, bump);
-        return;
+    const struct backup_facts *f = backup_facts(source->backup);
+    if (!source->keeps_revision) {
+        return revision_jump(source->past, source->bump, wall_time_now_ms(), random_id(), out, problem);
     }
-    if (moves) {
+    if (source->bump > 0 && revision_jump_check(f->revision, source->bump, problem) != OK) {
+        return ERR_INVALID;
+    }
+    *out = f->revision + source->bump;
+    return OK;
+}
+
+static void print_revision(const struct backup_facts *f, int64_t revision, bool migrates)
+{
+    if (revision > f->revision) {
+        printf("revision       jumps to %" PRId64 " or more; earlier revisions are compacted, so watchers resync\n",
+               revision);
+    } else if (migrates) {
         printf("revision       %" PRId64
-               ", as in the file. Only if the old store took later writes, add --bump-revision %s\n",
-               f->revision, BUMP_ADVICE);
-        return;
+               ", as in the file. If the old store accepted later writes, add --bump-revision " BUMP_ADVICE "\n",
+               revision);
+    } else {
+        printf("revision       %" PRId64 ", as in the backup, because of --bump-revision 0. Restart all clients that "
+               "have seen a later one\n",
+               revision);
     }
-    printf("revision       %" PRId64
-           ", as in the backup. Clients that saw later revisions of the old cluster will miss "
-           "changes: unless all of them start again, add --bump-revision %s\n",
-           f->revision, BUMP_ADVICE);
+}
+
+static void print_policy(struct membership_policy policy, bool from_backup)
+{
+    char voters[sizeof("4294967295")] = "auto";
+    if (policy.voters != POLICY_VOTERS_AUTO) {
+        (void)snprintf(voters, sizeof(voters), "%" PRIu32, policy.voters);
+    }
+    printf("voters         %s once the other nodes have joined; the membership policy comes from the %s\n", voters,
+           from_backup ? "backup" : "configuration");
 }
 
 static bool lists_a_node(const struct config *config, const struct partition *p)
@@ -89,54 +120,53 @@ static bool lists_a_node(const struct config *config, const struct partition *p)
 static void print_partitions(const struct partition_map *map, const struct config *config)
 {
     if (map->count > 0) {
-        printf(
-            "partitions     %zu, as in the backup; they begin on this node, and move to their nodes when these join\n",
-            map->count);
+        printf("partitions     %zu, as in the backup; they start on this node and move as the other nodes join\n",
+               map->count);
     } else if (config->partitions != NULL) {
-        printf("partitions     none, as in the backup; when the cluster runs, 'holdfastctl partition apply' makes "
-               "those of the configuration\n");
+        printf("partitions     none, as in the backup; once the cluster runs, 'holdfastctl partition apply' creates "
+               "those in the configuration\n");
     }
     for (const struct partition *p = map->items; map->count > 0 && p < map->items + map->count; p++) {
         if (p->node_count > 0 && !p->automatic && !lists_a_node(config, p)) {
-            printf("               %s has only this node until %s joins; 'holdfastctl partition move' names others\n",
+            printf("               %s stays on this node until %s joins; use 'holdfastctl partition move' to "
+                   "choose other nodes\n",
                    p->name, p->nodes[0]);
         }
     }
 }
 
-/*
- * Print how the other nodes join again. moves: the data come from etcd or kine. The other nodes' directories may then
- * have files of that store, so the operator is not told to empty them.
- */
-static void print_next(const struct config *config, bool moves)
+/* After a migration, the other nodes' directories may have files of the old store, so they are not to be emptied. */
+void restore_print_next(const struct config *config, bool migrates)
 {
     const struct config_member *own = &config->members[config->node_index];
     if (config_discovers(config)) {
-        printf("next           start holdfastd; when DNS names it, other nodes join with empty data directories\n");
+        printf("next           start holdfastd here. Once DNS has this node, start the others with empty data "
+               "directories\n");
         return;
     }
     if (config->member_count == 1) {
-        printf("next           start holdfastd; other nodes join with empty data directories and join = \"%s\"\n",
+        printf("next           start holdfastd here. Other nodes need empty data directories and join = \"%s\"\n",
                own->peer);
         return;
     }
-    if (moves) {
-        printf("next           start all members; the others need no restore, they join and receive the data\n");
+    if (migrates) {
+        printf("next           start all members. Do not restore the others: they join and receive the data\n");
         return;
     }
-    printf("next           stop holdfastd and empty the data directory on ");
+    printf("next           on ");
     for (size_t i = 0, told = 0; i < config->member_count; i++) {
         if (i != config->node_index) {
             printf("%s%s", told++ > 0 ? ", " : "", config->members[i].name);
         }
     }
-    printf("; start it here, then there: the others join and receive the data\n");
+    printf(", stop holdfastd and empty the data directory; do not restore or recover there.\n"
+           "               Then start all nodes. The others join this one and receive the data\n");
 }
 
-static void print_json(const struct config *config, const struct restore_source *source, const struct restored *done)
+static void print_json(const struct config *config, const struct restore_source *source, int64_t revision,
+                       const struct restored *done)
 {
     const struct backup_facts *f = backup_facts(source->backup);
-    int64_t bump = source->bump;
     struct listing l = {.json = true};
     listing_object(&l, NULL);
     listing_text(&l, "data_dir", NULL, config->data_dir);
@@ -144,8 +174,8 @@ static void print_json(const struct config *config, const struct restore_source 
     listing_value(&l, "keys", NULL, "%" PRIu64, f->key_count);
     listing_value(&l, "leases", NULL, "%" PRIu64, f->lease_count);
     listing_value(&l, "backup_revision", NULL, "%" PRId64, f->revision);
-    listing_value(&l, "revision", NULL, "%" PRId64, f->revision + bump);
-    listing_value(&l, "compact_revision", NULL, "%" PRId64, bump > 0 ? f->revision + bump : f->compact_revision);
+    listing_value(&l, "revision", NULL, "%" PRId64, revision);
+    listing_value(&l, "compact_revision", NULL, "%" PRId64, revision > f->revision ? revision : f->compact_revision);
     listing_flag(&l, "sha256", NULL, source->file == NULL || source->file->has_digest || f->has_digest);
     if (source->file == NULL) {
         listing_value(&l, "hash", NULL, "%" PRIu32, source->hash);
@@ -160,8 +190,8 @@ static void print_json(const struct config *config, const struct restore_source 
     listing_end(&l);
 }
 
-static enum err restore(const struct config *config, const struct restore_source *source, struct restored *done,
-                        struct problem *problem)
+static enum err restore(const struct config *config, const struct restore_source *source, int64_t revision,
+                        struct restored *done, struct problem *problem)
 {
     const struct config_member *listed = &config->members[config->node_index];
     struct member own = {0};
@@ -172,8 +202,8 @@ static enum err restore(const struct config *config, const struct restore_source
         .data_dir = config->data_dir,
         .cluster = config->cluster,
         .own = &own,
-        .policy = restore_policy_of(config),
-        .bump_revision = source->bump,
+        .policy = restore_policy_of(config, backup_facts(source->backup)),
+        .revision = revision,
         .origin = source->origin,
         .seed = random_id(),
         .cluster_id = random_id(),
@@ -185,7 +215,7 @@ static enum err restore(const struct config *config, const struct restore_source
     enum err error = restore_run(source->backup, &settings, done, problem);
     progress_follow_sqlite(NULL);
     progress_live_end();
-    return error;
+    return error == OK ? former_members_write(config, backup_facts(source->backup)->peers, problem) : error;
 }
 
 enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config,
@@ -193,32 +223,33 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
 {
     struct restored *done = mem_zalloc(sizeof(*done));
     struct backup *b = source->backup;
-    int64_t bump = source->bump;
+    int64_t revision = 0;
     struct problem problem = {""};
     bool json = arguments->output == OUTPUT_JSON;
-    enum err error = restore_check_bump(b, bump, &problem);
+    enum err error = choose_revision(source, &revision, &problem);
     if (error == OK && !json) {
         restore_print_backup(source->name, backup_facts(b), source->file);
         printf("restored to    data directory %s of node %s\n", config->data_dir, config->node);
         print_partitions(&backup_facts(b)->partitions, config);
-        print_revisions(backup_facts(b), bump, is_foreign(source->file));
+        print_policy(restore_policy_of(config, backup_facts(b)), backup_facts(b)->has_policy);
+        print_revision(backup_facts(b), revision, is_foreign(source->file));
         (void)fflush(stdout);
     }
     if (error == OK && !arguments->plan) {
         (void)umask(FILES_UMASK);
-        error = restore(config, source, done, &problem);
+        error = restore(config, source, revision, done, &problem);
     }
     if (error != OK) {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
     } else if (json) {
-        print_json(config, source, arguments->plan ? NULL : done);
+        print_json(config, source, revision, arguments->plan ? NULL : done);
     } else if (arguments->plan) {
-        printf("next           nothing was changed; the same without --plan restores it\n");
+        printf("next           Nothing was changed. Rerun without --plan to restore\n");
     } else {
-        printf("done           %s is the only member of a new cluster with the id %016" PRIx64 "\n", config->node,
+        printf("done           %s is the only member of a new cluster with the ID %016" PRIx64 "\n", config->node,
                done->identity.cluster_id);
         if (!source->is_drill) {
-            print_next(config, is_foreign(source->file));
+            restore_print_next(config, is_foreign(source->file));
         }
     }
     mem_free(done);

@@ -15,7 +15,9 @@ struct restore_source {
     const struct source *file; /* the file that `backup` was opened from; NULL: it comes from an archive */
     const char *name;          /* for messages */
     bool is_drill;             /* the caller prints how to start the node */
-    int64_t bump;              /* how many revisions the new cluster skips; see restore.h */
+    bool keeps_revision;       /* the revision rises by exactly `bump`, instead of jumping (revision_jump.h) */
+    int64_t bump;              /* how many revisions the new cluster skips at least */
+    struct revision_past past; /* the newest revision that the old cluster is known to have had */
 
     /* The remaining fields are set only for a backup that was made from an archive. */
     uint32_t hash;   /* of its keys */
@@ -26,8 +28,11 @@ struct restore_source {
 enum cli_exit restore_node(const struct cli_arguments *arguments, const struct config *config,
                            const struct restore_source *source);
 
-/* How many members vote in a cluster that is created from this configuration, and when silent ones are replaced. */
-struct membership_policy restore_policy_of(const struct config *config);
+/* The membership policy of the restored cluster: that of the backup, or else that of the configuration. */
+struct membership_policy restore_policy_of(const struct config *config, const struct backup_facts *f);
+
+/* Prints how to start the restored or recovered node and the others. migrates: the data comes from etcd or kine. */
+void restore_print_next(const struct config *config, bool migrates);
 
 /* Print the contents of the backup and the checks that it passed. file: as in struct restore_source. */
 void restore_print_backup(const char *path, const struct backup_facts *f, const struct source *file);

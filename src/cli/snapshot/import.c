@@ -11,8 +11,8 @@
 
 #include <stdio.h>
 
-#define REVISION_MAX INT64_C(8000000000000)
-_Static_assert(REVISION_MAX < INT64_MAX >> CHANGE_SUB_BITS, "the new cluster has revisions left");
+#define IMPORTED_REVISION_MAX INT64_C(8000000000000)
+_Static_assert(IMPORTED_REVISION_MAX < INT64_MAX >> CHANGE_SUB_BITS, "the new cluster has revisions left");
 #define COMPACT_ADVICE "compact the old store, and save it again"
 
 static enum err written(struct import *im, enum err error)
@@ -27,11 +27,11 @@ static enum err written(struct import *im, enum err error)
 
 static enum err check_revision(struct import *im, int64_t revision)
 {
-    if (revision <= REVISION_MAX) {
+    if (revision <= IMPORTED_REVISION_MAX) {
         return OK;
     }
     problem_set(im->problem, "holdfast cannot hold the revision %" PRId64 "; expected at most %" PRId64, revision,
-                REVISION_MAX);
+                IMPORTED_REVISION_MAX);
     return ERR_TOO_LARGE;
 }
 
@@ -66,7 +66,7 @@ static enum err take_change(struct backup_sink *sink, const struct backup_change
     }
     uint64_t change = change_id(p->mod_revision, (uint32_t)c->sub);
     bool sound_put = p->create_revision >= 1 && p->create_revision <= p->mod_revision && p->version >= 0 &&
-                     p->version <= REVISION_MAX;
+                     p->version <= IMPORTED_REVISION_MAX;
     bool in_order = p->mod_revision >= 1 && p->mod_revision <= sink->revision && change > im->last_change;
     error =
         p->key.size > 0 && in_order && (c->deleted || sound_put) ? backup_writer_change(im->writer, c) : ERR_INVALID;

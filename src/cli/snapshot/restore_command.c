@@ -13,15 +13,27 @@
 #include "backup_file.h"
 
 #include <string.h>
+#include <sys/stat.h>
 
 struct snapshot_restore_options {
     int64_t bump_revision;
-    bool exact;
+    bool has_bump, exact;
 };
 
+static bool take_bump(const char *value, void *values, char *problem)
+{
+    struct snapshot_restore_options *options = values;
+    options->has_bump = true;
+    (void)snprintf(problem, USAGE_PROBLEM_MAX, "is not a valid number; expected digits only, 0 or more");
+    return usage_number(value, 0, INT64_MAX, &options->bump_revision);
+}
+
 static const struct usage_option option_rows[] = {
-    OPTION_NUMBER(snapshot_restore_options, bump_revision, "bump-revision", "N",
-                  "Add N to the revision and mark earlier revisions compacted, so that watchers and caches resync"),
+    {.name = "bump-revision",
+     .kind = USAGE_OTHER,
+     .take = take_bump,
+     .value = "N",
+     .text = "Raise the revision by at least N, also for a file of etcd or kine. 0 keeps the revision and the history"},
     OPTION_FLAG(snapshot_restore_options, exact, "exact", "With --prefix: also delete keys that are not in FILE"),
 };
 const struct usage_set snapshot_restore_options = OPTION_SET(snapshot_restore_options, option_rows);
@@ -32,7 +44,7 @@ const struct usage_set snapshot_restore_options = OPTION_SET(snapshot_restore_op
  */
 static void warn_of_fewer_voters(const struct config *config, const struct source *file)
 {
-    uint32_t voters = restore_policy_of(config).voters;
+    uint32_t voters = restore_policy_of(config, backup_facts(file->backup)).voters;
     if (voters != POLICY_VOTERS_AUTO && voters < file->members) {
         fprintf(stderr,
                 "holdfastctl: warning: etcd had %" PRIu64 " members, but only %" PRIu32 " will vote here. List all "
@@ -61,6 +73,18 @@ static enum err check_founder(const struct config *config, const struct source *
     return ERR_INVALID;
 }
 
+/* The snapshot of a partitioned cluster has no time marks, so the time of its file stands in. */
+static struct revision_past past_of(const struct source *source)
+{
+    struct revision_past past = backup_facts(source->backup)->past;
+    struct stat file;
+    if (past.marked_ms == 0 && stat(source->path, &file) == 0) {
+        past.marked_revision = past.revision;
+        past.marked_ms = (int64_t)file.st_mtim.tv_sec * 1000 + file.st_mtim.tv_nsec / 1000000;
+    }
+    return past;
+}
+
 static enum cli_exit restore_file(const struct cli_arguments *arguments, const char *path)
 {
     struct config *config = mem_zalloc(sizeof(*config));
@@ -72,10 +96,14 @@ static enum cli_exit restore_file(const struct cli_arguments *arguments, const c
         restore_look(config->data_dir, &problem) == OK && source_open(path, arguments->force, &file, &problem) == OK &&
         check_founder(config, &file, &problem) == OK) {
         warn_of_fewer_voters(config, &file);
+        const struct snapshot_restore_options *options = CLI_OPTIONS(arguments, snapshot_restore_options);
         const struct restore_source source = {.backup = file.backup,
                                               .file = &file,
                                               .name = path,
-                                              .bump = CLI_OPTIONS(arguments, snapshot_restore_options)->bump_revision};
+                                              .keeps_revision = file.kind != SOURCE_HOLDFAST ||
+                                                                (options->has_bump && options->bump_revision == 0),
+                                              .bump = options->bump_revision,
+                                              .past = past_of(&file)};
         code = restore_node(arguments, config, &source);
     } else {
         fprintf(stderr, "holdfastctl: %s\n", problem.text);
@@ -114,7 +142,7 @@ int command_snapshot_restore(const struct cli_arguments *arguments)
         return options->exact || arguments->revision > 0 ? cli_misuse(arguments, needs_prefix)
                                                          : (int)restore_file(arguments, path);
     }
-    if (arguments->file != NULL || options->bump_revision > 0) {
+    if (arguments->file != NULL || options->has_bump) {
         return cli_misuse(arguments,
                           "--file and --bump-revision cannot be combined with --prefix, which changes a running "
                           "cluster");

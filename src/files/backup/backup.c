@@ -247,6 +247,26 @@ static enum err read_partitions(struct backup *b)
     return error;
 }
 
+/* Reads the newest time mark, and the policy of a backup that was made from an archive. */
+static enum err read_rows(struct backup *b)
+{
+    sqlite3_stmt *s = NULL;
+    int rc =
+        first_row(b,
+                  "SELECT name, value FROM system WHERE CAST(name AS TEXT) = '" KV_SAVED_POLICY_ROW "'"
+                  " OR name = (SELECT max(name) FROM system WHERE CAST(name AS TEXT) GLOB '" KV_TIME_ROW_PREFIX "*')",
+                  &s);
+    for (; rc == SQLITE_ROW; rc = sqlite3_step(s)) {
+        struct view name = db_column_view(s, 0), value = db_column_view(s, 1);
+        revision_jump_note_row(&b->facts.past, name, value);
+        if (view_equal(name, view_of_text(KV_SAVED_POLICY_ROW)) && !b->facts.has_policy) {
+            b->facts.has_policy = backup_policy_decode(value, &b->facts.policy) == OK;
+        }
+    }
+    (void)sqlite3_finalize(s);
+    return error_of(rc);
+}
+
 /* A file has the table `system` since format 4. */
 static enum err read_system(struct backup *b)
 {
@@ -260,11 +280,33 @@ static enum err read_system(struct backup *b)
     if (error != OK) {
         return error;
     }
+    error = read_rows(b);
+    if (error != OK) {
+        return error;
+    }
     error = number_of(
         b, "SELECT count(*) FROM system WHERE CAST(name AS TEXT) IN ('" KV_RANGES_ROW "', '" KV_BOUND_ROW "')",
         &rows_of_a_group);
     b->facts.partial = rows_of_a_group != 0;
     return error;
+}
+
+/* A file without members was not written by a node, so its table `wish` has only defaults. */
+static enum err read_policy(struct backup *b)
+{
+    sqlite3_stmt *s = NULL;
+    int rc = first_row(b,
+                       b->db.format >= KV_FORMAT_CHECKSUMS ? "SELECT voters, heal_after_s, remove_after_s FROM wish"
+                                                           : "SELECT voters, heal_after_s, 0 FROM wish",
+                       &s);
+    b->facts.has_policy = rc == SQLITE_ROW && b->facts.members[0] != '\0';
+    if (b->facts.has_policy) {
+        b->facts.policy = (struct membership_policy){.voters = (uint32_t)db_column_u64(s, 0),
+                                                     .heal_after_s = (uint32_t)db_column_u64(s, 1),
+                                                     .remove_after_s = (uint32_t)db_column_u64(s, 2)};
+    }
+    (void)sqlite3_finalize(s);
+    return error_of(rc);
 }
 
 static enum err read_facts(struct backup *b)
@@ -287,14 +329,19 @@ static enum err read_facts(struct backup *b)
             return error;
         }
     }
-    f->revision = (int64_t)revision;
+    f->revision = f->past.revision = (int64_t)revision;
     f->compact_revision = (int64_t)compacted;
     enum err error = text_of(b, "SELECT group_concat(name, ', ') FROM (SELECT name FROM members ORDER BY name)",
                              f->members, sizeof(f->members));
     if (error != OK) {
         return error;
     }
-    return read_system(b);
+    error = text_of(b, "SELECT group_concat(peer || char(10), '') FROM members", f->peers, sizeof(f->peers));
+    if (error != OK) {
+        return error;
+    }
+    error = read_policy(b);
+    return error == OK ? read_system(b) : error;
 }
 
 static enum err scan_rows(struct backup *b, bool checks_structure, struct problem *problem)

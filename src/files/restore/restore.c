@@ -4,9 +4,9 @@
  * raft.db looks as it does after a node has installed a snapshot: an empty log that starts after the table. The same
  * code as in the daemon makes both files.
  *
- * Keys, values, revisions, versions, and history down to the last compaction carry over. A lease starts again with its
- * whole time to live, because its owner could not renew it while the cluster was down. Terms and log indexes continue
- * from those in the backup.
+ * Keys keep their values, revisions and versions. History stays readable only if the revision is not raised. A lease
+ * starts again with its whole time to live, because its owner could not renew it while the cluster was down. Terms and
+ * log indexes continue from those in the backup.
  *
  * Steps, each durable before the next:
  *   1. the file `restoring` is made: from here on holdfastd refuses the directory
@@ -30,7 +30,6 @@
 
 #define RESTORE_GROUP      0
 #define RESTORE_ROOM_BYTES (UINT64_C(64) << 20) /* to stay free: for raft.db, and for what the node needs to start */
-#define REVISION_MAX       ((INT64_C(1) << (63 - CHANGE_SUB_BITS)) - 1)
 
 /* ---- the table ----------------------------------------------------------------------------------- */
 
@@ -131,7 +130,7 @@ static enum err remove_old_rows(struct kv_reader *reader, struct kv_batch *batch
         struct view name = reader_view(&in);
         (void)reader_view(&in);
         if (view_shared(name, times) == times.size || view_equal(name, view_of_text(KV_BACKUP_ROW)) ||
-            view_equal(name, view_of_text(KV_ORIGIN_ROW))) {
+            view_equal(name, view_of_text(KV_ORIGIN_ROW)) || view_equal(name, view_of_text(KV_SAVED_POLICY_ROW))) {
             kv_batch_add_system(batch, name, view_of(NULL, 0), true);
         }
     }
@@ -192,12 +191,24 @@ static void add_origin(const struct backup *b, const struct restore_settings *s,
     buffer_free(&row);
 }
 
-/* The members change. The feature level stays, because the tables have the format of that level (feature.h). */
-static void describe_cluster(const struct restore_settings *s, uint64_t member_id, struct configuration *out)
+static void add_predecessor(struct configuration *c, uint64_t cluster_id)
+{
+    if (cluster_id != 0 && !configuration_was_removed(c, cluster_id)) {
+        configuration_add_removed(c, cluster_id);
+    }
+}
+
+/* The members change. The feature level stays, because the tables have the format of that level (feature.h). The
+ * removed ids stay, because they include the earlier predecessors. */
+static void describe_cluster(const struct backup *b, const struct restore_settings *s, uint64_t member_id,
+                             struct configuration *out)
 {
     unsigned feature_level = out->feature_level;
-    memset(out, 0, sizeof(*out));
-    out->feature_level = feature_level;
+    memset(out->members, 0, sizeof(out->members));
+    memset(out->declared, 0, sizeof(out->declared));
+    out->declared_count = 0;
+    add_predecessor(out, b->facts.cluster_id);
+    add_predecessor(out, s->origin != NULL ? s->origin->cluster_id : 0);
     out->cluster_id = s->cluster_id;
     out->policy = s->policy;
     out->count = 1;
@@ -226,11 +237,11 @@ static enum err adapt_table(const struct backup *b, const struct restore_setting
         goto out;
     }
     add_origin(b, s, kv->configuration.feature_level, batch);
-    describe_cluster(s, member_id, &kv->configuration);
+    describe_cluster(b, s, member_id, &kv->configuration);
     kv->applied_index++;
     kv->applied_term++;
-    if (s->bump_revision > 0) {
-        kv->revision += s->bump_revision;
+    if (s->revision > kv->revision) {
+        kv->revision = s->revision;
         kv->compact_revision = kv->revision;
     }
     batch->number = 1;
@@ -303,19 +314,6 @@ static enum err begin_log(struct log_db *log, const struct log_recovered *found,
 
 /* ---- the whole ----------------------------------------------------------------------------------- */
 
-enum err restore_check_bump(const struct backup *b, int64_t bump_revision, struct problem *problem)
-{
-    int64_t room = REVISION_MAX - backup_facts(b)->revision;
-    if (bump_revision >= 0 && bump_revision < room / 2) {
-        return OK;
-    }
-    problem_set(problem,
-                "the revision cannot be raised by %" PRId64 ": a store has %" PRId64
-                " revisions, and half of those that are left must remain",
-                bump_revision, REVISION_MAX);
-    return ERR_INVALID;
-}
-
 /* Creates raft.db and adapts the copied table. raft.db comes first, because it draws the member id. */
 static enum err make_node(const struct backup *b, const struct restore_settings *s, struct restored *out,
                           struct problem *problem)
@@ -366,14 +364,11 @@ enum err restore_run(struct backup *b, const struct restore_settings *settings, 
 {
     const char *data_dir = settings->data_dir;
     ASSERT(settings->cluster_id != 0);
+    ASSERT(settings->revision >= b->facts.revision && settings->revision <= REVISION_MAX);
     ASSERT(b->facts.own || !settings->may_move);
     memset(out, 0, sizeof(*out));
     problem->text[0] = '\0';
-    enum err error = restore_check_bump(b, settings->bump_revision, problem);
-    if (error != OK) {
-        return error;
-    }
-    error = backup_check_whole(b, problem);
+    enum err error = backup_check_whole(b, problem);
     if (error != OK) {
         return error;
     }

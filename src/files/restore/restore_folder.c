@@ -2,6 +2,7 @@
 /* restore_folder.c: see restore_folder.h. */
 #include "restore_folder.h"
 
+#include "former_members.h"
 #include "store/db.h"
 #include "store/host_files.h"
 #include "data_dir.h"
@@ -34,6 +35,7 @@ static const char *const made[] = {
     "raft.db-shm",
     "raft.db",
     "raft.mark",
+    FORMER_MEMBERS_FILE,
     RESTORE_MARKER,
 };
 

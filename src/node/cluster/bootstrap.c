@@ -22,10 +22,15 @@ struct bootstrap_decision bootstrap_decide(const struct config *config, const st
     size_t listed_count = config->member_count - 1;
     ASSERT(peer_count >= listed_count);
     struct bootstrap_decision decision = {.action = BOOTSTRAP_WAIT, .peer_index = SIZE_MAX};
+    size_t unjoinable_index = SIZE_MAX;
 
     for (size_t i = 0; i < peer_count; i++) {
         const struct peer_hello *hello = &peers[i].hello;
         if (!peers[i].heard || hello->cluster_id == 0) {
+            continue;
+        }
+        if (hello->unjoinable) {
+            unjoinable_index = i;
             continue;
         }
         if (decision.action == BOOTSTRAP_JOIN && decision.cluster_id != hello->cluster_id) {
@@ -36,6 +41,9 @@ struct bootstrap_decision bootstrap_decide(const struct config *config, const st
         decision.action = BOOTSTRAP_JOIN;
         decision.cluster_id = hello->cluster_id;
         decision.peer_index = i;
+    }
+    if (decision.action != BOOTSTRAP_JOIN && unjoinable_index != SIZE_MAX) {
+        return (struct bootstrap_decision){.action = BOOTSTRAP_UNJOINABLE, .peer_index = unjoinable_index};
     }
     if (decision.action == BOOTSTRAP_JOIN || config_finds_others(config) || config->joins_only) {
         return decision;

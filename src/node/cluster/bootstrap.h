@@ -41,6 +41,7 @@ enum bootstrap_action {
     BOOTSTRAP_LISTS_DIFFER, /* a peer lists other members: wait for the operator */
     BOOTSTRAP_TWO_FOUNDERS, /* a peer also has `bootstrap = true`: wait for the operator */
     BOOTSTRAP_TWO_CLUSTERS, /* peers belong to different clusters: wait for the operator */
+    BOOTSTRAP_UNJOINABLE,   /* a peer's cluster is dormant or replaced: wait for one that serves */
 };
 
 struct bootstrap_decision {
@@ -61,9 +62,9 @@ struct bootstrap_answer bootstrap_answer_of(const struct config *config, const s
 
 /*
  * Whether an empty node should not dial the nodes of this answer yet, because DNS does not have its own hostname:
- *  1. New nodes A and B start, and join through C before their records are published.
+ *  1. New nodes A and B start, and call member C before their records are published.
  *  2. C looks up both names, and the DNS cache remembers that they do not exist.
- *  3. C reaches them at the addresses that they called from, but A and B cannot reach each other until that expires.
+ *  3. C cannot reach them, and so cannot admit them, until that expires.
  * Only with `expect` is DNS required to name every node, and only SRV records name it by its hostname.
  */
 bool bootstrap_awaits_own_name(const struct config *config, const struct raft_seeds *seeds);

@@ -10,6 +10,7 @@ void duties_start(struct raft_actor *a, uint64_t now_us)
     d->starts = a->boot->starts;
     duty_rights_init(a, now_us);
     raft_actor_start(a, now_us);
+    duty_rivals_init(a, now_us);
     d->backups.heard_us = now_us;
     d->bootstrap_dirty = true;
     d->bootstrap_logged_peer = BOOTSTRAP_NOT_LOGGED;
@@ -18,6 +19,7 @@ void duties_start(struct raft_actor *a, uint64_t now_us)
     d->port = PORT_PROBES;
     d->port_confirm_by_us = now_us + (uint64_t)a->config.raft.election_timeout_ms * 1000;
     duty_peers_init(&d->peers, &a->peers, &d->groups, &a->config, &a->own, raft_configuration(a->core));
+    peer_slots_recall(&d->peers.slots, &d->starts.outdated);
     duty_identity_hide_uncommitted(a, &a->peers.configuration);
     group_links_init(&d->groups, &a->to);
 }
@@ -41,6 +43,7 @@ void duties_free(struct cluster_duties **duties)
 
 static void take_received(struct raft_actor *a, const struct raft_message *message, uint64_t now_us)
 {
+    a->duties->rivals.was_called = true;
     if (message->type == RAFT_CLOCK) { /* a node that joins needs the clock as soon as it serves clients */
         duty_clocks_received(a, message);
     }
@@ -63,6 +66,7 @@ static void take_received(struct raft_actor *a, const struct raft_message *messa
 static void take_peer_up(struct raft_actor *a, const struct raft_peer_up *up, uint64_t now_us)
 {
     uint64_t since_us = raft_peers_connected_since_us(&a->peers, up->hello.member_id); /* a hello may be repeated */
+    duty_rivals_peer_up(a, up);
     size_t slot = duty_peers_up(&a->duties->peers, up);
     if (slot != SIZE_MAX) {
         raft_peers_at(&a->peers, slot)->since_us = MIN(since_us, now_us);
@@ -130,6 +134,7 @@ static void add_metrics(struct raft_actor *a, struct node_metrics *metrics)
     metrics->raft.cluster_low_space = metrics->raft.cluster_low_space || a->duties->stuck.full_count > 0;
     duty_sickness_report(a, &metrics->sickness);
     duty_reports_outlook(a, &metrics->outlook);
+    duty_rivals_metrics(a, metrics);
     duty_peers_metrics(&a->duties->peers, metrics);
     duty_alarms_visit(a, metrics);
 }
@@ -160,6 +165,10 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         return;
     case RAFT_CHANGE_MEMBERS:
         take_change(a, (const struct raft_change_members *)m, now_us);
+        msg_free_base(&m);
+        return;
+    case RAFT_RIVAL:
+        duty_rivals_take(a, (const struct raft_rival *)m, now_us);
         msg_free_base(&m);
         return;
     case RAFT_STRANGER:
@@ -286,6 +295,7 @@ uint64_t duties_deadline_us(const struct raft_actor *a)
         return UINT64_MAX;
     }
     uint64_t at_us = MIN(d->majority.look_at_us, d->look_for_peers_us);
+    at_us = MIN(at_us, d->rivals.look_at_us);
     if (raft_actor_is_blank(a) && !d->quiet_seen) {
         at_us = MIN(at_us, d->quiet_at_us);
     }
@@ -307,6 +317,7 @@ void duties_at(struct raft_actor *a, enum round_point point, const struct raft_s
     switch (point) {
     case ROUND_BEGINS:
         duty_bootstrap_consider(a, now_us);
+        duty_rivals_flush(a, now_us);
         a->duties->look_for_peers_us = duty_peers_look(&a->duties->peers, now_us);
         duty_clocks_flush(a, now_us);
         if (!raft_actor_is_blank(a)) {

@@ -11,6 +11,7 @@
  *   duty_pilot.c      runs the autopilot, which decides which members vote
  *   duty_removal.c    removes silent members
  *   duty_port.c       whether clients may use this node
+ *   duty_rivals.c     whether another cluster has this one's members
  *   duty_rights.c     whether the log has users and roles that the client actors do not know
  *   duty_majority.c   logs when the cluster has no leader for long
  *   duty_alarms.c     which members have a damaged replica
@@ -30,7 +31,8 @@
  *   duty_reports.c    keeps the reports of all groups
  *   duty_sequencer.c  gives out the revisions
  *
- * Libraries, which send no messages: bootstrap.c, cluster_clock.c, member_change.c, meters.c, peer_slots.c, ping.c.
+ * Libraries, which send no messages: bootstrap.c, cluster_clock.c, member_change.c, meters.c, peer_slots.c, ping.c,
+ * rivals.c.
  */
 #ifndef HOLDFAST_DUTIES_STATE_H
 #define HOLDFAST_DUTIES_STATE_H
@@ -41,6 +43,7 @@
 #include "duty_peers.h"
 #include "meters.h"
 #include "node/consensus/raft_state.h"
+#include "rivals.h"
 
 #define BOOTSTRAP_NOT_LOGGED (SIZE_MAX - 1)
 
@@ -58,6 +61,20 @@ struct duty_rights {
     uint64_t applied_index; /* as apply has reported it. The core counts a snapshot as applied earlier */
     uint64_t leader_due_us; /* until then this node expects its first leader; UINT64_MAX: it has stopped waiting */
     bool in_doubt;
+};
+
+/* duty_rivals.c */
+struct duty_rivals {
+    struct rivals met;
+    enum yield yield;
+    char why[RIVAL_TEXT_MAX + 1];    /* as client_state.yields */
+    bool unanswered[PEER_SLOTS_MAX]; /* as in the slot's last RAFT_RIVAL */
+    bool silence_logged, has_yielded;
+    bool was_called; /* a member has sent this process a message, so it answers at its member's address */
+    bool is_doubted; /* a member has rejected it as a clone */
+    uint64_t met_us; /* by then this process and all running nodes have met */
+    uint64_t look_at_us;
+    uint64_t founding_index; /* the end of the log if this process has started dormant; else 0 */
 };
 
 /* duty_removal.c: the members that are not connected to this node */
@@ -124,6 +141,7 @@ struct cluster_duties {
     uint64_t look_for_peers_us; /* when duty_peers_look is due */
     struct duty_majority majority;
     struct duty_rights rights;
+    struct duty_rivals rivals;
     struct duty_removal removal;
     struct duty_sickness sickness;
     struct stuck_writes stuck; /* duty_writes.c */
@@ -244,6 +262,19 @@ bool duty_rights_flush(struct raft_actor *a, const struct raft_status *status, u
 /* The index of the last entry that may change users or roles, for an answer of the sequencer. 0: a member may be too
  * old to read that field. */
 uint64_t duty_rights_told(const struct raft_actor *a);
+
+/* ---- duty_rivals.c ------------------------------------------------------------------------------------- */
+
+void duty_rivals_init(struct raft_actor *a, uint64_t now_us);
+/* These handle RAFT_RIVAL and RAFT_PEER_UP. The message is borrowed. */
+void duty_rivals_take(struct raft_actor *a, const struct raft_rival *m, uint64_t now_us);
+void duty_rivals_peer_up(struct raft_actor *a, const struct raft_peer_up *up);
+/* Whether every node that the configuration file leads to is connected, so that none of them is a rival. */
+bool duty_rivals_are_excluded(const struct raft_actor *a);
+bool duty_rivals_allow_clients(const struct raft_actor *a, uint64_t now_us);
+/* Updates duties->rivals.yield, and wakes a dormant cluster when it may serve. */
+void duty_rivals_flush(struct raft_actor *a, uint64_t now_us);
+void duty_rivals_metrics(const struct raft_actor *a, struct node_metrics *metrics);
 
 /* ---- duty_strict.c ------------------------------------------------------------------------------------- */
 

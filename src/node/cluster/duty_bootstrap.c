@@ -76,6 +76,10 @@ static void log_waiting(struct raft_actor *a, const struct bootstrap_decision *d
                   "members of one cluster\"",
                   peer);
         break;
+    case BOOTSTRAP_UNJOINABLE:
+        log_event(LOG_NOTICE, "waiting for a cluster that serves",
+                  "peer=%s reason=\"its cluster was just restored, or has been replaced; see its log\"", peer);
+        break;
     case BOOTSTRAP_WAIT:
         log_missing_members(a, decision, peer);
         break;
@@ -210,6 +214,7 @@ void duty_bootstrap_consider(struct raft_actor *a, uint64_t now_us)
     case BOOTSTRAP_LISTS_DIFFER:
     case BOOTSTRAP_TWO_FOUNDERS:
     case BOOTSTRAP_TWO_CLUSTERS:
+    case BOOTSTRAP_UNJOINABLE:
         log_waiting(a, &decision);
         break;
     }

@@ -3,6 +3,8 @@
  * other member, to recognise a member whose files are older copies (docs/decisions/0057-lost-and-older-files.md). */
 #include "duties_state.h"
 
+#include "text.h"
+
 void duty_identity_log(const struct raft_actor *a, const struct configuration *members)
 {
     if (members->count == 0 || configuration_find(members, a->own.member_id) >= 0) {
@@ -32,6 +34,13 @@ static bool is_member(const struct raft_actor *a, uint64_t id)
     return configuration_find(raft_configuration(a->core), id) >= 0;
 }
 
+static void store_starts(const struct raft_actor *a)
+{
+    struct log_member_starts *starts = MSG_NEW(struct log_member_starts, LOG_MEMBER_STARTS, NULL);
+    starts->starts = a->duties->starts;
+    ACTOR_SEND(a->to.log, starts);
+}
+
 void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello)
 {
     struct member_start *place = NULL;
@@ -50,9 +59,26 @@ void duty_identity_remember(struct raft_actor *a, const struct peer_hello *hello
         return;
     }
     *place = (struct member_start){hello->member_id, hello->boot_number, hello->boot_id};
-    struct log_member_starts *starts = MSG_NEW(struct log_member_starts, LOG_MEMBER_STARTS, NULL);
-    starts->starts = a->duties->starts;
-    ACTOR_SEND(a->to.log, starts);
+    store_starts(a);
+}
+
+static void remember_outdated_addresses(struct raft_actor *a)
+{
+    const struct outdated_addresses *outdated = &a->duties->peers.slots.outdated;
+    if (outdated->entries != a->duties->starts.outdated.entries) {
+        a->duties->starts.outdated = *outdated;
+        store_starts(a);
+    }
+}
+
+static void note_stored_address(struct raft_actor *a, const struct configuration *settled)
+{
+    struct raft_status status;
+    raft_status(a->core, &status);
+    int at = configuration_find(settled, a->own.member_id);
+    /* After a restart, no list in the log may be known as committed. The node then dials by the newest one. */
+    a->own.members_index = settled->count > 0 ? MAX(status.configuration_settled_index, 1) : status.configuration_index;
+    text_copy(a->own.stored_peer, sizeof(a->own.stored_peer), at >= 0 ? settled->members[at].peer : "");
 }
 
 void duty_identity_hide_uncommitted(const struct raft_actor *a, struct configuration *c)
@@ -76,7 +102,9 @@ void duty_identity_announce(struct raft_actor *a)
     announced->feature_level = current->feature_level;
     duty_identity_hide_uncommitted(a, announced);
     a->duties->announced_feature_level = announced->feature_level;
+    note_stored_address(a, settled);
     duty_peers_identity(&a->duties->peers, &a->own, announced);
+    remember_outdated_addresses(a);
     duty_groups_identity(a);
     mem_free(announced);
 }

@@ -102,7 +102,7 @@ void duty_majority_flush(struct raft_actor *a, const struct raft_status *status,
     const struct configuration *c = raft_configuration(a->core);
     uint64_t timeout_us = (uint64_t)a->config.raft.election_timeout_ms * 1000;
     m->look_at_us = UINT64_MAX;
-    if (status->leader != 0 || status->removed || c->count == 0) {
+    if (status->leader != 0 || status->removed || c->count == 0 || a->own.dormant) {
         if ((m->lost_logged || m->stuck_logged) && status->leader != 0) {
             log_event(LOG_NOTICE, "majority is back", "after_ms=%" PRIu64, (now_us - m->since_us) / 1000);
         }

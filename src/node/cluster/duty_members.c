@@ -84,7 +84,10 @@ static void log_not_admitted(struct raft_actor *a, const struct member_request *
     if (error == ERR_UNKNOWN_MEMBER) {
         next = " next=\"declare it in this node's members setting, or with 'member add'\"";
     } else if (error == ERR_IDENTITY) {
-        next = " next=\"run 'cluster replace' on it, or wait until another member replaces it as a voter\"";
+        next = " next=\"a voter has this name; if it is gone for good, run 'holdfastctl cluster replace' or wait for "
+               "heal_after_s\"";
+    } else if (error == ERR_MEMBER_NEEDED) {
+        next = " next=\"a partition needs the member of this name; start that member with its data\"";
     } else if (error == ERR_TOO_MANY_MEMBERS || error == ERR_TOO_LARGE) {
         next = " next=\"remove a member; no non-voter is unreachable, or the autopilot is paused\"";
     } else if (error == ERR_UNHEALTHY || error == ERR_NOT_ENOUGH_STARTED) {
@@ -104,6 +107,19 @@ enum err duty_members_propose(struct raft_actor *a, const struct configuration *
     return event.change.error;
 }
 
+/* Whether the change gives up a member whose disk may still exist. A node that replaces its namesake at the same
+ * address has that disk, or what is left of it. From another address it proves nothing. */
+static bool gives_up_member(const struct configuration *present, const struct member_request *request,
+                            const struct configuration *target)
+{
+    int namesake = request->action == MEMBER_ADMIT ? configuration_find_name(present, request->name) : -1;
+    if (namesake < 0) {
+        return target->count < present->count;
+    }
+    const struct member *old = &present->members[namesake];
+    return configuration_find(target, old->id) < 0 && strcmp(old->peer, request->peer) != 0;
+}
+
 /* Computes the members that the request leads to, and gives them to the core. *index is the entry of the change. */
 static enum err begin_change(struct raft_actor *a, const struct raft_status *status, const struct pilot_view *view,
                              const struct member_request *request, struct configuration *target, uint64_t *index,
@@ -113,7 +129,7 @@ static enum err begin_change(struct raft_actor *a, const struct raft_status *sta
     if (error != OK) {
         return error;
     }
-    if (target->count < view->configuration->count) {
+    if (gives_up_member(view->configuration, request, target)) {
         error = duty_reports_allow(a, view, target);
         if (error != OK) {
             return error;
@@ -125,6 +141,34 @@ static enum err begin_change(struct raft_actor *a, const struct raft_status *sta
     raft_actor_step(a, &event);
     *index = event.change.index;
     return event.change.error;
+}
+
+struct update {
+    const struct raft_actor *actor;
+    uint64_t id; /* of the member that gets a new address */
+};
+
+static bool is_at_old_address_or_away(void *context, uint64_t id)
+{
+    const struct update *update = context;
+    return id == update->id || raft_actor_hello(update->actor, id) == NULL;
+}
+
+/* Whether the voters that would miss this update have a quorum together with the machine at the member's old address.
+ * They would still take that machine for the member, and elect a leader that lacks all later writes. */
+static bool leaves_quorum_behind(const struct raft_actor *a, const struct member_request *request)
+{
+    const struct configuration *c = raft_configuration(a->core);
+    int at = member_change_find(c, request->id);
+    if (at < 0 || !c->members[at].voter_incoming || configuration_voter_count(c) == 1) {
+        return false;
+    }
+    const struct member *m = &c->members[at];
+    const struct peer_hello *hello = raft_actor_hello(a, m->id);
+    if (strcmp(m->peer, request->peer) == 0 || (hello != NULL && strcmp(hello->peer, request->peer) == 0)) {
+        return false; /* it is there already */
+    }
+    return configuration_has_quorum(c, is_at_old_address_or_away, &(struct update){.actor = a, .id = m->id});
 }
 
 /* Begins the change that the request asks for. ERR_CHANGE_PENDING: that is not possible yet. */
@@ -140,6 +184,9 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     unsigned level = member_request_feature_level(request);
     if (!raft_features_possible(a, level)) {
         return ERR_NOT_AGREED;
+    }
+    if (request->action == MEMBER_UPDATE && leaves_quorum_behind(a, request)) {
+        return ERR_NOT_ENOUGH_STARTED;
     }
     const struct configuration *present = raft_configuration(a->core);
     bool is_new = request->action == MEMBER_ADMIT && configuration_find(present, request->id) < 0 &&
@@ -305,7 +352,7 @@ static bool has_other_address(const struct member *m, const struct peer_hello *h
 }
 
 /* Whether the member announces another peer address. If its configuration file lists the members, only an operator
- * changes that address in the cluster. */
+ * changes that address in the cluster. A clone announces nothing, because it is not connected. */
 static bool has_moved(const struct member *m, const struct peer_hello *hello)
 {
     return hello->unlisted && hello->peer[0] != '\0' && strcmp(hello->peer, m->peer) != 0;

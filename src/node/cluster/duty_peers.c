@@ -74,6 +74,60 @@ static void want_discovery(struct duty_peers *p)
     ACTOR_SEND(p->to->discovery, m);
 }
 
+static bool is_connected(void *context, uint64_t id)
+{
+    const struct duty_peers *p = context;
+    return id == p->own.member_id || raft_peers_hello(p->peers, id) != NULL;
+}
+
+static const char *moved_to(const struct duty_peers *p, const struct member *m)
+{
+    size_t at = peer_slots_find(&p->slots, m->name);
+    return at != SIZE_MAX ? peer_slots_moved_to(&p->slots, at, &p->dns) : NULL;
+}
+
+/*
+ * Whether DNS discovery may move members now. Its answers change as machines boot and stop, so a copy must not make up
+ * a quorum that would leave a voter behind:
+ *  1. A, B and C are off. A and a clone of C boot, and DNS names these two. They commit a write, and stop.
+ *  2. B and the real C boot. B has never heard of the clone, so the two elect a leader that lacks the write.
+ */
+static bool may_follow_dns(struct duty_peers *p)
+{
+    const struct configuration *c = &p->peers->configuration;
+    if (!peer_slots_seeds_name_node(&p->dns, p->own.name, p->own.peer)) {
+        return false; /* the answer is about other machines, or spells their addresses in another way */
+    }
+    bool has_all = true;
+    for (const struct member *m = c->members; m < c->members + c->count; m++) {
+        bool votes = m->voter_incoming || m->voter_outgoing;
+        has_all = has_all && (!votes || is_connected(p, m->id) || moved_to(p, m) != NULL);
+    }
+    return has_all || configuration_has_quorum(c, is_connected, p);
+}
+
+/* Gives disconnected members the addresses to which DNS has moved them. The leader then stores those
+ * (duty_members.c). */
+static void follow_dns(struct duty_peers *p)
+{
+    const struct configuration *c = &p->peers->configuration;
+    bool follows = may_follow_dns(p);
+    for (const struct member *m = c->members; m < c->members + c->count; m++) {
+        size_t at = peer_slots_find(&p->slots, m->name);
+        if (at == SIZE_MAX || p->slots.items[at].listed || is_connected(p, m->id)) {
+            continue;
+        }
+        const char *address = follows ? moved_to(p, m) : NULL;
+        if (!peer_slots_set_second(&p->slots, at, address != NULL ? address : "")) {
+            continue;
+        }
+        tell_target(p, at);
+        if (address != NULL) {
+            log_event(LOG_NOTICE, "member has moved in DNS", "peer=%s from=%s to=%s", m->name, m->peer, address);
+        }
+    }
+}
+
 /* Tells the slot's peer actor of its new node or address. Starts the actor if this is its first target. */
 static void slot_changed(struct duty_peers *p, size_t at)
 {
@@ -136,7 +190,7 @@ uint64_t duty_peers_look(struct duty_peers *p, uint64_t now_us)
     } else if (afresh || p->lost_at_us == UINT64_MAX) {
         p->lost_at_us = now_us + p->patience_us;
     }
-    peer_slots_rest(&p->slots, blank || p->lost, afresh, changed);
+    peer_slots_rest(&p->slots, blank || p->lost || p->peers->configuration.count == 1, afresh, changed);
     for (size_t i = 0; i < p->slots.count; i++) {
         if (changed[i]) {
             slot_changed(p, i);
@@ -199,16 +253,19 @@ size_t duty_peers_up(struct duty_peers *p, const struct raft_peer_up *up)
             slot_changed(p, at);
             tell_listener(p);
         } else {
-            size_t other = (slot->found ? peer_slots_drop_found : peer_slots_rest_twin)(&p->slots, at, up->hello.name);
-            slot_changed(p, at);
-            if (other != SIZE_MAX) {
-                tell_target(p, other); /* it may have got a second address */
+            if (slot->found) {
+                peer_slots_drop_found(&p->slots, at, up->hello.name);
+            } else {
+                peer_slots_rest_twin(&p->slots, at);
             }
+            slot_changed(p, at);
+            follow_dns(p);
             return SIZE_MAX;
         }
     }
     *raft_peers_at(p->peers, at) = (struct heard_peer){.heard = true, .hello = up->hello};
     want_discovery(p);
+    follow_dns(p);
     return at;
 }
 
@@ -216,6 +273,7 @@ void duty_peers_lost(struct duty_peers *p)
 {
     p->dirty = true;
     want_discovery(p);
+    follow_dns(p);
 }
 
 void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds)
@@ -233,6 +291,7 @@ void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds)
         }
     }
     tell_listener(p);
+    follow_dns(p);
 }
 
 bool duty_peers_dns_omits(const struct duty_peers *p, const struct member *m)

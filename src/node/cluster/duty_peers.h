@@ -6,7 +6,8 @@
  * Invariants
  *  1. A spare peer actor is started when it gets its first target. It receives this node's identity and groups before
  *     that.
- *  2. Seeds (`join`) are called while no member is known, and when no node has been heard for SEEDS_ELECTION_TIMEOUTS.
+ *  2. Seeds (`join`) are called while no other member is known, and when no node has been heard for
+ *     SEEDS_ELECTION_TIMEOUTS.
  *  3. heard[i] belongs to the node of slot i. When the slot gets another node, it is cleared.
  */
 #ifndef HOLDFAST_DUTY_PEERS_H

@@ -10,6 +10,7 @@
  *            start it also waits until it has heard from the cluster, because it may have been removed while it was
  *            off. The first member that it calls tells it so. If no member answers within an election timeout, the node
  *            answers what it can without the others. A node whose kv.db of group 0 is damaged waits for the copy.
+ *            The port also returns to this state while the node yields to another cluster (duty_rivals.c).
  *   closed   when the node knows that it was removed, from the log or because a member refuses to connect
  */
 #include "duties_state.h"
@@ -20,10 +21,15 @@ static bool is_member(const struct raft_actor *a)
            configuration_find(raft_settled_configuration(a->core), a->own.member_id) >= 0;
 }
 
-/* Whether another member treats this node as a member, or there is no other member. */
+/* Whether another member treats this node as a member. The only voter could commit writes before its dials have shown
+ * a rival, or that it is a clone. So it needs to hear all the nodes that it lists, and a call from a member. */
 static bool hears_cluster(const struct raft_actor *a, const struct raft_status *status)
 {
-    return status->leader != 0 || raft_configuration(a->core)->count == 1 || raft_peers_any(&a->peers);
+    const struct configuration *c = raft_configuration(a->core);
+    if (configuration_pair_is_quorum(c, a->own.member_id, a->own.member_id)) {
+        return duty_rivals_are_excluded(a) && (c->count == 1 || a->duties->rivals.was_called);
+    }
+    return status->leader != 0 || raft_peers_any(&a->peers);
 }
 
 bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uint64_t now_us)
@@ -37,7 +43,8 @@ bool duty_port_flush(struct raft_actor *a, const struct raft_status *status, uin
     if (status->removed) {
         a->duties->port = PORT_CLOSED;
     } else {
-        a->duties->port = !waits && a->duties->port_confirmed ? PORT_SERVES : PORT_PROBES;
+        a->duties->port =
+            !waits && duty_rivals_allow_clients(a, now_us) && a->duties->port_confirmed ? PORT_SERVES : PORT_PROBES;
     }
     return a->duties->port != before;
 }

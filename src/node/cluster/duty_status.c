@@ -3,6 +3,8 @@
  * this node), and logs what has changed. */
 #include "duties_state.h"
 
+#include <string.h>
+
 static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t kind)
 {
     if (to == NULL) {
@@ -19,6 +21,7 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     state->blocked = a->duties->blocked;
     state->stuck = a->duties->stuck;
     state->port = a->duties->port;
+    memcpy(state->yields, a->duties->rivals.why, sizeof(state->yields));
     if (a->duties->sickness.state.standing == STANDING_SENDS_AWAY) {
         state->sends_away = a->duties->sickness.state.sickness;
     }

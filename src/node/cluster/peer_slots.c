@@ -4,8 +4,14 @@
 
 #include "text.h"
 
+#include <arpa/inet.h>
 #include <string.h>
 #include <strings.h>
+
+static uint64_t address_hash(const char *address)
+{
+    return checksum64(view_of_text(address)) | 1; /* never 0 */
+}
 
 static void slot_set(struct peer_slot *slot, const char *name, const char *address, const char *second)
 {
@@ -28,6 +34,7 @@ void peer_slots_init(struct peer_slots *s, const struct config *config, size_t c
             struct peer_slot *slot = &s->items[used++];
             slot->used = slot->listed = true;
             slot_set(slot, config->members[i].name, config->members[i].peer, "");
+            s->outdated.list_digest = s->outdated.list_digest * 31 + address_hash(slot->address);
         }
     }
     for (size_t i = 0; i < config->join_count; i++) {
@@ -36,6 +43,11 @@ void peer_slots_init(struct peer_slots *s, const struct config *config, size_t c
         slot_set(slot, "", config->join[i], "");
     }
     ASSERT(used <= count);
+}
+
+void peer_slots_recall(struct peer_slots *s, const struct outdated_addresses *stored)
+{
+    s->outdated.entries = stored->list_digest == s->outdated.list_digest ? stored->entries : 0;
 }
 
 size_t peer_slots_find(const struct peer_slots *s, const char *name)
@@ -66,17 +78,26 @@ static size_t place(struct peer_slots *s, const bool *wanted)
 
 /* Gives the slot to a member. Returns whether the slot has changed. The address needs no check, because it was checked
  * when the member was added. */
-static bool slot_take(struct peer_slot *slot, const char *name, const char *address)
+static bool slot_take(struct peer_slots *s, size_t at, const char *name, const char *address)
 {
+    struct peer_slot *slot = &s->items[at];
     struct peer_slot before = *slot;
-    slot->used = true;
-    slot->stranger = false;
-    const char *second = slot->listed || slot->seed || slot->found ? before.address : "";
-    if (before.second[0] != '\0' && (slot->listed || strcmp(before.address, address) == 0)) {
-        second = before.second; /* from the config file, or where the node was found */
+    bool moves = strcmp(before.address, address) != 0;
+    const char *second = moves ? "" : before.second;
+    if (slot->listed) {
+        ASSERT(at < MEMBERS_MAX); /* invariant 4 */
+        uint64_t entry = UINT64_C(1) << at;
+        bool has_second = before.second[0] != '\0';
+        if (moves && before.is_stored && !has_second) {
+            s->outdated.entries |= entry;
+        }
+        bool is_outdated = (s->outdated.entries & entry) != 0;
+        second = is_outdated ? "" : has_second ? before.second : before.address;
     }
+    slot->used = slot->is_stored = true;
+    slot->stranger = false;
     slot_set(slot, name, address, second);
-    return memcmp(&before, slot, sizeof(before)) != 0;
+    return strcmp(before.name, name) != 0 || moves || strcmp(before.second, slot->second) != 0;
 }
 
 void peer_slots_update(struct peer_slots *s, const struct configuration *configuration, bool changed[PEER_SLOTS_MAX])
@@ -107,7 +128,7 @@ void peer_slots_update(struct peer_slots *s, const struct configuration *configu
             wanted[at] = true;
             memset(&s->items[at], 0, sizeof(s->items[at]));
         }
-        changed[at] = slot_take(&s->items[at], m->name, m->peer) || changed[at];
+        changed[at] = slot_take(s, at, m->name, m->peer) || changed[at];
     }
 }
 
@@ -115,6 +136,27 @@ static bool seeds_have(const struct raft_seeds *seeds, const char *address)
 {
     for (size_t i = 0; i < seeds->count; i++) {
         if (strcmp(seeds->addresses[i], address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The address with this hash; NULL: none. */
+static const char *seeds_find(const struct raft_seeds *seeds, uint64_t hash)
+{
+    for (size_t i = 0; hash != 0 && i < seeds->count; i++) {
+        if (address_hash(seeds->addresses[i]) == hash) {
+            return seeds->addresses[i];
+        }
+    }
+    return NULL;
+}
+
+static bool was_found_at(const struct peer_slot *slot, uint64_t hash)
+{
+    for (size_t i = 0; i < PEER_SLOT_FINDS; i++) {
+        if (slot->found_at[i] == hash) {
             return true;
         }
     }
@@ -141,9 +183,11 @@ bool peer_slots_seeds_name_node(const struct raft_seeds *seeds, const char *name
 
 static bool address_known(const struct peer_slots *s, const char *address)
 {
+    uint64_t hash = address_hash(address);
     for (size_t i = 0; i < s->count; i++) {
         const struct peer_slot *slot = &s->items[i];
-        if (slot->used && (strcmp(slot->address, address) == 0 || strcmp(slot->second, address) == 0)) {
+        bool is_listed_second = slot->listed && strcmp(slot->second, address) == 0;
+        if (slot->used && (strcmp(slot->address, address) == 0 || is_listed_second || was_found_at(slot, hash))) {
             return true;
         }
     }
@@ -154,7 +198,10 @@ void peer_slots_seeds(struct peer_slots *s, const struct raft_seeds *seeds, bool
 {
     for (size_t i = 0; i < s->count; i++) {
         struct peer_slot *slot = &s->items[i];
-        if (slot->used && slot->found && !seeds_have(seeds, slot->address) && !seeds_have(seeds, slot->second)) {
+        for (size_t k = 0; k < PEER_SLOT_FINDS; k++) {
+            slot->found_at[k] = seeds_find(seeds, slot->found_at[k]) != NULL ? slot->found_at[k] : 0;
+        }
+        if (slot->used && slot->found && !seeds_have(seeds, slot->address)) {
             slot->found = false; /* if the slot has a name, the next configuration decides whether it stays */
             if (slot->name[0] == '\0') {
                 memset(slot, 0, sizeof(*slot));
@@ -196,15 +243,54 @@ void peer_slots_join(struct peer_slots *s, const struct config *config, bool cha
     }
 }
 
-size_t peer_slots_drop_found(struct peer_slots *s, size_t at, const char *name)
+void peer_slots_drop_found(struct peer_slots *s, size_t at, const char *name)
 {
     ASSERT(s->items[at].found);
-    size_t own = peer_slots_find(s, name);
-    if (own != SIZE_MAX && strcmp(s->items[own].address, s->items[at].address) != 0) {
-        memcpy(s->items[own].second, s->items[at].address, sizeof(s->items[own].second));
-    }
+    uint64_t hash = address_hash(s->items[at].address);
     memset(&s->items[at], 0, sizeof(s->items[at]));
-    return own;
+    size_t own = peer_slots_find(s, name);
+    for (size_t i = 0; own != SIZE_MAX && i < PEER_SLOT_FINDS && !was_found_at(&s->items[own], hash); i++) {
+        if (s->items[own].found_at[i] == 0) {
+            s->items[own].found_at[i] = hash;
+        }
+    }
+}
+
+static bool has_ip_address(const char *address)
+{
+    char host[MEMBER_ADDRESS_MAX + 1];
+    uint16_t port = 0;
+    struct in_addr v4;
+    return address_split(address, host, sizeof(host), &port) == OK &&
+           (strchr(host, ':') != NULL || inet_pton(AF_INET, host, &v4) == 1);
+}
+
+const char *peer_slots_moved_to(const struct peer_slots *s, size_t at, const struct raft_seeds *dns)
+{
+    const struct peer_slot *slot = &s->items[at];
+    if (slot->listed || !has_ip_address(slot->address) || seeds_have(dns, slot->address)) {
+        return NULL;
+    }
+    const char *found = NULL;
+    for (size_t i = 0; i < dns->count; i++) {
+        const char *address = dns->addresses[i];
+        bool has_answered = was_found_at(slot, address_hash(address));
+        if (has_answered && found == NULL) {
+            found = address;
+        } else if (has_answered || names_node(address, slot->name, slot->address)) {
+            return NULL; /* one of the two is a clone */
+        }
+    }
+    return found;
+}
+
+bool peer_slots_set_second(struct peer_slots *s, size_t at, const char *address)
+{
+    struct peer_slot *slot = &s->items[at];
+    ASSERT(!slot->listed);
+    bool changes = strcmp(slot->second, address) != 0;
+    text_copy(slot->second, sizeof(slot->second), address);
+    return changes;
 }
 
 size_t peer_slots_add_stranger(struct peer_slots *s, const char *name, const char *address)
@@ -234,17 +320,12 @@ bool peer_slots_name_seed(struct peer_slots *s, size_t at, const char *name)
     return true;
 }
 
-size_t peer_slots_rest_twin(struct peer_slots *s, size_t at, const char *name)
+void peer_slots_rest_twin(struct peer_slots *s, size_t at)
 {
     struct peer_slot *seed = &s->items[at];
     ASSERT(seed->used);
     ASSERT(seed->name[0] == '\0');
     seed->resting = seed->twin = true;
-    size_t own = peer_slots_find(s, name);
-    if (own != SIZE_MAX && s->items[own].second[0] == '\0' && strcmp(s->items[own].address, seed->address) != 0) {
-        text_copy(s->items[own].second, sizeof(s->items[own].second), seed->address);
-    }
-    return own;
 }
 
 void peer_slots_rest(struct peer_slots *s, bool wanted, bool afresh, bool changed[PEER_SLOTS_MAX])

@@ -403,7 +403,7 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         raft_actor_step(a, &event);
         break;
     case RAFT_RENEW:
-        raft_actor_renew(a, ((const struct raft_renew *)m)->told_by, ((const struct raft_renew *)m)->given_id);
+        raft_actor_renew(a, ((const struct raft_renew *)m)->told_by, ((const struct raft_renew *)m)->given_id, false);
         break;
     case RAFT_PROBE:
         m->kind = LOG_PROBE;
@@ -427,6 +427,7 @@ void raft_actor_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
     case RAFT_CONFIRM:
     case RAFT_BEHIND:
     case RAFT_STRANGER:
+    case RAFT_RIVAL:
     case RAFT_SEEDS:
     case RAFT_GROUP:
     case RAFT_REPORTS:

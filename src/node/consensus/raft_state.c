@@ -49,7 +49,7 @@ const struct peer_hello *raft_actor_hello(const struct raft_actor *a, uint64_t i
     return id == a->own.member_id ? &a->own : raft_peers_hello(&a->peers, id);
 }
 
-void raft_actor_renew(struct raft_actor *a, const char *told_by, uint64_t given_id)
+void raft_actor_renew(struct raft_actor *a, const char *told_by, uint64_t given_id, bool leaves)
 {
     if (a->renewing) {
         return;
@@ -57,6 +57,7 @@ void raft_actor_renew(struct raft_actor *a, const char *told_by, uint64_t given_
     a->renewing = true;
     struct log_renew *renew = MSG_NEW(struct log_renew, LOG_RENEW, NULL);
     renew->given_id = given_id;
+    renew->leaves = leaves;
     renew->seed = random_next(&a->random_state);
     (void)snprintf(renew->told_by, sizeof(renew->told_by), "%s", told_by);
     ACTOR_SEND(a->to.log, renew);

@@ -172,7 +172,7 @@ void raft_actor_send(struct raft_actor *a, struct raft_message *message);
 const struct peer_hello *raft_actor_hello(const struct raft_actor *a, uint64_t id);
 /* Become the member with given_id and restart. 0: draw an id, because this node's files are older copies, and it may
  * have forgotten votes and acknowledgements (docs/decisions/0057-lost-and-older-files.md). */
-void raft_actor_renew(struct raft_actor *a, const char *told_by, uint64_t given_id);
+void raft_actor_renew(struct raft_actor *a, const char *told_by, uint64_t given_id, bool leaves);
 /* This node belongs to no cluster yet. */
 bool raft_actor_is_blank(const struct raft_actor *a);
 /* For log lines: "none" for id 0, "unknown" for a node that is no member. */

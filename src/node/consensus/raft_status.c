@@ -4,6 +4,8 @@
 #include "node/request/answers.h"
 #include "node/cluster/duties.h"
 
+#include <stdio.h>
+
 #define BEHIND_AFTER_US UINT64_C(500000)
 
 void raft_actor_answer_status(struct raft_actor *a, uint64_t request_id)
@@ -77,11 +79,26 @@ static void log_changes(const struct raft_actor *a, const struct raft_status *st
     }
 }
 
+/* This node may have the only copy of acknowledged writes, so it exits without changing its files. */
+NO_RETURN static void exit_diverged(const struct raft_actor *a, const struct raft_status *status)
+{
+    char detail[512];
+    (void)snprintf(detail, sizeof(detail),
+                   "%sthe leader %s lacks writes that are committed on this node, because a member has run on an "
+                   "older copy of its data directory; keep a copy of this node's data directory, which has those "
+                   "writes, then empty it so that the node rejoins",
+                   a->label, raft_actor_member_name(a, status->leader));
+    actor_fatal(EXIT_CODE_IDENTITY, "the cluster's history differs from this node's", detail);
+}
+
 void raft_status_changed(struct raft_actor *a, const struct raft_status *status)
 {
     log_changes(a, status);
+    if (status->diverged) {
+        exit_diverged(a, status);
+    }
     if (status->older_files) {
-        raft_actor_renew(a, raft_actor_member_name(a, status->leader), 0);
+        raft_actor_renew(a, raft_actor_member_name(a, status->leader), 0, false);
     }
     if (status->leader != 0 && status->leader != a->seen.leader) {
         a->leader_changes++;

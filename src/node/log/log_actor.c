@@ -103,7 +103,7 @@ static void leave_if_damaged(struct log_actor *a)
         actor_start_again(LOG_ERROR, "raft.db is damaged", damage);
     }
     (void)snprintf(detail, sizeof(detail), "%s; %s. Check the disk and the memory, then start the node again", damage,
-                   loops ? "a new start has not helped" : "this cannot be noted on the disk");
+                   loops ? "a restart did not help" : "the corruption cannot be recorded on disk");
     actor_fatal(EXIT_CODE_DISK, "raft.db failed", detail);
 }
 
@@ -130,13 +130,20 @@ static void end_checkpoint(struct log_actor *a, enum err error)
 static void renew(struct log_actor *a, uint64_t now_us)
 {
     char detail[256];
-    enum err error = log_db_renew(a->db, a->renewal->given_id, a->renewal->seed);
+    enum err error = a->renewal->leaves ? log_db_leave(a->db, a->renewal->seed)
+                                        : log_db_renew(a->db, a->renewal->given_id, a->renewal->seed);
     if (error == ERR_BUSY_FILE || error == ERR_DISK_FULL) {
         a->retry_at_us = now_us + LOG_FULL_RETRY_US;
         return;
     }
     if (error != OK) {
         fail(a, error, "renew");
+    }
+    if (a->renewal->leaves) {
+        (void)snprintf(detail, sizeof(detail),
+                       "%s belongs to a cluster that has replaced the one that this node was joining",
+                       a->renewal->told_by);
+        actor_start_again(LOG_NOTICE, "joining the restored cluster instead", detail);
     }
     if (a->renewal->given_id != 0) {
         (void)snprintf(detail, sizeof(detail), "the node is member %016" PRIx64, a->renewal->given_id);

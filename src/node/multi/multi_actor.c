@@ -203,7 +203,8 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         requester_take_barrier(&a->requester, (const struct client_barrier *)m);
         break;
     case MULTI_COMPACTED:
-        multi_watch_reach(a, ((const struct client_compacted *)m)->revision);
+        a->compacted = ((const struct client_compacted *)m)->revision;
+        multi_watch_reach(a, a->compacted);
         break;
     case MULTI_RELOAD:
         take_config(a, &((const struct reloaded *)m)->config);

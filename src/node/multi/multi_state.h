@@ -73,6 +73,7 @@ struct multi_actor {
     size_t notified_count;    /* watchers with progress_notify */
     uint64_t serial;          /* of the newest watermark query */
     uint64_t answered_serial; /* of the newest one that has an answer */
+    int64_t compacted;        /* the compact revision of group 0, which the other groups follow */
     int64_t known;            /* the newest revision that this actor has heard of */
     struct watermark_query watermark_queries[MULTI_PLACES_MAX];
     size_t watermark_query_count;

@@ -3,6 +3,8 @@
  * first. */
 #include "multi_watch.h"
 
+#include "revision_jump.h"
+
 #include <string.h>
 
 /* ---- responses ---------------------------------------------------------------------------------------- */
@@ -146,6 +148,16 @@ static int64_t header_of(const struct multi_actor *a, const struct multi_watcher
     return MAX(revision, 1);
 }
 
+/* The compact revision for a watcher that comes from before a restore; 0: it may start. A jump of the revision reaches
+ * the data groups only after group 0, so they cannot tell at first. */
+static int64_t resync_revision(const struct multi_actor *a, const struct watch_create *request)
+{
+    if (request->start_revision >= REVISION_JUMP_MIN && request->start_revision < a->compacted) {
+        return a->compacted;
+    }
+    return watch_table_is_abandoned(request, a->known) ? MAX(a->known, 1) : 0;
+}
+
 static void watcher_create(struct multi_actor *a, struct multi_stream *s, const struct watch_create *request)
 {
     struct multi_watcher *w = watch_table_add_watcher(&a->table, &s->base, request, sizeof(*w));
@@ -153,6 +165,12 @@ static void watcher_create(struct multi_actor *a, struct multi_stream *s, const 
     w->accepted = request->start_revision == 0 || request->handed_over;
     if (request->options.progress_notify && a->notified_count++ == 0) {
         multi_progress_later(a);
+    }
+    int64_t resync_from = request->handed_over ? 0 : resync_revision(a, request);
+    if (resync_from != 0) {
+        (void)multi_respond(a, s, WATCH_RESPONSE_CREATED, w->base.id, header_of(a, w));
+        watcher_cancel(a, w, NULL, resync_from);
+        return;
     }
     feed_join(a, w);
     if (!request->handed_over) {
@@ -297,14 +315,22 @@ void multi_watch_hand_over(struct multi_actor *a, const struct watch_hand_over *
     }
 }
 
-/* Handles the waiting requests in order. A watcher without a start revision waits for a watermark that was queried
- * after it came. */
+/* Whether the request cannot be answered by a watermark from before it came. */
+static bool needs_present(const struct multi_actor *a, const struct msg *m)
+{
+    if (m->kind != WATCH_CREATE) {
+        return false;
+    }
+    const struct watch_create *request = (const struct watch_create *)m;
+    return request->start_revision == 0 || watch_table_is_abandoned(request, a->known);
+}
+
+/* Handles the waiting requests in order. */
 static void take_deferred(struct multi_actor *a, struct multi_stream *s)
 {
     while (s->deferred_count > 0 && routes_have_map(&a->routes)) {
         const struct deferred next = s->deferred[s->deferred_first];
-        if (next.request->kind == WATCH_CREATE && ((const struct watch_create *)next.request)->start_revision == 0 &&
-            !stream_knows_present(a, s, next.serial)) {
+        if (needs_present(a, next.request) && !stream_knows_present(a, s, next.serial)) {
             return;
         }
         s->deferred_first = --s->deferred_count > 0 ? s->deferred_first + 1 : 0;

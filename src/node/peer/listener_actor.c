@@ -436,6 +436,16 @@ static void greeting_welcome(struct listener *l, struct greeting *g, const struc
     ACTOR_SEND(l->actors.peers[peer], m);
 }
 
+/* Any machine can call, so a caller counts as a rival only while this node is dormant and has no clients to lose. */
+static void report_rival(struct listener *l, const struct peer_hello *caller)
+{
+    struct raft_rival *m = MSG_NEW(struct raft_rival, RAFT_RIVAL, NULL);
+    m->peer_index = SIZE_MAX;
+    memcpy(m->node, caller->name, sizeof(caller->name));
+    m->rival = peer_handshake_as_rival(caller);
+    ACTOR_SEND(l->actors.raft, m);
+}
+
 static void greeting_judge(struct listener *l, struct greeting *g, const struct peer_greeting *greeting,
                            uint64_t now_us)
 {
@@ -462,6 +472,9 @@ static void greeting_judge(struct listener *l, struct greeting *g, const struct 
                            "node '%s' is configured for cluster '%s', node '%s' for another one; "
                            "correct 'cluster' or the addresses in 'members' of one of them",
                            greeting->hello.name, greeting->hello.cluster, l->own.name);
+        }
+        if (l->own.dormant && why.rival.cluster_id != 0) {
+            report_rival(l, &greeting->hello);
         }
         greeting_refuse(g, &why, now_us);
         return;

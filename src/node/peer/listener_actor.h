@@ -6,7 +6,7 @@
  *       from certificates: LISTENER_CERTIFICATES
  * Out   to the client actors, one after another: CLIENT_SOCKET
  *       to the peer actor that talks to the calling node: PEER_SOCKET, after the handshake
- *       to raft: RAFT_STRANGER, a node that no peer actor talks to yet */
+ *       to raft: RAFT_STRANGER, a node that no peer actor talks to yet; RAFT_RIVAL */
 #ifndef HOLDFAST_LISTENER_ACTOR_H
 #define HOLDFAST_LISTENER_ACTOR_H
 

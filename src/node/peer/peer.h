@@ -17,11 +17,10 @@
  * Invariants
  *  1. PEER_TARGET may name another peer. Then nothing of the last one is kept. Without an address nothing is dialled.
  *  2. The name is resolved at every dial, and its addresses are tried in order. If the name servers do not answer, the
- *     actor tries the address from which the peer has dialled, and the one that worked last. The node that answers has
- *     to say its name and id, as always. The host of a waiting connection is tried only after all these have failed,
- *     because it may be that of a clone.
- *  3. While the peer is silent, its name is resolved again every PEER_LOOK_US. If the connected address no longer
- *     belongs to the name, the connection is closed.
+ *     actor tries the address that worked last. A process with a member's id is dialled only at that member's
+ *     address (peer_lookup.c).
+ *  3. While the peer is silent, its name is resolved again every PEER_LOOK_US, and also when a clone of it is rejected.
+ *     If the connected address no longer belongs to the name, the connection is closed.
  *  4. Unsent bytes never exceed the core's window + PEER_UNSENT_BYTES_MAX + one frame. A peer that takes nothing for
  *     stall_us is disconnected. So a dead or blocked peer costs bounded memory.
  *  5. One event of a socket causes at most PEER_READS_PER_READY reads.
@@ -32,7 +31,8 @@
  *     most one election timeout.
  *  8. The reason why there is no connection is logged when it changes, not at each dial.
  *  9. RAFT_PEER_UP is sent only while the outbound connection is UP: when it came up, and when a handshake on either
- *     connection has brought news. Each loss of the connection after it sends RAFT_PEER_DOWN.
+ *     connection has brought news. Each loss of the connection after it sends RAFT_PEER_DOWN. Once the peer has
+ *     rejected this process as a clone, it does not count as up until it has dialled this node.
  * 10. With TLS, GREETING begins with the TLS handshake. HELLO is sent only to a node whose certificate names the
  *     target.
  * 11. The time for a step of the handshake doubles when it has run out, up to PEER_HANDSHAKE_STEP_MAX_US. It is
@@ -84,22 +84,20 @@ struct outbound {
     uint64_t handshake_us;   /* the time for each step of GREETING */
     uint64_t called_boot_id; /* of the start of the peer that dialled last; 0: none has */
     uint64_t up_since_us;
+    bool was_at_address; /* UP: `dialled` is the address of the member that answered, or was until it was changed */
     struct resolver *resolver;
     bool tls_unanswered;       /* the last connection began with TLS, and the peer did not answer with TLS */
     unsigned unanswered_count; /* such connections in a row */
-    bool alternate_next;       /* the next dial is to settings.alternate */
+    size_t turn;               /* dials since the connection was last UP; they take the peer's addresses in turn */
     struct resolve_answer found;
     size_t found_next;                             /* the first address not yet tried */
     char dialled[MEMBER_ADDRESS_MAX + 1];          /* host:port that was resolved to `found` */
     struct socket_address last_good;               /* of the last connection that came up */
     char last_good_target[MEMBER_ADDRESS_MAX + 1]; /* host:port that was dialled then; "": none yet */
     uint64_t call_id;                              /* of the last HELLO; 0: none was sent */
-    uint64_t dial_count;                           /* since the connection was last UP */
-    bool wrong_answer; /* the last dial reached a process, but the handshake failed: the address may have a new owner */
-    bool called_back;  /* this dial has tried the host of a caller */
-    uint64_t address_tried_us; /* when a dial last began with the peer's own address */
-    size_t resolved_count;     /* the first so many addresses of this dial are those of `dialled` itself */
-    uint64_t names_logged;     /* hash of the last logged failure to resolve the name; 0: it works */
+    uint64_t failed_count;                         /* dials that never came UP */
+    uint64_t address_tried_us;                     /* when a dial last began with the peer's own address */
+    uint64_t names_logged;                    /* hash of the last logged failure to resolve the name; 0: it works */
     uint64_t look_at_us, look_received_bytes; /* UP: when to resolve the name again; received_bytes at the last time */
     struct peer_decoder decoder;
     struct buffer unsent; /* the unsent bytes begin at unsent_start */
@@ -137,8 +135,9 @@ struct peer {
     struct inbound in;
     struct peer_callers callers;
     struct peer_socket *waiting[CALLERS_MAX]; /* the connections of callers.waiting; owned */
-    bool rejected_as_clone;                   /* by the peer, which has sent this process no message since */
-    struct peer_hello known;                  /* from the hellos of both connections; member_id 0: none yet */
+    uint64_t waiting_since[CALLERS_MAX]; /* out.failed_count when each arrived, plus a dial that was in flight then */
+    bool rejected_as_clone;              /* by the peer, which has not reached this process since */
+    struct peer_hello known;             /* from the hellos of both connections; member_id 0: none yet */
     uint64_t dropped_count;
     uint64_t sent_bytes, received_bytes;
     uint64_t lost_count;            /* outbound connections that were UP and broke */
@@ -159,6 +158,8 @@ void peer_report_up(struct peer *p);
 /* The peer has refused this node. Tell raft if the reason is that this node was removed, or that its files are an old
  * copy. */
 void peer_report_refused(struct peer *p, const struct peer_refusal *why);
+/* Sends RAFT_RIVAL with the fields of `dial` that describe the outcome, if raft needs to know them. */
+void peer_report_dial(struct peer *p, struct raft_rival dial);
 /* Send the other node the reason why its connection is closed, if the socket takes it at once. `unsent`: bytes to send
  * before that; consumed. */
 void peer_say_refused(struct tls *tls, int fd, struct buffer *unsent, size_t unsent_start,
@@ -189,6 +190,13 @@ void peer_outbound_hurry(struct peer *p, uint64_t boot_id, uint64_t now_us);
 void peer_outbound_probe(struct peer *p);
 /* The connection is UP, but may lead to a process that has exited: close it, and dial soon. */
 void peer_outbound_redial(struct peer *p, const char *reason, uint64_t now_us);
+/* Close both connections if they turn out to lead to a member, but not to its address. After `member update` they stay
+ * open until the member stops or another process with its name calls, because operators update first and move later. */
+void peer_outbound_check_address(struct peer *p, uint64_t now_us);
+/* The connection is UP: resolve its name again now, and close it if the name has another address. */
+void peer_outbound_check_name(struct peer *p, uint64_t now_us);
+/* The peer has reached this process, so an earlier rejection as a clone is over. */
+void peer_outbound_confirmed(struct peer *p);
 /* The target has changed: close the connection, and dial the new target at once if it has an address. */
 void peer_outbound_retarget(struct peer *p, uint64_t now_us);
 /* A hello has come on the inbound connection. If it is of another start of the peer, the outbound connection is closed.
@@ -200,16 +208,22 @@ void peer_outbound_stop(struct peer *p, uint64_t now_us);
 
 /* ---- peer_lookup.c ------------------------------------------------------------------------------ */
 
+#define PEER_ADDRESSES_MAX 3
+
+/* The addresses to dial in turn, beginning with the peer's own; borrowed. Returns how many there are. */
+size_t peer_lookup_addresses(const struct peer *p, const char *out[PEER_ADDRESSES_MAX]);
+/* Whether the process that sent this WELCOME may be connected at out.dialled. */
+bool peer_lookup_allows(const struct peer *p, const struct peer_hello *hello);
+/* Whether out.dialled is an address that the member with this id has now. */
+bool peer_lookup_is_members_address(const struct peer *p, uint64_t member_id);
 /* Begin to resolve an address of the target, and set out.dialled to it. False: it is not a host:port address. */
 MUST_USE bool peer_lookup_start(struct peer *p, const char *address);
-/* out.found is the result of the lookup, which may be an error. Add the addresses that are known from connections. Log
+/* out.found is the result of the lookup, which may be an error. In that case add the address that worked last. Log
  * when the lookup stops working and when it works again. */
 void peer_lookup_done(struct peer *p);
 /* The outbound connection is UP, and out.found is a new result. Is its address still one of the name's? True if
  * unknown. */
-MUST_USE bool peer_lookup_confirms(struct peer *p);
-/* The peer's addresses have failed. Replace out.found by the host of a caller, once per dial. False: there is none. */
-MUST_USE bool peer_lookup_call_back(struct peer *p, uint64_t now_us);
+MUST_USE bool peer_lookup_confirms(const struct peer *p);
 /* Whether the outbound connection, which must be established, goes to the peer's own address and not to a fallback. */
 bool peer_lookup_is_at_address(const struct peer *p);
 

@@ -61,6 +61,9 @@ bool peer_refusal_is_news(struct peer *p, uint64_t *logged, const struct peer_re
 
 void peer_report_up(struct peer *p)
 {
+    if (p->rejected_as_clone) {
+        return; /* the peer reads nothing from this process */
+    }
     struct raft_peer_up *m = MSG_NEW(struct raft_peer_up, RAFT_PEER_UP, NULL);
     m->peer_index = p->settings.peer_index;
     m->hello = p->known;
@@ -78,6 +81,20 @@ void peer_report_refused(struct peer *p, const struct peer_refusal *why)
         memcpy(m->told_by, p->settings.name, sizeof(m->told_by));
         ACTOR_SEND(p->raft, m);
     }
+}
+
+void peer_report_dial(struct peer *p, struct raft_rival dial)
+{
+    if (!p->own.dormant && dial.rival.cluster_id == 0 && !dial.as_clone) {
+        return;
+    }
+    struct raft_rival *m = MSG_NEW(struct raft_rival, RAFT_RIVAL, NULL);
+    dial.base = m->base;
+    *m = dial;
+    m->peer_index = p->settings.peer_index;
+    (void)snprintf(m->node, sizeof(m->node), "%s",
+                   p->settings.name[0] != '\0' ? p->settings.name : p->settings.address);
+    ACTOR_SEND(p->raft, m);
 }
 
 void peer_say_refused(struct tls *tls, int fd, struct buffer *unsent, size_t unsent_start,
@@ -147,19 +164,25 @@ static void take_target(struct peer *p, const struct peer_target *target, uint64
 
 static void add_metrics(const struct peer *p, struct node_metrics *metrics, uint64_t now_us)
 {
-    if (p->known.member_id != 0 && metrics->peer_count < MEMBERS_MAX) {
+    const struct peer_caller *clone = peer_callers_last_clone(&p->callers, now_us);
+    uint64_t member_id = p->known.member_id;
+    int at = configuration_find_name(p->configuration, p->settings.name);
+    if (member_id == 0 && clone != NULL && at >= 0) {
+        member_id = p->configuration->members[at].id; /* this process has never reached the member */
+    }
+    if (member_id != 0 && metrics->peer_count < MEMBERS_MAX) {
         struct metrics_peer *own = &metrics->peers[metrics->peer_count++];
         memcpy(own->name, p->settings.name, sizeof(own->name));
-        own->member_id = p->known.member_id;
+        own->member_id = member_id;
         own->connected = p->out.state == OUT_UP;
         own->sent_bytes = p->sent_bytes;
         own->received_bytes = p->received_bytes;
         own->dropped_messages = p->dropped_count;
         own->lost_connections = p->lost_count;
         own->round_trip_us = p->round_trip_us;
-        const struct peer_caller *clone = peer_callers_last_clone(&p->callers, now_us);
         if (clone != NULL) {
             memcpy(own->clone_host, clone->host, sizeof(own->clone_host));
+            own->clone_may_have_moved = clone->may_have_moved;
             own->clone_ago_s = (now_us - clone->at_us) / (1000 * PEER_US_PER_MS);
         }
     }
@@ -228,6 +251,7 @@ static void peer_expired(void *self, uint64_t now_us)
 static void peer_flush(void *self, uint64_t now_us)
 {
     struct peer *p = self;
+    peer_outbound_check_address(p, now_us);
     uint64_t review_us = peer_waiting_review(p, now_us);
     peer_outbound_flush(p, now_us);
     uint64_t outbound_us = peer_outbound_deadline_us(p, now_us);

@@ -5,7 +5,7 @@
  * In    from raft: PEER_TARGET, the node to talk to; PEER_SEND; PEER_IDENTITY
  *       from listener or raft: PEER_SOCKET, a connection that the other node opened
  *       from certificates: PEER_CERTIFICATES
- * Out   to raft: RAFT_RECEIVED, RAFT_PEER_UP, RAFT_PEER_DOWN, RAFT_REMOVED, RAFT_RENEW
+ * Out   to raft: RAFT_RECEIVED, RAFT_PEER_UP, RAFT_PEER_DOWN, RAFT_REMOVED, RAFT_RENEW, RAFT_RIVAL
  *
  * Read peer.h first: it has the state, the invariants and the list of files.
  */

@@ -116,9 +116,9 @@ static enum err inbound_message(struct peer *p, const struct peer_frame *frame)
          * dials again and again, and would otherwise fill the log. */
         p->in.proven = true;
         p->in.logged = 0;
-        p->rejected_as_clone = false;
         log_event(LOG_INFO, "receiving from peer", "peer=%s boot=%" PRIu64, p->settings.name, p->in.hello.boot_number);
     }
+    peer_outbound_confirmed(p);
     size_t group = group_links_find(&p->groups, frame->group);
     if (group == SIZE_MAX) {
         MSG_FREE(m); /* this node does not run the group, or not yet; its messages are repeated */
@@ -224,6 +224,7 @@ void peer_inbound_take(struct peer *p, struct peer_socket *m, uint64_t now_us)
     m->tls = NULL;
     p->in.hello = m->hello;
     peer_callers_accepted(&p->callers, &m->hello, now_us);
+    peer_outbound_confirmed(p);
     peer_decoder_init(&p->in.decoder, PEER_FRAME_BYTES_MAX);
     peer_decoder_feed(&p->in.decoder, view_of(m->early.data, m->early.size));
     actor_watch(actor_self(), p->in.fd, EPOLLIN, &p->in);

@@ -1,9 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * peer_lookup.c: finds the addresses to dial. Those from the name servers come first. They may be wrong for a while
- * after a peer has moved, and name servers may be down. So two addresses follow: the one from which the peer has
- * dialled this node, and the one that worked last. None of them is trusted: the node that answers says its name and
- * member id (peer_handshake.h). The last resort is the host of a waiting connection (peer_callers.h).
+ * peer_lookup.c: finds the addresses to dial. A member's vote belongs to the process that answers at its address
+ * (docs/decisions/0052-cloned-machines.md), so neither the host that a caller comes from nor the address that it
+ * announces decides where a member is dialled. The raft actor chooses a member's addresses (node/cluster/peer_slots.h),
+ * and DNS resolves them. If the name servers are down, the last result stays valid.
+ *
+ * A caller adds an address in two cases:
+ *  - It has a newer list of members than this node, which may have missed a `member update`. If that member now leads,
+ *    nobody else would send the list. The address in the list is the cluster's word, so a clone names its original's.
+ *  - No member has its id, as with a replacement machine whose disk is empty. It has no vote to inherit, so it is
+ *    dialled at the address that it announces.
+ *
  * peer.h has the state and the invariants.
  */
 #include "peer.h"
@@ -11,6 +18,72 @@
 #include <string.h>
 
 #define HOST_TEXT_MAX 255
+
+static bool is_target(const struct peer *p, const char *address)
+{
+    return strcmp(address, p->settings.address) == 0 || strcmp(address, p->settings.alternate) == 0;
+}
+
+static bool is_member(const struct peer *p, uint64_t id)
+{
+    return configuration_find(p->configuration, id) >= 0;
+}
+
+static bool has_newer_address(const struct peer *p, const struct peer_hello *hello)
+{
+    return p->own.members_index != 0 && hello->members_index > p->own.members_index && hello->stored_peer[0] != '\0';
+}
+
+/* NULL: no waiting caller adds an address. */
+static const char *added_address(const struct peer *p)
+{
+    for (size_t i = 0; i < CALLERS_MAX && p->configuration->count > 0; i++) {
+        if (p->waiting[i] == NULL) {
+            continue;
+        }
+        const struct peer_hello *hello = &p->waiting[i]->hello;
+        const char *address = is_member(p, hello->member_id) ? "" : hello->peer;
+        if (has_newer_address(p, hello)) {
+            address = hello->stored_peer;
+        }
+        if (address[0] != '\0' && !is_target(p, address)) {
+            return address;
+        }
+    }
+    return NULL;
+}
+
+size_t peer_lookup_addresses(const struct peer *p, const char *out[PEER_ADDRESSES_MAX])
+{
+    size_t count = 0;
+    out[count++] = p->settings.address;
+    if (p->settings.alternate[0] != '\0') {
+        out[count++] = p->settings.alternate;
+    }
+    const char *added = added_address(p);
+    if (added != NULL) {
+        out[count++] = added;
+    }
+    return count;
+}
+
+bool peer_lookup_allows(const struct peer *p, const struct peer_hello *hello)
+{
+    if (is_target(p, p->out.dialled)) {
+        return true;
+    }
+    if (has_newer_address(p, hello)) {
+        return strcmp(hello->stored_peer, p->out.dialled) == 0;
+    }
+    return !is_member(p, hello->member_id);
+}
+
+bool peer_lookup_is_members_address(const struct peer *p, uint64_t member_id)
+{
+    int at = configuration_find(p->configuration, member_id);
+    return at >= 0 && (strcmp(p->out.dialled, p->configuration->members[at].peer) == 0 ||
+                       strcmp(p->out.dialled, p->settings.alternate) == 0);
+}
 
 bool peer_lookup_start(struct peer *p, const char *address)
 {
@@ -24,15 +97,6 @@ bool peer_lookup_start(struct peer *p, const char *address)
     return true;
 }
 
-static void set_port(struct socket_address *address, uint16_t port)
-{
-    if (address->any.sa_family == AF_INET) {
-        address->v4.sin_port = htons(port);
-    } else {
-        address->v6.sin6_port = htons(port);
-    }
-}
-
 static bool found_has(const struct resolve_answer *found, const struct socket_address *address)
 {
     for (size_t i = 0; i < found->count; i++) {
@@ -43,44 +107,13 @@ static bool found_has(const struct resolve_answer *found, const struct socket_ad
     return false;
 }
 
-static void found_add(struct resolve_answer *found, const struct socket_address *address)
-{
-    if (found->count < RESOLVE_ADDRESSES_MAX && !found_has(found, address)) {
-        found->addresses[found->count++] = *address;
-    }
-}
-
-/* The address that an inbound connection comes from, with the port of the target. */
-static bool source_address(const struct peer *p, int fd, struct socket_address *out)
-{
-    char host[HOST_TEXT_MAX + 1];
-    uint16_t port = 0;
-    if (fd < 0 || !socket_remote_address(fd, out) || address_split(p->out.dialled, host, sizeof(host), &port) != OK) {
-        return false;
-    }
-    set_port(out, port);
-    return true;
-}
-
-/* After a move, name servers may give the old address for a minute. If they do not answer, the nodes must still
- * connect. */
-static void add_known_addresses(struct peer *p)
-{
-    struct outbound *out = &p->out;
-    struct socket_address from;
-    if (source_address(p, p->in.fd, &from)) {
-        found_add(&out->found, &from);
-    }
-    if (out->found.error != OK && strcmp(out->last_good_target, out->dialled) == 0) {
-        found_add(&out->found, &out->last_good);
-    }
-}
-
 void peer_lookup_done(struct peer *p)
 {
     struct outbound *out = &p->out;
-    out->resolved_count = out->found.count;
-    add_known_addresses(p);
+    if (out->found.error != OK && strcmp(out->last_good_target, out->dialled) == 0) {
+        out->found.addresses[0] = out->last_good;
+        out->found.count = 1;
+    }
     if (out->found.error == OK) {
         if (out->names_logged != 0) {
             log_event(LOG_NOTICE, "name resolved again", "peer=%s address=%s", p->settings.name, out->dialled);
@@ -93,13 +126,12 @@ void peer_lookup_done(struct peer *p)
     }
 }
 
-bool peer_lookup_confirms(struct peer *p)
+bool peer_lookup_confirms(const struct peer *p)
 {
     struct socket_address at;
     if (p->out.found.error != OK || !socket_remote_address(p->out.fd, &at)) {
         return true;
     }
-    add_known_addresses(p); /* the address from which the peer dials is right too */
     return found_has(&p->out.found, &at);
 }
 
@@ -107,28 +139,5 @@ bool peer_lookup_is_at_address(const struct peer *p)
 {
     const struct outbound *out = &p->out;
     ASSERT(out->state == OUT_GREETING || out->state == OUT_UP);
-    return !out->called_back && out->found_next <= out->resolved_count &&
-           strcmp(out->dialled, p->settings.address) == 0;
-}
-
-bool peer_lookup_call_back(struct peer *p, uint64_t now_us)
-{
-    struct outbound *out = &p->out;
-    bool tried_both = p->settings.alternate[0] == '\0' || out->dial_count > 1;
-    if (out->called_back || !tried_both) {
-        return false;
-    }
-    size_t at = peer_callers_to_call_back(&p->callers, now_us);
-    struct socket_address from;
-    if (!source_address(p, at != SIZE_MAX ? p->waiting[at]->fd : p->in.fd, &from)) {
-        return false;
-    }
-    if (out->found_next > 0 && found_has(&out->found, &from)) {
-        return false; /* it has just failed */
-    }
-    out->called_back = true;
-    out->found.count = 0;
-    out->found_next = 0;
-    found_add(&out->found, &from);
-    return true;
+    return strcmp(out->dialled, p->settings.address) == 0;
 }

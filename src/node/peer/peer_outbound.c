@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #define RESOLVE_TIMEOUT_US    (5000 * PEER_US_PER_MS)
-#define RESOLVE_KNOWN_US      (1000 * PEER_US_PER_MS) /* if an address is known from a connection */
+#define RESOLVE_KNOWN_US      (1000 * PEER_US_PER_MS) /* if an address is known from an earlier connection */
 #define NO_ANSWER             "name servers do not answer"
 #define RESOLVE_TRY_MS        1000
 #define RESOLVE_TRIES         2
@@ -92,9 +92,11 @@ static void outbound_retry_later(struct peer *p, uint64_t now_us)
     if (out->state == OUT_UP) {
         out->flapping = !is_stable(p, now_us);
         report_down(p);
+    } else {
+        out->failed_count++;
     }
-    /* A handshake that times out does not count: that may be the peer itself, frozen or busy. */
-    out->wrong_answer = out->state == OUT_GREETING && now_us < out->deadline_us && !out->called_back;
+    bool timed_out = out->state == OUT_GREETING && now_us >= out->deadline_us;
+    peer_report_dial(p, (struct raft_rival){.unanswered = timed_out, .timed_out = timed_out});
     outbound_release(p);
     outbound_move(p, OUT_WAITING);
     uint64_t half = out->backoff_us / 2;
@@ -128,6 +130,7 @@ static void outbound_refused(struct peer *p, uint64_t now_us, const struct peer_
     }
     p->rejected_as_clone = p->rejected_as_clone || why->is_clone;
     peer_report_refused(p, why);
+    peer_report_dial(p, (struct raft_rival){.rival = why->rival, .is_empty = why->is_empty, .as_clone = why->is_clone});
     outbound_retry_later(p, now_us);
 }
 
@@ -215,8 +218,9 @@ static bool hello_equal(const struct peer_hello *a, const struct peer_hello *b)
 {
     return a->member_id == b->member_id && a->cluster_id == b->cluster_id && a->boot_id == b->boot_id &&
            a->boot_number == b->boot_number && a->list_digest == b->list_digest && a->empty == b->empty &&
-           a->bootstrap == b->bootstrap && a->answer_number == b->answer_number && strcmp(a->peer, b->peer) == 0 &&
-           strcmp(a->client, b->client) == 0 && strcmp(a->cluster, b->cluster) == 0 && strcmp(a->name, b->name) == 0;
+           a->unjoinable == b->unjoinable && a->bootstrap == b->bootstrap && a->answer_number == b->answer_number &&
+           strcmp(a->peer, b->peer) == 0 && strcmp(a->client, b->client) == 0 && strcmp(a->cluster, b->cluster) == 0 &&
+           strcmp(a->name, b->name) == 0;
 }
 
 static void outbound_announce_news(struct peer *p)
@@ -268,7 +272,7 @@ static void measure(struct peer *p)
 static void dial_next(struct peer *p, uint64_t now_us, const char *reason)
 {
     struct outbound *out = &p->out;
-    while (out->found_next < out->found.count || peer_lookup_call_back(p, now_us)) {
+    while (out->found_next < out->found.count) {
         const struct socket_address *address = &out->found.addresses[out->found_next++];
         int fd = -1;
         if (socket_connect_start(address, &fd) == OK) {
@@ -292,10 +296,6 @@ static void dial_found(struct peer *p, uint64_t now_us)
     struct outbound *out = &p->out;
     peer_lookup_done(p);
     out->found_next = 0;
-    if (out->wrong_answer && peer_lookup_call_back(p, now_us)) {
-        dial_next(p, now_us, "no address");
-        return;
-    }
     if (strcmp(out->dialled, p->settings.address) == 0) {
         out->address_tried_us = now_us;
     }
@@ -317,22 +317,6 @@ static void dial_unresolved(struct peer *p, uint64_t now_us)
     dial_found(p, now_us);
 }
 
-/* If the peer has been silent on its connection, resolve its name again: it may have moved. */
-static void check_name(struct peer *p, uint64_t now_us)
-{
-    struct outbound *out = &p->out;
-    bool silent = p->received_bytes == out->look_received_bytes;
-    out->look_at_us = now_us + PEER_LOOK_US;
-    out->look_received_bytes = p->received_bytes;
-    resolve_cancel(out->resolver);
-    if (silent) {
-        bool same = strcmp(out->dialled, p->settings.alternate) == 0;
-        if (!peer_lookup_start(p, same ? p->settings.alternate : p->settings.address)) {
-            return; /* there is no address any more: a new target comes */
-        }
-    }
-}
-
 static void name_checked(struct peer *p, uint64_t now_us)
 {
     struct outbound *out = &p->out;
@@ -341,20 +325,38 @@ static void name_checked(struct peer *p, uint64_t now_us)
     }
 }
 
+void peer_outbound_check_name(struct peer *p, uint64_t now_us)
+{
+    ASSERT(p->out.state == OUT_UP);
+    resolve_cancel(p->out.resolver);
+    bool started = peer_lookup_start(p, p->out.dialled);
+    ASSERT(started); /* it has been dialled */
+    name_checked(p, now_us);
+}
+
+/* If the peer has been silent on its connection, resolve its name again: it may have moved. */
+static void check_silence(struct peer *p, uint64_t now_us)
+{
+    struct outbound *out = &p->out;
+    bool silent = p->received_bytes == out->look_received_bytes;
+    out->look_at_us = now_us + PEER_LOOK_US;
+    out->look_received_bytes = p->received_bytes;
+    if (silent) {
+        peer_outbound_check_name(p, now_us);
+    }
+}
+
 static void dial(struct peer *p, uint64_t now_us)
 {
     struct outbound *out = &p->out;
     outbound_move(p, OUT_RESOLVING);
-    out->dial_count++;
-    out->called_back = false;
-    bool alternate = out->alternate_next && p->settings.alternate[0] != '\0';
-    out->alternate_next = !out->alternate_next;
-    if (!peer_lookup_start(p, alternate ? p->settings.alternate : p->settings.address)) {
+    const char *addresses[PEER_ADDRESSES_MAX];
+    size_t count = peer_lookup_addresses(p, addresses);
+    if (!peer_lookup_start(p, addresses[out->turn++ % count])) {
         outbound_fail(p, now_us, "not a host:port address");
         return;
     }
-    bool known = p->in.fd >= 0 || strcmp(out->last_good_target, out->dialled) == 0 ||
-                 peer_callers_to_call_back(&p->callers, now_us) != SIZE_MAX;
+    bool known = strcmp(out->last_good_target, out->dialled) == 0;
     out->deadline_us = now_us + (known ? RESOLVE_KNOWN_US : RESOLVE_TIMEOUT_US);
     dial_resolved(p, now_us); /* addresses and names in /etc/hosts are resolved at once */
 }
@@ -384,6 +386,7 @@ static void dial_connected(struct peer *p, uint64_t now_us)
     socket_tune_peer(out->fd, (uint32_t)(p->stall_us / PEER_US_PER_MS));
     peer_decoder_init(&out->decoder, PEER_HELLO_FRAME_BYTES_MAX);
     outbound_move(p, OUT_GREETING);
+    peer_report_dial(p, (struct raft_rival){.unanswered = true});
     out->deadline_us = now_us + out->handshake_us;
     outbound_watch(p, false);
     if (peer_handshake_dials_tls(p->settings.tls_mode, out->tls_unanswered)) {
@@ -407,7 +410,7 @@ static void log_connected(struct peer *p)
     p->out.logged = 0;
 }
 
-/* An original that has returned with a new id outranks a clone that is still connected under the old one. */
+/* The process at the peer's address outranks one with another id that is still connected from elsewhere. */
 static bool displaces_inbound(const struct peer *p, const struct peer_hello *hello)
 {
     return p->in.fd >= 0 && peer_lookup_is_at_address(p) && hello->cluster_id == p->own.cluster_id &&
@@ -418,10 +421,8 @@ static void outbound_welcome(struct peer *p, const struct peer_greeting *greetin
 {
     struct outbound *out = &p->out;
     struct peer_refusal why;
-    /* The alternate address may come from DNS discovery, which finds clones too. */
-    if (strcmp(out->dialled, p->settings.address) != 0 &&
-        peer_callers_is_clone(&p->callers, greeting->hello.boot_id, now_us)) {
-        outbound_fail(p, now_us, "a clone of the peer answers at %s", out->dialled);
+    if (!peer_lookup_allows(p, &greeting->hello)) {
+        outbound_fail(p, now_us, "it answers at %s, which is not its peer address", out->dialled);
         return;
     }
     if (!peer_certificate_names(out->tls, &p->settings.rules, p->configuration, p->own.name, greeting->hello.name,
@@ -439,18 +440,18 @@ static void outbound_welcome(struct peer *p, const struct peer_greeting *greetin
     peer_inbound_heard(p, &greeting->hello);
     out->hello = greeting->hello;
     out->up_since_us = now_us;
+    out->was_at_address = peer_lookup_is_members_address(p, out->hello.member_id);
     out->handshake_us = p->dial_timeout_us;
     outbound_move(p, OUT_UP);
     measure(p);
     out->look_at_us = now_us + PEER_LOOK_US;
     out->look_received_bytes = p->received_bytes;
-    out->dial_count = 0;
-    out->alternate_next = false;
+    out->turn = 0;
     peer_callers_answered(&p->callers, &out->hello, now_us);
     if (socket_remote_address(out->fd, &out->last_good)) {
         memcpy(out->last_good_target, out->dialled, sizeof(out->last_good_target));
     }
-    if (!out->flapping) {
+    if (!out->flapping && !p->rejected_as_clone) {
         log_connected(p);
     }
     peer_report_up(p);
@@ -517,7 +518,7 @@ static void outbound_unanswered(struct peer *p, uint64_t now_us)
     outbound_release(p);
     outbound_move(p, OUT_WAITING);
     p->out.deadline_us = now_us + PEER_BACKOFF_MIN_US / 2;
-    p->out.alternate_next = !p->out.alternate_next; /* the same address again */
+    p->out.turn--; /* the same address again */
 }
 
 /* The peer sends only answers to handshakes here, so one read is enough. */
@@ -637,11 +638,14 @@ void peer_outbound_expired(struct peer *p, uint64_t now_us)
             return;
         }
         if (out->flapping && is_stable(p, now_us)) {
-            log_connected(p);
+            out->flapping = false;
+            if (!p->rejected_as_clone) {
+                log_connected(p);
+            }
         }
         if (out->look_at_us <= now_us) {
             measure(p);
-            check_name(p, now_us);
+            check_silence(p, now_us);
         }
         resolve_tick(out->resolver);
         name_checked(p, now_us);
@@ -712,16 +716,15 @@ void peer_outbound_retarget(struct peer *p, uint64_t now_us)
     if (out->state == OUT_UP) {
         report_down(p);
     }
+    peer_report_dial(p, (struct raft_rival){.unanswered = false});
     if (out->state != OUT_WAITING) {
         outbound_release(p);
         outbound_move(p, OUT_WAITING);
     }
     out->logged = p->in.logged = 0;
     out->flapping = false;
-    out->alternate_next = false;
+    out->turn = 0;
     out->last_good_target[0] = '\0';
-    out->dial_count = 0;
-    out->wrong_answer = false;
     out->names_logged = 0;
     out->called_boot_id = 0;
     out->handshake_us = p->dial_timeout_us;
@@ -738,7 +741,6 @@ static void forget_slowness(struct peer *p, uint64_t now_us)
     struct outbound *out = &p->out;
     if (out->state == OUT_GREETING && out->handshake_us > p->dial_timeout_us) {
         outbound_fail(p, now_us, "a new start of the peer has dialled");
-        out->wrong_answer = false;
     }
     out->handshake_us = p->dial_timeout_us;
 }
@@ -767,6 +769,29 @@ void peer_outbound_redial(struct peer *p, const char *reason, uint64_t now_us)
     ASSERT(p->out.state == OUT_UP);
     p->out.backoff_us = PEER_BACKOFF_MIN_US;
     outbound_fail(p, now_us, "%s", reason);
+}
+
+void peer_outbound_check_address(struct peer *p, uint64_t now_us)
+{
+    struct outbound *out = &p->out;
+    if (out->state != OUT_UP || out->was_at_address) {
+        return;
+    }
+    out->was_at_address = peer_lookup_is_members_address(p, out->hello.member_id);
+    if (!out->was_at_address && !peer_lookup_allows(p, &out->hello)) {
+        peer_inbound_close(p, "the member has another peer address");
+        peer_outbound_redial(p, "the member has another peer address", now_us);
+    }
+}
+
+void peer_outbound_confirmed(struct peer *p)
+{
+    bool was_rejected = p->rejected_as_clone;
+    p->rejected_as_clone = false;
+    if (was_rejected && p->out.state == OUT_UP) {
+        log_connected(p);
+        peer_report_up(p);
+    }
 }
 
 void peer_outbound_heard(struct peer *p, const struct peer_hello *hello, enum peer_finding finding, uint64_t now_us)

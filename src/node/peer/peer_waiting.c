@@ -6,8 +6,6 @@
  */
 #include "peer.h"
 
-#include "own_address.h"
-
 #include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -76,6 +74,27 @@ static void reject_clone(struct peer *p, size_t at, uint64_t now_us)
     }
     peer_say_refused(m->tls, m->fd, &nothing, 0, &why);
     drop(p, at);
+    peer_outbound_check_name(p, now_us); /* DNS may have given it the member's name, and others may have dialled it */
+}
+
+/* Nothing answers at the peer's address. The caller dials again, and is accepted once that has changed. */
+static void reject_unconfirmed(struct peer *p, size_t at, uint64_t now_us)
+{
+    struct peer_refusal why;
+    peer_handshake_unconfirmed(p->own.name, p->settings.name, p->callers.waiting[at].host, p->settings.address, &why);
+    if (p->out.state != OUT_UP) {
+        (void)peer_callers_note_clone(&p->callers, at, now_us);
+    }
+    peer_inbound_refuse_socket(p, p->waiting[at], &why);
+    drop(p, at);
+}
+
+/* Whether each of the peer's addresses has been dialled in vain since the caller arrived. */
+static bool is_unreachable(const struct peer *p, size_t at)
+{
+    const char *addresses[PEER_ADDRESSES_MAX];
+    size_t count = peer_lookup_addresses(p, addresses);
+    return p->out.state == OUT_WAITING && p->out.failed_count >= p->waiting_since[at] + count;
 }
 
 /* A caller that would be refused anyway learns why at once, for example that its files are older. */
@@ -87,17 +106,15 @@ static bool is_unfit(const struct peer *p, const struct peer_socket *m, struct p
     return !peer_judge(p, &greeting, why) || peer_handshake_note(&known, &m->hello, &changed, why) != OK;
 }
 
-/*
- * Whether the peer's own address must be dialled again before the caller counts as a clone. The connected process may
- * be the clone instead:
- *  1. While C is down, A calls back a copy of C, because C may have moved.
- *  2. C starts again. B has not met the copy, and accepts C.
- *  3. If A just rejected C, both processes would vote under one id. After the new dial A tells C that its files are
- *     older, so C takes a new id, and then displaces the copy.
- */
+/* Whether the peer's own address must be dialled again before the caller counts as a clone. The connected process was
+ * found elsewhere while the member was down, and must give way if the member has returned. Or it is at the address
+ * that the member had before `member update`, and nodes that dial now may reach the caller instead. */
 static bool needs_recheck(const struct peer *p, const struct peer_caller *caller)
 {
-    bool is_known = caller->rejected_before || peer_callers_is_clone(&p->callers, caller->boot_id, caller->at_us);
+    if (!peer_lookup_allows(p, &p->out.hello)) {
+        return true;
+    }
+    bool is_known = peer_callers_is_clone(&p->callers, caller->boot_id, caller->at_us);
     return !peer_lookup_is_at_address(p) && p->out.address_tried_us < caller->at_us && !is_known;
 }
 
@@ -111,6 +128,8 @@ static void review(struct peer *p, size_t at, uint64_t now_us)
         if (p->out.state != OUT_UP && is_unfit(p, m, &why) && (p->in.fd < 0 || why.error == ERR_OLDER_FILES)) {
             peer_inbound_refuse_socket(p, m, &why);
             drop(p, at);
+        } else if (is_unreachable(p, at)) {
+            reject_unconfirmed(p, at, now_us);
         }
         return;
     case CALLER_IS_MEMBER:
@@ -132,9 +151,7 @@ static void review(struct peer *p, size_t at, uint64_t now_us)
         peer_outbound_redial(p, "the peer is silent, and another start of it has dialled", now_us);
         return;
     case CALLER_TIMED_OUT:
-        peer_handshake_unconfirmed(p->own.name, p->settings.name, p->callers.waiting[at].host, &why);
-        peer_inbound_refuse_socket(p, m, &why);
-        drop(p, at);
+        reject_unconfirmed(p, at, now_us);
         return;
     }
 }
@@ -150,13 +167,6 @@ uint64_t peer_waiting_review(struct peer *p, uint64_t now_us)
         }
     }
     return next_us;
-}
-
-/* A name may still resolve to where the peer was before it moved. An IP address that the caller announces cannot. */
-static bool claims_dialled_ip_address(const struct peer *p, const struct peer_hello *hello)
-{
-    struct socket_address parsed;
-    return strcmp(hello->peer, p->settings.address) == 0 && own_address_parse(hello->peer, &parsed);
 }
 
 void peer_waiting_add(struct peer *p, struct peer_socket *m, uint64_t now_us)
@@ -177,8 +187,9 @@ void peer_waiting_add(struct peer *p, struct peer_socket *m, uint64_t now_us)
     (void)snprintf(host, sizeof(host), "%.*s", (int)part.size, (const char *)part.data);
     size_t at = peer_callers_place(&p->callers);
     drop(p, at);
-    peer_callers_add(&p->callers, at, &m->hello, host, claims_dialled_ip_address(p, &m->hello), now_us);
+    peer_callers_add(&p->callers, at, &m->hello, host, now_us);
     p->waiting[at] = m;
+    p->waiting_since[at] = p->out.failed_count + (p->out.state != OUT_WAITING && p->out.state != OUT_UP);
     actor_watch(actor_self(), m->fd, EPOLLRDHUP, &p->callers);
     review(p, at, now_us);
     if (p->waiting[at] != NULL) {

@@ -55,6 +55,9 @@ static void take_state(struct supervisor_actor *a, const struct client_state *st
     int leader = configuration_find(configuration, state->leader_id);
     if (state->port == PORT_CLOSED) {
         (void)snprintf(a->role, sizeof(a->role), "Removed from the cluster, serves no clients");
+    } else if (state->yields[0] != '\0') {
+        (void)snprintf(a->role, sizeof(a->role),
+                       "Not serving, because a member belongs to a second cluster; see the log");
     } else if (state->cluster_id == 0) {
         (void)snprintf(a->role, sizeof(a->role), "Waiting for the other members to create or join a cluster");
     } else if (state->leader_id == 0 || leader < 0) {

@@ -22,6 +22,8 @@
 #include "node/table/install.h"
 #include "watch_state.h"
 
+#define LAG_REVISIONS_MAX 1000000 /* a client may come from a node that is this far ahead of this one */
+
 void watch_fail(const struct watch_actor *a, enum err error, const char *what)
 {
     const char *reason = "its history cannot be read";
@@ -126,6 +128,13 @@ static void take_changes(struct watch_actor *a, struct watch_changes *m)
 
 /* ---- requests --------------------------------------------------------------------------------------- */
 
+/* With partitions the multi actor decides this, because a group's revision says little about the cluster's. */
+static bool is_abandoned(const struct watch_actor *a, const struct watch_stream *s, const struct watch_create *m)
+{
+    return !node_client_is_for_partitions(a->links, s->base.client) && a->group == GROUP_DEFAULT &&
+           watch_table_is_abandoned(m, a->ring.revision + LAG_REVISIONS_MAX);
+}
+
 static void take_create(struct watch_actor *a, const struct watch_create *m)
 {
     struct watch_stream *s = stream_open(a, m->stream);
@@ -143,7 +152,7 @@ static void take_create(struct watch_actor *a, const struct watch_create *m)
     if (moved_cancel(a, w)) {
         return;
     }
-    if (w->next_revision < a->compact_revision && !m->resumes) {
+    if ((w->next_revision < a->compact_revision && !m->resumes) || is_abandoned(a, s, m)) {
         deliver_compacted(a, w);
     } else {
         catch_up_add(a, w);

@@ -107,7 +107,8 @@ void deliver_compacted(struct watch_actor *a, struct watcher *w)
 {
     struct watch_stream *s = stream_of(w);
     struct watch_response *r = response_add(batch_of(a, s->base.client), s, WATCH_RESPONSE_CANCELED, w->base.id, 0);
-    r->compact_revision = MAX(a->compact_revision, a->events_from);
+    int64_t oldest_revision = MAX(a->compact_revision, a->events_from);
+    r->compact_revision = MAX(oldest_revision, 1); /* 0 would not mean compacted (watch_table_is_abandoned) */
     watch_table_charge(&a->table, &s->base, r->cost);
     watcher_destroy(a, w);
     send_if_full(a, s->base.client);

@@ -2,9 +2,13 @@
 /* watch_table.c: see watch_table.h. */
 #include "watch_table.h"
 
+#include "kv_table.h"
+#include "revision_jump.h"
 #include "node/pool_share.h"
 
 #include "watch_index.h"
+
+#define FUTURE_REVISIONS_MAX 1000 /* a client may wait this far ahead on purpose */
 
 static uint64_t mix(uint64_t x)
 {
@@ -117,6 +121,12 @@ void *watch_table_find_watcher(const struct watch_table *t, const struct stream_
         w = (struct watcher_base *)w->link.next;
     }
     return w;
+}
+
+bool watch_table_is_abandoned(const struct watch_create *request, int64_t present)
+{
+    int64_t start = request->start_revision;
+    return start >= REVISION_JUMP_MIN && start <= REVISION_MAX && start - present > FUTURE_REVISIONS_MAX;
 }
 
 const char *watch_table_refusal(const struct watch_table *t, const struct stream_base *s,

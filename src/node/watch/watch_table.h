@@ -86,6 +86,15 @@ void *watch_table_find_watcher(const struct watch_table *t, const struct stream_
 /* Why the stream cannot get this watcher: a WATCH_REASON_ text. NULL: it can. */
 const char *watch_table_refusal(const struct watch_table *t, const struct stream_base *s,
                                 const struct watch_create *request);
+/*
+ * Whether a client resumes from a revision of an abandoned cluster, which it must be told instead of waiting for that
+ * revision. Normally such a revision is compacted (revision_jump.h). But it lies in the future if the operator has gone
+ * back to an older cluster, or if a restore had a wrong clock. Revisions that no restore hands out are left alone,
+ * because etcd allows a watch to start in the future.
+ *
+ * present  the cluster's revision is at most this
+ */
+bool watch_table_is_abandoned(const struct watch_create *request, int64_t present);
 /* Adds a watcher, and chooses its id if the request has none. size: of the actor's struct. The request is copied. */
 void *watch_table_add_watcher(struct watch_table *t, struct stream_base *s, const struct watch_create *request,
                               size_t size);

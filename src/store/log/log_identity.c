@@ -191,6 +191,12 @@ enum err log_db_renew(struct log_db *db, uint64_t given_id, uint64_t seed)
     return log_mark_start(db);
 }
 
+enum err log_db_leave(struct log_db *db, uint64_t seed)
+{
+    db->identity.cluster_id = 0;
+    return log_db_renew(db, 0, seed);
+}
+
 enum err log_db_member_starts(struct log_db *db, struct member_starts *out)
 {
     return raft_mark_read_members(db->mark, out);

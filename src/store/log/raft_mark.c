@@ -9,13 +9,15 @@
 #define MARK_MAGIC UINT64_C(0x6b72616d74666c68) /* "hlftmark" */
 /* magic, member, group, the five numbers of the slot, checksum. For may_not_vote, the inverted checksum follows. */
 #define MARK_SLOT_WORDS     9
-#define MARK_FIRST_GROUP    2 /* sector of the first group's first slot */
-#define MARK_HEAD_WORDS     3 /* magic, format, checksum */
-#define MARK_NOTE_WORDS     3 /* magic, note, checksum */
-#define MARK_SEAL_AT        8 /* the word of sector 1 where the seal begins */
-#define MARK_SEAL_WORDS     6 /* magic, the four fields of the seal, checksum */
-#define MARK_START_AT       8 /* the word of sector 0 where the newest start begins */
-#define MARK_START_WORDS    4 /* magic, member, boot number, checksum */
+#define MARK_FIRST_GROUP    2  /* sector of the first group's first slot */
+#define MARK_HEAD_WORDS     3  /* magic, format, checksum */
+#define MARK_NOTE_WORDS     3  /* magic, note, checksum */
+#define MARK_SEAL_AT        8  /* the word of sector 1 where the seal begins */
+#define MARK_SEAL_WORDS     6  /* magic, the four fields of the seal, checksum */
+#define MARK_OUTDATED_AT    16 /* the word of sector 1 where the outdated addresses begin */
+#define MARK_OUTDATED_WORDS 4  /* magic, digest, entries, checksum */
+#define MARK_START_AT       8  /* the word of sector 0 where the newest start begins */
+#define MARK_START_WORDS    4  /* magic, member, boot number, checksum */
 #define MARK_MEMBERS_AT     12
 #define MARK_MEMBER_WORDS   3 /* member, boot number, boot id */
 #define MARK_SECTOR_MEMBERS 16
@@ -30,6 +32,7 @@ struct raft_mark {
 
 _Static_assert((MARK_SLOT_WORDS + 1) * 8 <= RAFT_MARK_SECTOR_BYTES, "a slot is one sector");
 _Static_assert(MARK_NOTE_WORDS <= MARK_SEAL_AT, "note and seal lie side by side");
+_Static_assert(MARK_SEAL_AT + MARK_SEAL_WORDS <= MARK_OUTDATED_AT, "so do seal and outdated addresses");
 _Static_assert(MARK_HEAD_WORDS <= MARK_START_AT, "head and start lie side by side");
 _Static_assert(MARK_START_AT + MARK_START_WORDS <= MARK_MEMBERS_AT, "so do start and members");
 _Static_assert((MARK_MEMBERS_AT + MARK_MEMBERS_WORDS) * 8 <= RAFT_MARK_SECTOR_BYTES, "all of it is one sector");
@@ -379,12 +382,37 @@ static uint64_t members_sector(size_t first)
     return first == 0 ? 0 : MARK_FIRST_GROUP + 2 * (uint64_t)RAFT_MARK_GROUPS_MAX + first / MARK_SECTOR_MEMBERS - 1;
 }
 
+static struct outdated_addresses outdated_in(const uint8_t *sector)
+{
+    const uint8_t *at = sector + MARK_OUTDATED_AT * 8;
+    if (!sector_valid(at, MARK_OUTDATED_WORDS)) {
+        return (struct outdated_addresses){0};
+    }
+    return (struct outdated_addresses){.list_digest = word_get(at, 1), .entries = word_get(at, 2)};
+}
+
+static enum err write_outdated(struct raft_mark *mark, const struct outdated_addresses *outdated)
+{
+    uint8_t sector[RAFT_MARK_SECTOR_BYTES];
+    memcpy(sector, mark->note_and_seal, sizeof(sector));
+    const struct outdated_addresses before = outdated_in(sector);
+    if (memcmp(&before, outdated, sizeof(before)) == 0) {
+        return OK;
+    }
+    uint8_t *at = sector + MARK_OUTDATED_AT * 8;
+    word_put(at, 0, MARK_MAGIC);
+    word_put(at, 1, outdated->list_digest);
+    word_put(at, 2, outdated->entries);
+    sector_seal(at, MARK_OUTDATED_WORDS);
+    return write_note_and_seal(mark, sector);
+}
+
 enum err raft_mark_read_members(struct raft_mark *mark, struct member_starts *out)
 {
     uint8_t sector[RAFT_MARK_SECTOR_BYTES];
     const uint8_t *members = sector + MARK_MEMBERS_AT * 8;
     enum err error = OK;
-    *out = (struct member_starts){0};
+    *out = (struct member_starts){.outdated = outdated_in(mark->note_and_seal)};
     for (size_t first = 0; error == OK && first < MEMBERS_MAX; first += MARK_SECTOR_MEMBERS) {
         error = sector_read(mark, members_sector(first), sector);
         bool valid = error == OK && sector_valid(members, MARK_MEMBERS_WORDS);
@@ -421,7 +449,7 @@ static enum err write_members(struct raft_mark *mark, uint64_t number, const str
 
 enum err raft_mark_write_members(struct raft_mark *mark, const struct member_starts *starts)
 {
-    enum err error = OK;
+    enum err error = write_outdated(mark, &starts->outdated);
     for (size_t first = 0; error == OK && first < MEMBERS_MAX; first += MARK_SECTOR_MEMBERS) {
         error = write_members(mark, members_sector(first), &starts->items[first]);
     }

@@ -11,7 +11,8 @@
  * Layout: sectors of 512 bytes, so that a torn write spoils at most one of them.
  *   sector 0          magic, format; then the newest start of this node (member id, boot number); then those of other
  *                     members
- *   sector 1          a note that tells the next start to treat the log as damaged; then the seal
+ *   sector 1          a note that tells the next start to treat the log as damaged; then the seal; then the outdated
+ *                     addresses of the config file (membership.h)
  *   sector 2 + 2g     first slot of group g
  *   sector 3 + 2g     second slot. Writes alternate between the two slots, so one of them is always intact
  *   after all groups  the starts of members beyond the first 16. Only a node that has met so many writes them

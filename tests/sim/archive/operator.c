@@ -11,6 +11,8 @@
 #include "world.h"
 
 #include "cli/backup/archive_config.h"
+#include "cli/backup/family.h"
+#include "cli/output/wall_time.h"
 #include "cli/restore/restore_node.h"
 #include "cli/restore/restore_keys.h"
 #include "cli/connection/credentials.h"
@@ -37,7 +39,7 @@ struct outcome {
     char *said; /* on both outputs */
     struct image image;
     bool has_users;
-    int64_t bump;
+    struct revision_past past;
     struct backup_origin origin;
 };
 
@@ -76,7 +78,7 @@ enum cli_exit restore_node(const struct cli_arguments *arguments, const struct c
     UNUSED(config);
     outcome->image = *image_of(source->backup);
     outcome->has_users = true;
-    outcome->bump = source->bump;
+    outcome->past = source->past;
     outcome->origin = *source->origin;
     return CLI_OK;
 }
@@ -401,7 +403,11 @@ struct model *operator_restore(bool at_earlier_time)
     if (!ask_and_check(q, &o)) {
         return NULL;
     }
-    int64_t revision = o.image.revision + o.bump;
+    int64_t revision = o.past.revision + family_skip(wall_time_now_ms() - o.past.marked_ms); /* as holdfast 0.3 did */
+    struct problem problem = {""};
+    if (model_is_upgraded(old) && revision_jump(o.past, 0, wall_time_now_ms(), old->id, &revision, &problem) != OK) {
+        fail("rule 3: no revision is left for the new cluster");
+    }
     if (revision <= model_revision(old)) {
         fail("rule 1: the new cluster repeats revisions of the old one");
     }

@@ -18,7 +18,7 @@ static void set_up(const struct peer_hello *caller)
     peer_callers_answered(&c, &original, SECOND);
     peer_callers_vouched(&c, original.call_id, SECOND);
     peer_callers_accepted(&c, &original, SECOND);
-    peer_callers_add(&c, 0, caller, "elsewhere", false, SECOND + 1);
+    peer_callers_add(&c, 0, caller, "elsewhere", SECOND + 1);
     CU_ASSERT_EQUAL(peer_callers_verdict(&c, 0, SECOND + 1), CALLER_WAITS);
 }
 
@@ -60,28 +60,25 @@ static void other_connections_of_the_member_are_not_clones(void)
     CU_ASSERT_EQUAL(peer_callers_verdict(&c, 0, 3 * SECOND), CALLER_IS_STALE);
 }
 
-static void only_a_single_unsuspected_caller_is_called_back(void)
+static void nobody_is_accepted_while_the_member_is_off(void)
+{
+    const struct peer_hello *callers[] = {&booted, &resumed};
+    for (size_t i = 0; i < ARRAY_COUNT(callers); i++) {
+        set_up(callers[i]);
+        peer_callers_disconnected(&c);
+        CU_ASSERT_EQUAL(peer_callers_verdict(&c, 0, CALLER_WAIT_MAX_US), CALLER_WAITS);
+        CU_ASSERT_EQUAL(peer_callers_verdict(&c, 0, 2 * CALLER_WAIT_MAX_US), CALLER_TIMED_OUT);
+    }
+}
+
+static void a_caller_that_may_have_moved_is_forgotten_when_the_address_answers(void)
 {
     set_up(&booted);
     peer_callers_disconnected(&c);
-    CU_ASSERT_EQUAL(peer_callers_to_call_back(&c, SECOND + 1), SIZE_MAX);
-    CU_ASSERT_EQUAL(peer_callers_to_call_back(&c, 3 * SECOND), 0);
-    peer_callers_add(&c, 1, &resumed, "a third host", false, 3 * SECOND);
-    CU_ASSERT_EQUAL(peer_callers_to_call_back(&c, 3 * SECOND), SIZE_MAX);
-    (void)peer_callers_note_clone(&c, 0, 3 * SECOND);
-    CU_ASSERT_EQUAL(peer_callers_to_call_back(&c, 3 * SECOND), 1);
-    peer_callers_remove(&c, 1);
-    CU_ASSERT_EQUAL(peer_callers_to_call_back(&c, 3 * SECOND), SIZE_MAX);
-    CU_ASSERT_EQUAL(peer_callers_to_call_back(&c, 3 * SECOND + CLONE_MEMORY_US), 0);
-}
-
-static void a_doubtful_caller_waits_and_times_out(void)
-{
-    peer_callers_init(&c, SECOND);
-    peer_callers_add(&c, 0, &booted, "elsewhere", true, 0);
-    CU_ASSERT_EQUAL(peer_callers_to_call_back(&c, CALLER_DOUBT_US - 1), SIZE_MAX);
-    CU_ASSERT_EQUAL(peer_callers_to_call_back(&c, CALLER_DOUBT_US), 0);
-    CU_ASSERT_EQUAL(peer_callers_verdict(&c, 0, CALLER_WAIT_MAX_US), CALLER_TIMED_OUT);
+    (void)peer_callers_note_clone(&c, 0, 2 * SECOND);
+    CU_ASSERT_TRUE(peer_callers_last_clone(&c, 2 * SECOND)->may_have_moved);
+    peer_callers_answered(&c, &original, 3 * SECOND);
+    CU_ASSERT_PTR_NULL(peer_callers_last_clone(&c, 3 * SECOND));
 }
 
 static void a_clone_that_gets_the_address_is_the_member(void)
@@ -95,5 +92,6 @@ static void a_clone_that_gets_the_address_is_the_member(void)
 }
 
 SUITE("peer callers", TEST(copies_beside_a_live_member_are_clones), TEST(a_restart_after_a_power_cut_is_accepted),
-      TEST(other_connections_of_the_member_are_not_clones), TEST(only_a_single_unsuspected_caller_is_called_back),
-      TEST(a_doubtful_caller_waits_and_times_out), TEST(a_clone_that_gets_the_address_is_the_member))
+      TEST(other_connections_of_the_member_are_not_clones), TEST(nobody_is_accepted_while_the_member_is_off),
+      TEST(a_caller_that_may_have_moved_is_forgotten_when_the_address_answers),
+      TEST(a_clone_that_gets_the_address_is_the_member))

@@ -404,7 +404,22 @@ static void trimming_needs_everybody_and_the_own_table(void)
     cluster_destroy(&c);
 }
 
-SUITE("raft: follower", TEST(a_refusal_names_the_place_to_try_next), TEST(a_refusal_points_above_what_is_equal),
+/* An operator has given a vote to an older copy of a member, so a leader lacks a committed entry. */
+static void a_leader_that_contradicts_a_committed_entry_is_reported(void)
+{
+    for (int by_entry = 0; by_entry < 2; by_entry++) {
+        struct cluster *c = follower_with(TERMS(1, 2, 2));
+        receive(c, append(2, 3, 2, 3, NULL));
+        CU_ASSERT_FALSE(cluster_status(c, 1).diverged);
+        receive(c, by_entry ? append(3, 1, 1, 1, TERMS(3)) : append(3, 2, 3, 2, NULL));
+        CU_ASSERT_TRUE(cluster_status(c, 1).diverged);
+        CU_ASSERT_EQUAL(cluster_status(c, 1).last_log_index, 3);
+        cluster_destroy(&c);
+    }
+}
+
+SUITE("raft: follower", TEST(a_leader_that_contradicts_a_committed_entry_is_reported),
+      TEST(a_refusal_names_the_place_to_try_next), TEST(a_refusal_points_above_what_is_equal),
       TEST(a_conflict_is_cut_and_replaced_in_one_write), TEST(an_old_message_does_not_cut_the_log),
       TEST(an_acknowledgement_does_not_speak_of_the_tail), TEST(commit_stops_at_the_last_new_entry),
       TEST(acknowledgements_wait_for_the_disk), TEST(acknowledgements_of_a_batch_are_one),

@@ -22,6 +22,9 @@
  * then. */
 static const char *not_serving_reason(const struct client_actor *a)
 {
+    if (a->state.yields[0] != '\0') {
+        return a->state.yields;
+    }
     if (a->member_port == PORT_SERVES && access_root_is_awaited(a)) {
         return "auth.root_password_file is set, and authentication is not enabled yet";
     }
@@ -161,6 +164,9 @@ static bool query_says(struct view query, const char *wanted, const char *as)
 /* Returns why the node is unhealthy, if that is known without a read. NULL: a read must decide. */
 static const char *known_reason(const struct client_actor *a, struct view query, bool all, char room[HEALTH_REASON_MAX])
 {
+    if (a->state.yields[0] != '\0') {
+        return a->state.yields;
+    }
     if (client_own_alarm(a) != NULL && !query_says(query, "exclude", "CORRUPT")) {
         return "ALARM CORRUPT";
     }
@@ -230,8 +236,8 @@ static void note_sickness(const struct client_actor *a, struct checks_carrier *c
 {
     char text[SICKNESS_TEXT_MAX];
     sickness_text(&a->state.sends_away, &a->state.configuration, text);
-    (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], "this node has stepped aside: %s",
-                   text);
+    (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0],
+                   "this node is degraded (aside): %s", text);
 }
 
 /* A linearizable read would only time out. Any other degraded node is ready if the read succeeds: supervisors restart a
@@ -246,7 +252,10 @@ static void check_here(const struct client_actor *a, struct checks_carrier *carr
 {
     if (check == WEB_CHECK_NON_LEARNER && a->state.configuration.count > 0 &&
         !configuration_is_voter(&a->state.configuration, a->state.member_id)) {
-        (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], "this node has no vote");
+        (void)snprintf(
+            carrier->checks.failure[check], sizeof carrier->checks.failure[0],
+            "this node is a standby (learner)%s; to check only whether it can serve, use /readyz?exclude=non_learner",
+            routes_have_map(&a->routes) ? " in group 0, but may vote in other partitions" : "");
     }
     if (check == WEB_CHECK_NOT_DEGRADED && a->state.sends_away.kind != SICK_NOT) {
         note_sickness(a, carrier, check);
@@ -274,8 +283,8 @@ static void checks_go_on(struct client_actor *a, struct client_call *call)
             continue;
         }
         if (check == WEB_CHECK_LINEARIZABLE_READ && a->state.port == PORT_PROBES) {
-            (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], "%s",
-                           not_serving_reason(a));
+            (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], "%.*s",
+                           (int)sizeof carrier->checks.failure[0] - 1, not_serving_reason(a));
         } else if (check == WEB_CHECK_LINEARIZABLE_READ && is_cut_off(a)) {
             note_sickness(a, carrier, check);
         } else if (check == WEB_CHECK_SETTLED) {

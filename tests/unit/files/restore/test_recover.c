@@ -45,7 +45,16 @@ static uint64_t make_member(const char *folder, bool joined, bool member, uint64
 
 static enum err look(const char *folder, struct recover **out, struct problem *problem)
 {
-    return recover_look(folder, "demo", "n1", 0, 43, out, problem);
+    return recover_look(folder, "demo", "n1", 0, wall_clock_us() / 1000, 43, out, problem);
+}
+
+/* The members have no addresses, so nothing is dialed. */
+static enum err force(struct recover *r, const struct config_member *own, struct configuration *alone)
+{
+    static const struct config lists_nobody = {.cluster = "demo", .node = "n1"};
+    struct problem problem = {""};
+    CU_ASSERT_EQUAL(recover_ask(r, &lists_nobody, &problem), OK);
+    return recover_force(r, own, 555, alone, &problem);
 }
 
 static void alone_with_all_it_had(void)
@@ -73,7 +82,7 @@ static void alone_with_all_it_had(void)
     recover_close(&r); /* a look changes nothing */
     CU_ASSERT_EQUAL_FATAL(look(folder, &r, &problem), OK);
     CU_ASSERT_EQUAL(recover_found(r)->last_index, 40);
-    CU_ASSERT_EQUAL_FATAL(recover_force(r, &own, 555, &alone), OK);
+    CU_ASSERT_EQUAL_FATAL(force(r, &own, &alone), OK);
     CU_ASSERT_EQUAL(alone.cluster_id, 555);
     recover_close(&r);
 
@@ -89,8 +98,8 @@ static void alone_with_all_it_had(void)
     CU_ASSERT_FALSE(found.damaged); /* file and mark agree */
     CU_ASSERT_FALSE(found.may_not_vote);
     CU_ASSERT_EQUAL(found.current_term, 6);
-    CU_ASSERT_EQUAL(found.voted_for, id);
-    CU_ASSERT_EQUAL(found.last_log_index, 41);
+    CU_ASSERT_EQUAL(found.voted_for, 0);       /* so it starts dormant */
+    CU_ASSERT_EQUAL(found.last_log_index, 42); /* the configuration, and the jump of the revision */
     CU_ASSERT_EQUAL(found.last_log_term, 6);
     CU_ASSERT_EQUAL(found.configuration_index, 41);
     const struct configuration *c = &found.configuration;
@@ -104,6 +113,7 @@ static void alone_with_all_it_had(void)
     CU_ASSERT_TRUE(configuration_was_removed(c, 7));
     CU_ASSERT_TRUE(configuration_was_removed(c, 11));
     CU_ASSERT_TRUE(configuration_was_removed(c, 13));
+    CU_ASSERT_TRUE(configuration_was_removed(c, 99)); /* its predecessor */
     CU_ASSERT_EQUAL_FATAL(log_db_read(db, 0, 1, 41, 1 << 20, &block), OK);
     CU_ASSERT_EQUAL(block->count, 41); /* including the two entries that were not known to be committed */
     entries_free(&block);
@@ -141,7 +151,7 @@ static void a_damaged_survivor(void)
     CU_ASSERT_TRUE(recover_found(r)->damaged);
     CU_ASSERT_EQUAL(recover_found(r)->last_index, 40);
     CU_ASSERT_EQUAL(recover_found(r)->current_term, 9); /* from the mark */
-    CU_ASSERT_EQUAL(recover_force(r, &own, 555, &alone), OK);
+    CU_ASSERT_EQUAL(force(r, &own, &alone), OK);
     recover_close(&r);
     CU_ASSERT_EQUAL_FATAL(look(folder, &r, &problem), OK);
     CU_ASSERT_FALSE(recover_found(r)->damaged);
@@ -157,7 +167,7 @@ static void nothing_to_recover(void)
     static const struct {
         bool joined;
         const char *words;
-    } cases[] = {{false, "has not joined one yet"}, {true, "no member of its cluster any more"}};
+    } cases[] = {{false, "has not joined a cluster yet"}, {true, "was removed or replaced"}};
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
         char folder[TEST_PATH_MAX];
         struct problem problem = {""};

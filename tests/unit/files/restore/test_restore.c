@@ -78,16 +78,16 @@ static void source_remove(struct source *s)
 static enum err restore_as(struct source *s, uint64_t cluster_id, int64_t bump, struct restored *out,
                            struct problem *problem)
 {
-    const struct restore_settings settings = {.data_dir = s->data_dir,
-                                              .cluster = "demo",
-                                              .own = &own,
-                                              .policy = {.voters = 3, .heal_after_s = 60},
-                                              .bump_revision = bump,
-                                              .seed = 5,
-                                              .cluster_id = cluster_id};
+    struct restore_settings settings = {.data_dir = s->data_dir,
+                                        .cluster = "demo",
+                                        .own = &own,
+                                        .policy = {.voters = 3, .heal_after_s = 60},
+                                        .seed = 5,
+                                        .cluster_id = cluster_id};
     struct backup *b = NULL;
     enum err error = backup_open(s->file, &b, problem);
     if (error == OK) {
+        settings.revision = backup_facts(b)->revision + bump;
         error = restore_run(b, &settings, out, problem);
     }
     backup_close(&b);
@@ -261,8 +261,6 @@ static void a_raised_revision(void)
     struct problem problem = {""};
     char text[64];
     source_make(&s);
-    CU_ASSERT_EQUAL(restore(&s, INT64_MAX, &done, &problem), ERR_INVALID);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "cannot be raised by"));
     CU_ASSERT_EQUAL_FATAL(restore(&s, 1000, &done, &problem), OK);
     CU_ASSERT_EQUAL(done.kv.revision, 1006);
     CU_ASSERT_EQUAL(done.kv.compact_revision, 1006);

@@ -48,7 +48,23 @@ static void a_member_that_hears_nobody_serves_after_an_election_timeout(void)
 static void the_only_member_serves_at_once(void)
 {
     struct raft_harness h;
+    raft_harness_create(&h, 1, 1);
+    harness_started(h.actor, h.now_us);
+    h.raft->config.member_count = 1;
+    h.raft->config.join_count = 0;
+    raft_harness_round(&h);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_SERVES);
+    raft_harness_destroy(&h);
+}
+
+/* One of the nodes that its configuration file names may be a rival. */
+static void the_only_voter_first_dials_the_nodes_that_it_lists(void)
+{
+    struct raft_harness h;
     start(&h, 1);
+    raft_harness_run(&h, HARNESS_ELECTION - HARNESS_STEP);
+    CU_ASSERT_EQUAL(h.raft->duties->port, PORT_PROBES);
+    raft_harness_run(&h, 3 * HARNESS_STEP);
     CU_ASSERT_EQUAL(h.raft->duties->port, PORT_SERVES);
     raft_harness_destroy(&h);
 }
@@ -99,4 +115,5 @@ static void who_is_removed_by_the_log_closes(void)
 
 SUITE("node raft port", TEST(a_node_without_a_cluster_answers_probes), TEST(a_member_serves_once_another_welcomes_it),
       TEST(a_member_that_hears_nobody_serves_after_an_election_timeout), TEST(the_only_member_serves_at_once),
-      TEST(who_is_turned_away_as_removed_closes), TEST(who_is_removed_by_the_log_closes))
+      TEST(the_only_voter_first_dials_the_nodes_that_it_lists), TEST(who_is_turned_away_as_removed_closes),
+      TEST(who_is_removed_by_the_log_closes))

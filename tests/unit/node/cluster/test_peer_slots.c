@@ -91,12 +91,12 @@ static void seeds_get_names(void)
     peer_slots_update(&s, &c, changed);
     CU_ASSERT_EQUAL(peer_slots_find(&s, "n5"), 0);
     CU_ASSERT_STRING_EQUAL(s.items[0].address, "host5:1");
-    CU_ASSERT_STRING_EQUAL(s.items[0].second, "seed1:1");
+    CU_ASSERT_STRING_EQUAL(s.items[0].second, ""); /* a seed may lead to a clone */
     check(&s);
 }
 
 /* A seed is called while it is needed. If it led to a node that has a slot of its own, the two slots would disconnect
- * each other. So the seed is no longer called, and its address becomes that slot's second one. */
+ * each other. So the seed is no longer called. */
 static void seeds_rest(void)
 {
     struct config config;
@@ -108,10 +108,9 @@ static void seeds_rest(void)
     peer_slots_rest(&s, true, false, changed);
     CU_ASSERT_FALSE(changed[0] || changed[1] || changed[2]); /* unchanged */
     CU_ASSERT_TRUE(peer_slots_name_seed(&s, 0, "n5"));
-    CU_ASSERT_EQUAL(peer_slots_rest_twin(&s, 1, "n5"), 0);
-    CU_ASSERT_STRING_EQUAL(s.items[0].second, "seed2:1");
-    CU_ASSERT_EQUAL(peer_slots_rest_twin(&s, 2, "n5"), 0);
-    CU_ASSERT_STRING_EQUAL(s.items[0].second, "seed2:1"); /* it has a second address already */
+    peer_slots_rest_twin(&s, 1);
+    peer_slots_rest_twin(&s, 2);
+    CU_ASSERT_STRING_EQUAL(s.items[0].second, "");
     CU_ASSERT_TRUE(s.items[1].resting && s.items[2].resting);
     peer_slots_rest(&s, true, false, changed);
     CU_ASSERT_TRUE(s.items[1].resting && s.items[2].resting && !s.items[0].resting);
@@ -126,7 +125,6 @@ static void seeds_rest(void)
     peer_slots_update(&s, &c, changed);
     CU_ASSERT_TRUE(s.items[1].resting && !s.items[0].resting);
     CU_ASSERT_EQUAL(peer_slots_find(&s, "n5"), 0);
-    CU_ASSERT_EQUAL(peer_slots_rest_twin(&s, 1, "n1"), SIZE_MAX); /* this node itself */
     check(&s);
 }
 
@@ -203,8 +201,8 @@ static void targets_come_and_go(void)
     }
     CU_ASSERT_TRUE(peer_slots_name_seed(&s, 0, "n2"));
     CU_ASSERT_FALSE(peer_slots_name_seed(&s, 1, "n2"));
-    CU_ASSERT_EQUAL(peer_slots_drop_found(&s, 1, "n2"), 0); /* host3 turned out to be n2, too */
-    CU_ASSERT_PTR_NOT_NULL(strstr(s.items[0].second, "host3"));
+    peer_slots_drop_found(&s, 1, "n2"); /* host3 turned out to be n2, too */
+    CU_ASSERT_STRING_EQUAL(s.items[0].second, "");
     seeds_make(&seeds, 5, 5);
     peer_slots_seeds(&s, &seeds, changed);
     CU_ASSERT_EQUAL(slots_used(&s), 2); /* n2, which has a name, and host5; host4 is gone */
@@ -280,6 +278,67 @@ static void a_reload_replaces_the_seeds_but_not_a_node_that_has_answered(void)
     check(&s);
 }
 
-SUITE("node: peer slots", TEST(a_reload_replaces_the_seeds_but_not_a_node_that_has_answered),
-      TEST(nothing_that_is_allowed_is_too_much), TEST(listed_nodes_keep_their_places), TEST(seeds_get_names),
-      TEST(seeds_rest), TEST(strangers_make_room), TEST(targets_come_and_go), TEST(targets_are_bounded))
+/* The listed address serves an operator who has edited the file, but not the machine that a member has left. */
+static void a_listed_address_is_outdated_once_the_member_has_left_it(void)
+{
+    static struct config config;
+    static struct configuration c;
+    static struct peer_slots s;
+    bool changed[PEER_SLOTS_MAX] = {false};
+    config_make(&config, 3, 0);
+    members_make(&c, 1, 3);
+    (void)snprintf(c.members[1].peer, sizeof(c.members[1].peer), "config2:1");
+    peer_slots_init(&s, &config, PEER_SLOTS_MAX);
+    peer_slots_update(&s, &c, changed);
+    members_make(&c, 1, 3);
+    peer_slots_update(&s, &c, changed);
+    CU_ASSERT_STRING_EQUAL(s.items[0].second, "");
+    const struct outdated_addresses stored = s.outdated;
+    for (int is_edited = 0; is_edited < 2; is_edited++) { /* the node restarts */
+        (void)snprintf(config.members[2].peer, sizeof(config.members[2].peer), is_edited ? "new3:1" : "config3:1");
+        peer_slots_init(&s, &config, PEER_SLOTS_MAX);
+        peer_slots_recall(&s, &stored);
+        peer_slots_update(&s, &c, changed);
+        CU_ASSERT_STRING_EQUAL(s.items[0].second, is_edited ? "config2:1" : "");
+        CU_ASSERT_STRING_EQUAL(s.items[1].second, config.members[2].peer);
+    }
+}
+
+/* Member n2 has the address `stored`. DNS names the two addresses, and n2 answers at the first `answering` of them. */
+static bool has_moved(const char *stored, const char *first, const char *second, size_t answering)
+{
+    static struct config config;
+    static struct configuration c;
+    static struct peer_slots s;
+    static struct raft_seeds dns = {.count = 2};
+    bool changed[PEER_SLOTS_MAX] = {false};
+    config_make(&config, 1, 0);
+    members_make(&c, 1, 2);
+    (void)snprintf(c.members[1].peer, sizeof(c.members[1].peer), "%s", stored);
+    (void)snprintf(dns.addresses[0], sizeof(dns.addresses[0]), "%s", first);
+    (void)snprintf(dns.addresses[1], sizeof(dns.addresses[1]), "%s", second);
+    peer_slots_init(&s, &config, PEER_SLOTS_MAX);
+    peer_slots_update(&s, &c, changed);
+    peer_slots_seeds(&s, &dns, changed);
+    for (size_t i = 1; i <= answering; i++) {
+        peer_slots_drop_found(&s, i, "n2");
+    }
+    return peer_slots_moved_to(&s, 0, &dns) == dns.addresses[0];
+}
+
+static void dns_moves_a_member_only_if_it_replaces_its_address(void)
+{
+    CU_ASSERT_TRUE(has_moved("10.0.0.2:1", "10.0.0.7:1", "10.0.0.8:1", 1));
+    CU_ASSERT_TRUE(has_moved("10.0.0.2:1", "n2.example:1", "n3.example:1", 1));
+    CU_ASSERT_FALSE(has_moved("10.0.0.2:1", "10.0.0.7:1", "10.0.0.8:1", 0));
+    CU_ASSERT_FALSE(has_moved("10.0.0.2:1", "10.0.0.7:1", "10.0.0.8:1", 2));     /* two copies */
+    CU_ASSERT_FALSE(has_moved("10.0.0.2:1", "10.0.0.7:1", "10.0.0.2:1", 1));     /* the original is still in DNS */
+    CU_ASSERT_FALSE(has_moved("10.0.0.2:1", "n9.example:1", "n2.example:1", 1)); /* also by its name */
+    CU_ASSERT_FALSE(has_moved("host2:1", "10.0.0.7:1", "10.0.0.8:1", 1));        /* its own hostname decides */
+}
+
+SUITE("node: peer slots", TEST(a_listed_address_is_outdated_once_the_member_has_left_it),
+      TEST(dns_moves_a_member_only_if_it_replaces_its_address),
+      TEST(a_reload_replaces_the_seeds_but_not_a_node_that_has_answered), TEST(nothing_that_is_allowed_is_too_much),
+      TEST(listed_nodes_keep_their_places), TEST(seeds_get_names), TEST(seeds_rest), TEST(strangers_make_room),
+      TEST(targets_come_and_go), TEST(targets_are_bounded))

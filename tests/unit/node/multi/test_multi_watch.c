@@ -379,10 +379,11 @@ static void settle(struct fixture *f, int steps)
     CU_ASSERT_TRUE(has_all(f));
 }
 
-static void random_run(uint64_t seed, bool compacts, size_t *joined, size_t *compacted)
+static void random_run(uint64_t seed, bool compacts, struct spare_memory spare, size_t *joined, size_t *compacted)
 {
     struct fixture *f = mem_zalloc(sizeof(*f));
     harness_open(&f->h, seed);
+    f->h.actors.spare = spare;
     f->compacts = compacts;
     for (int step = 0; step < 6000; step++) {
         some_step(f);
@@ -407,10 +408,24 @@ static void each_event_once_and_in_order(void)
     size_t joined = 0;
     size_t compacted = 0;
     for (uint64_t seed = 1; seed <= short_or_long(3, 10); seed++) {
-        random_run(seed, false, &joined, &compacted);
+        random_run(seed, false, (struct spare_memory){0}, &joined, &compacted);
     }
     CU_ASSERT_TRUE(joined > short_or_long(20, 100));
     CU_ASSERT_EQUAL(compacted, 0);
+}
+
+/* Feeds whose clients do not read end, and their watchers resume later. */
+static void each_event_once_while_memory_is_low(void)
+{
+    const struct spare_memory low = {.credits = credits_create(1), .reserve_bytes = 1000};
+    size_t joined = 0;
+    size_t compacted = 0;
+    CU_ASSERT_TRUE(spare_memory_is_low(&low));
+    for (uint64_t seed = 1; seed <= short_or_long(3, 10); seed++) {
+        random_run(seed, false, low, &joined, &compacted);
+    }
+    CU_ASSERT_EQUAL(compacted, 0);
+    credits_destroy(low.credits);
 }
 
 static void each_event_once_or_compacted(void)
@@ -418,7 +433,7 @@ static void each_event_once_or_compacted(void)
     size_t joined = 0;
     size_t compacted = 0;
     for (uint64_t seed = 101; seed <= short_or_long(103, 110); seed++) {
-        random_run(seed, true, &joined, &compacted);
+        random_run(seed, true, (struct spare_memory){0}, &joined, &compacted);
     }
     CU_ASSERT_TRUE(compacted > short_or_long(2, 10));
 }
@@ -621,6 +636,6 @@ static void a_compaction_behind_the_progress_cancels_nothing(void)
 }
 
 SUITE("node multi watch", TEST(a_compaction_behind_the_progress_cancels_nothing), TEST(each_event_once_and_in_order),
-      TEST(each_event_once_or_compacted), TEST(trap_15_a_silent_group_delays_only_its_watchers),
-      TEST(progress_reaches_the_revision_of_the_cluster), TEST(a_watcher_waits_for_groups_that_do_not_run_yet),
-      TEST(watchers_of_one_range_share_their_parts))
+      TEST(each_event_once_or_compacted), TEST(each_event_once_while_memory_is_low),
+      TEST(trap_15_a_silent_group_delays_only_its_watchers), TEST(progress_reaches_the_revision_of_the_cluster),
+      TEST(a_watcher_waits_for_groups_that_do_not_run_yet), TEST(watchers_of_one_range_share_their_parts))

@@ -451,65 +451,79 @@ static void last_good_address_when_names_fail(void)
     }
 }
 
-/* The peer has dialled this node, so it can be reached at that address, even if name servers do not answer or still
- * give an old address. */
-static void address_the_peer_dials_from(void)
+/* n2 is a member with this address, at rig->port. */
+static void make_member(struct rig *rig, const char *host)
 {
-    for (int stale = 0; stale < 2; stale++) {
+    struct peer_identity *identity = MSG_NEW(struct peer_identity, PEER_IDENTITY, NULL);
+    identity->own = raw_hello(1);
+    identity->own.cluster_id = rig->n2.cluster_id = 9;
+    identity->own.members_index = 5;
+    identity->configuration.count = 1;
+    identity->configuration.members[0] = (struct member){.id = rig->n2.member_id, .name = "n2"};
+    snprintf(identity->configuration.members[0].peer, MEMBER_ADDRESS_MAX + 1, "%s:%u", host, rig->port);
+    ACTOR_SEND(rig->peer, identity);
+    struct peer_target *target = MSG_NEW(struct peer_target, PEER_TARGET, NULL);
+    snprintf(target->name, sizeof(target->name), "n2");
+    snprintf(target->address, sizeof(target->address), "%s:%u", host, rig->port);
+    ACTOR_SEND(rig->peer, target);
+}
+
+/* Nothing answers at the member's address. A caller with its id announces the address that it calls from, and listens
+ * there. The member had that address in an older list. */
+static void a_caller_from_elsewhere_is_not_dialled(void)
+{
+    struct rig rig;
+    set_up_to(&rig, "127.0.0.9", NULL, 100);
+    make_member(&rig, "127.0.0.9");
+    snprintf(rig.n2.peer, sizeof(rig.n2.peer), "127.0.0.1:%u", rig.port);
+    memcpy(rig.n2.stored_peer, rig.n2.peer, sizeof(rig.n2.stored_peer));
+    rig.n2.members_index = 4;
+    struct raw_peer in = connect_in(&rig, &rig.n2);
+    actor_start(rig.peer);
+    log_catch_wait(&rig.log, "must wait until 'n1' reaches it at its peer address 127.0.0.9:", 1);
+    CU_ASSERT_EQUAL(poll(&(struct pollfd){.fd = rig.listening, .events = POLLIN}, 1, 0), 0);
+    raw_close(&in);
+    tear_down(&rig);
+}
+
+/* A caller with a new id is dialled where it says, but that address gives nobody the member's id. */
+static void a_newcomer_is_dialled_at_its_own_address(void)
+{
+    for (int is_clone = 0; is_clone < 2; is_clone++) {
         struct rig rig;
-        struct name_server server;
-        name_server_start(&server);
-        server.mood = stale ? ANSWERS_V4 : NO_SUCH_NAME;
-        server.last_byte = 9; /* no process listens there */
-        set_up_to(&rig, "n2.cluster.example", server.text, ELECTION_MS);
-        struct raw_peer in = connect_in(&rig, &rig.n2); /* waits in the inbox: there before the dial */
+        set_up_to(&rig, "127.0.0.9", NULL, ELECTION_MS);
+        make_member(&rig, "127.0.0.9");
+        struct peer_hello newcomer = rig.n2;
+        newcomer.member_id = 77;
+        newcomer.empty = true;
+        snprintf(newcomer.peer, sizeof(newcomer.peer), "127.0.0.1:%u", rig.port);
+        struct raw_peer in = connect_in(&rig, &newcomer);
         actor_start(rig.peer);
-        struct raw_peer raw = serve_names_until_dialled(&server, rig.listening);
+        struct raw_peer raw = take_dial(&rig);
+        welcome(&raw, is_clone ? &rig.n2 : &newcomer);
+        if (is_clone) {
+            log_catch_wait(&rig.log, "which is not its peer address", 1);
+        } else {
+            CU_ASSERT_EQUAL(take_up(&rig).member_id, 77);
+        }
         raw_close(&raw);
         raw_close(&in);
         tear_down(&rig);
-        name_server_end(&server);
     }
 }
 
-/* An address that does not answer: a listening socket whose queue is full. */
-static int mute_door(const char *host, uint16_t port, int waiting[4])
-{
-    struct socket_address at = raw_address(host, port);
-    int fd = raw_listen(host, port);
-    CU_ASSERT_EQUAL_FATAL(listen(fd, 0), 0);
-    for (size_t i = 0; i < 4; i++) {
-        CU_ASSERT_EQUAL_FATAL(socket_connect_start(&at, &waiting[i]), OK);
-    }
-    return fd;
-}
-
-/* The peer has moved, and dials from its new address. Its name still has the old address,
- * which does not answer. The new one is dialled next. */
-static void who_has_moved_is_called_back(void)
+/* A join address may have led to a clone, before this node knew the members. */
+static void a_connection_ends_if_the_member_turns_out_to_be_elsewhere(void)
 {
     struct rig rig;
-    struct name_server server;
-    int waiting[4];
-    name_server_start(&server);
-    server.mood = ANSWERS_V4;
-    server.last_byte = 2;
-    set_up_to(&rig, "n2.cluster.example", server.text, 3000);
-    rig.n2.cluster_id = 9;
-    int mute = mute_door("127.0.0.2", rig.port, waiting);
-    struct raw_peer in = connect_in(&rig, &rig.n2);
+    set_up_to(&rig, "127.0.0.1", NULL, ELECTION_MS);
     actor_start(rig.peer);
-    struct raw_peer raw = serve_names_until_dialled(&server, rig.listening);
-    welcome(&raw, &rig.n2);
-    (void)take_up(&rig);
+    struct raw_peer raw = connect_out(&rig);
+    make_member(&rig, "127.0.0.9");
+    take_down(&rig, 22);
+    raw_expect_end(&raw);
     raw_close(&raw);
-    raw_close(&in);
-    for (size_t i = 0; i < 4; i++) {
-        close(waiting[i]);
-    }
-    close(mute);
     tear_down(&rig);
-    name_server_end(&server);
 }
 
 /* Connected, silent, and the name has moved away: what the name stands for now is dialled. */
@@ -1146,8 +1160,9 @@ static void stop_in_every_state(void)
 SUITE("peer actor", TEST(dial_greet_send), TEST(unconnected_messages_are_dropped), TEST(failed_attempts_are_repeated),
       TEST(answers_that_are_none), TEST(refused_connection_is_repeated), TEST(mute_acceptor_is_given_up),
       TEST(slow_handshake_gets_more_time), TEST(new_start_ends_a_long_handshake), TEST(pauses_grow),
-      TEST(name_is_resolved_at_every_dial), TEST(last_good_address_when_names_fail), TEST(address_the_peer_dials_from),
-      TEST(who_has_moved_is_called_back), TEST(silent_connection_follows_the_name),
+      TEST(name_is_resolved_at_every_dial), TEST(last_good_address_when_names_fail),
+      TEST(a_caller_from_elsewhere_is_not_dialled), TEST(a_newcomer_is_dialled_at_its_own_address),
+      TEST(a_connection_ends_if_the_member_turns_out_to_be_elsewhere), TEST(silent_connection_follows_the_name),
       TEST(seeds_without_names_are_dialled), TEST(unknown_name_is_told), TEST(addresses_are_tried_in_turn),
       TEST(being_refused_is_told_once_per_reason), TEST(refused_behind_the_welcome),
       TEST(being_refused_as_removed_is_told_to_raft), TEST(answerers_that_do_not_fit), TEST(messages_from_the_peer),

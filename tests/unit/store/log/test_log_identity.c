@@ -272,6 +272,7 @@ static void starts_of_others_are_kept(void)
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
         starts.items[i] = (struct member_start){.member_id = 100 + i, .boot_number = i, .boot_id = 7 * i};
     }
+    starts.outdated = (struct outdated_addresses){.list_digest = 5, .entries = 6};
     CU_ASSERT_EQUAL(log_db_set_member_starts(db, &starts), OK);
     log_db_close(&db);
     struct member_starts again = {0};
