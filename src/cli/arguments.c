@@ -74,6 +74,8 @@ bool cli_take_endpoints(const char *value, void *values, char *problem)
     struct cli_arguments *a = values;
     /* the parser passes the default first, so a second call has a given value */
     a->endpoints_given = a->endpoint_count > 0;
+    const char *inherited = getenv("HOLDFASTCTL_ENDPOINTS");
+    a->endpoints_inherited = inherited != NULL && value == inherited;
     a->endpoint_count = 0;
     while (*value != '\0') {
         value += strspn(value, ENDPOINT_BLANKS);
@@ -116,6 +118,11 @@ bool cli_take_ttl(const char *value, void *values, char *problem)
     return true;
 }
 
+bool cli_is_typed(const char *value, const char *variable)
+{
+    return value != NULL && value != getenv(variable);
+}
+
 int cli_arguments_parse(int argc, char **argv, struct cli_arguments *out)
 {
     struct usage_line line;
@@ -127,6 +134,9 @@ int cli_arguments_parse(int argc, char **argv, struct cli_arguments *out)
     if (!out->has_ttl) {
         out->ttl_s = TTL_DEFAULT_S;
     }
+    out->cluster_typed = (out->endpoints_given && !out->endpoints_inherited) ||
+                         cli_is_typed(out->user_config, "HOLDFASTCTL_CONFIG") ||
+                         cli_is_typed(out->node_config, "HOLDFASTCTL_NODE_CONFIG");
     out->usage = line.command;
     out->word_count = line.word_count;
     memcpy(out->words, line.words, sizeof(out->words));
@@ -176,8 +186,8 @@ static const char *after_colon(const char *text)
 void cli_arguments_take_passwords(struct cli_arguments *a)
 {
     /* As in etcdctl, a colon belongs to the name if the password has an option of its own. */
-    a->user_is_name = (a->password_option != NULL && a->password_option != getenv("HOLDFASTCTL_PASSWORD")) ||
-                      (a->password_file != NULL && a->password_file != getenv("HOLDFASTCTL_PASSWORD_FILE"));
+    a->user_is_name = cli_is_typed(a->password_option, "HOLDFASTCTL_PASSWORD") ||
+                      cli_is_typed(a->password_file, "HOLDFASTCTL_PASSWORD_FILE");
     bool repeats = after_colon(a->user) != NULL && a->password_option != NULL &&
                    strcmp(after_colon(a->user), a->password_option) == 0;
     a->user_is_name = a->user_is_name && !repeats && a->user != getenv("HOLDFASTCTL_USER");
@@ -186,7 +196,7 @@ void cli_arguments_take_passwords(struct cli_arguments *a)
     take_password(a->password_option, a->password_option, "HOLDFASTCTL_PASSWORD", &a->password);
     /* A password or a password file on the command line takes precedence over the environment. */
     const char *inherited = in_user != NULL ? in_user : a->password_option;
-    bool file_given = a->password_file != NULL && a->password_file != getenv("HOLDFASTCTL_PASSWORD_FILE");
+    bool file_given = cli_is_typed(a->password_file, "HOLDFASTCTL_PASSWORD_FILE");
     if (a->password == NULL && inherited != NULL && !file_given) {
         a->password = mem_strdup(inherited);
     }

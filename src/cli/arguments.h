@@ -20,6 +20,12 @@ enum endpoint_scheme { SCHEME_NONE, SCHEME_HTTP, SCHEME_HTTPS };
 
 struct credentials;
 
+/* The one cluster that a command may change. All copies of its arguments share it. */
+struct cli_pin {
+    uint64_t cluster_id;                   /* 0: no endpoint has told it yet */
+    char endpoint[MEMBER_ADDRESS_MAX + 1]; /* that has told it */
+};
+
 /* A copy borrows all that the original owns. In all fields, NULL or 0 means that the option is not given and has no
  * default. */
 struct cli_arguments {
@@ -35,8 +41,11 @@ struct cli_arguments {
     size_t endpoint_count;
     char endpoints[ENDPOINTS_MAX][MEMBER_ADDRESS_MAX + 1];
     enum endpoint_scheme schemes[ENDPOINTS_MAX];
-    bool endpoints_given; /* by an option or a variable; else the configuration of a node may name one */
+    bool endpoints_given;     /* by an option or a variable; else the configuration of a node may name one */
+    bool endpoints_inherited; /* from HOLDFASTCTL_ENDPOINTS */
+    bool cluster_typed;       /* the command line has --endpoints, --config or --node-config */
     uint32_t timeout_ms;
+    struct cli_pin *pin;             /* from intent_check; NULL: the command may talk to any cluster */
     struct credentials *credentials; /* for all connections to this cluster; NULL before credentials_load */
 
     /* What credentials_load reads. */
@@ -67,6 +76,8 @@ struct cli_arguments {
 int cli_arguments_parse(int argc, char **argv, struct cli_arguments *out);
 /* Free the options of the sets, and the passwords. */
 void cli_arguments_free(struct cli_arguments *a);
+/* Whether the value of an option is from the command line, and not from this variable. */
+bool cli_is_typed(const char *value, const char *variable);
 /* For CLI_OPTIONS in options.h. */
 const void *cli_arguments_of_set(const struct cli_arguments *a, const struct usage_set *set);
 /* Move passwords out of the command line, into `password` and `new_password`. */

@@ -152,6 +152,7 @@ static const struct usage_command commands[] = {
      .name = "get",
      .arguments = "KEY [RANGE_END]",
      .run = command_get,
+     .effect = USAGE_READS,
      .daily = true,
      .text = "Read a key or a range of keys",
      .options = {"prefix", "from-key", "rev", "at", "limit", "order", "sort-by", "keys-only", "count-only",
@@ -168,9 +169,12 @@ static const struct usage_command commands[] = {
      .name = "del",
      .arguments = "KEY [RANGE_END]",
      .run = command_del,
+     .effect = USAGE_DESTROYS,
      .daily = true,
      .text = "Delete a key or a range of keys and print the count",
      .options = {"prefix", "from-key", "prev-kv"},
+     .details =
+         "--prefix rejects an empty KEY, which is often an unset variable. To delete all keys, use '' --from-key.",
      .example = "holdfastctl del config/ --prefix --prev-kv"},
     {.group = KEYS,
      .name = "add",
@@ -187,6 +191,7 @@ static const struct usage_command commands[] = {
      .name = "du",
      .arguments = "[PREFIX]",
      .run = command_du,
+     .effect = USAGE_READS,
      .text = "Show key count, live size and history size by prefix",
      .options = {"limit=Show the N largest prefixes and keys (default 50)", "separator"},
      .details = "Sizes count the keys and values in one replica. History consists of old versions and tombstones, "
@@ -216,6 +221,7 @@ static const struct usage_command commands[] = {
      .name = "watch",
      .arguments = "KEY [RANGE_END] [-- COMMAND...]",
      .run = command_watch,
+     .effect = USAGE_READS,
      .daily = true,
      .text = "Stream changes, or run COMMAND for each one",
      .options = {"prefix", "from-key", "rev=Replay history from this revision, then stream new changes", "from-now",
@@ -235,24 +241,27 @@ static const struct usage_command commands[] = {
      .options = {"prune=Delete files in DIRECTORY that have no matching key"},
      .details = "All keys are read at the same revision. Keys with a lease or TTL are skipped. An empty PREFIX ('') "
                 "selects all keys.\n\n"
-                "DIRECTORY must be new, empty, or a previous export. Each file's path is its key without PREFIX, "
-                "with unsafe bytes encoded as %XX. Dotfiles are left untouched.",
+                "DIRECTORY must be new, empty, or a previous export of PREFIX. Each file's path is its key without "
+                "PREFIX, with unsafe bytes encoded as %XX. Dotfiles are left untouched.",
      .example = "holdfastctl export config/ >config.jsonl\n"
                 "holdfastctl export config/ config --prune"},
     {.group = KEYS,
      .name = "import",
      .arguments = "PREFIX FILE",
      .run = command_import,
+     .effect = USAGE_DESTROYS,
      .text = "Import keys from a file or directory, writing only those that differ",
      .options = {"plan=Dry run: show what would change", "prune", "seen-rev"},
-     .details = "FILE is a file or directory written by export, the output of etcdctl get -w json or consul kv "
-                "export, or - for standard input. All keys must begin with PREFIX. Nothing is written if the input "
-                "is invalid.\n\n"
-                "An import of up to 128 changes and 512 KiB is a single transaction, which fails if a client "
-                "modifies one of its keys concurrently. A larger import skips only the conflicting key. Either way, "
-                "the exit code is 1.\n\n"
-                "--prune requires a PREFIX that ends in a separator such as /, and rejects a truncated export. It "
-                "never deletes keys with a lease or TTL.",
+     .details =
+         "FILE is a file or directory written by export, the output of etcdctl get -w json or consul kv "
+         "export, or - for standard input. All keys must begin with PREFIX. Nothing is written if the input "
+         "is invalid.\n\n"
+         "An import of up to 128 changes and 512 KiB is a single transaction, which fails if a client "
+         "modifies one of its keys concurrently. A larger import skips only the conflicting key. Either way, "
+         "the exit code is 1.\n\n"
+         "--prune requires a PREFIX that ends in a separator such as /, and proof that FILE lacks no key: it must "
+         "be a whole export of PREFIX, or end with the line {\"complete\":\"PREFIX\"}. It never deletes keys "
+         "with a lease or TTL.",
      .example = "holdfastctl import config/ config.jsonl --plan\n"
                 "holdfastctl import config/ config --prune"},
 
@@ -275,6 +284,7 @@ static const struct usage_command commands[] = {
      .name = "lease timetolive",
      .arguments = "ID",
      .run = command_lease_time_to_live,
+     .effect = USAGE_READS,
      .text = "Show the remaining TTL of a lease",
      .options = {"keys"},
      .example = "holdfastctl lease timetolive 694d7b0a --keys"},
@@ -282,12 +292,14 @@ static const struct usage_command commands[] = {
      .name = "lease revoke",
      .arguments = "ID",
      .run = command_lease_revoke,
+     .effect = USAGE_DESTROYS,
      .text = "Revoke a lease and delete its keys",
      .example = "holdfastctl lease revoke 694d7b0a"},
     {.group = HOLDS,
      .name = "lease list",
      .arguments = "",
      .run = command_lease_list,
+     .effect = USAGE_READS,
      .text = "List all lease IDs",
      .example = "holdfastctl lease list"},
     {.group = HOLDS,
@@ -316,6 +328,7 @@ static const struct usage_command commands[] = {
      .name = "status",
      .arguments = "",
      .run = command_status,
+     .effect = USAGE_READS,
      .daily = true,
      .text = "Show each member's role, term, lag, revision, size, version",
      .details = "Members are queried in parallel; those that take over a second to respond are listed last. LAG is "
@@ -326,6 +339,7 @@ static const struct usage_command commands[] = {
      .name = "top",
      .arguments = "",
      .run = command_top,
+     .effect = USAGE_READS,
      .daily = true,
      .text = "Show the busiest users, addresses, prefixes and keys",
      .options = {"last", "limit=Show the top N in each category (default 5)",
@@ -338,6 +352,7 @@ static const struct usage_command commands[] = {
      .name = "clients",
      .arguments = "[close] [NODE/ID]",
      .run = command_clients,
+     .effect = USAGE_READS,
      .text = "List client connections on all nodes, or close one",
      .options = {"limit=Show the N connections with the most traffic on each node"},
      .details = "Most clients reconnect immediately. Requires the root role.",
@@ -347,6 +362,7 @@ static const struct usage_command commands[] = {
      .name = "member list",
      .arguments = "",
      .run = command_member_list,
+     .effect = USAGE_READS,
      .daily = true,
      .text = "List the members and their addresses",
      .example = "holdfastctl member list -o table"},
@@ -379,6 +395,7 @@ static const struct usage_command commands[] = {
      .name = "member remove",
      .arguments = "MEMBER",
      .run = command_member_remove,
+     .effect = USAGE_DESTROYS,
      .text = "Remove a member immediately, or withdraw one that was added but never started",
      .details = MEMBER_IS " The member cannot rejoin with its old data directory. For a running member, prefer "
                           "cluster leave, which drains it first.",
@@ -387,6 +404,7 @@ static const struct usage_command commands[] = {
      .name = "cluster status",
      .arguments = "",
      .run = command_cluster_status,
+     .effect = USAGE_READS,
      .daily = true,
      .text = "Show voters, the target voter count and autopilot activity",
      .details = "A partitioned cluster also shows one row per Raft group, as seen by the responding node.",
@@ -401,6 +419,7 @@ static const struct usage_command commands[] = {
      .name = "cluster replace",
      .arguments = "NAME",
      .run = command_cluster_replace,
+     .effect = USAGE_DESTROYS,
      .text = "Remove a member permanently and promote a standby in its place",
      .details = "The member cannot rejoin with its old data directory.",
      .example = "holdfastctl cluster replace n2"},
@@ -429,6 +448,7 @@ static const struct usage_command commands[] = {
      .name = "cluster leave",
      .arguments = "[NAME]",
      .run = command_cluster_leave,
+     .effect = USAGE_DESTROYS,
      .text = "Decommission a member: drain it, wait for its votes and replicas to move, and remove it",
      .options = {"wait=Stop waiting after this time; the member stays drained"},
      .details = "NAME defaults to the local node. Run this before retiring a machine permanently, not before a "
@@ -445,6 +465,7 @@ static const struct usage_command commands[] = {
      .name = "cluster plan",
      .arguments = "",
      .run = command_cluster_plan,
+     .effect = USAGE_READS,
      .text = "Show upcoming replica moves, or the steps needed to match a configuration file",
      .options = {"file=Node configuration file that declares the members and partitions"},
      .example = "holdfastctl cluster plan\n"
@@ -453,6 +474,7 @@ static const struct usage_command commands[] = {
      .name = "cluster apply",
      .arguments = "--file=FILE",
      .run = command_cluster_apply,
+     .effect = USAGE_DESTROYS,
      .text = "Change the cluster to match FILE, printing each step",
      .options = {"file=Node configuration file that declares the members and partitions"},
      .details = "Ctrl-C stops between steps. Run the command again to resume.",
@@ -473,6 +495,7 @@ static const struct usage_command commands[] = {
      .name = "partition list",
      .arguments = "",
      .run = command_partition_list,
+     .effect = USAGE_READS,
      .text = "List the partitions (shards) with their key ranges, Raft groups and leaders",
      .details = "The leader is shown as \"?\" if the responding node cannot reach any replica of the group. Changes "
                 "in progress are listed below the table.",
@@ -481,6 +504,7 @@ static const struct usage_command commands[] = {
      .name = "partition leaders",
      .arguments = "",
      .run = command_partition_leaders,
+     .effect = USAGE_READS,
      .text = "Show which partitions each member leads",
      .details = "The exit code is 1 if a partition has no leader.",
      .example = "holdfastctl partition leaders"},
@@ -488,6 +512,7 @@ static const struct usage_command commands[] = {
      .name = "partition plan",
      .arguments = "--file=FILE",
      .run = command_partition_plan,
+     .effect = USAGE_READS,
      .text = "Show the steps needed to match the partitions declared in FILE",
      .options = {"file=Node configuration file that declares the partitions", "offline"},
      .example = "holdfastctl partition plan -f plan.conf\n"
@@ -496,6 +521,7 @@ static const struct usage_command commands[] = {
      .name = "partition apply",
      .arguments = "--file=FILE",
      .run = command_partition_apply,
+     .effect = USAGE_DESTROYS,
      .text = "Split, merge and move partitions to match FILE",
      .options = {"file=Node configuration file that declares the partitions", "wait=Stop waiting after this time"},
      .details = "If the command is interrupted, the cluster finishes the current step. Run it again to resume.",
@@ -540,6 +566,8 @@ static const struct usage_command commands[] = {
      .offline = true,
      .text = "Offline: turn a surviving node into a new cluster after permanent quorum loss",
      .options = {"plan", "force", "file=This node's configuration file (default: " CLI_CONFIG_DEFAULT ")"},
+     .details = "The command refuses to recover while another member still runs. The revision jumps ahead and earlier "
+                "ones are compacted, so that watchers and caches resync.",
      .example = "holdfastctl recover --plan\n"
                 "holdfastctl recover --force -f /etc/holdfast/holdfast.conf"},
 
@@ -557,6 +585,7 @@ static const struct usage_command commands[] = {
      .name = "snapshot export",
      .arguments = "",
      .run = command_snapshot_export,
+     .effect = USAGE_READS,
      .text = "With --etcd FILE: write a snapshot that etcd can restore",
      .options = {"etcd", "from", "force=Accept an etcd database even if its WAL may contain newer writes"},
      .details = "The snapshot contains keys, history, leases, users and roles; backups of partitioned clusters have "
@@ -586,6 +615,7 @@ static const struct usage_command commands[] = {
      .name = "snapshot restore",
      .arguments = "FILE [PREFIX]",
      .run = command_snapshot_restore,
+     .effect = USAGE_DESTROYS,
      .text = "Offline: create a cluster from a snapshot; with --prefix PREFIX: restore keys into the running cluster",
      .options = {"plan=Dry run: verify FILE and show what would change",
                  "file=Configuration file of the node to restore to", "bump-revision",
@@ -596,15 +626,17 @@ static const struct usage_command commands[] = {
                 "database.\n\n"
                 "Without --prefix, the data directory set in the configuration (" CLI_CONFIG_DEFAULT ", or --file) "
                 "must be empty. The node becomes the only member of a new cluster. Start the other nodes with empty "
-                "data directories; they join and replicate the data.\n\n"
+                "data directories; they join and replicate the data. The revision jumps ahead and earlier ones are "
+                "compacted, except for a file of etcd or kine.\n\n"
                 "With --prefix, keys that clients modify during the restore are skipped.",
-     .example = "holdfastctl snapshot restore backup.db -f /etc/holdfast/holdfast.conf --bump-revision 100000000000\n"
+     .example = "holdfastctl snapshot restore backup.db -f /etc/holdfast/holdfast.conf\n"
                 "holdfastctl snapshot restore backup.db --prefix config/ --plan\n"
                 "holdfastctl snapshot restore backup.db --prefix config/"},
     {.group = STORE,
      .name = "undo",
      .arguments = "PREFIX",
      .run = command_undo,
+     .effect = USAGE_DESTROYS,
      .text = "Roll back the keys under PREFIX to an earlier time or revision",
      .options = {"at", "rev", "plan=Dry run: show what would change", "seen-rev",
                  ("ttl=TTL for expired or revoked leases that are recreated (default 10s), unless the keys come from "
@@ -613,7 +645,10 @@ static const struct usage_command commands[] = {
                  "identity-file", "s3-credentials-file", "s3-ca-file"},
      .details = "The rollback uses ordinary puts and deletes. Old values come from the cluster's history, or from "
                 "the backup archive if the history has been compacted. An empty PREFIX ('') selects all keys.\n\n"
-                "Keys that clients modify during the rollback are skipped and listed, and the exit code is 1.",
+                "Times are recorded once a second, so with --at, undo lists the writes that may have come before that "
+                "time. The plan also lists the largest deletes nearby. Use their revisions with --rev to be exact.\n\n"
+                "Keys of live leases and of locks are left alone. Keys that clients modify during the rollback are "
+                "skipped and listed, and the exit code is 1.",
      .example = "holdfastctl undo config/ --at 14:05 --plan\n"
                 "holdfastctl undo config/ --at '10 minutes ago'\n"
                 "holdfastctl undo config/ --rev 17"},
@@ -667,6 +702,7 @@ static const struct usage_command commands[] = {
      .name = "compact",
      .arguments = "REVISION",
      .run = command_compact,
+     .effect = USAGE_DESTROYS,
      .text = "Discard the history before REVISION",
      .options = {"physical"},
      .example = "holdfastctl compact 100 --physical"},
@@ -674,6 +710,7 @@ static const struct usage_command commands[] = {
      .name = "hash",
      .arguments = "",
      .run = command_hash,
+     .effect = USAGE_READS,
      .text = "Compare all members' data at one revision",
      .options = {"rev=Compare at this revision instead of the latest one common to all members"},
      .details = "The exit code is 1 if the members differ.",
@@ -694,6 +731,7 @@ static const struct usage_command commands[] = {
      .name = "doctor",
      .arguments = "",
      .run = command_doctor,
+     .effect = USAGE_READS,
      .daily = true,
      .text = "Diagnose cluster problems and risks, and suggest fixes",
      .details = "Exit codes follow the monitoring plugin convention: 0 healthy, 1 warning, 2 critical, 3 unknown.",
@@ -702,6 +740,7 @@ static const struct usage_command commands[] = {
      .name = "check",
      .arguments = "",
      .run = command_check,
+     .effect = USAGE_READS,
      .text = "Scrub all members' files for corruption now, and compare their keys",
      .options = {"file=Offline: check the data directory of the stopped node that uses this configuration file",
                  "replace"},
@@ -750,6 +789,7 @@ static const struct usage_command commands[] = {
      .name = "config show",
      .arguments = "",
      .run = command_config_show,
+     .effect = USAGE_READS,
      .text = "Show a running node's effective configuration",
      .details = "Queries the first endpoint that responds. A comment at the top lists reloaded settings that still "
                 "require a restart.",
@@ -814,12 +854,14 @@ static const struct usage_command commands[] = {
      .name = "auth disable",
      .arguments = "",
      .run = command_auth_disable,
+     .effect = USAGE_DESTROYS,
      .text = "Disable authentication, keeping users and roles",
      .example = "holdfastctl auth disable --user root"},
     {.group = USERS,
      .name = "auth status",
      .arguments = "",
      .run = command_auth_status,
+     .effect = USAGE_READS,
      .text = "Show whether authentication is enabled",
      .example = "holdfastctl auth status"},
     {.group = USERS,
@@ -843,6 +885,7 @@ static const struct usage_command commands[] = {
      .name = "user get",
      .arguments = "NAME",
      .run = command_user_get,
+     .effect = USAGE_READS,
      .text = "Show a user's roles",
      .options = {"detail"},
      .example = "holdfastctl user get alice --detail"},
@@ -850,6 +893,7 @@ static const struct usage_command commands[] = {
      .name = "user list",
      .arguments = "",
      .run = command_user_list,
+     .effect = USAGE_READS,
      .text = "List all users",
      .example = "holdfastctl user list"},
     {.group = USERS,
@@ -868,6 +912,7 @@ static const struct usage_command commands[] = {
      .name = "user delete",
      .arguments = "NAME",
      .run = command_user_delete,
+     .effect = USAGE_DESTROYS,
      .text = "Delete a user",
      .example = "holdfastctl user delete alice"},
     {.group = USERS,
@@ -880,12 +925,14 @@ static const struct usage_command commands[] = {
      .name = "role get",
      .arguments = "ROLE",
      .run = command_role_get,
+     .effect = USAGE_READS,
      .text = "Show a role's permissions",
      .example = "holdfastctl role get editor"},
     {.group = USERS,
      .name = "role list",
      .arguments = "",
      .run = command_role_list,
+     .effect = USAGE_READS,
      .text = "List all roles",
      .example = "holdfastctl role list"},
     {.group = USERS,
@@ -906,6 +953,7 @@ static const struct usage_command commands[] = {
      .name = "role delete",
      .arguments = "ROLE",
      .run = command_role_delete,
+     .effect = USAGE_DESTROYS,
      .text = "Delete a role and revoke it from all users",
      .example = "holdfastctl role delete editor"},
 
@@ -1074,7 +1122,10 @@ const struct usage_program cli_program = {
         "With -o json, each response or event is one line of JSON. Keys and values that are not valid UTF-8 appear "
         "as key_base64 and value_base64.\n\n"
         "etcdctl's commands and options are accepted where they mean the same; otherwise the error names the "
-        "equivalent. ETCDCTL_* variables are ignored, with a warning for those that select a cluster or identity.",
+        "equivalent. ETCDCTL_* variables are not used, and cause a warning if they select a cluster or identity.\n\n"
+        "A command that changes anything is rejected if it is unclear which cluster you mean: ETCDCTL_ENDPOINTS "
+        "selects other endpoints and the command line does not choose, the endpoints belong to different clusters, or "
+        "--file is the configuration of another cluster.",
     .commands = commands,
     .command_count = ARRAY_COUNT(commands),
     .options = options,

@@ -7,14 +7,20 @@
  * connection/session.h first, and then keys/kv_commands.c as an example of a command.
  */
 #include "cli/connection/credentials.h"
+#include "cli/connection/intent.h"
 
 static int run(struct cli_arguments *arguments)
 {
+    struct cli_pin pin = {0};
     cli_arguments_take_passwords(arguments);
     int code = arguments->usage->offline ? CLI_OK : credentials_load(arguments);
     if (code == CLI_OK) {
+        code = intent_check(arguments, &pin);
+    }
+    if (code == CLI_OK) {
         code = arguments->usage->run(arguments);
     }
+    arguments->pin = NULL;
     credentials_free(&arguments->credentials);
     return code;
 }

@@ -73,7 +73,9 @@ static bool stored_value_differs(const struct config_key *key, const struct conf
         return !after->unlisted && (adds_member(before, after, true) || adds_member(after, before, true));
     }
     bool is_removal = !config_is_list(key->group) && key->offset == offsetof(struct config, remove_after_s);
-    return differs(key, before, after) || (is_removal && before->remove_after_given != after->remove_after_given);
+    bool is_heal = !config_is_list(key->group) && key->offset == offsetof(struct config, heal_after_s);
+    return differs(key, before, after) || (is_removal && before->remove_after_given != after->remove_after_given) ||
+           (is_heal && before->heal_after_given != after->heal_after_given);
 }
 
 bool config_stored_changes(const struct config *before, const struct config *after, char out[CONFIG_STORED_KEYS_SIZE])

@@ -74,6 +74,13 @@ struct usage_set {
     size_t values_size; /* of the struct */
 };
 
+/* What a command does to a cluster. The default is a change, so a new command gets the checks for one. */
+enum usage_effect {
+    USAGE_CHANGES,  /* also: it saves the cluster's data, which may replace an earlier copy */
+    USAGE_READS,    /* it changes neither data nor membership */
+    USAGE_DESTROYS, /* it may remove much data, a member, a user or a role */
+};
+
 struct usage_command {
     const char *group;     /* heading in --help; rows of one group follow each other */
     const char *name;      /* one or two words: "lease grant" */
@@ -86,6 +93,7 @@ struct usage_command {
      * environment variables for it, and main.c loads no credentials.
      */
     bool offline;
+    enum usage_effect effect; /* unless it is offline */
     /* Names of its own options. "rev=TEXT" replaces the option's text for this command. */
     const char *options[24];
     const char *details; /* paragraphs with empty lines between them, or NULL */

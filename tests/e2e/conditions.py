@@ -533,7 +533,7 @@ class Conditions(Examined):
         restart(n2)  # a key of the machine is no difference, and neither is a default that is spelled out
 
     def test_keys_that_the_cluster_stores(self) -> None:
-        _, n2, _ = self.begin()
+        n1, n2, n3 = self.begin()
         extra = "membership = { remove_after_s = 0; heal_after_s = 90; };"
         reload(n2, extra)
         n2.wait_log('keys="membership.heal_after_s, membership.remove_after_s"')
@@ -543,6 +543,8 @@ class Conditions(Examined):
         n2.wait_healthy()
         self.see("file_not_applied", text, n2, "NOTE")
         self.ctl("cluster", "apply", "-f", n2.config_path)
+        for node in n1, n3:  # an omitted key is no difference
+            reload(node, "membership = { heal_after_s = 60; };")
         self.see("file_not_applied", "n1 differs .* the file has 60, and the cluster has 90. This also affects n3.$", severity="NOTE")
         for node in self.cluster:
             reload(node, extra)

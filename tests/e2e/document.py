@@ -18,6 +18,7 @@ VARYING_TEXT = {
     r"(revision +|--rev |--seen-rev |jumps to |entry |term |files )\d+": r"\1N",
     r"[\d.]+ (KiB|MiB|days)\b": r"N \1",
     r"(?m)^holdfastctl: .* (so far|N MiB).*\n": "",  # progress reports on a slow machine
+    r"(?m)^uncertain .*\n": "",  # `undo --at` names the writes that happen to be within a second of its time
     # `recover --plan`: a leader may append an entry just after it has lost its followers.
     r", including \d+ entr\w+ that may never have been acknowledged": "",
 }

@@ -12,7 +12,7 @@ import threading
 import unittest
 
 import cluster as e2e
-from ctl import Proxy, Running
+from ctl import Fake, Proxy, Running
 
 OK, REFUSED, NOT_FOUND, UNKNOWN, UNREACHABLE, USAGE = 0, 1, 2, 3, 4, 64
 
@@ -255,11 +255,25 @@ class Ctl(e2e.ClusterTest):
 
     def test_silent_endpoint(self):
         """A write that was sent and not answered is not sent again elsewhere; a read is."""
+        def swallow(_requests, context):
+            yield from ()
+            ended = threading.Event()
+            context.add_callback(ended.set)
+            if cuts:
+                proxy.drop()
+            ended.wait(e2e.LIMIT_S)
+
         live = self.cluster["n1"].client_address
+        fake = Fake({"/etcdserverpb.KV/Put": swallow})
+        self.addCleanup(fake.close)
+        proxy = Proxy(fake.address)
+        self.addCleanup(proxy.close)
         for cuts in (False, True):
             silent = Silent(greets=True, cuts=cuts)
             self.addCleanup(silent.close)
-            got, out, err = ctl(f"{silent.address},{live}", "--timeout", "1s", "put", f"silent/{cuts}", "x")
+            # This server does not even tell its cluster, so it never gets the write.
+            self.assertEqual(ctl(f"{silent.address},{live}", "--timeout", "1s", "put", "unsent", "x")[0], OK)
+            got, out, err = ctl(f"{proxy.address},{live}", "--timeout", "1s", "put", f"silent/{cuts}", "x")
             self.assertEqual((got, out), (UNKNOWN, ""), err)
             self.assertIn("may have happened", err)
             got, out, _ = ctl(f"{silent.address},{live}", "--timeout", "1s", "get", "silent/", "--prefix", "--count-only")

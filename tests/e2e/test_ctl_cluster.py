@@ -118,7 +118,7 @@ class CtlCluster(unittest.TestCase):
         self.join("n5")
         code, out, err = self.ctl("cluster", "apply", "-f", self.file)
         self.assertEqual(code, 0, out + err)
-        self.assertIn("done: 5 vote", out)
+        self.assertIn("done: 5 voters", out)
         self.assertEqual(list(self.roles().values()), ["voter"] * 5)
         self.assertIn("nothing to do", self.plan(["n1", "n2", "n3", "n4", "n5"], 5))
         self.cluster["n5"].wait_healthy()
@@ -141,6 +141,56 @@ class CtlCluster(unittest.TestCase):
         self.assertEqual(code, 0, out + err)
         self.assertEqual(self.roles(), {"n1": "voter", "n2": "voter", "n4": "voter"})
         self.cluster.check_logs()
+
+    def refused(self, text, *words):
+        def state():
+            return self.ctl("member", "list")[1], json.loads(self.ctl("-o", "json", "partition", "list")[1])["version"]
+        before = state()
+        code, out, err = self.ctl(*words)
+        self.assertEqual(code, 1, out + err)
+        self.assertIn(text, err)
+        self.assertEqual(state(), before)
+
+    def test_a_running_member_is_not_replaced(self):
+        self.refused("n2 is still running", "--timeout=2s", "cluster", "replace", "n2")
+
+    def test_the_file_of_a_node_that_joins_removes_nobody(self):
+        self.join("n4")
+        e2e.wait_until(lambda: self.roles().get("n4") == "standby", "n4 is a standby")
+        code, out, err = self.ctl("cluster", "apply", "-f", self.cluster["n4"].config_path)
+        self.assertEqual(code, 0, out + err)
+        self.assertEqual(list(self.roles()), ["n1", "n2", "n3", "n4"])
+
+    def test_the_file_of_another_cluster_changes_nothing(self):
+        for name, text in (("staging", "staging"), ("test", "another cluster of the same name")):
+            other = e2e.Cluster(3, name, extra='partitions = ({ name = "a"; to = "m"; }, { name = "b"; from = "m"; });')
+            self.addCleanup(other.close)
+            path = other["n2"].config_path
+            self.refused(text, "partition", "apply", "-f", path)
+            self.refused(text, "cluster", "apply", "-f", path)
+            self.refused(text, "--node-config", path, "cluster", "leave")
+
+    def test_a_file_without_a_policy_leaves_it_unchanged(self):
+        for path in (self.declare(["n1", "n2", "n3"], 3, heal_after_s=0), self.cluster["n1"].config_path):
+            code, out, err = self.ctl("cluster", "apply", "-f", path)
+            self.assertEqual(code, 0, out + err)
+        self.assertIn("nothing to do", self.plan(["n1", "n2", "n3"], 3, heal_after_s=0))
+
+    def test_a_truncated_file_removes_nobody(self):
+        with open(self.cluster["n1"].config_path, encoding="utf-8") as file:
+            text = file.read()
+        for size in range(0, len(text), 7):
+            with open(self.file, "w", encoding="utf-8") as file:
+                file.write(text[:size])
+            self.assertNotIn("remove", self.ctl("cluster", "plan", "-f", self.file)[1], text[:size])
+
+    def test_an_update_that_too_many_voters_would_miss_is_rejected(self):
+        """n3 would later form a quorum with the machine at the old address of n2."""
+        self.cluster["n3"].kill9()
+        for node in self.first[:2]:
+            node.wait_log("peer connection lost peer=n3")
+            node.wait_healthy()
+        self.refused("not enough started members", "member", "update", "n2", f"--peer-urls=http://127.0.0.1:{e2e.free_port()}")
 
     def test_replace(self):
         self.join("n4")

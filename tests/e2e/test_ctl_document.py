@@ -75,7 +75,7 @@ class Examples(unittest.TestCase):
         for example in examples("export and import"):
             self.finish(example)
         self.assertEqual((self.folder / "config" / "a").read_bytes(), b"first")
-        self.assertIn('{"key":"config/a","value":"first" \t }\n', (self.folder / "config.jsonl").read_text(encoding="utf-8"))
+        self.assertRegex((self.folder / "config.jsonl").read_text(encoding="utf-8"), '{"key":"config/a","value":"first"[ \t]+}\n')
 
     def test_a_prefix_in_git(self):
         export, plan, apply = (line for _, (line,) in document.shell_blocks(OPERATIONS, "Keeping a prefix in git"))

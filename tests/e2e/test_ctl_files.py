@@ -5,6 +5,7 @@ import functools
 import json
 import os
 import pathlib
+import re
 import signal
 import unittest
 
@@ -22,6 +23,9 @@ ODD_NAMES = [b"", b"..", b"../../outside", b"/absolute", b"a", b"a/", b"a//b", b
 
 def lines(pairs):
     return "".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in pairs.items())
+
+
+COMPLETE = '{"complete":"p/"}\n'
 
 
 def contents(folder):
@@ -50,7 +54,8 @@ class Base(unittest.TestCase):
         return out, err
 
     def load(self, pairs, *words, **more):
-        return json.loads(self.run_ctl("import", "p/", "-", "-o", "json", *words, text=lines(pairs), **more)[0])
+        return json.loads(self.run_ctl("import", "p/", "-", "-o", "json", *words, text=lines(pairs) + COMPLETE * ("--prune" in words),
+                                       **more)[0])
 
     def state(self, prefix="p/"):
         return {kv.key: kv.value for kv in self.client.prefix(prefix).kvs}
@@ -82,7 +87,9 @@ class Lines(Base):
     def test_export_has_only_keys_and_values(self):
         for key, value in ("p/b", "<ü>\n"), ("p/a", ""), (b"p/\xff", b"\xfe"), ("p0", "outside"):
             self.client.put(key, value)
-        expected = '{"key":"p/a","value":"" \t }\n{"key":"p/b","value":"<ü>\\n"}\n{"key_base64":"cC//","value_base64":"/g=="\t \t}\n'
+        checksum = " \t\t \t \t  \t\t\t\t\t\t\t"  # of the prefix; users keep exports, so it must not change
+        expected = ('{"key":"p/a","value":""' + checksum + '\t  \t \t }\n{"key":"p/b","value":"<ü>\\n"}\n'
+                    '{"key_base64":"cC//","value_base64":"/g=="\t \t}\n')
         for output in "simple", "json", "table":
             self.assertEqual(self.run_ctl("export", "p/", "-o", output), (expected, ""))
         self.assertEqual(self.run_ctl("export", "")[0].count("\n"), 4)
@@ -106,7 +113,7 @@ class Lines(Base):
         for text in first[:first.index("}") + 1], first, first + second, first + second.rstrip(), (first + second).replace("\n", "\r\n"):
             self.refused("input:1: the export that begins here is truncated", "import", "p/", "-", "--prune", input_text=text)
         self.assertRegex(self.run_ctl("import", "p/", "-", text=first)[1], "warning: .* is truncated")
-        for edited in last + second + first, first + last + lines({"p/d": "4"}), first.replace(" \t ", "") + second:
+        for edited in last + second + first, first + last + lines({"p/d": "4"}), first + second + COMPLETE:
             self.assertEqual(self.run_ctl("import", "p/", "-", "--prune", text=edited)[1], "")
         self.assertEqual(list(self.state()), [b"p/a", b"p/b"])
 
@@ -156,8 +163,8 @@ class Lines(Base):
         before = self.revision()
         wanted = {"p/same": "1", "p/new": "1", "p/changed": "new"}
         for output in "simple", "table":
-            out = self.run_ctl("import", "p/", "-", "--plan", "--prune", "-o", output, text=lines(wanted))[0]
-            self.assertRegex(out, rf"^change +p/changed\ndelete +p/gone\ncreate +p/new\n(?s:.*)--seen-rev {before} .* one transaction")
+            out = self.run_ctl("import", "p/", "-", "--plan", "--prune", "-o", output, text=lines(wanted) + COMPLETE)[0]
+            self.assertRegex(out, rf"^change +p/changed\ndelete +p/gone\ncreate +p/new\n(?s:.*)one transaction.*--seen-rev {before} ")
         self.assertEqual([one["action"] for one in self.load(wanted, "--plan")["changes"]], ["change", "create"])
         self.assertEqual(self.revision(), before)
         done = self.load(wanted)
@@ -208,7 +215,7 @@ class Lines(Base):
         self.run_ctl("lease", "grant", "3600", "7")
         for key in "p/lock", "p/same", "p/changed":
             self.client.put(key, "1", lease=7)
-        self.assertEqual(self.run_ctl("export", "p/"), ("", "holdfastctl: 3 keys with a lease or a time to live are left out\n"))
+        self.assertEqual(self.run_ctl("export", "p/"), ("", "holdfastctl: skipping 3 keys with a lease or TTL\n"))
         self.load({"p/same": "1", "p/changed": "2"}, "--prune")
         self.assertEqual({kv.key: kv.lease for kv in self.client.prefix("p/").kvs}, {b"p/changed": 0, b"p/lock": 7, b"p/same": 7})
 
@@ -229,10 +236,10 @@ class Lines(Base):
             for saved in text.encode(), json.dumps(json.loads(text), indent=2).replace("\n", "\r\n").encode("utf-16"):
                 self.client.delete("p/", "p0")
                 file.write_bytes(saved)
-                self.assertIn("1 keys with a lease are left out", self.run_ctl("import", "p/", file)[1])
+                self.assertIn("skipping 1 key with a lease", self.run_ctl("import", "p/", file)[1])
                 self.assertEqual(self.state(), before)
         consul = json.dumps([{"key": "c/a", "flags": 42, "value": base64.b64encode(b"\xff").decode()}], indent="\t")
-        self.assertIn("1 keys lose their flags", self.run_ctl("import", "c/", "-", text=consul)[1])
+        self.assertIn("dropping the Consul flags of 1 key", self.run_ctl("import", "c/", "-", text=consul)[1])
         self.assertEqual(self.state("c/"), {b"c/a": b"\xff"})
 
     def test_consul_enterprise(self):
@@ -242,7 +249,7 @@ class Lines(Base):
 
         self.refused("share one key space", "import", "p/", "-", input_text=export(("p/a", "default"), ("p/a", "team")))
         self.assertEqual(self.run_ctl("import", "p/", "-", text=export(("p/a", "default")))[1], "")
-        self.assertIn("1 keys lose their Consul namespace", self.run_ctl("import", "p/", "-", text=export(("p/b", "team")))[1])
+        self.assertIn("namespace or partition of 1 key", self.run_ctl("import", "p/", "-", text=export(("p/b", "team")))[1])
         self.assertEqual(self.state(), {b"p/a": b"1", b"p/b": b"1"})
 
     def test_a_wrong_file_is_rejected_by_its_start(self):
@@ -282,6 +289,104 @@ class Lines(Base):
                            ('{"key":"q","value":""}', 'the key "q" does not begin'), ('{"key":"p/z","val', "premature end"), *large]:
             file.write_text(lines({f"p/{i}": "" for i in range(2000)}) + last, encoding="utf-8")
             self.refused(f"{file}:2001: {text}", "import", "p/", file)
+
+
+class Prune(Base):
+    """--prune deletes a key only where the input proves that it is complete."""
+
+    def setUp(self):
+        super().setUp()
+        self.load({f"p/{folder}/{i}": "some text" for folder in "abc" for i in range(4)})
+
+    def output(self, *words):
+        return self.run_ctl(*words)[0]
+
+    def get(self, *words):
+        return self.output("get", *words, "-o", "json")
+
+    def etcdctl(self, *words):
+        return ctl.etcdctl(self.node.client_address, "get", *words, "-w", "json")[1]
+
+    def gateway(self, key, end, **more):
+        return json.dumps(web.post(self.node.client_address, "/v3/kv/range", {"key": web.b64(key), "range_end": web.b64(end), **more}).json)
+
+    def test_an_incomplete_input_deletes_nothing(self):
+        for key in "o/1", "o/2":
+            self.client.put(key, "some text")
+        self.client.put("p/a/0", "later")
+        newest = str(self.client.put("p/c/3", "later").header.revision - 1)
+        export = self.output("export", "p/").splitlines(keepends=True)
+        pairs = [json.loads(line) for line in export]
+        answer = json.loads(self.get("p/", "--prefix"))
+        first_page = web.ask(self.node.client_address, "GET", "/kv/p/?prefix&limit=8")
+        next_path = first_page.headers["link"].split("<")[1].split(">")[0]
+        inputs = {
+            "first page": json.dumps(first_page.json),
+            "last page": json.dumps(web.ask(self.node.client_address, "GET", next_path).json),
+            "get with a filter": self.get("p/", "--prefix", "--min-mod-rev", newest),
+            "get of a narrower prefix": self.get("p/a/", "--prefix"),
+            "get of a range": self.get("p/a/", "p/c/"),
+            "get of a key": self.get("p/a/0"),
+            "two gets with a gap": self.get("p/a/", "--prefix") + self.get("p/c/", "--prefix"),
+            "get through jq": json.dumps({**answer, "kvs": answer["kvs"][::11]}),
+            "etcdctl of a narrower prefix": self.etcdctl("p/b/", "--prefix"),
+            "last page of etcdctl": self.etcdctl("p/b/", "--from-key"),
+            "gateway with a filter": self.gateway("p/", "p0", min_mod_revision=newest),
+            "export of a narrower prefix": self.output("export", "p/a/"),
+            "export of an open prefix": self.output("export", "p/a"),
+            "export of one key": self.output("export", "p/a/0"),
+            "narrower export of 0.5": '{"key":"p/a/0","value":"" \t }\n{"key":"p/a/3","value":""\t \t}\n',
+            "export with renamed keys": self.output("export", "o/").replace('"o/', '"p/o/'),
+            "export through jq": "".join(json.dumps(pair) + "\n" for pair in pairs[::11]),
+            "export through tail": "".join(export[3:]),
+            "export through grep": "".join(export[4:8]),
+            "Consul": json.dumps([{"key": "p/a/0", "flags": 0, "value": "MQ=="}]),
+            "declaration of a narrower prefix": lines({"p/a/0": ""}) + '{"complete":"p/a/"}',
+        }
+        for name, text in inputs.items():
+            with self.subTest(name):
+                for more in (), ("--plan",), ("--seen-rev", self.revision()):
+                    self.refused("nothing proves that the input has all keys", "import", "p/", "-", "--prune", *more, input_text=text)
+        self.refused("must follow the last pair", "import", "p/", "-", "--prune", input_text=COMPLETE + export[1])
+        self.refused("it has no keys", "import", "p/", "-", "--prune", input_text=COMPLETE)
+
+    def test_a_complete_input_prunes(self):
+        before = self.state()
+        export = self.output("export", "p/")
+        page = e2e.http_get(self.node.client_address, "/kv/p/?prefix")[1]
+        advice = self.run_ctl("import", "p/", "-", "--prune", text=lines({"p/z": ""}), code=ctl.REFUSED)[1].split(": ")[-1]
+        for extra, text in [("p/z", export), ("p/z", self.output("export", "")), ("p/z", self.get("p/", "--prefix")),
+                            ("p/z", re.sub("[ \t]+}", " \t }", export, count=1)),  # as 0.5 wrote it
+                            ("p/z", page + advice), ("p/b/9", self.etcdctl("p/", "--prefix")), ("p/b/9", self.gateway("p/", "p0")),
+                            ("p/c/9", "".join(self.output("export", f"p/{folder}/") for folder in "abc"))]:
+            self.client.put(extra, "")
+            self.run_ctl("import", "p/", "-", "--prune", text=text)
+            self.assertEqual(self.state(), before)
+        self.client.delete("p/a/1", "p0")
+        one_key = self.output("export", "p/")
+        self.client.put("p/z", "")
+        self.run_ctl("import", "p/", "-", "--prune", text=one_key)
+        self.assertEqual(list(self.state()), [b"p/a/0"])
+
+    def test_a_directory_must_be_the_export_of_the_prefix(self):
+        before = self.state()
+        narrow, mine = self.folder / "narrow", self.folder / "mine"
+        self.output("export", "p/", self.tree)
+        self.output("export", "p/a/", narrow)
+        mine.mkdir()
+        (mine / "notes").write_text("mine")
+        for prefix, directory in ("p/", narrow), ("p/", self.tree / "a"), ("p/", mine), ("p/a/", self.tree):
+            self.refused("nothing proves", "import", prefix, directory, "--prune")
+        files = contents(self.tree)
+        self.refused("the export of another prefix", "export", "p/a/", self.tree, "--prune")
+        self.assertEqual(contents(self.tree), files)
+        for prefix, directory in ("p/", self.tree), ("p/a/", self.tree / "a"), ("p/a/", narrow):
+            self.client.put("p/a/9", "")
+            self.output("import", prefix, directory, "--prune")
+            self.assertEqual(self.state(), before)
+        (mine / ".holdfast-export").write_text(COMPLETE)
+        self.output("import", "p/", mine, "--prune")
+        self.assertEqual(self.state(), {b"p/notes": b"mine"})
 
 
 class LowLimits(Base):
@@ -375,7 +480,7 @@ class Tree(Base):
         self.export(code=ctl.REFUSED)
         self.export("--prune")
         self.assertEqual(contents(outside), {"a": b"mine"})
-        self.assertEqual(contents(self.tree), {".holdfast-export": b"", "folder/a": b"new", "file": b"new", "hard": b"new"})
+        self.assertEqual(contents(self.tree), {".holdfast-export": COMPLETE.encode(), "folder/a": b"new", "file": b"new", "hard": b"new"})
 
     def test_a_tree_that_an_operator_wrote(self):
         (self.tree / ".git").mkdir(parents=True)
@@ -432,7 +537,7 @@ class Users(unittest.TestCase):
         file.write_text(lines({f"p/{i}": "v" * (1000 if i == 7 else 1) for i in range(5000)}), encoding="utf-8")
         run(f"import p/ {file}", ann)
         self.assertEqual(run("export p/", ann).count("\n"), 5000)
-        file.write_text(lines({"p/a": "1"}), encoding="utf-8")
+        file.write_text(lines({"p/a": "1"}) + COMPLETE, encoding="utf-8")
         run(f"import p/ {file} --prune", ann)
         run(f"export p/ {tree}", ann)
         self.assertIn("q/a", run(f"import q/ {tree} --plan", ann))

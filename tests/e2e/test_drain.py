@@ -58,7 +58,7 @@ class Drain(unittest.TestCase):
 
     def test_without_a_standby_only_the_lead_moves(self):
         (standby,) = [name for name, m in self.members().items() if m["role"] == "standby"]
-        self.assertEqual(self.ctl("replace", standby)[0], 0)
+        self.assertEqual(self.ctl("leave", standby)[0], 0)
         self.assertEqual(self.cluster[standby].terminate(), 0)  # removed, so its client port is closed
         leader = self.cluster.leader().name
         self.assertEqual(self.ctl("drain", leader)[0], 0)

@@ -119,7 +119,7 @@ class Undo(Base):
         after = self.state("p/")
         lines = self.run_ctl("undo", "p/", "--at", time_text(ms), "--plan")[0].splitlines()
         self.assertRegex(lines[0], f"to revision {revision} as of .* UTC, from the history")
-        self.assertEqual([line.split() for line in lines[1:5]],
+        self.assertEqual([line.split() for line in lines[2:6]],
                          [["change", r'"p/\x00\xff"'], ["change", "p/changed"], ["create", "p/deleted"], ["delete", "p/new"]])
         self.assertIn(f"--rev {revision} --seen-rev {present}", lines[-1])
         self.assertEqual(self.undo("p/", "--rev", str(revision), "--plan")["changes"][0], {"action": "change", "key_base64": "cC8A/w=="})
@@ -129,7 +129,7 @@ class Undo(Base):
         self.addCleanup(stream.close)
         stream.prefix("p")
         out, _ = self.run_ctl("undo", "p/", "--at", time_text(ms))
-        self.assertIn(f"a second undo with --rev {present} ", out)
+        self.assertIn(f"to reverse this undo, run undo with --rev {present}\n", out)
         self.assertEqual((self.state("p/"), self.state("p0")), (before, {b"p0": (b"new", 0)}))
         self.assertEqual([(event.kv.key, event.type) for event in stream.take_events(4)],
                          [(b"p/\0\xff", 0), (b"p/changed", 0), (b"p/deleted", 0), (b"p/new", 1)])
@@ -147,6 +147,13 @@ class Undo(Base):
         self.assertEqual([one["key"] for one in self.undo(*words, code=ctl.REFUSED)["kept_keys"]], ["p/b", "p/c", "p/d", "p/e"])
         self.assertIn("p/d: a client deleted it meanwhile", self.run_ctl("undo", *words, code=ctl.REFUSED)[0])
         self.assertEqual(self.state("p/"), {b"p/a": (b"old", 0), **dict.fromkeys([b"p/b", b"p/c", b"p/e"], (b"theirs", 0))})
+
+    def test_a_plan_that_is_older_than_the_history(self):
+        """A restore also marks all earlier revisions as compacted."""
+        backup, seen = self.save(), self.put({"p/a": "1"})
+        self.run_ctl("compact", str(self.put({"p/a": "2"})))
+        err = self.run_ctl("snapshot", "restore", backup, "--prefix", "p/", "--exact", "--rev", str(seen), code=ctl.REFUSED)[1]
+        self.assertEqual(("run --plan again" in err, self.state("p/")), (True, {b"p/a": (b"2", 0)}))
 
     def test_a_client_and_a_compaction_during_the_writes(self):
         """The command has compared all keys, and waits for a reader of its output: it names more kept keys than a pipe holds."""
@@ -170,12 +177,57 @@ class Undo(Base):
         revision = self.put({"p/none": "1"})
         before = self.state("p/")
         self.put({"p/live": "1"})
-        self.put({"p/none": "1"}, lease=1)
         self.call("lease/revoke", ID=2)
-        self.assertIn("3 of these keys had a lease", self.run_ctl("undo", "p/", "--rev", str(revision), "--plan")[0])
+        self.assertIn("3 keys had a lease", self.run_ctl("undo", "p/", "--rev", str(revision), "--plan")[0])
         self.assertEqual(self.undo("p/", "--rev", str(revision), "--ttl", "900")["leases_granted"], 1)
         self.assertEqual(self.state("p/"), before)
         self.assertEqual([self.call("lease/timetolive", ID=lease)["grantedTTL"] for lease in (1, 2)], ["3600", "900"])
+
+    def test_keys_of_locks_and_live_leases_are_left_alone(self):
+        self.call("lease/grant", ID=0xAB, TTL=3600)
+        self.put({"p/released/ab": "", "p/leader/ab": "old", "p/deleted": "old"}, lease=0xAB)
+        revision = self.put({"p/data": "old", "p/taken": "old"})
+        backup = self.save()
+        self.client.delete("p/released/ab")
+        self.put({"p/held/ab": "", "p/leader/ab": "new", "p/taken": "new"}, lease=0xAB)
+        wanted = self.state("p/")
+        for words in ["undo", "p/", "--rev", str(revision)], ["snapshot", "restore", backup, "--prefix", "p/", "--exact"]:
+            self.client.delete("p/deleted")
+            self.put({"p/data": "wrong"})
+            for plan in ["--plan"], []:
+                named = re.findall(r"(?m)^leave +(\S+): ", self.run_ctl(*words, *plan)[0])
+                self.assertEqual(named, ["p/held/ab", "p/leader/ab", "p/released/ab", "p/taken"])
+            self.assertEqual(self.state("p/"), wanted)
+
+    def test_a_time_shortly_after_a_write_names_it(self):
+        """A revision gets its time after it was written, so a millisecond before that time is within the uncertainty."""
+        first = self.put({"p/a": "old"})
+        self.time_of(first)
+        revision = self.put({"p/a": "good", "p/b": "good"})
+        at = time_text(self.time_of(revision) - 1)
+        self.time_of(self.put({"p/a": "wrong"}))
+        plan = self.undo("p/", "--at", at, "--plan")
+        self.assertEqual((plan["at_revision"], plan["uncertain"]), (first, [{"revision": revision, "puts": 2, "deletes": 0, "key": "p/a"}]))
+        self.assertEqual(self.undo("q/", "--at", at, "--plan")["uncertain"], [])
+        self.assertIn(f"writes up to revision {revision} may also", self.run_ctl("get", "p/a", "--at", at)[1])
+        for plan in ["--plan"], []:
+            out = self.run_ctl("undo", "p/", "--at", at, *plan)[0]
+            self.assertRegex(out, f'uncertain +revision {revision} wrote "p/a" and 1 more key\n')
+
+    def test_the_plan_names_the_largest_deletes_nearby(self):
+        def delete(name):
+            return self.client.delete(f"p/{name}/", f"p/{name}0").header.revision
+
+        sizes = {"a": 1, "b": 3000, "c": 2, "d": 40, "e": 5}
+        self.put({"q": ""})
+        self.run_ctl("compact", str(self.put({f"p/{name}/{i}": "" for name, size in sizes.items() for i in range(size)})))
+        revisions = {name: delete(name) for name in "ab"}
+        at = time_text(self.time_of(revisions["b"]))
+        revisions.update({name: delete(name) for name in "cde"})
+        self.assertEqual([(one["revision"], one["deletes"]) for one in self.undo("p/", "--at", at, "--plan")["large_deletes"]],
+                         [(revisions[name], sizes[name]) for name in "bde"])
+        self.assertIn(f'revision {revisions["b"]} deleted "p/b/0" and 2999 more keys, which this plan does NOT revert; '
+                      f'--rev {revisions["b"] - 1} is', self.run_ctl("undo", "p/", "--at", at, "--plan")[0])
 
     def test_all_keys_and_large_values(self):
         revision = self.put({f"k{i:04}": str(i) for i in range(1500)})
@@ -345,6 +397,7 @@ class Partitions(Base):
         self.put({"p/000": "new", "p/299": "new", "p/300": "new"})
         after = self.state("p/")
         self.run_ctl("partition", "split", "p/200", "--name", "last")
+        self.assertEqual(self.undo("p/", "--at", time_text(ms), "--plan")["large_deletes"][0]["deletes"], 200)
         done = self.undo("p/", "--at", time_text(ms))
         self.assertEqual(self.state("p/"), before)
         self.undo("p/", "--rev", str(done["back_revision"]))
@@ -371,6 +424,7 @@ class Users(unittest.TestCase):
         e2e.wait_until(lambda: cluster.ctl("get", "p/a", "--at", "0s ago", files=ann)[1] == "p/a\nold\n", "ann reads by time")
         for line in "put p/a new", "put q/a new", "lease revoke 7":
             run(line)
+        self.assertRegex(run("undo p/ --at now --plan", ann), 'nearby delete +revision .* deleted "p/b"')
         run(f"undo p/ --rev {revision} --ttl 3600", ann)
         for prefix in "q/", "p":
             self.assertIn("permission denied", run(f"undo {prefix} --rev {revision}", ann, ctl.REFUSED))
@@ -394,13 +448,13 @@ class Status(Base):
 
     def test_backups(self):
         self.assertNotIn("backup", self.run_ctl("status")[0] + self.run_ctl("status", "-o", "json")[0])
-        self.assertNotIn("verified_ago_ms", self.wait_shown("backups: active on n1; there is no archive yet; no restore is known"))
+        self.assertNotIn("verified_ago_ms", self.wait_shown("backups: active on n1; the first full backup is not complete yet; no restore"))
         revision = self.put({"a": "1"})
         ms = self.time_of(revision)
         archived = {"archived_revision": revision, "archived_ms": ms, "verified_ms": ms - 3 * 3600_000}
         self.wait_shown("a restore was verified 3 h ago\n", **archived)
         self.time_of(self.put({"a": "2"}))
-        backup = self.wait_shown("NO service is active.*not archived is .* old.*\nbackups have a problem: the disk is full\n",
+        backup = self.wait_shown("NO service is active.*are not archived yet.*\nbackups have a problem: the disk is full\n",
                                  resign=True, problem="the disk is full", **archived)
         self.assertEqual((backup["active"], backup["problem"], backup["archived_revision"]), (False, "the disk is full", revision))
 

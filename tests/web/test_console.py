@@ -232,6 +232,44 @@ class Console(ConsoleTest, e2e.ClusterTest):
         b.wait_text(f"undo --rev={seen} --plan back/", "dialog pre")
         b.press("Close")
 
+    def test_undo_leaves_the_keys_of_locks_alone(self):
+        b = self.browser
+        lease = self.call("lease/grant", TTL=3600)["ID"]
+        released, held = (f"held/{name}/{int(lease):x}" for name in ("a", "b"))
+        self.put(released, "", lease=lease)
+        revision = self.put("held/data", "old")
+        self.call("kv/deleterange", key=b64(released))
+        self.put(held, "", lease=lease)
+        self.put("held/data", "wrong")
+        self.go("keys", prefix="held/")
+        b.press("Undo folder")
+        b.fill("Time or revision", str(revision))
+        b.press("Plan")
+        self.wait_lines("dialog tbody tr", ["held/data change", f"{released} leave", f"{held} leave"])
+        b.press("Undo 1 key")
+        b.wait_text("except for those of locks or live leases", "dialog")
+        self.assertEqual([self.stored(key) for key in ("held/data", released, held)], [b"old", None, b""])
+        b.press("Close")
+        self.call("kv/deleterange", key=b64(held))
+        b.press(f"Undo delete of {held}")
+        b.wait_text("This key was a lock or an election", "body")
+        self.assertIsNone(self.stored(held))
+
+    def test_undo_names_the_writes_around_its_time(self):
+        b = self.browser
+        self.put_all([f"near/many/{i}" for i in range(5)])
+        deleted = int(self.call("kv/deleterange", key=b64("near/many/"), range_end=b64("near/many0"))["header"]["revision"])
+        self.time_of(deleted)
+        revision = self.put("near/a", "good")
+        when = b.execute_script("return new Date(Date.parse(arguments[0]) - 1).toISOString()", self.time_of(revision))
+        self.go("keys", prefix="near/")
+        b.press("Undo folder")
+        b.fill("Time or revision", when)
+        b.press("Plan")
+        b.wait_text(f"may have come before that time: near/a (revision {revision})", "dialog")
+        b.wait_text(f"Revision {deleted} deleted near/many/0 and 4 more keys, which this plan does not revert", "dialog")
+        b.press("Close")
+
     def test_backups(self):
         self.go("backups")
         self.browser.wait_text("No backup service has run", "#backups")

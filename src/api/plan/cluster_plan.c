@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-const char *cluster_role_text(Holdfast__V1__Role role)
+const char *cluster_role_name(Holdfast__V1__Role role)
 {
     static const struct {
         Holdfast__V1__Role role;
@@ -24,6 +24,14 @@ const char *cluster_role_text(Holdfast__V1__Role role)
         }
     }
     return "unknown";
+}
+
+const char *cluster_role_text(Holdfast__V1__Role role)
+{
+    if (role == HOLDFAST__V1__ROLE__ROLE_LEAVING) {
+        return "becoming a standby";
+    }
+    return role == HOLDFAST__V1__ROLE__ROLE_DECLARED ? "added, not joined yet" : cluster_role_name(role);
 }
 
 uint32_t cluster_plan_voters_declared(const struct config *declared)
@@ -123,11 +131,11 @@ static void plan_arrivals(const struct config *c, const Holdfast__V1__GetCluster
         const Holdfast__V1__Member *m = cluster_plan_member(actual, d->name);
         if (m == NULL) {
             add(out, STEP_JOIN, 0, d->name, d->peer,
-                "wait until %s has joined and has the log (start holdfastd there with join = \"%s\")", d->name,
+                "wait until %s has joined and caught up (start holdfastd there with join = \"%s\")", d->name,
                 address_to_join(actual));
         } else if (actual->from_leader && m->role == HOLDFAST__V1__ROLE__ROLE_STANDBY && m->alive && !m->caught_up &&
                    a_voter_goes(c, actual)) {
-            add(out, STEP_JOIN, m->id, d->name, d->peer, "wait until %s has the log", d->name);
+            add(out, STEP_JOIN, m->id, d->name, d->peer, "wait until %s has caught up", d->name);
         } else if (strcmp(m->peer, d->peer) != 0) {
             add(out, STEP_UPDATE, m->id, d->name, d->peer, "change the peer address of %s from %s to %s", d->name,
                 m->peer, d->peer);
@@ -149,13 +157,29 @@ static void plan_departures(const struct config *c, const Holdfast__V1__GetClust
             continue;
         }
         if (come && m->role != HOLDFAST__V1__ROLE__ROLE_STANDBY) {
-            add(out, STEP_REPLACE, m->id, m->name, m->peer, "remove %s; a standby gets its vote if there is one",
-                m->name);
+            add(out, STEP_REPLACE, m->id, m->name, m->peer,
+                "remove %s; a standby replaces it as a voter, if one is ready", m->name);
         } else {
             add(out, STEP_REMOVE, m->id, m->name, m->peer, "remove %s (%s)", come ? m->name : m->peer,
                 cluster_role_text(m->role));
         }
     }
+}
+
+struct delay {
+    char text[40];
+};
+
+/* zero: what a delay of 0 means. */
+static struct delay delay_of(uint32_t seconds, const char *zero)
+{
+    struct delay out;
+    if (seconds == 0) {
+        (void)snprintf(out.text, sizeof(out.text), "%s", zero);
+    } else {
+        (void)snprintf(out.text, sizeof(out.text), "after %" PRIu32 " s", seconds);
+    }
+    return out;
 }
 
 static void plan_policy(const struct config *c, const Holdfast__V1__GetClusterResponse *actual,
@@ -164,8 +188,8 @@ static void plan_policy(const struct config *c, const Holdfast__V1__GetClusterRe
     char from[16] = "auto", to[16] = "auto";
     uint32_t voters = cluster_plan_voters_declared(c);
     const Holdfast__V1__Wish *policy = actual->wish;
-    if (policy == NULL ||
-        (policy->heal_after_s == c->heal_after_s && (c->voters == CONFIG_VOTERS_LISTED || policy->voters == voters))) {
+    bool changes_heal = policy != NULL && c->heal_after_given && policy->heal_after_s != c->heal_after_s;
+    if (policy == NULL || (!changes_heal && (c->voters == CONFIG_VOTERS_LISTED || policy->voters == voters))) {
         return;
     }
     if (policy->voters != 0) {
@@ -176,8 +200,17 @@ static void plan_policy(const struct config *c, const Holdfast__V1__GetClusterRe
     } else if (voters != 0) {
         (void)snprintf(to, sizeof(to), "%u", voters);
     }
-    add(out, STEP_POLICY, 0, "", "", "voters from %s to %s, replaced after a silence of %u s (now %u s; 0: never)",
-        from, to, c->heal_after_s, policy->heal_after_s);
+    char count[80] = "", replacement[160] = "";
+    if (strcmp(from, to) != 0) {
+        (void)snprintf(count, sizeof(count), "change the number of voters from %s to %s", from, to);
+    }
+    if (changes_heal) {
+        (void)snprintf(replacement, sizeof(replacement), "replace unreachable voters %s (currently %s)",
+                       delay_of(c->heal_after_s, "only on request").text,
+                       delay_of(policy->heal_after_s, "only on request").text);
+    }
+    add(out, STEP_POLICY, 0, "", "", "%s%s%s", count, count[0] != '\0' && replacement[0] != '\0' ? ", and " : "",
+        replacement);
 }
 
 void cluster_plan_make(const struct config *declared, const Holdfast__V1__GetClusterResponse *actual,
@@ -196,11 +229,12 @@ void cluster_plan_make(const struct config *declared, const Holdfast__V1__GetClu
     }
     if (actual->wish != NULL && declared->remove_after_given &&
         actual->wish->remove_after_s != declared->remove_after_s) {
-        add(out, STEP_REMOVAL, 0, "", "", "remove members after a silence of %u s (now %u s; 0: only to free a place)",
-            declared->remove_after_s, actual->wish->remove_after_s);
+        static const char if_full[] = "only if the member list is full";
+        add(out, STEP_REMOVAL, 0, "", "", "remove unreachable non-voting members %s (currently %s)",
+            delay_of(declared->remove_after_s, if_full).text, delay_of(actual->wish->remove_after_s, if_full).text);
     }
     if (actual->wish != NULL && actual->wish->paused) {
-        add(out, STEP_RESUME, 0, "", "", "let the autopilot go on");
+        add(out, STEP_RESUME, 0, "", "", "resume the autopilot");
     }
 }
 
@@ -212,7 +246,7 @@ bool cluster_plan_follows_partitions(const struct cluster_step *step)
 static Holdfast__V1__SetWishRequest wish_of(const struct config *declared, enum cluster_step_kind kind)
 {
     Holdfast__V1__SetWishRequest wish = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
-    wish.set_heal_after_s = kind == STEP_POLICY;
+    wish.set_heal_after_s = kind == STEP_POLICY && declared->heal_after_given;
     wish.heal_after_s = wish.set_heal_after_s ? declared->heal_after_s : 0;
     wish.set_voters = kind == STEP_POLICY && declared->voters != CONFIG_VOTERS_LISTED;
     wish.voters = wish.set_voters ? cluster_plan_voters_declared(declared) : 0;

@@ -69,6 +69,8 @@ size_t cluster_plan_voters(const Holdfast__V1__GetClusterResponse *actual);
 const Holdfast__V1__Member *cluster_plan_member(const Holdfast__V1__GetClusterResponse *actual, const char *name);
 /* "voter", ... */
 const char *cluster_role_text(Holdfast__V1__Role role);
+/* The role as a value in JSON, which scripts may compare. */
+const char *cluster_role_name(Holdfast__V1__Role role);
 /* The number of voters in the form of the RPC: 0 for "auto". */
 uint32_t cluster_plan_voters_declared(const struct config *declared);
 

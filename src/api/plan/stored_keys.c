@@ -28,7 +28,7 @@ static bool members_differ(const struct config *file, const struct configuration
         const struct config_member *listed = &file->members[i];
         int at = configuration_find_name(cluster, listed->name);
         if (at < 0 && !is_declared(cluster, listed->peer)) {
-            (void)snprintf(text, TEXT_SIZE, "the file lists %s, which is no member", listed->name);
+            (void)snprintf(text, TEXT_SIZE, "the file lists %s, which is not a member", listed->name);
             return true;
         }
         if (at >= 0 && strcmp(cluster->members[at].peer, listed->peer) != 0) {
@@ -109,7 +109,7 @@ size_t stored_keys_compare(const struct config *running, const struct stored_val
     if (voters_differ(file->voters, policy->voters, out[count].text)) {
         keep("membership.voters", out, &count);
     }
-    if (numbers_differ(file->heal_after_s, policy->heal_after_s, out[count].text)) {
+    if (file->heal_after_given && numbers_differ(file->heal_after_s, policy->heal_after_s, out[count].text)) {
         keep("membership.heal_after_s", out, &count);
     }
     if (file->remove_after_given && numbers_differ(file->remove_after_s, policy->remove_after_s, out[count].text)) {

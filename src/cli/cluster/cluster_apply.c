@@ -36,11 +36,8 @@ static enum cli_exit make_plan(struct cli_session *session, const struct config 
     if (code != CLI_OK) {
         return code;
     }
-    if (strcmp(cluster->cluster, declared->cluster) != 0) {
-        fprintf(stderr, "holdfastctl: the file declares cluster \"%s\", this is \"%s\"\n", declared->cluster,
-                cluster->cluster);
-        code = CLI_FAILED;
-    } else {
+    code = cluster_check_file(session->arguments->file, declared, cluster);
+    if (code == CLI_OK) {
         cluster_plan_make(declared, cluster, out);
     }
     cli_free(cluster);
@@ -105,6 +102,10 @@ static enum cli_exit take_step(struct cli_session *session, const struct config 
     if (step->kind == STEP_REMOVAL) {
         return cluster_set_remove_after(session, declared->remove_after_s); /* it fails if the node is too old */
     }
+    enum cli_exit code = step->kind == STEP_UPDATE ? cluster_check_no_clone(session->arguments, step->id) : CLI_OK;
+    if (code != CLI_OK) {
+        return code;
+    }
     struct cluster_step_call call;
     cluster_plan_call(declared, step, &call);
     return cli_call(session, call.method, &call.request.base, CLI_WRITE, NULL);
@@ -159,17 +160,18 @@ static enum cli_exit wait_voters(struct cli_session *session)
         bool done = !cluster->change_pending && voters == cluster->voters_wanted;
         if (!done && !told) {
             told = true;
-            printf("now %zu of %u vote; waiting for the autopilot\n", voters, cluster->voters_wanted);
+            printf("waiting for the autopilot to change the number of voters from %zu to %u\n", voters,
+                   cluster->voters_wanted);
             (void)fflush(stdout);
         } else if (done) {
-            printf("done: %zu vote\n", voters);
+            printf("done: %zu voter%s\n", voters, voters == 1 ? "" : "s");
         }
         cli_free(cluster);
         if (done) {
             return CLI_OK;
         }
         if (stopping) {
-            fprintf(stderr, "holdfastctl: stopped; the autopilot continues\n");
+            fprintf(stderr, "holdfastctl: interrupted; all steps are done, and the autopilot will adjust the voters\n");
             return CLI_FAILED;
         }
         cluster_pause_a_little();
@@ -180,9 +182,10 @@ static enum cli_exit wait_voters(struct cli_session *session)
 static enum cli_exit stop_apply(struct cli_session *session, enum cli_exit code)
 {
     if (cluster_set_paused(session, false) != CLI_OK) {
-        fprintf(stderr, "holdfastctl: the autopilot is still paused: holdfastctl cluster resume\n");
+        fprintf(stderr, "holdfastctl: the autopilot is still paused; run 'holdfastctl cluster resume'\n");
     }
-    fprintf(stderr, "holdfastctl: %s; run the same command again to resume\n", stopping ? "stopped" : "a step failed");
+    fprintf(stderr, "holdfastctl: %s; completed steps remain in effect; run the same command again to resume\n",
+            stopping ? "interrupted" : "a step failed");
     return code == CLI_OK ? CLI_FAILED : code;
 }
 
@@ -268,7 +271,8 @@ static void print_moves(const Holdfast__V1__GetClusterResponse *c, bool json)
     }
     printf("%s%s%s", pilot->more_moves ? "more moves follow\n" : "",
            pilot->n_moves == 0 ? "no replica has to move\n" : "",
-           c->wish->paused ? "the autopilot is paused: holdfastctl cluster resume\n" : "");
+           c->wish->paused ? "the autopilot is paused, so nothing moves until you run 'holdfastctl cluster resume'\n"
+                           : "");
 }
 
 int command_cluster_plan(const struct cli_arguments *arguments)
@@ -280,7 +284,7 @@ int command_cluster_plan(const struct cli_arguments *arguments)
     Holdfast__V1__GetClusterResponse *cluster = NULL;
     enum cli_exit code = cluster_fetch(&session, &cluster);
     if (code == CLI_OK && (cluster->autopilot == NULL || cluster->wish == NULL)) {
-        fprintf(stderr, "holdfastctl: only the leader knows the moves, and it does not answer\n");
+        fprintf(stderr, "holdfastctl: the leader does not respond, and only it knows which replicas will move\n");
         code = CLI_FAILED;
     } else if (code == CLI_OK) {
         print_moves(cluster, arguments->output == OUTPUT_JSON);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * cluster_leave.c: `cluster leave`, for a machine that ends for good. It drains the member, waits for the autopilot,
- * and removes the member. It does not wait for a vote that no other member can take. The leader still refuses a removal
- * that would cost a group its majority.
+ * cluster_leave.c: `cluster leave`, for a machine that is shut down for good. It drains the member, waits for the
+ * autopilot, and removes the member. It does not wait for a vote that no other member can take. The leader still
+ * refuses a removal that would cost a group its majority.
  */
 #include "cluster_manage.h"
 
@@ -78,16 +78,17 @@ static void find_wait(struct cli_session *session, const Holdfast__V1__GetCluste
 {
     text[0] = '\0';
     if (!c->from_leader || c->change_pending) {
-        text_copy(text, WAIT_TEXT_MAX, c->from_leader ? "the voters are changing" : "the leader does not answer");
+        text_copy(text, WAIT_TEXT_MAX,
+                  c->from_leader ? "a change of voters is in progress" : "the leader does not respond");
         return;
     }
     if (m->role != HOLDFAST__V1__ROLE__ROLE_STANDBY && has_heir(c, NULL)) {
-        (void)snprintf(text, WAIT_TEXT_MAX, "%s still votes in group 0", m->name);
+        (void)snprintf(text, WAIT_TEXT_MAX, "%s is still a voter", m->name);
         return;
     }
     Holdfast__V1__GetPartitionsResponse *map = fetch_partitions(session);
     if (map == NULL && c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS) {
-        text_copy(text, WAIT_TEXT_MAX, "the partitions are not known");
+        text_copy(text, WAIT_TEXT_MAX, "the list of partitions is unavailable");
     }
     for (size_t i = 0; map != NULL && i < map->n_partitions && text[0] == '\0'; i++) {
         const Holdfast__V1__Partition *p = map->partitions[i];
@@ -95,8 +96,9 @@ static void find_wait(struct cli_session *session, const Holdfast__V1__GetCluste
         bool joint = p->automatic && p->n_voting > p->voters;
         if (p->group != 0 && votes && (joint || has_heir(c, p))) {
             (void)snprintf(text, WAIT_TEXT_MAX,
-                           p->n_voting > 0 ? "%s still votes in partition %s" : "%s may vote in partition %s", m->name,
-                           p->name);
+                           p->n_voting > 0 ? "%s is still a voter in partition %s"
+                                           : "%s may be a voter in partition %s, which has not reported its voters",
+                           m->name, p->name);
         }
     }
     cli_free(map);
@@ -121,6 +123,14 @@ static enum cli_exit look(struct cli_session *session, const char *name, char te
     return code;
 }
 
+static void say_still_member(const char *name)
+{
+    fprintf(stderr,
+            "holdfastctl: %s stays a member, but is drained\n"
+            "  rerun the command to remove it, or run 'holdfastctl cluster undrain %s' to keep it\n",
+            name, name);
+}
+
 enum cli_exit cluster_hand_over(struct cli_session *session, const char *name, const volatile sig_atomic_t *stop)
 {
     char text[WAIT_TEXT_MAX] = "", said[WAIT_TEXT_MAX] = "", copy[MEMBER_NAME_MAX + 1];
@@ -138,13 +148,13 @@ enum cli_exit cluster_hand_over(struct cli_session *session, const char *name, c
     code = look(session, name, text);
     while (code == CLI_OK && text[0] != '\0') {
         if ((stop != NULL && *stop) || (limit_us != 0 && stopwatch_us() - began_us >= limit_us)) {
-            fprintf(stderr, "holdfastctl: %s; it stays a member, and drained until 'holdfastctl cluster undrain %s'\n",
-                    text, name);
+            fprintf(stderr, "holdfastctl: stopped waiting: %s\n", text);
+            say_still_member(name);
             return CLI_UNKNOWN;
         }
         if (strcmp(text, said) != 0 && session->arguments->output != OUTPUT_JSON) {
             memcpy(said, text, sizeof(said));
-            printf("  %s\n", text);
+            printf("  waiting: %s\n", text);
             (void)fflush(stdout);
         }
         cluster_pause_a_little();
@@ -200,8 +210,7 @@ static enum cli_exit remove_member(struct cli_session *session, const Holdfast__
             return CLI_OK;
         }
     }
-    fprintf(stderr, "holdfastctl: %s stays a member, and drained until 'holdfastctl cluster undrain %s'\n", m->name,
-            m->name);
+    say_still_member(m->name);
     return CLI_FAILED;
 }
 
@@ -230,6 +239,29 @@ static enum cli_exit leave(const struct cli_arguments *arguments, const Holdfast
     return CLI_OK;
 }
 
+/*
+ * Without a name the command means this machine's node, so the member of that name must be that node. The endpoint may
+ * belong to another cluster. And a clone, which has no leader, must not remove its original when it shuts down.
+ */
+static enum cli_exit fetch_own_cluster(struct cli_session *session, Holdfast__V1__GetClusterResponse **out)
+{
+    const char *path = session->arguments->node_config != NULL ? session->arguments->node_config : CLI_CONFIG_DEFAULT;
+    struct problem problem = {""};
+    struct config *file = mem_zalloc(sizeof(*file));
+    enum cli_exit code = CLI_FAILED;
+    if (config_load(path, file, &problem) != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
+    } else {
+        code = cluster_fetch_from_leader(session, out);
+    }
+    if (code == CLI_OK) {
+        code = cluster_check_file(path, file, *out);
+    }
+    config_free(file);
+    mem_free(file);
+    return code;
+}
+
 int command_cluster_leave(const struct cli_arguments *arguments)
 {
     /* An endpoint may be a load balancer, so it does not say which member is meant. */
@@ -240,15 +272,14 @@ int command_cluster_leave(const struct cli_arguments *arguments)
     }
     struct cli_session session = {.arguments = arguments};
     Holdfast__V1__GetClusterResponse *c = NULL;
-    enum cli_exit code = cluster_fetch(&session, &c);
+    enum cli_exit code = arguments->word_count > 2 ? cluster_fetch(&session, &c) : fetch_own_cluster(&session, &c);
     cli_session_close(&session);
     const Holdfast__V1__Member *m = code == CLI_OK ? cluster_plan_member(c, name) : NULL;
     if (code == CLI_OK && m == NULL) {
-        fprintf(stderr, "holdfastctl: \"%s\" is not a member; expected a name from 'holdfastctl cluster status'\n",
-                name);
-        code = CLI_FAILED;
+        code = cluster_no_member(name);
     } else if (code == CLI_OK && c->n_members == 1) {
-        fprintf(stderr, "holdfastctl: %s is the only member, and has the only copy of the data\n", name);
+        fprintf(stderr, "holdfastctl: %s cannot leave: it is the only member, so it has the only copy of the data\n",
+                name);
         code = CLI_FAILED;
     } else if (code == CLI_OK) {
         code = leave(arguments, c, m);

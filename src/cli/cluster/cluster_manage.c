@@ -5,9 +5,12 @@
  */
 #include "cluster_manage.h"
 
+#include "api/plan/cluster_plan.h"
 #include "cli/cluster/upgrade_warning.h"
 #include "cli/commands.h"
 #include "cli/connection/ask.h"
+#include "cli/connection/each_member.h"
+#include "cli/output/escape.h"
 
 #include "feature.h"
 
@@ -16,11 +19,20 @@
 
 #define LEADER_TIMEOUT_MS 2000 /* afterwards the endpoint's own answer is used */
 #define LOOK_EVERY_MS     300
+#define CLONE_RUNS_S      10   /* a running clone is rejected more often than this */
+#define DEAD_AFTER_MS     1000 /* a new leader has heard every live member by then */
 
 void cluster_pause_a_little(void)
 {
     const struct timespec pause = {.tv_nsec = LOOK_EVERY_MS * 1000000L};
     (void)nanosleep(&pause, NULL);
+}
+
+enum cli_exit cluster_no_member(const char *name)
+{
+    fprintf(stderr, "holdfastctl: \"%s\" is not a member; expected a name from 'holdfastctl cluster status'\n",
+            escape_line(name).text);
+    return CLI_FAILED;
 }
 
 /* ---- calls -------------------------------------------------------------------------------------- */
@@ -87,6 +99,104 @@ enum cli_exit cluster_fetch(struct cli_session *session, Holdfast__V1__GetCluste
     return CLI_OK;
 }
 
+static bool is_overdue(const struct cli_session *session, uint64_t began_us)
+{
+    return stopwatch_us() - began_us >= (uint64_t)session->arguments->timeout_ms * 1000;
+}
+
+enum cli_exit cluster_fetch_from_leader(struct cli_session *session, Holdfast__V1__GetClusterResponse **out)
+{
+    uint64_t began_us = stopwatch_us();
+    for (;;) { /* until the timeout */
+        Holdfast__V1__GetClusterResponse *cluster = NULL;
+        enum cli_exit code = cluster_fetch(session, &cluster);
+        if (code != CLI_OK || cluster->from_leader) {
+            *out = cluster;
+            return code;
+        }
+        cli_free(cluster);
+        if (is_overdue(session, began_us)) {
+            fprintf(stderr, "holdfastctl: %s cannot reach a leader, so nothing was changed; see 'holdfastctl doctor'\n",
+                    cli_session_endpoint(session));
+            return CLI_FAILED;
+        }
+        cluster_pause_a_little();
+    }
+}
+
+enum cli_exit cluster_check_file(const char *path, const struct config *file,
+                                 const Holdfast__V1__GetClusterResponse *cluster)
+{
+    if (strcmp(cluster->cluster, file->cluster) != 0) {
+        fprintf(
+            stderr,
+            "holdfastctl: %s is for cluster \"%s\", but the endpoint belongs to cluster \"%s\"; nothing was changed\n",
+            path, file->cluster, escape_line(cluster->cluster).text);
+        return CLI_FAILED;
+    }
+    /* Two clusters may have the same name and member names. A node publishes the client address in its file, so that
+     * one matches even after all peer addresses were edited. */
+    const struct config_member *elsewhere = NULL;
+    for (size_t i = 0; !file->unlisted && i < file->member_count; i++) {
+        const struct config_member *listed = &file->members[i];
+        const Holdfast__V1__Member *m = cluster_plan_member(cluster, listed->name);
+        if (m != NULL && (strcmp(m->peer, listed->peer) == 0 || strcmp(m->client, listed->client) == 0)) {
+            return CLI_OK;
+        }
+        elsewhere = m != NULL && elsewhere == NULL ? listed : elsewhere;
+    }
+    if (elsewhere == NULL) {
+        return CLI_OK; /* the listed nodes show where they belong by joining */
+    }
+    fprintf(stderr,
+            "holdfastctl: %s seems to be for another cluster of the same name; nothing was changed\n"
+            "  it lists no member at its present address: %s is at %s in the file, but at %s in the cluster\n"
+            "  if the file is right, restart the nodes with it first, or use 'holdfastctl member update'\n",
+            path, elsewhere->name, elsewhere->peer,
+            escape_line(cluster_plan_member(cluster, elsewhere->name)->peer).text);
+    return CLI_FAILED;
+}
+
+/* The clone of the member that a node has just rejected while the member itself answered; NULL: none. */
+static const Holdfast__V1__Clone *running_clone(const Holdfast__V1__ExamineResponse *facts, const char *name)
+{
+    for (size_t i = 0; facts != NULL && i < facts->n_clones; i++) {
+        const Holdfast__V1__Clone *clone = facts->clones[i];
+        if (strcmp(clone->name, name) == 0 && !clone->may_have_moved && clone->ago_s < CLONE_RUNS_S) {
+            return clone;
+        }
+    }
+    return NULL;
+}
+
+enum cli_exit cluster_check_no_clone(const struct cli_arguments *arguments, uint64_t id)
+{
+    struct each_member all;
+    enum cli_exit code = each_member_open(arguments, &all);
+    if (code != CLI_OK) {
+        return code;
+    }
+    const char *name = "";
+    for (struct asked_member *m = all.members; m < all.members + all.count; m++) {
+        m->skipped = m->id == id;
+        name = m->skipped ? m->name : name;
+    }
+    (void)each_member_ask(&all, METHOD_EXAMINE, NULL);
+    for (size_t i = 0; i < all.count && code == CLI_OK; i++) {
+        const Holdfast__V1__Clone *clone = running_clone(all.members[i].response, name);
+        if (clone != NULL) {
+            fprintf(stderr,
+                    "holdfastctl: %s is running, and a clone of it connects from %s; its address was not changed\n"
+                    "  the clone lacks the latest writes: stop it and empty its data directory\n"
+                    "  to move a member, stop it first and then copy its data directory\n",
+                    escape_line(name).text, escape_line(clone->host).text);
+            code = CLI_FAILED;
+        }
+    }
+    each_member_close(&all);
+    return code;
+}
+
 enum cli_exit cluster_set_paused(struct cli_session *session, bool paused)
 {
     Holdfast__V1__SetWishRequest policy = HOLDFAST__V1__SET_WISH_REQUEST__INIT;
@@ -104,7 +214,8 @@ enum cli_exit cluster_set_remove_after(struct cli_session *session, uint32_t aft
     cli_warn_of_upgrade(session->arguments, FEATURE_LEVEL_0_3);
     enum cli_exit code = cli_call(session, METHOD_SET_WISH, &policy.base, CLI_WRITE, &response);
     if (code == CLI_OK && (response->wish == NULL || response->wish->remove_after_s != after_s)) {
-        fprintf(stderr, "holdfastctl: the node has ignored the time; it needs holdfast 0.3 or later on all members\n");
+        fprintf(stderr,
+                "holdfastctl: the removal timeout was not changed; upgrade all members to holdfast 0.3 or later\n");
         code = CLI_FAILED;
     }
     cli_free(response);
@@ -154,14 +265,47 @@ int command_cluster_remove_after(const struct cli_arguments *arguments)
     return code;
 }
 
+/* Finds the member, and waits up to --timeout until the leader misses it: it may have crashed a moment ago. *id stays 0
+ * if there is no such member. */
+static enum cli_exit find_dead(struct cli_session *session, const char *name, uint64_t *id)
+{
+    uint64_t began_us = stopwatch_us();
+    for (;;) { /* until the timeout */
+        Holdfast__V1__GetClusterResponse *cluster = NULL;
+        enum cli_exit code = cluster_fetch_from_leader(session, &cluster);
+        if (code != CLI_OK) {
+            return code;
+        }
+        const Holdfast__V1__Member *m = cluster_plan_member(cluster, name);
+        bool may_run = m != NULL && (m->alive || m->silent_ms < DEAD_AFTER_MS);
+        *id = m != NULL ? m->id : 0;
+        cli_free(cluster);
+        if (!may_run) {
+            return CLI_OK;
+        }
+        if (is_overdue(session, began_us)) {
+            fprintf(stderr,
+                    "holdfastctl: %s is still running, so it was not replaced\n"
+                    "  check the name with 'holdfastctl cluster status'; to remove a running member, use 'holdfastctl "
+                    "cluster leave %s'\n",
+                    name, name);
+            return CLI_FAILED;
+        }
+        cluster_pause_a_little();
+    }
+}
+
 int command_cluster_replace(const struct cli_arguments *arguments)
 {
     Holdfast__V1__ReplaceRequest request;
-    char name[MEMBER_NAME_MAX + 1];
-    (void)snprintf(name, sizeof(name), "%s", arguments->words[2]);
     holdfast__v1__replace_request__init(&request);
-    request.name = name;
-    return change(arguments, METHOD_REPLACE, &request.base);
+    struct cli_session session = {.arguments = arguments};
+    enum cli_exit code = find_dead(&session, arguments->words[2], &request.id);
+    cli_session_close(&session);
+    if (code != CLI_OK) {
+        return code;
+    }
+    return request.id != 0 ? change(arguments, METHOD_REPLACE, &request.base) : cluster_no_member(arguments->words[2]);
 }
 
 static int drain(const struct cli_arguments *arguments, bool undo)

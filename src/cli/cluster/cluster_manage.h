@@ -4,12 +4,20 @@
 #define HOLDFAST_CLI_CLUSTER_MANAGE_H
 
 #include "cli/connection/session.h"
+#include "config.h"
 #include "holdfast.pb-c.h"
 
 #include <signal.h>
 
 /* The leader's answer, or the endpoint's if the leader does not answer. Free it with cli_free. */
 enum cli_exit cluster_fetch(struct cli_session *session, Holdfast__V1__GetClusterResponse **out);
+/* Like cluster_fetch, but it waits up to --timeout for the leader's answer, and fails without one. */
+enum cli_exit cluster_fetch_from_leader(struct cli_session *session, Holdfast__V1__GetClusterResponse **out);
+/* Fails if the configuration, read from `path`, belongs to another cluster than `cluster`. */
+enum cli_exit cluster_check_file(const char *path, const struct config *file,
+                                 const Holdfast__V1__GetClusterResponse *cluster);
+/* Fails if both the member and a clone of it are running, so that a new peer address could choose the clone. */
+enum cli_exit cluster_check_no_clone(const struct cli_arguments *arguments, uint64_t id);
 enum cli_exit cluster_set_paused(struct cli_session *session, bool paused);
 /*
  * Sets after how many seconds a silent member without a vote is removed; 0: never. It fails if the node is too old for
@@ -23,6 +31,8 @@ enum cli_exit cluster_set_remove_after(struct cli_session *session, uint32_t aft
  *                  false
  */
 enum cli_exit cluster_print(struct cli_session *session, bool fails_on_outage);
+/* Says that no member has this name. Returns CLI_FAILED. */
+enum cli_exit cluster_no_member(const char *name);
 /* Sleep between two looks at the cluster. */
 void cluster_pause_a_little(void);
 

@@ -3,6 +3,7 @@
  * member_command.c: the `member` commands and `cluster move-leader`. They send the same requests as etcdctl, so they
  * also work with etcd. Changes are reported in etcdctl's words, because installers parse them.
  */
+#include "cli/cluster/cluster_manage.h"
 #include "cli/commands.h"
 #include "cli/connection/each_member.h"
 #include "cli/connection/failure.h"
@@ -208,6 +209,9 @@ int command_member_update(const struct cli_arguments *arguments)
         code = fetch_id(arguments, &request.id);
     }
     if (code == CLI_OK) {
+        code = cluster_check_no_clone(arguments, request.id);
+    }
+    if (code == CLI_OK) {
         code = change(arguments, METHOD_MEMBER_UPDATE, &request.base, &response);
     }
     if (code == CLI_OK) {
@@ -274,7 +278,8 @@ static enum cli_exit tell_leader(struct each_member *all, uint64_t leader_id, ui
         leader = m->skipped ? leader : m;
     }
     if (leader == NULL) {
-        fprintf(stderr, "holdfastctl: the endpoint knows no leader; see 'holdfastctl status'\n");
+        fprintf(stderr,
+                "holdfastctl: the endpoint knows no leader, so nothing was changed; see 'holdfastctl status'\n");
         return CLI_FAILED;
     }
     if (each_member_ask(all, METHOD_MOVE_LEADER, &request.base) > 0) {

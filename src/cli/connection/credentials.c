@@ -17,6 +17,7 @@ struct credentials {
     const struct cli_arguments *arguments;
     struct config *node; /* of --node-config, or NULL */
     char *user_paths[4]; /* of the CA, the certificate and the key from --config, and the server name; or NULL */
+    const char *overruled_file;
     struct tls_context tls;
     uint64_t files_checksum;   /* of the files that `tls` was made from */
     uint64_t problem_checksum; /* of the last problem that was printed about them */
@@ -92,7 +93,11 @@ static enum cli_exit load_user_config(struct credentials *c, struct cli_argument
     if (!a->endpoints_given) {
         a->endpoints_given = cli_take_endpoints(file.endpoints, a, why);
     }
-    if (take_schemes(a, &listed) || named) {
+    bool is_listed = take_schemes(a, &listed);
+    if (named && !is_listed && a->endpoints_inherited) {
+        c->overruled_file = path;
+    }
+    if (is_listed || named) {
         take_user_path(&a->ca_file, path, file.cacert, &c->user_paths[0]);
         take_user_path(&a->server_name, "", file.server_name, &c->user_paths[3]);
         if (a->cert_file == NULL && a->key_file == NULL) {
@@ -144,8 +149,19 @@ static bool needs_tls(const struct config *node)
     return false;
 }
 
-/* On the machine of a node, its configuration says how to reach it. Options take precedence. */
-static enum cli_exit load_node(struct credentials *c, struct cli_arguments *a)
+static bool has_member_at(const struct config *node, const char *address)
+{
+    for (size_t i = 0; i < node->member_count; i++) {
+        if (strcmp(node->members[i].client, address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* On the machine of a node, its configuration says how to reach it. Options take precedence.
+ * from_environment: a variable has chosen the endpoints. */
+static enum cli_exit load_node(struct credentials *c, struct cli_arguments *a, bool from_environment)
 {
     struct problem problem = {""};
     bool named = a->node_config != NULL;
@@ -158,6 +174,10 @@ static enum cli_exit load_node(struct credentials *c, struct cli_arguments *a)
             fprintf(stderr, "holdfastctl: asking %s, because of %s\n", a->endpoints[0], problem.text);
         }
         return named ? (enum cli_exit)cli_misuse(a, problem.text) : CLI_OK;
+    }
+    if (from_environment && cli_is_typed(a->node_config, "HOLDFASTCTL_NODE_CONFIG") &&
+        !has_member_at(c->node, a->endpoints[0])) {
+        c->overruled_file = a->node_config;
     }
     const struct config_tls *tls = &c->node->client_tls;
     if (!a->endpoints_given && (named || needs_tls(c->node))) {
@@ -270,11 +290,14 @@ enum cli_exit credentials_load(struct cli_arguments *arguments)
     struct credentials *c = mem_zalloc(sizeof(*c));
     c->arguments = arguments;
     arguments->credentials = c;
+    bool config_inherited =
+        arguments->user_config != NULL && !cli_is_typed(arguments->user_config, "HOLDFASTCTL_CONFIG");
+    bool from_environment = arguments->endpoints_given ? arguments->endpoints_inherited : config_inherited;
     enum cli_exit code = load_user_config(c, arguments);
     if (code != CLI_OK) {
         return code;
     }
-    code = load_node(c, arguments);
+    code = load_node(c, arguments, from_environment);
     if (code != CLI_OK) {
         return code;
     }
@@ -317,6 +340,11 @@ const struct tls_context *credentials_tls(const struct credentials *c, const cha
         }
     }
     return &c->tls;
+}
+
+const char *credentials_overruled_file(const struct credentials *c)
+{
+    return c->overruled_file;
 }
 
 const char *credentials_node_name(const struct credentials *c)

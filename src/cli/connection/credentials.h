@@ -27,6 +27,8 @@ void credentials_refresh(struct credentials *c);
 /* The context for "host:port"; NULL: plain text. */
 const struct tls_context *credentials_tls(const struct credentials *c, const char *address);
 
+/* A configuration file that the user has named, but whose endpoints a variable has replaced by others; or NULL. */
+const char *credentials_overruled_file(const struct credentials *c);
 /* The name of this machine's node, if its configuration was read; else NULL. */
 const char *credentials_node_name(const struct credentials *c);
 /* The name that the certificates of all nodes are valid for; NULL: each must be valid for the host of its address. */

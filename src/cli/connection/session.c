@@ -7,6 +7,7 @@
 #include "cli/connection/failure.h"
 #include "net/grpc.h"
 #include "cli/output/progress.h"
+#include "text.h"
 
 #include <poll.h>
 #include <string.h>
@@ -49,6 +50,7 @@ static bool connect_to_any(struct cli_session *session, struct cli_policy policy
         case DIAL_CONNECTED:
             session->at = news.at;
             session->channel = news.channel;
+            session->is_checked = false;
             session->is_last_resort = grpc_channel_is_sent_away(news.channel);
             break;
         }
@@ -96,8 +98,9 @@ static bool work_until_done(const struct cli_session *session, struct waiting_ca
 
 enum try_result {
     TRY_ANSWERED,
-    TRY_NO_EFFECT, /* the server has not executed the call, for example because it has refused the stream */
-    TRY_UNKNOWN,   /* the connection broke or the time ran out */
+    TRY_NO_EFFECT,     /* the server has not executed the call, for example because it has refused the stream */
+    TRY_UNKNOWN,       /* the connection broke or the time ran out */
+    TRY_OTHER_CLUSTER, /* the call was not sent; this has been explained on stderr */
 };
 
 /* Make the call on the open connection. Sets session->answer if it answers, and session->problem if not. */
@@ -123,6 +126,52 @@ static enum try_result try_once(struct cli_session *session, enum method_kind me
     grpc_channel_close(&session->channel); /* ends the call, so take_answer may still change `waiting` */
     bytes_free(&waiting.answer.body);
     return waiting.refused ? TRY_NO_EFFECT : TRY_UNKNOWN;
+}
+
+/* ---- the pin ----------------------------------------------------------------------------------------------- */
+
+bool cli_pin_accepts(struct cli_pin *pin, const char *endpoint, const Etcdserverpb__MemberListResponse *members)
+{
+    uint64_t cluster_id = members != NULL && members->header != NULL ? members->header->cluster_id : 0;
+    if (pin->cluster_id == 0) {
+        pin->cluster_id = cluster_id;
+        text_copy(pin->endpoint, sizeof(pin->endpoint), endpoint);
+    }
+    if (cluster_id == 0 || cluster_id == pin->cluster_id) {
+        return true;
+    }
+    fprintf(stderr,
+            "holdfastctl: the endpoints belong to different clusters: %s has answered with the cluster id %016" PRIx64
+            ", and %s with %016" PRIx64 "\n"
+            "  nothing was changed in the second one. List only the endpoints of the cluster that you mean\n",
+            pin->endpoint, pin->cluster_id, endpoint, cluster_id);
+    return false;
+}
+
+/*
+ * Ask a new connection for its cluster, and then make the call. A server that rejects the question still gets the call,
+ * because it may be a proxy for only some methods, or reject the user.
+ */
+static enum try_result try_in_pinned_cluster(struct cli_session *session, enum method_kind method,
+                                             const ProtobufCMessage *request)
+{
+    if (session->arguments->pin == NULL || session->is_checked) {
+        return try_once(session, method, request);
+    }
+    const char *waits_for = session->waits_for;
+    session->waits_for = NULL;
+    enum try_result asked = try_once(session, METHOD_MEMBER_LIST, NULL);
+    session->waits_for = waits_for;
+    if (asked != TRY_ANSWERED) {
+        return TRY_NO_EFFECT;
+    }
+    Etcdserverpb__MemberListResponse *members =
+        session->answer.status == GRPC_OK ? cli_unpack(METHOD_MEMBER_LIST, bytes_view(&session->answer.body)) : NULL;
+    session->is_checked = cli_pin_accepts(session->arguments->pin, cli_session_endpoint(session), members);
+    cli_free(members);
+    bytes_free(&session->answer.body);
+    session->answer = (struct cli_answer){0};
+    return session->is_checked ? try_once(session, method, request) : TRY_OTHER_CLUSTER;
 }
 
 /* ---- the policy -------------------------------------------------------------------------------------------- */
@@ -226,7 +275,13 @@ static enum cli_exit try_endpoints(struct cli_session *session, enum method_kind
     }
     while (untried != 0 && (session->channel != NULL || connect_to_any(session, policy, &untried))) {
         untried &= ~endpoints_one(session->at);
-        enum try_result tried = try_once(session, method, request);
+        enum try_result tried = try_in_pinned_cluster(session, method, request);
+        if (tried == TRY_OTHER_CLUSTER) {
+            (void)snprintf(session->problem, sizeof(session->problem), "%s: belongs to another cluster",
+                           cli_session_endpoint(session));
+            cli_session_close(session);
+            return CLI_FAILED;
+        }
         if (tried == TRY_ANSWERED && session->answer.status == GRPC_OK) {
             return CLI_OK;
         }

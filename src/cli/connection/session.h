@@ -10,6 +10,9 @@
  * policy of each call says when the session moves to the next endpoint, and which failures it prints. Unless the
  * policy is REPEAT_NEVER, it also passes over endpoints that are silent or send clients away (dialler.h).
  *
+ * If the arguments have a pin, the session asks each new connection for its cluster ID before the first call. A call
+ * that would go to another cluster fails, and is not retried.
+ *
  * Commands that stay, such as `watch`, use loop.h instead. Commands that call several servers at once use ask.h.
  */
 #ifndef HOLDFAST_CLI_SESSION_H
@@ -75,6 +78,7 @@ struct cli_session {
 
     struct grpc_channel *channel; /* to the present endpoint, or NULL */
     bool is_last_resort;          /* that endpoint was chosen although it sends clients away */
+    bool is_checked;              /* the channel leads to the pinned cluster */
 
     /* Results of the last call. They stay after cli_session_close. */
     enum cli_exit result;
@@ -102,6 +106,12 @@ MUST_USE enum err cli_session_error(const struct cli_session *session, struct pr
 /* Whether the last answer has the text with which a node of holdfast reports this error. */
 bool cli_session_refused_with(const struct cli_session *session, enum err error);
 const char *cli_session_endpoint(const struct cli_session *session);
+/*
+ * Whether an endpoint belongs to the pinned cluster. The first one sets the pin. False has been explained on stderr.
+ *
+ * members  the endpoint's answer; NULL: it does not tell its cluster, and is accepted
+ */
+bool cli_pin_accepts(struct cli_pin *pin, const char *endpoint, const Etcdserverpb__MemberListResponse *members);
 /* Close the connection. The next call opens a new one. */
 void cli_session_close(struct cli_session *session);
 

@@ -82,9 +82,10 @@ static enum cli_exit read_prefix(struct export_job *job)
 static void print_outcome(const struct export_job *job, const struct tree_export *tree, struct listing *l)
 {
     if (!l->json) {
-        printf("done           %zu keys of revision %" PRId64 ": %" PRIu64 " files are new, %" PRIu64
-               " changed, %" PRIu64 " deleted, %" PRIu64 " are the same\n",
-               job->list.count, job->revision, tree->created, tree->changed, tree->deleted, tree->same);
+        printf("done           %s at revision %" PRId64 ": %s created, %" PRIu64 " changed, %" PRIu64
+               " deleted, %" PRIu64 " unchanged\n",
+               KEYS_TEXT(job->list.count), job->revision, listing_counted(tree->created, "file").text, tree->changed,
+               tree->deleted, tree->same);
         return;
     }
     listing_close(l); /* the files */
@@ -140,7 +141,7 @@ int command_export(const struct cli_arguments *arguments)
     struct export_job job = {.arguments = arguments,
                              .directory = arguments->word_count > 2 ? arguments->words[2] : NULL,
                              .prunes = CLI_OPTIONS(arguments, files_options)->prunes,
-                             .lines.out = stdout,
+                             .lines = {.out = stdout, .prefix = view_of_text(arguments->words[1])},
                              .list.prefix = view_of_text(arguments->words[1])};
     if (job.directory != NULL && strcmp(job.directory, "-") == 0) {
         job.directory = NULL;
@@ -154,7 +155,7 @@ int command_export(const struct cli_arguments *arguments)
     cli_warn_of_open_prefix(job.list.prefix, CLI_SELECTS_LONGER_NAMES);
     enum cli_exit code = read_prefix(&job);
     if (code == CLI_OK && job.list.leased > 0) {
-        fprintf(stderr, "holdfastctl: %" PRIu64 " keys with a lease or a time to live are left out\n", job.list.leased);
+        fprintf(stderr, "holdfastctl: skipping %s with a lease or TTL\n", KEYS_TEXT(job.list.leased));
     }
     if (code == CLI_OK && job.directory != NULL) {
         code = write_tree(&job);

@@ -5,9 +5,14 @@
  */
 #include "files_options.h"
 #include "import_source.h"
+#include "pair_json.h"
+#include "tree_mark.h"
 #include "cli/commands.h"
 #include "cli/keys/key_range.h"
+#include "cli/output/escape.h"
 #include "cli/restore/restore_keys.h"
+
+#include <string.h>
 
 static const struct usage_option option_rows[] = {
     OPTION_FLAG(files_options, prunes, "prune", "Delete keys under PREFIX that are not in FILE"),
@@ -20,7 +25,7 @@ static enum err reject_truncated(const struct restore_job *job, const struct pai
     enum err error =
         pair_mistake(problem, list->truncated,
                      "the export that begins here is truncated: its last line is missing. Export again; if "
-                     "you removed that line on purpose, delete the whitespace before the closing } of this one");
+                     "you removed that line on purpose, end the file with the line {\"complete\":PREFIX}");
     if (job->deletes) {
         return error;
     }
@@ -51,15 +56,35 @@ static enum cli_exit read_source(const struct restore_job *job, struct pair_list
         fprintf(stderr, "holdfastctl: warning: %s\n", problem.text);
     }
     if (list->leased > 0) {
-        fprintf(stderr, "holdfastctl: %" PRIu64 " keys with a lease are left out\n", list->leased);
+        fprintf(stderr, "holdfastctl: skipping %s with a lease\n", KEYS_TEXT(list->leased));
     }
     if (list->flagged > 0) {
-        fprintf(stderr, "holdfastctl: %" PRIu64 " keys lose their flags, which only Consul has\n", list->flagged);
+        fprintf(stderr, "holdfastctl: dropping the Consul flags of %s\n", KEYS_TEXT(list->flagged));
     }
     if (list->namespaced > 0) {
-        fprintf(stderr, "holdfastctl: %" PRIu64 " keys lose their Consul namespace or partition\n", list->namespaced);
+        fprintf(stderr, "holdfastctl: dropping the Consul namespace or partition of %s\n", KEYS_TEXT(list->namespaced));
     }
     return CLI_OK;
+}
+
+/* A missing key is deleted only where the source proves that it is complete (pair_json.h, tree_mark.h). */
+static enum cli_exit approve_deletes(const struct restore_job *job)
+{
+    if (job->unproven == 0) {
+        return CLI_OK;
+    }
+    const char *path = job->arguments->words[2];
+    fprintf(stderr,
+            "holdfastctl: --prune would delete %s, starting with %s, but nothing proves that %s has all keys under %s. "
+            "It may be one page, a filtered list, or the export of another prefix\n"
+            "  nothing was written. Use the output of holdfastctl export, which also reads etcd, or omit --prune\n"
+            "  if you know that no key is missing, %s: ",
+            KEYS_TEXT(job->unproven), job->first_unproven.text,
+            strcmp(path, "-") == 0 ? "the input" : escape_line(path).text, pair_quote(job->prefix).text,
+            job->list->is_tree ? "make this the content of the file " TREE_MARK " in that directory"
+                               : "end the input with this line");
+    pair_json_declare_complete(stderr, job->prefix);
+    return CLI_FAILED;
 }
 
 static void print_outcome(const struct restore_job *job, struct listing *l)
@@ -71,18 +96,15 @@ static void print_outcome(const struct restore_job *job, struct listing *l)
         return;
     }
     if (job->only_here > 0) {
-        printf("stay           %" PRIu64 " keys that only the cluster has (%s)\n", job->only_here,
-               job->deletes ? "they have a lease" : "--prune deletes those without a lease");
+        printf("not deleted    %s missing from the input%s\n", KEYS_TEXT(job->only_here),
+               job->deletes ? ", but with a live lease" : "; --prune deletes such keys unless they have a lease");
     }
     if (job->arguments->plan) {
-        printf("next           nothing was changed; the same with --seen-rev %" PRId64
-               " instead of --plan does this%s\n",
-               job->seen_revision, job->is_atomic ? " in one transaction" : "");
-    } else if (job->written > 0) {
-        printf("done           %" PRIu64 " keys are written%s\n", job->written,
-               job->is_atomic ? " in one transaction" : "");
+        printf("next           nothing was changed. To apply this plan%s, rerun with --seen-rev %" PRId64
+               " instead of --plan\n",
+               job->is_atomic ? " in one transaction" : "", job->seen_revision);
     } else {
-        printf("done           nothing was written\n");
+        restore_job_print_done(job);
     }
 }
 
@@ -102,14 +124,14 @@ static enum cli_exit run(struct restore_job *job)
     }
     (void)fflush(stdout);
     if (!job->finished && job->written > 0) {
-        fprintf(stderr,
-                "holdfastctl: %" PRIu64 " keys were written before that; run the command again to write the rest\n",
-                job->written);
+        fprintf(stderr, "holdfastctl: the import stopped after %s; run it again to write the rest\n",
+                KEYS_TEXT(job->written));
     } else if (job->finished && job->kept > 0) {
         fprintf(stderr,
-                "holdfastctl: clients have changed %" PRIu64 " keys since revision %" PRId64 ", so %s; run --plan "
+                "holdfastctl: clients changed %s after revision %" PRId64 ", so %s; run --plan "
                 "again to see the differences\n",
-                job->kept, job->seen_revision, job->is_atomic ? "nothing was written" : "these were not written");
+                KEYS_TEXT(job->kept), job->seen_revision,
+                job->is_atomic ? "nothing was written" : "the import is incomplete");
         code = CLI_FAILED;
     }
     return code;
@@ -122,6 +144,7 @@ int command_import(const struct cli_arguments *arguments)
                               .prefix = list.prefix,
                               .list = &list,
                               .seen_revision = arguments->seen_revision,
+                              .approve = approve_deletes,
                               .deletes = CLI_OPTIONS(arguments, files_options)->prunes};
     /* An empty prefix is rejected too, because it often is a variable that was not set. */
     if (job.deletes && !cli_prefix_is_closed(list.prefix)) {

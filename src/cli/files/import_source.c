@@ -4,6 +4,7 @@
 
 #include "pair_json.h"
 #include "tree_layout.h"
+#include "tree_mark.h"
 #include "tree_walk.h"
 #include "cli/keys/key_range.h"
 #include "cli/output/escape.h"
@@ -94,6 +95,43 @@ static enum err check_complete(const char *directory, struct problem *problem)
     return OK;
 }
 
+/* Whether the mark in the directory `path` says that its subdirectory `below`, which may be "", is this prefix. */
+static bool is_marked_as(const char *path, const char *below, struct view prefix)
+{
+    struct buffer key = {0};
+    int folder = open(path[0] != '\0' ? path : "/", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    bool is_same = folder >= 0 && tree_layout_key_of(below, &key);
+    if (below[0] != '\0') {
+        buffer_u8(&key, '/');
+    }
+    is_same = is_same && tree_mark_compare(folder, view_of(key.data, key.size), prefix) == TREE_MARK_SAME_PREFIX;
+    if (folder >= 0) {
+        (void)close(folder);
+    }
+    buffer_free(&key);
+    return is_same;
+}
+
+/* Whether the directory was exported from this prefix, alone or as a part of a larger tree. */
+static bool is_export_of(const char *directory, struct view prefix)
+{
+    char whole[PATH_MAX], parent[PATH_MAX];
+    if (is_marked_as(directory, "", prefix)) {
+        return true;
+    }
+    if (realpath(directory, whole) == NULL) {
+        return false;
+    }
+    text_copy(parent, sizeof(parent), whole);
+    for (char *end = strrchr(parent, '/'); end != NULL; end = strrchr(parent, '/')) {
+        *end = '\0';
+        if (is_marked_as(parent, whole + strlen(parent) + 1, prefix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum err read_long_keys(struct pair_list *list, const struct tree_item *item, struct problem *problem)
 {
     int file = openat(item->folder, item->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
@@ -154,6 +192,10 @@ static enum err read_tree(struct pair_list *list, int root, const char *director
     if (error == OK) {
         error = tree_walk(root, directory, read_item, &r, problem);
     }
+    if (error == OK && is_export_of(directory, list->prefix)) {
+        pair_list_cover_prefix(list, list->prefix);
+    }
+    list->is_tree = true;
     buffer_free(&r.key);
     buffer_free(&r.content);
     return error;

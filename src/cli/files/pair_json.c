@@ -13,6 +13,7 @@
 #include "text.h"
 
 #include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* Of the text of one pair, in which a byte may take six. jansson counts them in an int. */
@@ -27,8 +28,30 @@
 #define LAST_LINE_MARK  "\t \t}"
 #define ABORTED_LINE    "{\"error\":\"the export failed, so this output is incomplete\""
 
+#define PREFIX_CHECK_BITS 16
+
+/* A bit of a checksum of the prefix, as whitespace. */
+static uint8_t check_character(struct view prefix, size_t bit)
+{
+    return (checksum32(prefix) >> bit & 1) != 0 ? '\t' : ' ';
+}
+
+/* The first line has a checksum of the prefix, and then one space for each of its bytes, between two tabs. Its mark
+ * follows. */
+static void write_prefix(const struct pair_json_writer *writer)
+{
+    if (writer->count != 1) {
+        return;
+    }
+    for (size_t bit = 0; bit < PREFIX_CHECK_BITS; bit++) {
+        fputc(check_character(writer->prefix, bit), writer->out);
+    }
+    fprintf(writer->out, "\t%*s\t", (int)writer->prefix.size, "");
+}
+
 static void end_inner_line(const struct pair_json_writer *writer)
 {
+    write_prefix(writer);
     if (writer->count > 0) {
         fputs(writer->count == 1 ? FIRST_LINE_MARK "\n" : "}\n", writer->out);
     }
@@ -46,8 +69,9 @@ void pair_json_write(struct pair_json_writer *writer, struct view key, struct vi
 
 void pair_json_finish(struct pair_json_writer *writer)
 {
+    write_prefix(writer);
     if (writer->count > 0) {
-        fputs(writer->count > 1 ? LAST_LINE_MARK "\n" : "}\n", writer->out);
+        fputs(LAST_LINE_MARK "\n", writer->out);
     }
 }
 
@@ -55,6 +79,14 @@ void pair_json_abort(struct pair_json_writer *writer)
 {
     end_inner_line(writer);
     fputs(ABORTED_LINE "\n", writer->out);
+}
+
+void pair_json_declare_complete(FILE *out, struct view prefix)
+{
+    struct listing l = {.json = true, .out = out};
+    listing_object(&l, NULL);
+    listing_bytes(&l, "complete", prefix);
+    listing_end(&l);
 }
 
 struct list_counts {
@@ -80,6 +112,10 @@ struct reading {
     struct list_counts lines;       /* of the pairs outside of lists */
     size_t first_lines, last_lines; /* of exports. A text may join several, or have their lines in another order */
     struct pair_origin first_line;  /* of the earliest export that is still open */
+    struct buffer least, greatest;  /* keys of the list that was begun last */
+    struct buffer old_first_key;    /* of an open export of holdfast 0.5, which does not give its prefix */
+    struct pair_list exports;       /* only its spans are used. They count if every export has both marks */
+    struct pair_origin declaration; /* the last one; its `file` is NULL if there is none */
 };
 
 /* ---- UTF-16, which the operator > of Windows PowerShell writes ----------------------------------------------- */
@@ -451,6 +487,27 @@ static enum err check_namespace(const struct reading *r, const struct parsed_pai
     return OK;
 }
 
+static struct view view_in(const struct buffer *buffer)
+{
+    return view_of(buffer->data, buffer->size);
+}
+
+static void assign(struct buffer *buffer, struct view bytes)
+{
+    buffer->size = 0;
+    buffer_append(buffer, bytes.data, bytes.size);
+}
+
+static void note_bounds(struct reading *r, bool is_first)
+{
+    if (is_first || view_compare(view_in(&r->key), view_in(&r->least)) < 0) {
+        assign(&r->least, view_in(&r->key));
+    }
+    if (is_first || view_compare(view_in(&r->key), view_in(&r->greatest)) > 0) {
+        assign(&r->greatest, view_in(&r->key));
+    }
+}
+
 static enum err add_pair(struct reading *r, const struct parsed_pair *pair, bool is_of_etcd, struct list_counts *counts)
 {
     const json_t *flags = json_object_get(pair->object, "flags");
@@ -474,6 +531,7 @@ static enum err add_pair(struct reading *r, const struct parsed_pair *pair, bool
     if (error != OK) {
         return error;
     }
+    note_bounds(r, counts->pairs == 0);
     counts->pairs++;
     counts->with_value += r->value.size > 0;
     counts->of_consul += flags != NULL;
@@ -485,8 +543,7 @@ static enum err add_pair(struct reading *r, const struct parsed_pair *pair, bool
         return OK;
     }
     r->list->flagged += is_set(flags);
-    return pair_list_add(r->list, view_of(r->key.data, r->key.size), view_of(r->value.data, r->value.size),
-                         pair->origin, r->problem);
+    return pair_list_add(r->list, view_in(&r->key), view_in(&r->value), pair->origin, r->problem);
 }
 
 static enum err read_pair(struct reading *r, bool is_of_etcd, struct list_counts *counts)
@@ -530,15 +587,14 @@ static enum err read_list(struct reading *r, bool is_of_etcd)
     return OK;
 }
 
-/* Whether the next value is an object whose first field is one of an answer. */
-static bool is_answer_next(const struct reading *r)
+/* Whether the next value is an object whose first field has one of these names, which are in quotes. */
+static bool is_object_next(const struct reading *r, const char *const *names, size_t count)
 {
-    static const char *const names[] = {"\"header\"", "\"revision\"", "\"at_revision\"", "\"count\"", "\"kvs\""};
     struct reading ahead = *r;
     if (!skip(&ahead, '{') || peek(&ahead) != '"') {
         return false;
     }
-    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+    for (size_t i = 0; i < count; i++) {
         if (continues_with(&ahead, names[i])) {
             return true;
         }
@@ -550,8 +606,15 @@ struct answer {
     bool has_header; /* only etcd's has one, so the keys are in base64 */
     bool has_kvs;
     bool has_revision; /* only that of holdfastctl has one, so the keys are text */
-    bool counts_keys;  /* its "count" is not 0 */
+    double count;      /* of the keys in the range, before any limit or filter */
+    json_t *prefix;    /* owned; NULL: it names none */
 };
+
+/* The JSON gateway puts numbers in quotes. */
+static double number_of(const json_t *value)
+{
+    return json_is_string(value) ? strtod(json_string_value(value), NULL) : json_number_value(value);
+}
 
 static enum err read_field(struct reading *r, struct view name, struct answer *answer)
 {
@@ -582,14 +645,18 @@ static enum err read_field(struct reading *r, struct view name, struct answer *a
             pair_mistake(r->problem, r->at, "unknown field %s; expected the pairs in \"kvs\"", pair_quote(name).text);
     }
     answer->has_revision |= view_equal(name, view_of_text("revision"));
-    answer->counts_keys |= view_equal(name, view_of_text("count")) && is_set(value);
+    if (view_equal(name, view_of_text("count"))) {
+        answer->count = number_of(value);
+    }
+    if (view_equal(name, view_of_text("prefix")) && json_is_string(value) && answer->prefix == NULL) {
+        answer->prefix = json_incref(value);
+    }
     json_decref(value);
     return error;
 }
 
-static enum err read_answer(struct reading *r)
+static enum err read_answer_fields(struct reading *r, struct answer *answer)
 {
-    struct answer answer = {0};
     const struct pair_origin origin = r->at;
     r->counts = (struct list_counts){0};
     advance(r, 1);
@@ -600,7 +667,7 @@ static enum err read_answer(struct reading *r)
         json_t *name = NULL;
         enum err error = take_json(r, &name);
         if (error == OK) {
-            error = read_field(r, string_view(name), &answer);
+            error = read_field(r, string_view(name), answer);
         }
         json_decref(name);
         if (error != OK) {
@@ -610,7 +677,7 @@ static enum err read_answer(struct reading *r)
     if (!skip(r, '}')) {
         return unexpected(r, "a comma or }");
     }
-    if (answer.counts_keys && !answer.has_kvs) {
+    if (answer->count > 0 && !answer->has_kvs) {
         return pair_mistake(r->problem, origin,
                             "it counts keys, but has no \"kvs\"; expected the output of get without --count-only");
     }
@@ -619,7 +686,99 @@ static enum err read_answer(struct reading *r)
                             "no key has a value; expected the output of get without --keys-only. If all values "
                             "are empty, use holdfastctl export, which also reads etcd");
     }
-    return answer.has_revision ? OK : check_encoding(r, &r->counts, origin, false);
+    return answer->has_revision ? OK : check_encoding(r, &r->counts, origin, false);
+}
+
+static enum err read_answer(struct reading *r)
+{
+    struct answer answer = {0};
+    enum err error = read_answer_fields(r, &answer);
+    bool is_whole = answer.count >= (double)r->counts.pairs && answer.count <= (double)r->counts.pairs;
+    if (error == OK && is_whole && answer.has_kvs && r->base.size == 0) {
+        if (answer.prefix != NULL) {
+            pair_list_cover_prefix(r->list, string_view(answer.prefix));
+        } else if (r->counts.pairs > 0) {
+            pair_list_cover_keys(r->list, view_in(&r->least), view_in(&r->greatest));
+        }
+    }
+    json_decref(answer.prefix);
+    return error;
+}
+
+/* ---- exports and declarations -------------------------------------------------------------------------------- */
+
+/* Reads the size that write_prefix has written. pair: its text, which ends with a mark. False: it gives no size. */
+static bool find_prefix_size(struct view pair, size_t *out)
+{
+    _Static_assert(sizeof(FIRST_LINE_MARK) == sizeof(LAST_LINE_MARK), "both marks have one size");
+    size_t end = pair.size - strlen(FIRST_LINE_MARK);
+    ASSERT(end > 0); /* the opening brace stops the search */
+    if (pair.data[--end] != '\t') {
+        return false;
+    }
+    size_t start = end;
+    while (pair.data[start - 1] == ' ') {
+        start--;
+    }
+    *out = end - start;
+    return pair.data[start - 1] == '\t';
+}
+
+/* Whether the line's key still begins with the exported prefix. A user may have renamed the keys, and then the export
+ * proves nothing about their new place. */
+static bool has_exported_prefix(struct view pair, struct view key, size_t prefix_size)
+{
+    size_t tail = strlen(FIRST_LINE_MARK) + strlen("\t\t") + prefix_size + PREFIX_CHECK_BITS;
+    bool matches = key.size >= prefix_size && pair.size > tail;
+    for (size_t bit = 0; matches && bit < PREFIX_CHECK_BITS; bit++) {
+        matches = pair.data[pair.size - tail + bit] == check_character(view_of(key.data, prefix_size), bit);
+    }
+    return matches;
+}
+
+/* pair: the text of the line that was just read. */
+static void note_marks(struct reading *r, struct view pair)
+{
+    size_t prefix_size = 0;
+    bool is_last = text_ends_with(pair, LAST_LINE_MARK);
+    bool is_first = text_ends_with(pair, FIRST_LINE_MARK);
+    if ((is_first || is_last) && find_prefix_size(pair, &prefix_size)) {
+        is_first = true; /* an export of one key has only the last mark */
+        if (has_exported_prefix(pair, view_in(&r->key), prefix_size)) {
+            pair_list_cover_prefix(&r->exports, view_of(r->key.data, prefix_size));
+        }
+    } else if (is_first) {
+        assign(&r->old_first_key, view_in(&r->key));
+    } else if (is_last && r->old_first_key.size > 0) {
+        /* Whatever prefix was exported, it includes all keys that begin like both the first and the last one. */
+        size_t shared = view_shared(view_in(&r->key), view_in(&r->old_first_key));
+        pair_list_cover_prefix(&r->exports, view_of(r->key.data, shared));
+        r->old_first_key.size = 0;
+    }
+    if (is_first && r->first_lines <= r->last_lines) {
+        r->first_line = r->at;
+    }
+    r->first_lines += is_first;
+    r->last_lines += is_last;
+}
+
+static enum err read_declaration(struct reading *r)
+{
+    struct parsed_pair line = {.origin = r->at};
+    r->key.size = 0;
+    enum err error = take_json(r, &line.object);
+    if (error == OK && json_object_size(line.object) != 1) {
+        error = pair_mistake(r->problem, line.origin, "expected no other field beside \"complete\"");
+    }
+    if (error == OK) {
+        error = take_bytes(r, &line, "complete", "complete_base64", false, &r->key);
+    }
+    if (error == OK && r->base.size == 0) {
+        pair_list_cover_prefix(r->list, view_in(&r->key));
+        r->declaration = line.origin;
+    }
+    json_decref(line.object);
+    return error;
 }
 
 /* A pair outside of a list, as an export writes it. */
@@ -631,20 +790,25 @@ static enum err read_line(struct reading *r)
     struct view pair = r->rest;
     enum err error = read_pair(r, false, &r->lines);
     pair.size -= r->rest.size;
-    if (text_ends_with(pair, FIRST_LINE_MARK)) {
-        if (r->first_lines <= r->last_lines) {
-            r->first_line = r->at;
-        }
-        r->first_lines++;
+    if (error == OK) {
+        note_marks(r, pair);
     }
-    r->last_lines += text_ends_with(pair, LAST_LINE_MARK);
     return error;
 }
 
 static enum err read_next(struct reading *r)
 {
+    static const char *const of_declaration[] = {"\"complete\"", "\"complete_base64\""};
+    static const char *const of_answer[] = {"\"header\"", "\"revision\"", "\"at_revision\"", "\"count\"", "\"kvs\""};
+    if (is_object_next(r, of_declaration, ARRAY_COUNT(of_declaration))) {
+        return read_declaration(r);
+    }
+    if (r->declaration.file != NULL) {
+        return pair_mistake(r->problem, r->declaration,
+                            "\"complete\" must follow the last pair, so that a truncated file loses it");
+    }
     if (peek(r) != '[') {
-        return is_answer_next(r) ? read_answer(r) : read_line(r);
+        return is_object_next(r, of_answer, ARRAY_COUNT(of_answer)) ? read_answer(r) : read_line(r);
     }
     const struct pair_origin origin = r->at;
     enum err error = read_list(r, false);
@@ -672,7 +836,14 @@ static enum err read_all(struct reading *r)
         error = read_next(r);
         (void)skip(r, ','); /* the lines may have been cut from a list */
     }
+    for (size_t i = 0; r->first_lines == r->last_lines && r->base.size == 0 && i < r->exports.span_count; i++) {
+        pair_list_cover_prefix(r->list, bytes_view(&r->exports.spans[i].first));
+    }
     r->rest.data = NULL;
+    pair_list_free(&r->exports);
+    buffer_free(&r->least);
+    buffer_free(&r->greatest);
+    buffer_free(&r->old_first_key);
     buffer_free(&converted);
     buffer_free(&r->key);
     buffer_free(&r->value);
@@ -687,7 +858,7 @@ enum err pair_json_read(struct pair_list *list, const char *file, struct view te
     if (error == OK) {
         error = check_encoding(&r, &r.lines, (struct pair_origin){.file = r.at.file}, r.lines.of_consul > 0);
     }
-    if (r.first_lines > r.last_lines) {
+    if (r.first_lines > r.last_lines && r.declaration.file == NULL) {
         ASSERT(r.first_line.file != NULL);
         list->truncated = r.first_line;
     }

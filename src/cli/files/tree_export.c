@@ -4,6 +4,7 @@
 
 #include "pair_json.h"
 #include "tree_layout.h"
+#include "tree_mark.h"
 #include "tree_walk.h"
 #include "cli/output/escape.h"
 #include "cli/output/progress.h"
@@ -17,7 +18,6 @@
 #include <unistd.h>
 
 #define PART_NAME       ".holdfast-part" /* of a file while it is written */
-#define MARK_TEXT       "holdfastctl export may replace and delete the files in this directory.\n"
 #define INCOMPLETE_TEXT "holdfastctl export has not finished writing this directory. Run it again.\n"
 
 struct exporting {
@@ -251,11 +251,28 @@ static enum err change_files(struct exporting *e, struct problem *problem)
     return error;
 }
 
+static enum err write_mark(const struct exporting *e, struct problem *problem)
+{
+    struct buffer text = {0};
+    tree_mark_text(e->job->list->prefix, &text);
+    bool is_written = replace_file(e->root, TREE_MARK, view_of(text.data, text.size), NULL);
+    enum err error = is_written ? OK : problem_at(e, TREE_MARK, problem);
+    buffer_free(&text);
+    return error;
+}
+
 static enum err update_tree(struct exporting *e, struct problem *problem)
 {
     const char *directory = e->job->directory;
-    struct stat mark;
-    e->is_marked = fstatat(e->root, TREE_MARK, &mark, AT_SYMLINK_NOFOLLOW) == 0;
+    enum tree_mark mark = tree_mark_compare(e->root, view_of_text(""), e->job->list->prefix);
+    if (mark == TREE_MARK_OTHER_PREFIX) {
+        return pair_mistake(
+            problem, (struct pair_origin){.file = directory},
+            "it is the export of another prefix than %s. Choose another directory, or empty its file " TREE_MARK
+            " to overwrite it",
+            pair_quote(e->job->list->prefix).text);
+    }
+    e->is_marked = mark != TREE_MARK_MISSING;
     enum err error = tree_walk(e->root, directory, look_at, e, problem);
     if (error != OK) {
         return error;
@@ -266,10 +283,8 @@ static enum err update_tree(struct exporting *e, struct problem *problem)
                             "with --prune",
                             e->strangers);
     }
-    if (!e->is_marked && !replace_file(e->root, TREE_MARK, view_of_text(MARK_TEXT), NULL)) {
-        return problem_at(e, TREE_MARK, problem);
-    }
-    return change_files(e, problem);
+    error = mark == TREE_MARK_SAME_PREFIX ? OK : write_mark(e, problem);
+    return error == OK ? change_files(e, problem) : error;
 }
 
 enum err tree_export_run(struct tree_export *job, struct problem *problem)

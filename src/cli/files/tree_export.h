@@ -4,7 +4,8 @@
  *
  * It promises:
  *  - It changes nothing outside the directory. It follows no symbolic link, and writes through no hard link.
- *  - It changes nothing in a directory with other files, unless an export has left TREE_MARK there.
+ *  - It changes nothing in a directory with other files, unless an export has left its mark there (tree_mark.h).
+ *  - It changes nothing in the export of another prefix.
  *  - It names each file that it replaces or deletes. It leaves alone what has a name that begins with a dot.
  *  - A file is old or new, and never a part. An export that was interrupted can be started again.
  *  - The tree has the file TREE_INCOMPLETE from before its first change until all changes are durable.
@@ -14,8 +15,6 @@
 
 #include "cli/output/listing.h"
 #include "cli/restore/pair_list.h"
-
-#define TREE_MARK ".holdfast-export"
 
 /* All pointers are borrowed. */
 struct tree_export {
@@ -28,7 +27,7 @@ struct tree_export {
     uint64_t created, changed, deleted, same;
 };
 
-/* ERR_INVALID: the directory has other files, and nothing was changed. ERR_IO: some files may be written. */
+/* ERR_INVALID: the directory has other files or another prefix, and is unchanged. ERR_IO: some files may be written. */
 MUST_USE enum err tree_export_run(struct tree_export *job, struct problem *problem);
 
 #endif

@@ -107,11 +107,21 @@ static void print_first(struct get *g, const Etcdserverpb__RangeResponse *page, 
 {
     g->more = more;
     g->count = page->count;
+    int64_t uncertain = MIN(g->past.uncertain_revision, cli_revision_of(page->header));
+    if (uncertain > g->past.revision) {
+        fprintf(stderr,
+                "holdfastctl: times are recorded only once a second, so writes up to revision %" PRId64 " may also "
+                "have come before that time; use --rev to see them\n",
+                uncertain);
+    }
     if (g->arguments->output == OUTPUT_JSON) {
         listing_object(&g->json, NULL);
         listing_value(&g->json, "revision", NULL, "%" PRId64, cli_revision_of(page->header));
         listing_value(&g->json, "count", NULL, "%" PRId64, page->count);
         listing_flag(&g->json, "more", NULL, g->more);
+        if (g->arguments->prefix) { /* `import --prune` needs to know the range */
+            listing_bytes(&g->json, "prefix", view_of_text(g->arguments->words[1]));
+        }
         if (g->past.time_ms != 0) {
             past_list(&g->json, &g->past);
         }

@@ -53,6 +53,14 @@ enum cli_exit cli_key_range(const struct cli_arguments *arguments, struct view *
     return CLI_OK;
 }
 
+const char *cli_delete_problem(struct view key, bool prefix)
+{
+    if (prefix && key.size == 0) {
+        return "the prefix is empty, perhaps from an unset variable; to delete all keys, use del \"\" --from-key";
+    }
+    return NULL;
+}
+
 bool cli_prefix_is_closed(struct view prefix)
 {
     return prefix.size > 0 && ispunct(prefix.data[prefix.size - 1]);

@@ -14,6 +14,9 @@ const char *cli_key_end(struct view *key, const struct view *range_end, bool pre
 /* As cli_key_end, with KEY and RANGE_END from words[1] and words[2]. Errors are printed. */
 enum cli_exit cli_key_range(const struct cli_arguments *arguments, struct view *key, struct bytes *end);
 
+/* NULL, or why `del` rejects this KEY. */
+const char *cli_delete_problem(struct view key, bool prefix);
+
 /* Whether a prefix ends with a separator, which is any punctuation. The prefix "app" also covers "apple/". */
 bool cli_prefix_is_closed(struct view prefix);
 /* Warn on stderr about a prefix that is neither empty nor closed. consequence: what follows for this command. */

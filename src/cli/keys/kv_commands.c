@@ -100,6 +100,10 @@ int command_del(const struct cli_arguments *arguments)
 {
     struct view key;
     struct bytes end = {0};
+    const char *problem = cli_delete_problem(view_of_text(arguments->words[1]), arguments->prefix);
+    if (problem != NULL) {
+        return cli_misuse(arguments, problem);
+    }
     enum cli_exit code = cli_key_range(arguments, &key, &end);
     if (code != CLI_OK) {
         return code;

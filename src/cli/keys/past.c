@@ -9,6 +9,7 @@
 #include <string.h>
 
 #define CLOCKS_APART_MS 2000 /* more is worth a warning */
+#define MARK_DELAY_MS   2000 /* a revision gets its time within a second, or a little later on a busy leader */
 
 /*
  * Warns if the clocks differ: "10 minutes ago" counts from the clock of this machine, but the times of revisions come
@@ -26,7 +27,8 @@ static void warn_of_clocks(int64_t asked_ms, int64_t node_ms)
 /* The parts of the answer to GetTimes that `struct past` does not hold. */
 struct node_times {
     int64_t now_ms;
-    bool doubtful; /* the clock has jumped near that time */
+    int64_t marked_ms; /* when the revision that was found got its time */
+    bool doubtful;     /* the clock has jumped near that time */
     struct {
         int64_t revision, time_ms;
     } nearest[2];
@@ -47,12 +49,36 @@ static enum cli_exit ask_revision(struct cli_session *session, struct past *past
             node->nearest[i].time_ms = times->nearest[i]->time_ms;
         }
         past->revision = times->n_marks > 0 ? times->marks[0]->revision : 0;
+        node->marked_ms = times->n_marks > 0 ? times->marks[0]->time_ms : 0;
         past->oldest_ms = times->oldest != NULL ? times->oldest->time_ms : 0;
         cli_free(times);
     } else if (session->answer.status == GRPC_UNIMPLEMENTED || session->answer.status == GRPC_FAILED_PRECONDITION) {
         fprintf(stderr, "  revision timestamps require cluster version 0.3 or later; --rev works with every version\n");
     }
     return code;
+}
+
+/* Set past->uncertain_revision from the mark that follows past->revision. */
+static enum cli_exit ask_uncertain(struct cli_session *session, const struct node_times *node, struct past *past)
+{
+    Holdfast__V1__GetTimesRequest request = HOLDFAST__V1__GET_TIMES_REQUEST__INIT;
+    Holdfast__V1__GetTimesResponse *times = NULL;
+    if (node->marked_ms == past->time_ms) {
+        return CLI_OK;
+    }
+    request.after_revision = past->revision;
+    request.limit = 1;
+    enum cli_exit code = cli_call(session, METHOD_GET_TIMES, &request.base, CLI_READ, &times);
+    if (code != CLI_OK) {
+        return code;
+    }
+    if (times->n_marks == 0 && times->now_ms - past->time_ms <= MARK_DELAY_MS) {
+        past->uncertain_revision = INT64_MAX;
+    } else if (times->n_marks > 0 && times->marks[0]->time_ms - past->time_ms <= MARK_DELAY_MS) {
+        past->uncertain_revision = times->marks[0]->revision;
+    }
+    cli_free(times);
+    return CLI_OK;
 }
 
 /* Set past->kept for past->revision. */
@@ -157,7 +183,10 @@ enum cli_exit past_find(struct cli_session *session, struct view key, struct vie
         out->revision = 0;
     }
     code = ask_kept(session, key, end, out);
-    if (code != CLI_OK || out->kept || out->oldest_ms == 0) {
+    if (code == CLI_OK && out->kept) {
+        return ask_uncertain(session, &node, out);
+    }
+    if (code != CLI_OK || out->oldest_ms == 0) {
         return code;
     }
     return find_oldest(session, key, node.now_ms, &out->oldest_ms);

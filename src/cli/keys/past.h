@@ -10,7 +10,10 @@ struct past {
     int64_t time_ms;   /* of --at; 0: --rev was given */
     int64_t revision;  /* 0: the cluster does not know which revision it had at that time */
     int64_t oldest_ms; /* with --at, if not `kept`: the oldest time that can be read; 0: no revision has a time */
-    bool kept;         /* the keys can be read at that revision */
+    /* With --at: the revisions after `revision` up to this one may also be from before that time, because times are
+     * recorded only once a second. INT64_MAX: all later ones, which have no time yet. 0: none. */
+    int64_t uncertain_revision;
+    bool kept; /* the keys can be read at that revision */
 };
 
 /* Reads --at or --rev without asking the cluster. Any result but CLI_OK has been explained on stderr. */

@@ -362,7 +362,10 @@ static const char *make_del(struct txn_word *plain, size_t count, const struct o
     if (count < 1 || count > 2) {
         return "a del is: del KEY [RANGE_END] [--prefix] [--from-key] [--prev-kv]";
     }
-    const char *problem = take_range(plain, count, options, &key, &range_end);
+    const char *problem = cli_delete_problem(bytes_view(&plain[0].bytes), options->prefix);
+    if (problem == NULL) {
+        problem = take_range(plain, count, options, &key, &range_end);
+    }
     if (problem != NULL) {
         return problem;
     }

@@ -199,3 +199,10 @@ void listing_end(struct listing *l)
         table_print(&l->table, out_of(l));
     }
 }
+
+struct counted listing_counted(uint64_t count, const char *noun)
+{
+    struct counted out;
+    (void)snprintf(out.text, sizeof(out.text), "%" PRIu64 " %s%s", count, noun, count == 1 ? "" : "s");
+    return out;
+}

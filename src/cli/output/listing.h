@@ -67,4 +67,10 @@ void listing_element(struct listing *l, const char *text);
 /* Print the table. In JSON, close all that is open and end the line. */
 void listing_end(struct listing *l);
 
+/* A number with a noun whose plural ends with "s", for an argument of printf: "1 key", "2 keys". */
+struct counted {
+    char text[64];
+};
+struct counted listing_counted(uint64_t count, const char *noun);
+
 #endif

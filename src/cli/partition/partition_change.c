@@ -6,6 +6,7 @@
  */
 #include "partition_commands.h"
 #include "api/plan/partition_plan.h"
+#include "cli/cluster/cluster_manage.h"
 #include "cli/cluster/upgrade_warning.h"
 #include "cli/commands.h"
 #include "cli/connection/members.h"
@@ -104,7 +105,7 @@ static void say_progress(struct change *c, const Holdfast__V1__GetPartitionsResp
     if (c->says && strcmp(c->said, text) != 0) {
         (void)snprintf(c->said, sizeof(c->said), "%s", text);
         printf("  %s: %s%s\n", p->name, text,
-               text == p->outage ? "; the step goes on when that is over, also after Ctrl-C" : "");
+               text == p->outage ? "; the cluster resumes this step after the outage, even if you press Ctrl-C" : "");
         (void)fflush(stdout);
     }
 }
@@ -122,7 +123,7 @@ static enum cli_exit look(struct change *c, const char *placed, bool *busy)
     }
     partition_map_free(&c->map);
     if (rpc_partitions_map(response, &c->map) != OK) {
-        fprintf(stderr, "holdfastctl: the answer has no map of partitions that this version can read\n");
+        fprintf(stderr, "holdfastctl: this version cannot read the node's partition map; upgrade holdfastctl\n");
         code = CLI_FAILED;
     }
     *busy = response->version < c->version;
@@ -212,7 +213,7 @@ static enum cli_exit carry_out(struct change *c, const struct partition_request 
     }
     code = wait_for_rest(c, r->action == PARTITION_MOVE ? r->partition.name : "");
     if (code == CLI_OK && was_cancelled(r, &c->map)) {
-        fprintf(stderr, "holdfastctl: the step was cancelled; its keys are where they were\n"
+        fprintf(stderr, "holdfastctl: the step was cancelled, and no keys have moved\n"
                         "  the cluster cancels it when a disk is about to run low on space; check the leader's log\n");
         return CLI_FAILED;
     }
@@ -425,7 +426,7 @@ static enum cli_exit check_plan(const struct change *c, const struct config *dec
     partition_map_copy(&c->map, &copy);
     partition_plan_wanted(declared, &c->map, &wanted);
     if (code == CLI_OK && partition_plan_make(&wanted, &copy, lines, problem) != OK) {
-        fprintf(stderr, "holdfastctl: a step of the plan is not possible: %s\n", problem);
+        fprintf(stderr, "holdfastctl: the plan cannot be carried out, so nothing was changed: %s\n", problem);
         code = CLI_FAILED;
     }
     partition_map_free(&copy);
@@ -479,8 +480,8 @@ static enum cli_exit take_steps(struct change *c, const struct config *declared)
     buffer_free(&lines);
     for (size_t steps = 0; code == CLI_OK && next_step(c, declared, &step); steps++) {
         if (steps == APPLY_STEPS_MAX) {
-            fprintf(stderr,
-                    "holdfastctl: automatic splits or another operator undo the steps; stop them and apply again\n");
+            fprintf(stderr, "holdfastctl: the partitions keep changing; stop automatic splits or the other "
+                            "operator, then apply again\n");
             return CLI_FAILED;
         }
         code = carry_out(c, &step);
@@ -510,6 +511,22 @@ static int apply(const struct cli_arguments *arguments, const struct config *dec
     return change_end(&c, code);
 }
 
+static enum cli_exit check_cluster(const struct cli_arguments *arguments, const struct config *declared)
+{
+    if (declared->cluster[0] == '\0' || CLI_OPTIONS(arguments, partition_options)->offline) {
+        return CLI_OK; /* the file has only partitions, or no cluster is involved */
+    }
+    struct cli_session session = {.arguments = arguments};
+    Holdfast__V1__GetClusterResponse *cluster = NULL;
+    enum cli_exit code = cluster_fetch(&session, &cluster);
+    if (code == CLI_OK) {
+        code = cluster_check_file(arguments->file, declared, cluster);
+    }
+    cli_free(cluster);
+    cli_session_close(&session);
+    return code;
+}
+
 static int with_file(const struct cli_arguments *arguments,
                      int (*work)(const struct cli_arguments *, const struct config *))
 {
@@ -526,6 +543,9 @@ static int with_file(const struct cli_arguments *arguments,
                 "holdfastctl: %s has no partitions; expected partitions = ( { name = ...; to = ...; }, ... );\n",
                 arguments->file);
     } else {
+        code = check_cluster(arguments, config);
+    }
+    if (code == CLI_OK) {
         code = work(arguments, config);
     }
     config_free(config);

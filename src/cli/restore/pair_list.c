@@ -116,8 +116,51 @@ enum err pair_list_sort(struct pair_list *list, struct problem *problem)
     return OK;
 }
 
+static void add_span(struct pair_list *list, bool is_prefix, struct view first, struct view last)
+{
+    if (list->span_count < PAIR_SPANS_MAX) {
+        ARRAY_RESERVE(list->spans, list->span_capacity, list->span_count + 1);
+        list->spans[list->span_count++] =
+            (struct pair_span){.is_prefix = is_prefix, .first = bytes_copy(first), .last = bytes_copy(last)};
+    }
+}
+
+void pair_list_cover_prefix(struct pair_list *list, struct view prefix)
+{
+    add_span(list, true, prefix, view_of_text(""));
+}
+
+void pair_list_cover_keys(struct pair_list *list, struct view first, struct view last)
+{
+    ASSERT(view_compare(first, last) <= 0);
+    add_span(list, false, first, last);
+}
+
+static bool span_has(const struct pair_span *span, struct view key)
+{
+    struct view first = bytes_view(&span->first);
+    if (span->is_prefix) {
+        return view_shared(key, first) == first.size;
+    }
+    return view_compare(first, key) <= 0 && view_compare(key, bytes_view(&span->last)) <= 0;
+}
+
+bool pair_list_covers(const struct pair_list *list, struct view key)
+{
+    for (size_t i = 0; i < list->span_count; i++) {
+        if (span_has(&list->spans[i], key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void pair_list_free(struct pair_list *list)
 {
+    for (size_t i = 0; i < list->span_count; i++) {
+        bytes_free(&list->spans[i].first);
+        bytes_free(&list->spans[i].last);
+    }
     for (size_t i = 0; i < list->count; i++) {
         bytes_free(&list->pairs[i].key);
     }
@@ -126,5 +169,6 @@ void pair_list_free(struct pair_list *list)
     }
     mem_free(list->pairs);
     mem_free(list->names);
+    mem_free(list->spans);
     *list = (struct pair_list){.prefix = list->prefix};
 }

@@ -9,6 +9,7 @@
 #include "base.h"
 
 #define PAIR_BYTES_MAX ((size_t)16 << 20) /* of a key and its value; far more than a node accepts */
+#define PAIR_SPANS_MAX 1024               /* further ones are dropped, so they prove nothing */
 
 struct pair_origin {
     const char *file; /* from pair_list_keep_name; NULL: the pair comes from the cluster */
@@ -21,6 +22,12 @@ struct pair {
     struct pair_origin origin;
 };
 
+/* Keys for which the source is known to be complete: those with the prefix `first`, or from `first` through `last`. */
+struct pair_span {
+    bool is_prefix;
+    struct bytes first, last; /* owned */
+};
+
 /* The caller sets `prefix`, and all other fields start as zero. Each key begins with the prefix, and is not empty. */
 struct pair_list {
     struct view prefix; /* borrowed */
@@ -28,6 +35,9 @@ struct pair_list {
     size_t count, capacity;
     char **names;
     size_t name_count, name_capacity;
+    struct pair_span *spans; /* outside of them, a key may be missing only because the source is incomplete */
+    size_t span_count, span_capacity;
+    bool is_tree; /* the source is a directory */
 
     /* These count the parts of the files that the list leaves out. */
     uint64_t leased;     /* pairs that are left out because they have a lease */
@@ -46,6 +56,11 @@ MUST_USE enum err pair_list_add(struct pair_list *list, struct view key, struct 
                                 struct problem *problem);
 /* Sort the pairs by key. ERR_INVALID: two pairs have the same key. */
 MUST_USE enum err pair_list_sort(struct pair_list *list, struct problem *problem);
+/* Record that the source is complete for a prefix, or from one key through another. The arguments are copied. */
+void pair_list_cover_prefix(struct pair_list *list, struct view prefix);
+void pair_list_cover_keys(struct pair_list *list, struct view first, struct view last);
+/* Whether the key lies in one of the spans. */
+bool pair_list_covers(const struct pair_list *list, struct view key);
 void pair_list_free(struct pair_list *list);
 
 /* Set the problem to "FILE:LINE: " and the text, and return ERR_INVALID. Control characters become escapes. */

@@ -12,15 +12,19 @@
  *   - A key that a client creates, changes or deletes after that revision stays as the client left it.
  *     restore_batch.h says how that works for a key that is too large for a transaction.
  *   - A key that is as in the source is not written.
+ *   - No key with a lease is deleted, because a running client owns it: a lock, a session or a registration.
  *   - A lease that has ended is granted again under its id. So a key that should end with its owner does not stay
  *     forever. A backup has the lease's time to live. The history does not, so --ttl gives it.
  *   - A key that the cluster refuses is named and skipped, and the job fails after it has written the others.
  *   - Clients may see some batches and not yet the others. A job that is interrupted can be started again.
  *
+ * If the source is a backup or the history, it also promises:
+ *   - No key with a lease is changed.
+ *   - The key of a lock or an election is never written again. Its former holder would not know, and not release it.
+ *
  * If the source is a list, it also promises:
  *   - Few differences are one transaction, which writes all or none. Only a node with low limits refuses that.
  *   - Nothing is written if a pair is too large for the node.
- *   - No key with a lease is deleted, because a list never has such keys.
  */
 #include "restore_keys.h"
 
@@ -29,6 +33,7 @@
 #include "cli/keys/key_range.h"
 #include "cli/restore/restore_node.h"
 #include "cli/output/progress.h"
+#include "text.h"
 
 #include <string.h>
 
@@ -185,6 +190,10 @@ static enum cli_exit note(struct restoring *r, enum restore_kind kind, const str
     if (r->job->list != NULL && kind != RESTORE_DELETE) {
         note_size(r);
     }
+    if (r->job->list != NULL && kind == RESTORE_DELETE && !pair_list_covers(r->job->list, wanted->key) &&
+        r->job->unproven++ == 0) {
+        r->job->first_unproven = pair_quote(wanted->key);
+    }
     if (r->job->arguments->plan) {
         restore_list_key(r->job->keys, words[kind], wanted->key, "");
         return CLI_OK;
@@ -213,30 +222,57 @@ static void compare_without_value(struct restoring *r, struct view key, const Mv
     restore_skip_key(r->job, key, "its old value is too large for the node to send; raise client.bytes_in_flight_max");
 }
 
+/* etcd's clients name the key of a lock or an election after its lease: NAME/694d7b0a. */
+static bool is_lock_key(const struct backup_key *key)
+{
+    char suffix[32];
+    (void)snprintf(suffix, sizeof(suffix), "/%" PRIx64, (uint64_t)key->lease);
+    return key->lease != 0 && text_ends_with(key->key, suffix);
+}
+
+/* The JSON of a run has only the count, because its array is that of the conflicts. */
+static enum cli_exit spare(struct restore_job *job, struct view key, const char *reason)
+{
+    job->spared++;
+    if (job->arguments->plan || job->arguments->output != OUTPUT_JSON) {
+        restore_list_key(job->keys, "leave", key, reason);
+    }
+    return CLI_OK;
+}
+
 /* Compare one key, which the source, the cluster or both have. */
 static enum cli_exit compare(struct restoring *r, const struct backup_key *there, const Mvccpb__KeyValue *here)
 {
+    static const char of_lease[] = ": it belongs to a live lease";
+    bool is_leased = here != NULL && here->lease != 0;
     if (there == NULL) {
         ASSERT(here != NULL);
-        if (!r->job->deletes || (r->job->list != NULL && here->lease != 0)) {
+        if (!r->job->deletes || (r->job->list != NULL && is_leased)) {
             r->job->only_here++;
             return CLI_OK;
         }
+        if (is_leased) {
+            return spare(r->job, cli_view(&here->key), of_lease);
+        }
         return note(r, RESTORE_DELETE, &(struct backup_key){.key = cli_view(&here->key)}, here);
     }
+    r->job->in_source++;
     if (r->history.request.keys_only) {
         compare_without_value(r, there->key, here);
         return CLI_OK;
     }
-    if (here == NULL) {
-        return note(r, RESTORE_CREATE, there, NULL);
-    }
-    bool same_value = !r->present.request.keys_only && view_equal(there->value, cli_view(&here->value));
+    bool same_value = here != NULL && !r->present.request.keys_only && view_equal(there->value, cli_view(&here->value));
     if (same_value && (!r->job->compares_leases || there->lease == here->lease)) {
         r->job->same++;
         return CLI_OK;
     }
-    return note(r, RESTORE_REPLACE, there, here);
+    if (is_leased && r->job->list == NULL) {
+        return spare(r->job, there->key, of_lease);
+    }
+    if (is_lock_key(there)) {
+        return spare(r->job, there->key, ": it was a lock or an election, which its client must acquire again");
+    }
+    return note(r, here != NULL ? RESTORE_REPLACE : RESTORE_CREATE, there, here);
 }
 
 /* Compare the next keys: < 0 if the source's is first, > 0 if the cluster's is first, 0 if they are equal. */
@@ -261,9 +297,13 @@ static enum cli_exit start_look(struct restoring *r, struct backup_key *there, b
         return code;
     }
     code = pager_next_key(&r->present, here);
+    if (code == CLI_FAILED && cli_session_refused_with(&r->session, ERR_COMPACTED)) {
+        fprintf(stderr, "  the plan is older than the cluster's history, or from before a restore; run --plan again\n");
+    }
     if (code != CLI_OK) {
         return code;
     }
+    r->job->cluster_id = r->present.page->header->cluster_id;
     return check_seen_revision(r->job, r->present.page->header);
 }
 
@@ -418,14 +458,18 @@ enum cli_exit restore_job_run(struct restore_job *job)
     restore_batch_init(&r.batch, job, &r.session);
     enum cli_exit code = look(&r);
     job->is_atomic = job->list != NULL && is_small(&r);
+    if (code == CLI_OK && job->approve != NULL) {
+        (void)fflush(stdout);
+        code = job->approve(job);
+    }
     if (code == CLI_OK && !job->arguments->plan) {
         code = write_all(&r);
     }
     job->seen_revision = r.present.request.revision;
     job->finished = code == CLI_OK;
     if (job->finished && job->skipped > 0) {
-        fprintf(stderr, "holdfastctl: %" PRIu64 " keys were skipped; fix the cause and run the command again\n",
-                job->skipped);
+        fprintf(stderr, "holdfastctl: %s could not be written; fix the cause and run the command again\n",
+                KEYS_TEXT(job->skipped));
         code = CLI_FAILED;
     }
     pager_end(&r.present);
@@ -440,10 +484,13 @@ enum cli_exit restore_job_run(struct restore_job *job)
 void restore_job_print(const struct restore_job *job, struct listing *l)
 {
     if (!l->json) {
-        printf("compared       with revision %" PRId64 " of the cluster: %" PRIu64 " keys to create, %" PRIu64
-               " to change, %" PRIu64 " to delete, %" PRIu64 " are the same\n",
-               job->seen_revision, job->counts[RESTORE_CREATE], job->counts[RESTORE_REPLACE],
+        printf("compared       with revision %" PRId64 " of the cluster: %s to create, %" PRIu64 " to change, %" PRIu64
+               " to delete, %" PRIu64 " unchanged\n",
+               job->seen_revision, KEYS_TEXT(job->counts[RESTORE_CREATE]), job->counts[RESTORE_REPLACE],
                job->counts[RESTORE_DELETE], job->same);
+        if (job->spared > 0) {
+            printf("left alone     %s of locks or live leases\n", KEYS_TEXT(job->spared));
+        }
         return;
     }
     listing_value(l, "revision", NULL, "%" PRId64, job->seen_revision);
@@ -452,13 +499,52 @@ void restore_job_print(const struct restore_job *job, struct listing *l)
     listing_value(l, "delete", NULL, "%" PRIu64, job->counts[RESTORE_DELETE]);
     listing_value(l, "same", NULL, "%" PRIu64, job->same);
     listing_value(l, "only_in_cluster", NULL, "%" PRIu64, job->only_here);
+    listing_value(l, "left_alone", NULL, "%" PRIu64, job->spared);
     listing_value(l, "written", NULL, "%" PRIu64, job->written);
     listing_value(l, "kept", NULL, "%" PRIu64, job->kept);
     listing_value(l, "skipped", NULL, "%" PRIu64, job->skipped);
     listing_flag(l, "done", NULL, !job->arguments->plan);
 }
 
+void restore_job_print_done(const struct restore_job *job)
+{
+    ASSERT(!job->arguments->plan);
+    if (job->written == 0) {
+        printf("done           nothing was written");
+    } else {
+        printf("done           wrote %s%s", KEYS_TEXT(job->written), job->is_atomic ? " in one transaction" : "");
+    }
+    if (job->kept > 0) {
+        printf("; clients changed %s meanwhile, and their changes were kept", KEYS_TEXT(job->kept));
+    }
+    printf("\n");
+}
+
 /* ---- snapshot restore --prefix ---------------------------------------------------------------------- */
+
+/* Why the backup may be the wrong file, or the endpoint the wrong cluster. NULL: there is no sign of that. */
+static const char *doubt_of(const struct restore_job *job)
+{
+    if (backup_facts(job->backup)->cluster_id != job->cluster_id) {
+        return "is from another cluster";
+    }
+    return job->in_source == 0 ? "has no keys under this prefix" : NULL;
+}
+
+/* A doubtful backup may be meant, but it destroys nothing until the operator has seen a plan. --rev shows that. */
+static enum cli_exit approve_backup(const struct restore_job *job)
+{
+    uint64_t destroyed = job->counts[RESTORE_REPLACE] + job->counts[RESTORE_DELETE];
+    if (destroyed == 0 || doubt_of(job) == NULL || job->arguments->plan || job->arguments->revision != 0) {
+        return CLI_OK;
+    }
+    fprintf(stderr,
+            "holdfastctl: %s %s, and would overwrite or delete %s\n"
+            "  nothing was written. If you mean it, review the changes with --plan, then rerun with the --rev that it "
+            "prints\n",
+            job->path, doubt_of(job), KEYS_TEXT(destroyed));
+    return CLI_FAILED;
+}
 
 static void print_outcome(const struct restore_job *job, struct listing *l)
 {
@@ -473,17 +559,19 @@ static void print_outcome(const struct restore_job *job, struct listing *l)
         return;
     }
     if (job->only_here > 0) {
-        printf("stay           %" PRIu64 " keys that the backup does not have (--exact deletes them)\n",
-               job->only_here);
+        printf("not deleted    %s missing from the backup; --exact deletes such keys\n", KEYS_TEXT(job->only_here));
     }
-    if (job->arguments->plan) {
-        printf("next           nothing was changed; the same with --rev %" PRId64
-               " instead of --plan does this, and leaves alone what clients change from now on\n",
-               job->seen_revision);
-    } else {
-        printf("done           %" PRIu64 " keys are as in the backup, %" PRIu64 " were changed by clients meanwhile\n",
-               job->written, job->kept);
+    if (!job->arguments->plan) {
+        restore_job_print_done(job);
+        return;
     }
+    if (doubt_of(job) != NULL) {
+        printf("warning        the backup %s; the running cluster has the id %016" PRIx64 "\n", doubt_of(job),
+               job->cluster_id);
+    }
+    printf("next           nothing was changed. To apply this plan, rerun with --rev %" PRId64
+           " instead of --plan. Keys that clients change in the meantime are skipped\n",
+           job->seen_revision);
 }
 
 enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *path, struct view prefix, bool exact)
@@ -495,6 +583,7 @@ enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *pa
                               .path = path,
                               .seen_revision = arguments->revision,
                               .deletes = exact,
+                              .approve = approve_backup,
                               .keys = l.json && !arguments->plan ? NULL : &l};
     struct source file;
     if (source_open(path, arguments->force, &file, &problem) != OK) {
@@ -513,10 +602,8 @@ enum cli_exit restore_keys(const struct cli_arguments *arguments, const char *pa
     if (job.finished) {
         print_outcome(&job, &l);
     } else if (job.written > 0) {
-        fprintf(stderr,
-                "holdfastctl: %" PRIu64 " keys were restored before that; run the command again with --rev "
-                "%" PRId64 " to write the rest\n",
-                job.written, job.seen_revision);
+        fprintf(stderr, "holdfastctl: the restore stopped after %s; to write the rest, rerun with --rev %" PRId64 "\n",
+                KEYS_TEXT(job.written), job.seen_revision);
     }
     source_close(&file);
     return code;

@@ -27,6 +27,9 @@ struct restore_job {
     int64_t seen_revision; /* the revision of the cluster that is compared; 0: the newest, which is then stored here */
     bool deletes;          /* also delete the keys that the source does not have */
     bool compares_leases;  /* else a key with the same value and another lease counts as the same */
+    /* Is called between the comparison and the first write, also for a plan. Any result but CLI_OK ends the job, and
+     * has been explained on stderr. May be NULL. */
+    enum cli_exit (*approve)(const struct restore_job *job);
     /* The keys that a plan would write, or that a run has kept, go into the open array of this listing. If it is no
      * JSON, they are printed as lines. NULL: they are not printed. */
     struct listing *keys;
@@ -34,6 +37,11 @@ struct restore_job {
     /* Results; also after a failure. */
     uint64_t counts[RESTORE_KINDS];
     uint64_t same, only_here;
+    uint64_t cluster_id; /* of the running cluster */
+    uint64_t in_source;  /* keys of the source */
+    uint64_t spared;     /* keys that differ, but are left alone because they belong to a lease */
+    uint64_t unproven;   /* keys to delete that lie outside the spans of the list */
+    struct quoted_key first_unproven;
     uint64_t leased;  /* keys to write that have a lease */
     uint64_t granted; /* leases that had ended and were granted again */
     uint64_t written, kept;
@@ -54,6 +62,12 @@ void restore_start_pager(struct pager *p, struct cli_session *session, struct vi
 
 /* Print the counts: as fields of the open object if the listing is JSON, and else as the line "compared". */
 void restore_job_print(const struct restore_job *job, struct listing *l);
+
+/* The number of keys as text: "1 key", "2 keys". */
+#define KEYS_TEXT(count) (listing_counted(count, "key").text)
+
+/* Print the line "done" of a job that is no plan. */
+void restore_job_print_done(const struct restore_job *job);
 
 /* `snapshot restore --prefix` as one job, with its output. exact: also delete the keys that the backup does not
  * have. */

@@ -4,6 +4,7 @@
  * source: the cluster's history if that still has the revision, and else the archive. restore_keys.h does the rest.
  */
 #include "restore_keys.h"
+#include "undo_nearby.h"
 #include "cli/backup/archive_config.h"
 #include "cli/backup/extract.h"
 #include "cli/commands.h"
@@ -96,6 +97,16 @@ static enum cli_exit find_revisions(struct undo *u, bool only_archive)
     return code;
 }
 
+static void print_nearby(struct undo *u)
+{
+    if (u->past.time_ms != 0 && u->past.kept) {
+        undo_nearby_print(u->arguments, u->job.prefix, &u->past, u->present_revision, &u->listing);
+    } else if (u->past.time_ms != 0 && !u->listing.json) {
+        printf("uncertain      times are recorded only once a second, so writes from the last second before that time "
+               "may be reverted too; a later --rev keeps them\n");
+    }
+}
+
 /*
  * Print the source, and the revision with which a second undo reverts this one. This comes before the first write, so
  * that the operator has that revision even after an interruption.
@@ -110,6 +121,7 @@ static void print_start(struct undo *u)
         listing_text(l, "source", NULL, source);
         listing_id(l, "source_cluster_id", NULL, u->source_id);
         listing_value(l, "back_revision", NULL, "%" PRId64, u->present_revision);
+        print_nearby(u);
         listing_array(l, u->arguments->plan ? "changes" : "kept_keys");
         return;
     }
@@ -122,9 +134,9 @@ static void print_start(struct undo *u)
         printf("\"%s\" ", u->name);
     }
     printf("with the id %016" PRIx64 "\n", u->source_id);
+    print_nearby(u);
     if (!u->arguments->plan) {
-        printf("way back       a second undo with --rev %" PRId64 " returns to the present keys\n",
-               u->present_revision);
+        printf("rollback       to reverse this undo, run undo with --rev %" PRId64 "\n", u->present_revision);
     }
     (void)fflush(stdout);
 }
@@ -150,7 +162,7 @@ static struct source_options source_options_of(const struct undo *u)
 static void print_outcome(struct undo *u)
 {
     const struct restore_job *job = &u->job;
-    char ttl[64] = "their whole time to live";
+    char ttl[64] = "their original TTL";
     listing_close(&u->listing); /* the keys */
     restore_job_print(job, &u->listing);
     if (u->listing.json) {
@@ -158,23 +170,21 @@ static void print_outcome(struct undo *u)
         return;
     }
     if (u->past.kept) {
-        (void)snprintf(ttl, sizeof(ttl), "%" PRIu32 " s (--ttl)", u->arguments->ttl_s);
+        (void)snprintf(ttl, sizeof(ttl), "a TTL of %" PRIu32 " s (--ttl)", u->arguments->ttl_s);
     }
     if (u->arguments->plan && job->leased > 0) {
-        printf("leases         %" PRIu64 " of these keys had a lease; leases that have ended return for %s\n",
-               job->leased, ttl);
+        printf("leases         %s had a lease; expired or revoked leases will be recreated with %s\n",
+               KEYS_TEXT(job->leased), ttl);
     } else if (job->granted > 0) {
-        printf("leases         %" PRIu64
-               " had ended and return for %s; their keys go with them unless a client renews them\n",
-               job->granted, ttl);
+        printf("leases         recreated %s with %s; the keys expire unless a client renews the lease\n",
+               listing_counted(job->granted, "lease").text, ttl);
     }
     if (u->arguments->plan) {
-        printf("next           nothing was changed; undo with %s --seen-rev %" PRId64
-               " does this, and leaves alone what clients change from now on\n",
+        printf("next           nothing was changed. To apply this plan, run undo with %s --seen-rev %" PRId64
+               " instead of --plan. Keys that clients change in the meantime are skipped\n",
                source_options_of(u).text, job->seen_revision);
     } else {
-        printf("done           %" PRIu64 " keys are written, %" PRIu64 " were changed by clients meanwhile\n",
-               job->written, job->kept);
+        restore_job_print_done(job);
     }
 }
 
@@ -194,14 +204,13 @@ static enum cli_exit run(struct undo *u)
     }
     if (!job->finished && job->written > 0) {
         fprintf(stderr,
-                "holdfastctl: %" PRIu64 " keys were written before that; undo with %s --seen-rev %" PRId64 " writes "
-                "the rest\n",
-                job->written, source_options_of(u).text, job->seen_revision);
+                "holdfastctl: the undo stopped after %s; to write the rest, run undo with %s --seen-rev %" PRId64 "\n",
+                KEYS_TEXT(job->written), source_options_of(u).text, job->seen_revision);
     } else if (job->finished && job->kept > 0) {
         fprintf(stderr,
-                "holdfastctl: %" PRIu64
-                " keys stay as clients have changed them; undo with only %s overwrites them too\n",
-                job->kept, source_options_of(u).text);
+                "holdfastctl: the undo is incomplete: clients changed %s meanwhile, listed as kept. To revert those "
+                "changes too, stop the writers and run undo with %s\n",
+                KEYS_TEXT(job->kept), source_options_of(u).text);
         code = CLI_FAILED;
     }
     return code;

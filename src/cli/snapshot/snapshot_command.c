@@ -222,6 +222,36 @@ static void print_saved(const struct save *save, const char *path)
     }
 }
 
+/* 0: the file is missing, or is no snapshot of holdfast. */
+static uint64_t cluster_of_file(const char *path)
+{
+    struct backup *backup = NULL;
+    struct problem ignored;
+    uint64_t cluster_id = backup_open_own(path, &backup, &ignored) == OK ? backup_facts(backup)->cluster_id : 0;
+    backup_close(&backup);
+    return cluster_id;
+}
+
+/*
+ * A snapshot replaces only one of the same cluster. Otherwise a cron job that runs against a new, empty cluster after a
+ * disaster would destroy the last copy of the data. The old file is renamed, so that such a job does not fail either.
+ */
+static bool keep_other_cluster(const struct backup_file *file)
+{
+    uint64_t old_id = file->is_stream ? 0 : cluster_of_file(file->path);
+    if (old_id == 0 || old_id == cluster_of_file(file->part_path)) {
+        return true;
+    }
+    char kept[sizeof(file->path) + sizeof(".0123456789abcdef")];
+    (void)snprintf(kept, sizeof(kept), "%s.%016" PRIx64, file->path, old_id);
+    if (rename(file->path, kept) != 0) {
+        (void)file_problem(file->path, "is a snapshot of another cluster, and cannot be renamed");
+        return false;
+    }
+    fprintf(stderr, "holdfastctl: %s was a snapshot of another cluster, so it is kept as %s\n", file->path, kept);
+    return true;
+}
+
 static enum cli_exit save_to(const struct cli_arguments *arguments, const char *path, bool prints)
 {
     static const struct cli_loop_user loop_user = {
@@ -232,7 +262,7 @@ static enum cli_exit save_to(const struct cli_arguments *arguments, const char *
     save.has_live_line = progress_live_begin();
     enum cli_exit code =
         backup_file_open(&save.file, path, &save.loop.mask_before) ? cli_loop_run(&save.loop) : CLI_FAILED;
-    if (code == CLI_OK && !backup_file_finish(&save.file)) {
+    if (code == CLI_OK && !(keep_other_cluster(&save.file) && backup_file_finish(&save.file))) {
         code = CLI_FAILED;
     }
     progress_live_end();

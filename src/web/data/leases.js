@@ -8,7 +8,7 @@ import {parseKey, prefixEnd} from "../lib/bytes.js";
 import {hexId} from "../lib/format.js";
 import {Code, hasCode, read} from "./api.js";
 import {readable} from "./session.js";
-import {bounds, pairOf} from "./store.js";
+import {bounds, contestOf, pairOf} from "./store.js";
 
 /** @typedef {{id: string, granted: number, endsAt: number, keys: string[]}} Lease  granted: seconds; endsAt: as performance.now() */
 /** @typedef {{name: string, queue: import("./store.js").Pair[], length: number, lease?: Lease}} Contest  a lock or an election */
@@ -37,13 +37,6 @@ function unlessDenied(error) {
     }
     return {};
 }
-
-/**
- * @param {string} key
- * @param {string | undefined} lease
- * @returns {string[]} the name of the key's lock or election, or nothing
- */
-const contestOf = (key, lease) => lease && key.endsWith(`/${BigInt(lease).toString(16)}`) ? [key.slice(0, key.lastIndexOf("/"))] : [];
 
 /**
  * A shared lease comes without its keys, because it can have very many, and of all users.

@@ -26,6 +26,14 @@ export function pairOf(kv) {
 }
 
 /**
+ * @param {string} key
+ * @param {string | undefined} lease
+ * @returns {string[]} the name of the key's lock or election, or nothing
+ */
+export const contestOf = (key, lease) =>
+    lease && key.endsWith(`/${BigInt(lease).toString(16)}`) ? [key.slice(0, key.lastIndexOf("/"))] : [];
+
+/**
  * The fields of a request for a range.
  * @param {Range} range
  */
@@ -162,6 +170,9 @@ export async function compareAndSet(key, seen, value) {
  */
 export async function undoDelete(key, revision) {
     const {pair} = await get(key, revision - 1);
+    if (contestOf(key, pair?.lease).length > 0) {
+        throw new Error("This key was a lock or an election, and nobody would release it. Nothing was changed.");
+    }
     if (!pair || !(await compareAndSet(key, undefined, pair.value)).done) {
         throw new Error("The key exists again. Nothing was changed.");
     }

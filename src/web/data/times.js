@@ -6,6 +6,7 @@ import {pause} from "../lib/time.js";
 import {read} from "./api.js";
 
 const MARK_WAIT_MS = 1000; // a new revision gets its time within about a second
+const MARK_DELAY_MS = 2000; // or a little later on a busy leader
 
 /**
  * When a revision was made.
@@ -22,6 +23,20 @@ export async function timeOf(revision, signal) {
         await pause(MARK_WAIT_MS, signal);
     }
     return NaN;
+}
+
+/**
+ * The newest revision that may be from before a time, although it got its own time later.
+ * @param {number} ms
+ * @param {number} revision  from revisionAt
+ * @returns {Promise<number>} Infinity: all later ones, which have no time yet
+ */
+export async function latestRevisionAt(ms, revision) {
+    const {marks: [own, next] = [], now_ms: nowMs} = await read("cluster/times", {after_revision: revision - 1, limit: 2});
+    if (Number(own?.time_ms) === ms || Number(next?.time_ms ?? nowMs) - ms > MARK_DELAY_MS) {
+        return revision;
+    }
+    return Number(next?.revision ?? Infinity);
 }
 
 /**

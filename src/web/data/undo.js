@@ -2,12 +2,15 @@
 // Makes the keys with a prefix what they were at a revision, by the rules of `holdfastctl undo`.
 
 import {prefixEnd} from "../lib/bytes.js";
+import {within} from "../lib/time.js";
 import {Code, hasCode, read, write} from "./api.js";
-import {bounds, guardedWrite, pairOf} from "./store.js";
+import {bounds, contestOf, guardedWrite, pairOf, watch} from "./store.js";
+import {latestRevisionAt, revisionAt} from "./times.js";
 
 /** @typedef {import("./store.js").Pair} Pair */
 /** @typedef {{key: string, wanted?: Pair, seen?: Pair}} Step  without `wanted` the key is deleted; without `seen` it is created */
-/** @typedef {{steps: Step[], seenRevision: number}} Plan */
+/** @typedef {{steps: Step[], leftAlone: Step[], uncertain: Step[], seenRevision: number}} Plan */
+/** @typedef {{revision: number, key: string, count: number}} Deletion  key: the first one that the revision has deleted */
 
 export const LEASE_TTL_S = 10; // the history does not have the time to live of a lease that has ended
 const PAGE_KEYS = 200;
@@ -15,6 +18,8 @@ const KEYS_MAX = 20000;
 const BYTES_MAX = 32 << 20;
 const BATCH_KEYS = 64;
 const BATCH_BYTES = 512 << 10;
+const NEARBY_MS = 5 * 60000; // before and after the time
+const DELETIONS_MAX = 3;
 
 /** The page cannot do this undo, but holdfastctl may. */
 export class NeedsCommand extends Error {}
@@ -47,16 +52,68 @@ async function readAll(prefix, revision) {
 }
 
 /**
+ * @param {Map<string, Pair>} wanted
+ * @param {Map<string, Pair>} seen
+ * @returns {Step[]}
+ */
+function differences(wanted, seen) {
+    return [...new Set([...wanted.keys(), ...seen.keys()])].sort()
+        .map(key => ({key, wanted: wanted.get(key), seen: seen.get(key)}))
+        .filter(step => !isSame(step.wanted, step.seen));
+}
+
+/**
+ * A running client owns a key that has a lease. The former holder of a lock would not know that its key is back, and not release it.
+ * @param {Step} step
+ */
+const belongsToClient = ({key, wanted, seen}) => Boolean(seen?.lease) || contestOf(key, wanted?.lease).length > 0;
+
+/**
+ * `uncertain` has the changes that the plan reverts although they may have come before the time.
  * @param {string} prefix
  * @param {number} revision
+ * @param {number} ms  the time from which the revision was found; 0: none
  * @returns {Promise<Plan>}
  */
-export async function planUndo(prefix, revision) {
+export async function planUndo(prefix, revision, ms) {
     const then = await readAll(prefix, revision);
     const now = await readAll(prefix, 0);
-    const steps = [...new Set([...then.pairs.keys(), ...now.pairs.keys()])].sort()
-        .map(key => ({key, wanted: then.pairs.get(key), seen: now.pairs.get(key)}));
-    return {steps: steps.filter(({wanted, seen}) => !isSame(wanted, seen)), seenRevision: now.revision};
+    const latest = ms ? Math.min(await latestRevisionAt(ms, revision), now.revision) : revision;
+    const steps = differences(then.pairs, now.pairs);
+    return {
+        steps: steps.filter(step => !belongsToClient(step)),
+        leftAlone: steps.filter(belongsToClient),
+        uncertain: latest > revision ? differences(then.pairs, (await readAll(prefix, latest)).pairs) : [],
+        seenRevision: now.revision,
+    };
+}
+
+/**
+ * Report the largest deletes within a few minutes of a time, again with each one that is found, until the signal ends.
+ * @param {{prefix: string, ms: number, seenRevision: number}} query
+ * @param {AbortSignal} signal
+ * @param {(largest: Deletion[]) => void} report
+ */
+export async function findDeletions({prefix, ms, seenRevision}, signal, report) {
+    const before = await revisionAt(ms - NEARBY_MS).catch(() => 0);
+    const last = ms + NEARBY_MS < Date.now() ? await revisionAt(ms + NEARBY_MS).catch(() => seenRevision) : seenRevision;
+    const search = within(signal);
+    /** @type {Deletion[]} */
+    let found = [];
+    await watch({ranges: [{from: prefix, to: prefixEnd(prefix)}], revision: before + 1, filters: ["NOPUT"]}, search.signal, changes => {
+        for (const {key, revision} of changes) {
+            if (revision > last) {
+                search.abort();
+                break;
+            }
+            if (found.at(-1)?.revision !== revision) {
+                found.push({revision, key, count: 0});
+            }
+            found[found.length - 1].count++;
+        }
+        found = found.sort((a, b) => b.count - a.count).slice(0, DELETIONS_MAX); // a watch never splits a revision
+        report(found);
+    });
 }
 
 /**

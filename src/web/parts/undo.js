@@ -2,7 +2,7 @@
 // The dialog that undoes a folder: first a plan, then the writes.
 
 import {revisionAt} from "../data/times.js";
-import {applyUndo, LEASE_TTL_S, NeedsCommand, planUndo} from "../data/undo.js";
+import {applyUndo, findDeletions, LEASE_TTL_S, NeedsCommand, planUndo} from "../data/undo.js";
 import {showKey} from "../lib/bytes.js";
 import {h, input} from "../lib/dom.js";
 import {count, message, moment, number} from "../lib/format.js";
@@ -12,6 +12,7 @@ import {notify, openDialog} from "./dialog.js";
 import {badge, button, field, form, problem, table} from "./widgets.js";
 
 const ROWS_MAX = 200;
+const NAMES_MAX = 20;
 
 /**
  * @param {string} label
@@ -25,26 +26,61 @@ function keyTable(label, rows) {
     ];
 }
 
+/** @param {import("../data/undo.js").Step[]} steps */
+function showUncertain(steps) {
+    const name = (/** @type {import("../data/undo.js").Step} */ {key, seen}) =>
+        `${showKey(key)} (${seen ? `revision ${seen.revision}` : "deleted"})`;
+    const more = steps.length > NAMES_MAX ? ` and ${count(steps.length - NAMES_MAX, "more key")}` : "";
+    return steps.length > 0 && h("p.note", {}, "Times are recorded only once a second, so these changes may have come before that time: " +
+        `${steps.slice(0, NAMES_MAX).map(name).join(", ")}${more}. The plan reverts them. To keep one, enter its revision instead.`);
+}
+
+/**
+ * @param {import("../data/undo.js").Deletion[]} deletions
+ * @param {number} target  the revision to return to
+ */
+function showDeletions(deletions, target) {
+    return deletions.map(({revision, key, count: keys}) => h("p.quiet", {},
+        `Revision ${revision} deleted ${showKey(key)}${keys > 1 ? ` and ${count(keys - 1, "more key")}` : ""}, which this plan ` +
+        `${revision > target ? "reverts" : "does not revert"}. Revision ${revision - 1} is the state just before it.`));
+}
+
 /**
  * @param {import("../data/undo.js").Plan} plan
- * @param {string} target
+ * @param {{text: string, revision: number}} target
+ * @param {import("../data/undo.js").Deletion[]} deletions
  */
-function showPlan({steps}, target) {
+function showPlan({steps, leftAlone, uncertain}, target, deletions) {
     return [
-        h("p", {role: "status"}, `${count(steps.length, "key")} to write for ${target}.`),
+        h("p", {role: "status"}, `${count(steps.length, "key")} to write for ${target.text}.`),
+        showUncertain(uncertain),
+        ...showDeletions(deletions, target.revision),
+        leftAlone.length > 0 && h("p.note", {}, `Undo leaves ${count(leftAlone.length, "key")} of locks or live leases alone.`),
         steps.some(step => step.wanted?.lease) &&
             h("p.note", {}, `Expired or revoked leases are recreated for ${LEASE_TTL_S} s. Their keys expire unless a client renews them.`),
         ...keyTable("Plan", steps.map(({key, wanted, seen}) => ({key, action: !seen ? "create" : wanted ? "change" : "delete"}))) || [],
+        ...keyTable("Keys of leases", leftAlone.map(({key}) => ({key, action: "leave"}))) || [],
     ];
 }
 
 /** @param {import("./place.js").Place} place */
 export function openUndo({prefix, revisionText}) {
-    /** @type {{plan?: import("../data/undo.js").Plan, target?: string, kept?: string[], failure?: string, command?: string}} */
+    /**
+     * @type {{plan?: import("../data/undo.js").Plan, target?: string, revision?: number,
+     *     deletions?: import("../data/undo.js").Deletion[], kept?: string[], failure?: string, command?: string}}
+     */
     let state = {};
     let busy = "";
+    let search = new AbortController(); // for the deletes near the time of the plan
 
-    async function makePlan() {
+    function forgetPlan() {
+        search.abort();
+        search = new AbortController();
+        state = {};
+    }
+
+    /** @param {() => void} draw */
+    async function makePlan(draw) {
         const text = input("undo-to").value.trim();
         const ms = /^[1-9]\d{0,14}$/.test(text) ? 0 : parseTime(text, Date.now());
         const revision = ms ? await revisionAt(ms) : Number(text);
@@ -52,7 +88,14 @@ export function openUndo({prefix, revisionText}) {
             if (!revision) {
                 throw new NeedsCommand(`${moment(ms)} is before the retained history.`);
             }
-            state = {plan: await planUndo(prefix, revision), target: `revision ${revision}${ms ? `, as of ${moment(ms)}` : ""}`};
+            const plan = await planUndo(prefix, revision, ms);
+            state = {plan, revision, target: `revision ${revision}${ms ? `, as of ${moment(ms)}` : ""}`};
+            if (ms) {
+                findDeletions({prefix, ms, seenRevision: plan.seenRevision}, search.signal, largest => {
+                    state.deletions = largest;
+                    draw();
+                });
+            }
         } catch (error) {
             if (error instanceof NeedsCommand) {
                 const when = revision ? `--rev=${revision}` : `--at=${new Date(ms).toISOString()}`;
@@ -89,14 +132,15 @@ export function openUndo({prefix, revisionText}) {
             draw();
         }
         const forget = () => {
-            state = {};
+            forgetPlan();
             draw();
         };
         const submit = () => {
-            state = {};
-            run(makePlan);
+            forgetPlan();
+            run(() => makePlan(draw));
         };
-        const {plan, target = "", kept, failure = "", command} = state;
+        const {plan, target = "", revision = 0, deletions = [], kept, failure = "", command} = state;
+        const exception = plan?.leftAlone.length ? ", except for those of locks or live leases" : "";
         return [
             form("form.fields", () => busy || submit(),
                 field("Time or revision", "input.mono",
@@ -104,14 +148,15 @@ export function openUndo({prefix, revisionText}) {
                 h("button.button", {type: "submit"}, "Plan")),
             problem(failure),
             command && [h("p", {}, "On a node, this command can also restore keys from the backup archive:"), h("pre", {}, command)],
-            ...plan && !kept ? showPlan(plan, target) : [],
+            ...plan && !kept ? showPlan(plan, {text: target, revision}, deletions) : [],
             plan && plan.steps.length > 0 && h("p", {}, `To revert this, undo to revision ${plan.seenRevision}.`),
             kept && (kept.length ? problem(`Other clients changed ${count(kept.length, "key")} since the plan. Their changes were kept.`) :
-                h("p", {role: "status"}, `The keys match ${target}.`)),
+                h("p", {role: "status"}, `The keys match ${target}${exception}.`)),
             kept && keyTable("Skipped keys", kept.map(key => ({key, action: "kept"}))),
             h("div.row.end", {}, h("span.quiet", {role: "status"}, busy), button("Close", close),
                 plan && !kept && plan.steps.length > 0 &&
                     button(`Undo ${count(plan.steps.length, "key")}`, () => busy || run(() => apply(plan, draw)), {kind: "danger"})),
         ];
     });
+    element.addEventListener("close", () => search.abort());
 }

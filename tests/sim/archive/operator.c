@@ -15,6 +15,7 @@
 #include "cli/output/wall_time.h"
 #include "cli/restore/restore_node.h"
 #include "cli/restore/restore_keys.h"
+#include "cli/restore/undo_nearby.h"
 #include "cli/connection/credentials.h"
 #include "feature.h"
 
@@ -93,6 +94,16 @@ enum cli_exit restore_job_run(struct restore_job *job)
                                     .revision = job->history_revision,
                                     .contents = model_at(world.production, job->history_revision)->contents};
     return CLI_OK;
+}
+
+void undo_nearby_print(const struct cli_arguments *arguments, struct view prefix, const struct past *past,
+                       int64_t present, struct listing *l)
+{
+    UNUSED(arguments);
+    UNUSED(prefix);
+    UNUSED(past);
+    UNUSED(present);
+    UNUSED(l);
 }
 
 /* Run a command of holdfastctl. line: its words, with one blank between them; '' is an empty word. */

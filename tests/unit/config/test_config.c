@@ -311,6 +311,7 @@ static void check_prints_back(const struct config *c)
     CU_ASSERT_EQUAL(error, OK);
     if (error == OK) {
         again.remove_after_given = c->remove_after_given; /* the printed form has every key */
+        again.heal_after_given = c->heal_after_given;
         again.memory.given = c->memory.given;
         CU_ASSERT_EQUAL(memcmp(c, &again, sizeof(again)), 0);
     } else {
@@ -1017,6 +1018,13 @@ static void defaults_follow_the_memory_and_settings_win(void)
     CU_ASSERT_EQUAL(c.raft.uncommitted_bytes_max, 16 << 20);
     CU_ASSERT_EQUAL(c.raft.window_bytes, 1 << 20);
     CU_ASSERT_EQUAL(c.kv.cache_bytes_max, 99999999);
+    CU_ASSERT_EQUAL(config_replica_watch_bytes(&c), 16 << 20);
+    config_fit_replicas(&c, 8);
+    CU_ASSERT(8 * config_replica_watch_bytes(&c) < 20 << 20);
+    CU_ASSERT_EQUAL_FATAL(load(HEAD MEMBERS "watch = { bytes_max = 99999999; };", &full), OK);
+    config_fit_memory(&full, 256 << 20);
+    config_fit_replicas(&full, 8);
+    CU_ASSERT_EQUAL(config_replica_watch_bytes(&full), 99999999);
     CU_ASSERT_EQUAL_FATAL(load(HEAD MEMBERS "kv = { flush_bytes_max = 16777216; };", &full), OK);
     config_fit_memory(&full, 256 << 20);
     CU_ASSERT_EQUAL(full.kv.overlay_bytes_max, 32 << 20);

@@ -53,6 +53,7 @@ static void set_up(struct fixture *f)
     f->actual.wish = &f->wish;
     f->wish.voters = f->declared.voters = 3;
     f->wish.heal_after_s = f->declared.heal_after_s = 60;
+    f->declared.heal_after_given = true;
     for (int i = 1; i <= 3; i++) {
         declare(f, i);
         (void)have(f, i, HOLDFAST__V1__ROLE__ROLE_VOTER);
@@ -102,7 +103,7 @@ static void three_to_five(void)
     f.declared.voters = 5;
     EXPECT_PLAN(&f, STEP_DECLARE, STEP_DECLARE, STEP_JOIN, STEP_JOIN, STEP_POLICY);
     CU_ASSERT_STRING_EQUAL(f.plan.steps[0].peer, "h4:2380");
-    CU_ASSERT_PTR_NOT_NULL(strstr(f.plan.steps[4].text, "voters from 3 to 5"));
+    CU_ASSERT_STRING_EQUAL(f.plan.steps[4].text, "change the number of voters from 3 to 5");
     Holdfast__V1__Member *m = have(&f, 4, HOLDFAST__V1__ROLE__ROLE_DECLARED);
     m->name[0] = '\0';             /* stopped and resumed: n4 is declared by its address */
     f.pointers[0] = &f.members[3]; /* members without a name come first */

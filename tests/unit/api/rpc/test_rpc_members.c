@@ -215,7 +215,7 @@ static void encodes_the_cluster(void)
     CU_ASSERT_EQUAL(m->members[0]->lag_entries, 5);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m->members[0]->aside);
     CU_ASSERT_EQUAL(m->members[0]->aside->reason, HOLDFAST__V1__ASIDE__REASON__CUT_OFF);
-    CU_ASSERT_PTR_NOT_NULL(strstr(m->members[0]->aside->text, "its link to b is cut"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(m->members[0]->aside->text, "it cannot reach b"));
     CU_ASSERT_TRUE(m->members[0]->aside->sends_away);
     CU_ASSERT_EQUAL(m->members[0]->aside->other_id, 5);
     CU_ASSERT_PTR_NULL(m->members[1]->aside);
