@@ -30,6 +30,21 @@ struct amount amount_of_bytes(uint64_t bytes)
     return out;
 }
 
+struct amount amount_of_ms(uint64_t ms)
+{
+    static const struct {
+        const char *name;
+        uint64_t ms;
+    } units[] = {{"days", 86400000}, {"h", 3600000}, {"min", 60000}, {"s", 1000}};
+    struct amount out = {""};
+    size_t i = 0;
+    while (i + 1 < ARRAY_COUNT(units) && ms < 2 * units[i].ms) {
+        i++;
+    }
+    append(&out, "%" PRIu64 " %s", ms / units[i].ms, units[i].name);
+    return out;
+}
+
 struct amount amount_of_progress(uint64_t done_bytes, uint64_t total_bytes, uint64_t bytes_per_second, int64_t left_s)
 {
     struct amount out = amount_of_bytes(done_bytes);

@@ -319,15 +319,20 @@ static bool is_being_repaired(const struct model *m, const struct item *item)
     return is_moving(m, item) && count_of(item->voters & ~m->failed) < count_of(item->hosts);
 }
 
-/* Whether rule 1 delays the move. */
-static bool must_wait(const struct model *m, const struct move *move)
+/* The partition for which rule 1 delays the move. NULL: none. */
+static const struct item *awaited_by(const struct model *m, const struct move *move)
 {
     for (const struct item *item = m->items; item < m->items + m->count; item++) {
         if (move->reason == REASON_REPAIR ? item != move->item && is_being_repaired(m, item) : is_moving(m, item)) {
-            return true;
+            return item;
         }
     }
-    return false;
+    return NULL;
+}
+
+static bool must_wait(const struct model *m, const struct move *move)
+{
+    return awaited_by(m, move) != NULL;
 }
 
 /* ---- the plan ---------------------------------------------------------------------------------------- */
@@ -346,32 +351,60 @@ static const char *names_of(const struct model *m, uint64_t set, char out[PILOT_
     return out;
 }
 
-static const char *reason_text(const struct model *m, const struct move *move, uint64_t gone)
-{
-    if (move->reason != REASON_REPAIR) {
-        return move->reason == REASON_ZONES ? "to spread it over the zones" : "to even out the load";
-    }
-    if ((gone & m->failed) == 0) {
-        return (gone & m->sick) != 0 ? "because a node has stepped aside"
-                                     : "for its number of replicas, as far as there are members";
-    }
-    return (gone & m->failed & m->alive) != 0 ? "because a node is draining" : "because a node is silent";
-}
-
-/* Writes the sentence about the move that the operator sees. */
-static void describe(const struct model *m, const struct move *move, char out[PILOT_REASON_MAX])
+static void describe_action(const struct model *m, const struct move *move, struct buffer *out)
 {
     char from[PILOT_REASON_MAX], to[PILOT_REASON_MAX];
     uint64_t gone = move->item->hosts & ~move->hosts, come = move->hosts & ~move->item->hosts;
-    const char *name = move->item->p->name, *why = reason_text(m, move, gone);
-    int size = 0;
+    const char *name = move->item->p->name;
     if (gone != 0 && come != 0) {
-        size = snprintf(out, PILOT_REASON_MAX, "move %s from %s to %s, %s", name, names_of(m, gone, from),
-                        names_of(m, come, to), why);
+        buffer_printf(out, "move %s from %s to %s", name, names_of(m, gone, from), names_of(m, come, to));
+    } else if (gone != 0) {
+        buffer_printf(out, "remove %s from %s", name, names_of(m, gone, from));
+    } else if (come != 0) {
+        buffer_printf(out, "replicate %s to %s", name, names_of(m, come, to));
     } else {
-        size = snprintf(out, PILOT_REASON_MAX, "keep %s on %s, %s", name, names_of(m, move->hosts, to), why);
+        buffer_printf(out, "leave %s on %s", name, names_of(m, move->hosts, to));
     }
-    ASSERT(size > 0); /* a text that is too long is cut, which does no harm */
+}
+
+static void describe_reason(const struct model *m, const struct move *move, struct buffer *out)
+{
+    char names[PILOT_REASON_MAX];
+    uint64_t gone = move->item->hosts & ~move->hosts;
+    uint64_t draining = gone & m->failed & m->alive;
+    uint64_t culprits = draining != 0 ? draining : gone & m->failed;
+    const char *state = draining != 0 ? "draining" : "unreachable";
+    if (culprits == 0) {
+        culprits = gone & m->sick;
+        state = "degraded";
+    }
+    uint32_t wanted = move->item->p->voters;
+    if (move->reason != REASON_REPAIR) {
+        buffer_printf(out, ", to %s", move->reason == REASON_ZONES ? "spread it across zones" : "even out the load");
+    } else if (culprits != 0) {
+        buffer_printf(out, ", because %s %s %s", names_of(m, culprits, names), count_of(culprits) == 1 ? "is" : "are",
+                      state);
+    } else if (count_of(move->hosts) < wanted) {
+        buffer_printf(out, ": it wants %" PRIu32 " replicas, but only %zu can be placed", wanted,
+                      count_of(move->hosts));
+    } else {
+        buffer_printf(out, ", because it wants %" PRIu32 " replica%s", wanted, wanted == 1 ? "" : "s");
+    }
+}
+
+/* Writes the sentence about the move that the operator sees. awaited: the partition that delays it, or NULL. */
+static void describe(const struct model *m, const struct move *move, const struct item *awaited,
+                     char out[PILOT_REASON_MAX])
+{
+    struct buffer text = {0};
+    describe_action(m, move, &text);
+    describe_reason(m, move, &text);
+    if (awaited != NULL) {
+        buffer_printf(&text, "; waiting for the current move of %s", awaited->p->name);
+    }
+    /* A text that is too long is cut, which does no harm. */
+    (void)snprintf(out, PILOT_REASON_MAX, "%.*s", (int)text.size, (const char *)text.data);
+    buffer_free(&text);
 }
 
 /* Fills in the first move of the plan, and whether it may begin now (rules 1 and 4). */
@@ -408,7 +441,8 @@ void balance_decide(const struct pilot_view *cluster, const struct groups_view *
         if (plan->count == 0) {
             decide_first(m, groups, &move, patient, out);
         }
-        describe(m, &move, plan->moves[plan->count++]);
+        const struct item *awaited = plan->count == 0 && patient ? awaited_by(m, &move) : NULL;
+        describe(m, &move, awaited, plan->moves[plan->count++]);
         add_load(m, move.item->hosts, -move.item->weight);
         add_load(m, move.hosts, move.item->weight);
         move.item->hosts = move.hosts;

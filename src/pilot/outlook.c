@@ -133,7 +133,7 @@ static const char *lack_of(const struct seen *seen, const struct partition *p, c
         }
         if (working(seen, report, i) == NULL) {
             *who = seen->cluster->members[at].name;
-            return " votes, but is silent or behind";
+            return " votes, but is unreachable or lagging";
         }
     }
     /* A group that grows from one voter to three has all three by now, but cannot do without the first yet. */

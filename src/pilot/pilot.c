@@ -282,16 +282,16 @@ static void change_to(const struct table *t, struct pilot_decision *out)
         out->action = PILOT_CHANGE;
         return;
     }
-    wait_for(out, "the voters after the change would not have a sound majority");
+    wait_for(out, "the new voters would not have a healthy, caught-up quorum");
 }
 
 static void say_replace(struct pilot_decision *out, const struct candidate *failed, const struct candidate *standby)
 {
     if (failed->seen->alive) {
-        (void)snprintf(out->reason, sizeof(out->reason), "replace %s (%s) by %s", failed->member->name,
-                       failed->seen->draining ? "draining" : "has stepped aside", standby->member->name);
+        (void)snprintf(out->reason, sizeof(out->reason), "replace %s (%s) with %s", failed->member->name,
+                       failed->seen->draining ? "draining" : "degraded", standby->member->name);
     } else {
-        (void)snprintf(out->reason, sizeof(out->reason), "replace %s (silent for %" PRIu64 " s) by %s",
+        (void)snprintf(out->reason, sizeof(out->reason), "replace %s (unreachable for %" PRIu64 " s) with %s",
                        failed->member->name, failed->seen->silent_us / 1000000, standby->member->name);
     }
 }
@@ -307,8 +307,10 @@ static void heal(const struct table *t, const struct pilot_view *view, const str
     if (standby == NULL) {
         set_voter(&out->target, failed, true);
         out->action = PILOT_WAIT;
-        (void)snprintf(out->reason, sizeof(out->reason),
-                       "%s should be replaced, but no standby is alive, caught up and sound", failed->member->name);
+        (void)snprintf(
+            out->reason, sizeof(out->reason),
+            "%s (%s) remains a voter, because no healthy, caught-up standby can replace it; start or add a node",
+            failed->member->name, failed->seen->alive ? "draining" : "unreachable");
         return;
     }
     set_voter(&out->target, standby, true);
@@ -349,7 +351,7 @@ static void spread(const struct table *t, const struct candidate *crowded, const
     ASSERT(is_voter(crowded) && !is_voter(standby));
     set_voter(&out->target, crowded, false);
     set_voter(&out->target, standby, true);
-    (void)snprintf(out->reason, sizeof(out->reason), "replace %s by %s, to spread the voters over the zones",
+    (void)snprintf(out->reason, sizeof(out->reason), "replace %s with %s, to spread the voters across zones",
                    crowded->member->name, standby->member->name);
     change_to(t, out);
 }
@@ -375,13 +377,13 @@ void pilot_decide(const struct pilot_view *view, const struct pilot_policy *poli
         return;
     }
     if (policy->paused) {
-        wait_for(out, "paused");
+        wait_for(out, "the voters need to change; run 'holdfastctl cluster resume'");
     } else if (!view->settled) {
-        wait_for(out, "a change of members is under way");
+        wait_for(out, "a membership change is in progress");
     } else if (view->since_change_us < view->settle_us) {
-        wait_for(out, "the last change is too recent");
+        wait_for(out, "the last election or membership change is still settling");
     } else if (!majority_alive(&t)) {
-        wait_for(out, "no majority of the voters is alive");
+        wait_for(out, "a quorum of the voters is not reachable");
     } else if (too_many) {
         shrink(&t, view, voters, (uint32_t)allowed, out); /* removes silent voters first */
     } else if (failed != NULL) {

@@ -171,7 +171,7 @@ bool placement_is_reached(const struct partition *p, const struct configuration 
         }
     }
     if (voters < wanted && learner != NULL) {
-        return not_reached(reason, learner, "has to catch up before it votes");
+        return not_reached(reason, learner, "must catch up before it can vote");
     }
     if (configuration_is_joint(group) || configuration_voter_count(group) != wanted) {
         return not_reached(reason, "the voters", "are changing");

@@ -54,26 +54,27 @@ void sickness_text(const struct sickness *s, const struct configuration *members
     time_text(s->usual, s->usual_delayed_permille, usual);
     switch (s->kind) {
     case SICK_NOT:
-        (void)snprintf(out, SICKNESS_TEXT_MAX, "it is sound");
+        (void)snprintf(out, SICKNESS_TEXT_MAX, "it is healthy");
         return;
     case SICK_DISK_SLOW:
-        (void)snprintf(out, SICKNESS_TEXT_MAX, "its disk takes %s for a write, the others %s", own, usual);
+        (void)snprintf(out, SICKNESS_TEXT_MAX, "its disk takes %s per write, compared with %s on the other members",
+                       own, usual);
         return;
     case SICK_DISK_FULL:
         (void)snprintf(out, SICKNESS_TEXT_MAX,
-                       "its disk is full: %" PRIu64 " MiB are free, on the others %" PRIu64 " MiB", s->own / MIB,
-                       s->usual / MIB);
+                       "its disk is full: %" PRIu64 " MiB are free, compared with %" PRIu64 " MiB on the other members",
+                       s->own / MIB, s->usual / MIB);
         return;
     case SICK_LINK:
-        (void)snprintf(out, SICKNESS_TEXT_MAX, "its round trips to %s take %s, those of the others %s",
+        (void)snprintf(out, SICKNESS_TEXT_MAX, "its round trips to %s take %s, compared with %s for the other members",
                        other_name(s, members), own, usual);
         return;
     case SICK_CUT_OFF:
-        (void)snprintf(out, SICKNESS_TEXT_MAX, "its link to %s is cut, which other members still reach",
+        (void)snprintf(out, SICKNESS_TEXT_MAX, "it cannot reach %s, although other members can",
                        other_name(s, members));
         return;
     case SICK_ALONE:
-        (void)snprintf(out, SICKNESS_TEXT_MAX, "its links to a majority of the voters are cut, or these are down");
+        (void)snprintf(out, SICKNESS_TEXT_MAX, "it cannot reach a quorum of the voters; they may be down");
         return;
     }
 }

@@ -385,7 +385,7 @@ class Conditions(Examined):
         def is_aside() -> bool:
             put(n1)
             status = self.run_ctl("cluster", "status")[1]
-            return bool(re.search(r" n2 .*, aside .*\n(.*\n)+n2 has stepped aside.*, because its disk", status))
+            return bool(re.search(r" n2 .*, aside .*\n(.*\n)+n2 is degraded \(aside\).*, because its disk", status))
 
         def keep_aside() -> None:
             if not is_aside():

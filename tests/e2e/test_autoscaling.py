@@ -66,7 +66,7 @@ class Removal(growing.GrowingTest):
         path.write_text(path.read_text().replace(f'name = "{modest.name}";', f'name = "{modest.name}"; leader_priority = 0; zone = "far";'))
         modest.start()
         self.wait("the cluster knows it", lambda: [self.members()[modest.name][key] for key in ("leader_priority", "zone")] == [0, "far"])
-        self.assertIn("the loss of zone far is", self.ctl("cluster", "status"))
+        self.assertIn("the loss of zone far", self.ctl("cluster", "status"))
         messages = rpc.proto("rpc")
         request = messages.MoveLeaderRequest(targetID=modest.client.status().header.member_id)
         self.wait("the lead is moved to it", lambda: self.cluster.leader().client.call(

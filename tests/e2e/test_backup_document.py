@@ -83,7 +83,7 @@ class Document(unittest.TestCase):
     def assert_whole(self, *values):
         for machine in self.site:
             self.assertEqual(self.ctl("-e", f"{machine.name}:2379", "get", "shop/", "--prefix", "--value-only").split(), list(values))
-        e2e.wait_until(lambda: "; 3 vote;" in self.ctl("cluster", "status"), "three members vote", every_s=0.2)
+        e2e.wait_until(lambda: "; 3 voters now" in self.ctl("cluster", "status"), "three members vote", every_s=0.2)
         self.assertIn("shop/m", self.ctl("partition", "list"))
         self.assertIn("permission denied", self.site["host2"].run("holdfastctl", "put", "shop/a", "x")[2])
 

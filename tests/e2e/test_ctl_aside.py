@@ -42,7 +42,7 @@ class Aside(unittest.TestCase):
             self.assertEqual(watch.lines(3), ["PUT", "k", "after"])
         self.assertEqual(ctl(n3.client_address, "get", "k"), ("k\nafter\n", ""))
         self.assertEqual(ctl(f"{n3.client_address},{dead}", "get", "k")[0], "k\nafter\n")
-        self.assertIn("n3 has stepped aside and sends clients away", ctl(n3.client_address, "cluster", "status")[0])
+        self.assertIn("n3 is degraded (aside) and sheds its clients", ctl(n3.client_address, "cluster", "status")[0])
         self.assertIn("WARNING: disk_full, 3 of 3", e2e.run([e2e.HOLDFASTCTL, "-e", n3.client_address, "doctor"])[1])
 
 

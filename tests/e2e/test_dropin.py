@@ -137,7 +137,7 @@ class Installers(Case):
             self.assertEqual(members(first)[member_id]["name"], node.name)
             self.assertEqual(voters(first), count - 1)
             status = must(e2e.HOLDFASTCTL, "-e", first.client_address, *first.tls.options, "cluster", "status")
-            self.assertIn(f"voters: {count - 1};", status, "the autopilot has no reason to promote it")
+            self.assertIn(f"voters: {count - 1} wanted;", status, "the autopilot has no reason to promote it")
             e2e.wait_until(lambda: etcdctl(first, "member", "promote", f"{member_id:x}"), "the learner is promoted")
             e2e.wait_until(lambda: e2e.http_get(probes, "/readyz")[0] == 200, "it is ready")
         self.assertEqual(voters(first), 3)

@@ -163,7 +163,7 @@ class Hung(WithCluster):
 
         e2e.wait_until(lambda: settled()[0] == 200, "the cluster is settled")
         hung.pause()
-        e2e.wait_until(lambda: f"{hung.name} votes, but is silent" in settled()[1], "the hung voter is named")
+        e2e.wait_until(lambda: f"{hung.name} votes, but is unreachable" in settled()[1], "the hung voter is named")
         self.assertEqual(settled()[0], 503)
         hung.resume()
         e2e.wait_until(lambda: settled()[0] == 200, "the cluster is settled again")

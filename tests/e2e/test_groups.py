@@ -88,7 +88,7 @@ class WithoutReplica(GroupsTest):
             writer.start()
             self.addCleanup(writer.end)
         for name in ("n2", "n1"):
-            self.assertIn(f"serve far on {name}\n", self.ok("partition", "move", "far", "--to", name))
+            self.assertIn(f"place far on {name}\n", self.ok("partition", "move", "far", "--to", name))
             self.wait_files(1, [name])
             for writer in writers:
                 writer.wait_for_more()
@@ -105,7 +105,7 @@ class WithoutReplica(GroupsTest):
 
     def test_what_would_lose_a_partition_is_refused(self):
         one, two, _ = self.start(3, FAR)
-        self.refused("a partition would lose its majority", "cluster", "replace", "n1")
+        self.refused("a partition would lose its majority", "member", "remove", "n1")
         self.refused('node "n9" is unknown', "partition", "move", "far", "--to", "n9")
         self.refused("has 3 voters on 2 nodes", "partition", "move", "far", "--to", "n1,n2", "--voters", "3")
         self.refused('"none" does not exist', "partition", "merge", "far", "none")

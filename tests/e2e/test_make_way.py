@@ -10,7 +10,7 @@ import replacing
 import secured
 
 MIB = 1 << 20
-MAKES_WAY = "kv.db makes way for a snapshot"
+MAKES_WAY = "replacing kv.db with a snapshot"
 
 
 @unittest.skipUnless(os.geteuid() == 0, "mounting a file system needs root")

@@ -160,7 +160,8 @@ class Care(unittest.TestCase):
         for node in cluster:
             node.kill9()
             node.wipe()
-        self.assertIn("partitions     4", self.command(one, "snapshot", "restore", backup, "-f", one.config_path))
+        self.assertIn("partitions     4", self.command(one, "snapshot", "restore", backup, "-f", one.config_path,
+                                                       "--bump-revision", "0"))
         cluster.start()
         self.assertEqual([(p.name, p.to, list(p.voting)) for p in groups.at_rest(two).partitions][2:],
                          [("lost", b"t", ["n3"]), ("t", b"", ["n1"])])
@@ -180,7 +181,7 @@ class Care(unittest.TestCase):
         one.client.put("a", "1")
         with open(one.config_path, encoding="utf-8") as file:
             whole = self.file(cluster, file.read() + groups.listed(["m"]) + "membership = { heal_after_s = 7; };")
-        self.assertRegex(self.command(one, "cluster", "plan", "-f", whole), r"(?s)^1\. voters .*\n2\. .*p[01]")
+        self.assertRegex(self.command(one, "cluster", "plan", "-f", whole), r"(?s)^1\. replace unreachable .*\n2\. .*p[01]")
         self.command(one, "cluster", "apply", "-f", whole)
         self.assertEqual(list(groups.partitions(one)), ["p0", "p1"])
         self.assertIn("as declared", self.command(one, "cluster", "plan", "-f", whole))
@@ -201,6 +202,26 @@ class Care(unittest.TestCase):
         cluster.start()
         e2e.wait_until(lambda: "the cluster survives 1 failure" in ctl.ctl(one.client_address, "status")[1], "three members vote")
         cluster.stop()
+
+    def test_status_says_what_makes_standbys_vote(self):
+        """A standby is promoted after five election timeouts, which is longer than this test may take."""
+        one, two, three = cluster = e2e.Cluster(3, election_timeout_ms=60000)
+        self.addCleanup(cluster.close)
+        one.write_config([one], extra='membership = { voters = "auto"; };')
+        one.start()
+        for node in two, three:
+            node.write_config([node], join=[one])
+            node.start()
+
+        def wait_for_advice(text):
+            e2e.wait_until(lambda: text in ctl.ctl(one.client_address, "status")[1], f"status says: {text}", every_s=0.1)
+
+        wait_for_advice("1 of 1 voters answer; wait for the autopilot")
+        self.command(one, "cluster", "pause")
+        wait_for_advice("'holdfastctl cluster resume' lets")
+        self.command(one, "cluster", "scale", "1")
+        self.assertIn("voters: 1 wanted; 1 voter now\n", self.command(one, "cluster", "status"))
+        wait_for_advice("'holdfastctl cluster scale auto' lets")
 
     def test_a_command_says_that_it_ends_the_way_back(self):
         """The server stands for a cluster whose upgrade is not finished. It refuses the commands themselves."""

@@ -43,7 +43,7 @@ class ScaleIn(unittest.TestCase):
         self.wait_for_voters("abcde")
         for name in "de":
             self.site[name].kill9()
-        e2e.wait_until(lambda: "should be replaced, but no standby" in self.ctl("cluster", "status"), "the crashed voters are due")
+        e2e.wait_until(lambda: "remains a voter, because no healthy" in self.ctl("cluster", "status"), "the crashed voters are due")
         self.assertFalse(any("shrink from" in machine.log_text() for machine in self.site))
 
         self.name_in_dns("abc")

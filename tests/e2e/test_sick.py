@@ -67,7 +67,7 @@ class Sick(unittest.TestCase):
         self.wait_other_leader(sick)
         for path in "/readyz", "/readyz/linearizable_read", "/livez", "/health":
             e2e.wait_until(lambda: readiness(sick, path)[0] == 200, f"{sick.name} passes {path}")
-        self.assertRegex(self.wait_not_ready(sick), "link|round trip")
+        self.assertRegex(self.wait_not_ready(sick), "cannot reach|round trip")
         for node in others:
             e2e.wait_until(lambda: readiness(node)[0] == 200, f"{node.name} is ready")
         with users.User(sick.client_address, credentials=self.cluster.root.credentials()) as app:

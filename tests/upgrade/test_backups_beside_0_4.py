@@ -36,7 +36,7 @@ class Beside(unittest.TestCase):
         for program in (self.old_ctl, e2e.HOLDFASTCTL):
             code, _, err = e2e.run([program, "backup", "verify", "-f", n1.config_path], env=c.environment)
             self.assertEqual(code, 0, err)
-        self.assertNotIn("the full copy has failed", n1.log_text())
+        self.assertNotRegex(n1.log_text(), "the full (copy|backup) has failed")
         c.check_logs()
         return "full copy reads in key order" in n1.log_text()
 

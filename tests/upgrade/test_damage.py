@@ -46,7 +46,7 @@ class Upgrade(unittest.TestCase):
         damage.zero(damage.stop(one), "history")
         one.program = e2e.HOLDFASTD
         one.start()
-        one.wait_log("no member with holdfast 0.3 or later offers a sound copy")
+        one.wait_log("no member with holdfast 0.3 or later has an intact copy")
         e2e.wait_until(lambda: two.client.put("meanwhile", "v"), "the old nodes work beside it")
 
         damage.stop(two)

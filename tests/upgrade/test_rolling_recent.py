@@ -56,6 +56,9 @@ class From0_3(rolling.Rolling):
         e2e.wait_until(lambda: self.status()["upgrade"]["possible_release"] == CLUSTER_VERSION, "all understand the new version")
         self.progress(load, "all upgraded")
         self.assertEqual(self.status()["upgrade"]["release"], old_version)
+        if old_version != CLUSTER_VERSION:
+            e2e.wait_until(lambda: "becomes final in" in e2e.run([e2e.HOLDFASTCTL, "-e", self.cluster.endpoints, "cluster", "status"])[1],
+                           "the status says how long a rollback is possible")
         for node in self.cluster:
             self.exchange(node, self.old)
         self.progress(load, "all taken back")

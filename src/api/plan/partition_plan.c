@@ -218,8 +218,8 @@ const char *partition_plan_step_text(const struct partition_request *r, const st
         (void)snprintf(out, PARTITION_STEP_TEXT_MAX, "merge %s into %s", p->name, r->other);
         break;
     case PARTITION_MOVE:
-        (void)snprintf(out, PARTITION_STEP_TEXT_MAX, "serve %s%s", p->name,
-                       partition_fits_group_0(p) ? " with the voters of the cluster" : "");
+        (void)snprintf(out, PARTITION_STEP_TEXT_MAX, "place %s%s", p->name,
+                       partition_fits_group_0(p) ? " on the cluster's voters" : "");
         break;
     case PARTITION_RENAME:
         (void)snprintf(out, PARTITION_STEP_TEXT_MAX, "rename %s to %s", p->name, r->other);

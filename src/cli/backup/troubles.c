@@ -10,9 +10,9 @@
 
 static const char *const names[TROUBLE_KINDS] = {
     [TROUBLE_CHANGES] = "changes are not archived",
-    [TROUBLE_COPY] = "the full copy has failed",
+    [TROUBLE_COPY] = "the full backup has failed",
     [TROUBLE_VERIFY] = "the verification has failed",
-    [TROUBLE_SURVEY] = "the archive is not checked",
+    [TROUBLE_SURVEY] = "the archive cannot be listed",
     [TROUBLE_RIVAL] = BACKUP_PROBLEM_SHARED,
     [TROUBLE_PRUNE] = "old backups are not removed",
     [TROUBLE_CLUSTER] = "the service cannot use its node",

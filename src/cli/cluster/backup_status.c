@@ -2,20 +2,8 @@
 /* backup_status.c: see backup_status.h. */
 #include "backup_status.h"
 
+#include "base/amount.h"
 #include "cli/output/escape.h"
-
-static void print_age(const char *before, uint64_t ms, const char *after)
-{
-    static const struct {
-        const char *name;
-        uint64_t ms;
-    } units[] = {{"days", 86400000}, {"h", 3600000}, {"min", 60000}, {"s", 1000}};
-    size_t i = 0;
-    while (i + 1 < ARRAY_COUNT(units) && ms < 2 * units[i].ms) {
-        i++;
-    }
-    printf("%s%" PRIu64 " %s%s", before, ms / units[i].ms, units[i].name, after);
-}
 
 void backup_status_print(const Holdfast__V1__Backup *backup)
 {
@@ -29,16 +17,18 @@ void backup_status_print(const Holdfast__V1__Backup *backup)
         printf("backups: active on %s", escape_line(report->node).text);
     }
     if (report->archived_ms == 0) {
-        printf("; there is no archive yet");
+        printf("; the first full backup is not complete yet");
     } else if (backup->unarchived_ms == 0) {
         printf("; all changes are archived");
     } else {
-        print_age("; the oldest change that is not archived is ", backup->unarchived_ms, " old");
+        printf("; the changes of the last %s are not archived yet", amount_of_ms(backup->unarchived_ms).text);
     }
-    if (report->verified_ms == 0) {
-        printf("; no restore is known to work\n");
+    if (backup->verification_failed) {
+        printf("; the last test restore FAILED\n");
+    } else if (report->verified_ms == 0) {
+        printf("; no restore has been verified yet\n");
     } else {
-        print_age("; a restore was verified ", backup->verified_ago_ms, " ago\n");
+        printf("; a restore was verified %s ago\n", amount_of_ms(backup->verified_ago_ms).text);
     }
     if (report->problem[0] != '\0') {
         printf("backups have a problem: %s\n", escape_line(report->problem).text);

@@ -5,6 +5,7 @@
 #include "cluster_manage.h"
 
 #include "api/plan/cluster_plan.h"
+#include "base/amount.h"
 #include "cli/commands.h"
 #include "cli/connection/ask.h"
 #include "cli/partition/partition_commands.h"
@@ -15,6 +16,27 @@
 #define ROLE_TEXT_MAX     80
 #define MEMBER_TIMEOUT_MS 1000U
 
+static void print_autopilot(const Holdfast__V1__GetClusterResponse *c)
+{
+    static const char *const actions[] = {"has nothing to change", "is waiting", "is changing the voters"};
+    const Holdfast__V1__Autopilot *pilot = c->autopilot;
+    const char *paused = c->wish->paused ? " (paused)" : "";
+    if (pilot == NULL || !c->from_leader) {
+        printf("autopilot status is unknown%s: no leader responds\n", paused);
+        return;
+    }
+    unsigned action = (unsigned)pilot->action;
+    const char *doing = action < ARRAY_COUNT(actions) ? actions[action] : "is busy";
+    printf("autopilot %s%s%s%s\n", action == 0 && pilot->n_moves > 0 ? "has replicas to move; see cluster plan" : doing,
+           paused, pilot->reason[0] != '\0' ? ": " : "", pilot->reason);
+    if (pilot->n_moves > 0) {
+        printf("next replica move: %s\n", pilot->moves[0]);
+    }
+    if (pilot->last_change[0] != '\0') {
+        printf("last change %s ago: %s\n", amount_of_ms(pilot->last_change_ago_ms).text, pilot->last_change);
+    }
+}
+
 static void print_policy(const Holdfast__V1__GetClusterResponse *c)
 {
     const Holdfast__V1__Wish *policy = c->wish;
@@ -22,37 +44,24 @@ static void print_policy(const Holdfast__V1__GetClusterResponse *c)
         return;
     }
     if (policy->voters == 0) {
-        printf("voters: auto, now %u", c->voters_wanted);
+        printf("voters: auto (%u wanted)", c->voters_wanted);
     } else {
-        printf("voters: %u", policy->voters);
+        printf("voters: %u wanted", policy->voters);
     }
-    printf("; %zu vote%s; ", cluster_plan_voters(c), c->change_pending ? ", a change is under way" : "");
+    size_t voters = cluster_plan_voters(c);
+    printf("; %zu voter%s now%s\n", voters, voters == 1 ? "" : "s",
+           c->change_pending ? "; a membership change is in progress" : "");
     if (policy->heal_after_s == 0) {
-        printf("a silent voter is never replaced");
+        printf("an unreachable voter is never replaced\n");
     } else {
-        printf("a voter is replaced after %u s of silence", policy->heal_after_s);
+        printf("an unreachable voter is replaced after %u s\n", policy->heal_after_s);
     }
-    printf("\n");
     if (policy->remove_after_s != 0) {
-        printf("a member without a vote is removed after %u s of silence\n", policy->remove_after_s);
+        printf("an unreachable non-voting member is removed after %u s\n", policy->remove_after_s);
     } else if (c->upgrade != NULL && c->upgrade->feature_level >= FEATURE_LEVEL_0_3) {
-        printf("a silent member is removed only when a new node finds no free place\n");
+        printf("an unreachable member is removed only when the member list is full and a new node joins\n");
     }
-    if (c->autopilot != NULL && c->from_leader) {
-        static const char *const actions[] = {"has nothing to change", "waits", "changes voters"};
-        unsigned action = (unsigned)c->autopilot->action;
-        const char *doing = action < ARRAY_COUNT(actions) ? actions[action] : "is busy";
-        printf("autopilot %s%s%s%s\n",
-               action == 0 && c->autopilot->n_moves > 0 ? "has replicas to move; see cluster plan" : doing,
-               policy->paused ? " (paused)" : "", c->autopilot->reason[0] != '\0' ? ": " : "", c->autopilot->reason);
-        if (c->autopilot->last_change[0] != '\0') {
-            printf("last change %" PRIu64 " s ago: %s\n", c->autopilot->last_change_ago_ms / 1000,
-                   c->autopilot->last_change);
-        }
-    } else {
-        printf("autopilot %s; the leader does not answer, so nothing is known of progress\n",
-               policy->paused ? "is paused" : "may act");
-    }
+    print_autopilot(c);
 }
 
 /* Print the cluster's version. Nodes of holdfast 0.1 do not report it. */
@@ -63,9 +72,13 @@ static void print_upgrade(const Holdfast__V1__GetClusterResponse *c)
         return;
     }
     printf("cluster version %s", upgrade->release);
-    if (strcmp(upgrade->release, upgrade->possible_release) != 0) {
-        printf("; %s in %" PRIu64 " s, or when something new is asked for: until then members can go back",
-               upgrade->possible_release, upgrade->raises_in_s);
+    bool is_pending = strcmp(upgrade->release, upgrade->possible_release) != 0;
+    if (is_pending && c->wish != NULL && c->wish->paused) {
+        printf("; the upgrade to %s is not final, so rollback is still possible", upgrade->possible_release);
+    } else if (is_pending) {
+        printf("; the upgrade to %s becomes final in %s, or when a request needs a new feature; rollback is possible "
+               "until then",
+               upgrade->possible_release, amount_of_ms(upgrade->raises_in_s * 1000).text);
     }
     if (upgrade->waits_for[0] != '\0') {
         printf("; %s", upgrade->waits_for);
@@ -78,8 +91,8 @@ static void print_asides(const Holdfast__V1__GetClusterResponse *c)
     for (size_t i = 0; i < c->n_members; i++) {
         const Holdfast__V1__Member *m = c->members[i];
         if (m->aside != NULL) {
-            printf("%s has stepped aside%s, because %s\n", m->name,
-                   m->aside->sends_away ? " and sends clients away" : "", m->aside->text);
+            printf("%s is degraded (aside)%s, because %s\n", m->name,
+                   m->aside->sends_away ? " and sheds its clients" : "", m->aside->text);
         }
     }
 }
@@ -89,13 +102,14 @@ static void print_zones(const Holdfast__V1__GetClusterResponse *c)
     for (size_t i = 0; i < c->n_zones; i++) {
         const Holdfast__V1__Zone *zone = c->zones[i];
         if (zone->needed_by[0] == '\0') {
-            printf("the loss of zone %s is survived\n", zone->name);
+            printf("the cluster survives the loss of zone %s\n", zone->name);
         } else {
-            printf("the loss of zone %s is NOT survived: %s would have no majority\n", zone->name, zone->needed_by);
+            printf("the cluster does NOT survive the loss of zone %s: %s would lose quorum\n", zone->name,
+                   zone->needed_by);
         }
     }
     if (c->n_zones > 0 && c->n_zones < 3) {
-        printf("to survive the loss of any zone, a cluster needs members in three\n");
+        printf("to survive the loss of any zone, a cluster needs members in three zones\n");
     }
 }
 
@@ -132,7 +146,7 @@ static void list_members(struct listing *l, const Holdfast__V1__GetClusterRespon
         listing_text(l, "name", "MEMBER", m->name);
         listing_id(l, "id", "ID", m->id);
         listing_text(l, NULL, "ROLE", role);
-        listing_text(l, "role", NULL, cluster_role_text(m->role));
+        listing_text(l, "role", NULL, cluster_role_name(m->role));
         listing_flag(l, "leader", NULL, m->leader);
         listing_flag(l, "draining", NULL, m->draining);
         listing_text(l, "aside", NULL, m->aside != NULL ? m->aside->text : "");

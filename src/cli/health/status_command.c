@@ -35,6 +35,7 @@ struct member_status {
     char outage[PARTITION_OUTAGES_TEXT_MAX]; /* the partitions that it knows to be down */
     char damage[ALARMS_TEXT_MAX];
     bool may_have_partitions;
+    const char *how_to_promote;   /* static; what makes standbys vote, by the membership policy. NULL: unknown */
     Holdfast__V1__Backup *backup; /* owned; NULL: it knows of none */
 };
 
@@ -50,6 +51,18 @@ struct status {
 };
 
 /* ---- what the answers say ---------------------------------------------------------------------------------- */
+
+static const char *how_to_promote(const Holdfast__V1__Wish *policy)
+{
+    if (policy == NULL) {
+        return NULL;
+    }
+    if (policy->voters != 0 && policy->voters < 3) {
+        return "; 'holdfastctl cluster scale auto' lets more members vote";
+    }
+    return policy->paused ? "; 'holdfastctl cluster resume' lets more members vote"
+                          : "; wait for the autopilot to promote the standbys";
+}
 
 static const char *name_of(const Etcdserverpb__MemberListResponse *members, uint64_t id)
 {
@@ -105,6 +118,7 @@ static void read_version(struct status *s, struct member_status *of)
         (void)snprintf(of->damage, sizeof(of->damage), "%s", cluster->damage);
         of->may_have_partitions =
             cluster->upgrade != NULL && cluster->upgrade->feature_level >= FEATURE_LEVEL_PARTITIONS;
+        of->how_to_promote = how_to_promote(cluster->wish);
         of->certificate_files_invalid = cluster->certificate_files_invalid;
         for (size_t i = 0; i < cluster->n_certificates; i++) {
             const Holdfast__V1__Certificate *c = cluster->certificates[i];
@@ -218,6 +232,7 @@ static void print_margin(const struct status *s, const struct member_status *inf
         }
     }
     bool could_vote = w.margin.voters < 3 && w.margin.voters + spare_count >= 3 && s->catch_ups.count == 0;
+    const char *advice = could_vote && informed->how_to_promote != NULL ? informed->how_to_promote : "";
     if (informed->may_have_partitions) {
         look_at_partitions(s, informed, &w);
     }
@@ -225,7 +240,7 @@ static void print_margin(const struct status *s, const struct member_status *inf
     if (!margin_survives_a_failure(w.margin)) {
         fprintf(json ? stderr : stdout, "warning: %s%s survives no failure: %zu of %zu voters answer%s\n",
                 w.partition[0] != '\0' ? "partition " : "the cluster", w.partition, w.margin.working, w.margin.voters,
-                could_vote ? "; 'holdfastctl cluster scale auto' lets more members vote" : "");
+                advice);
     } else if (!json) {
         printf("the cluster survives %d failure%s\n", failures, failures > 1 ? "s" : "");
     }

@@ -91,7 +91,7 @@ static bool remove_one(struct raft_actor *a, uint64_t least_us, const char *addr
     if (found != SIZE_MAX) {
         char reason[PILOT_REASON_MAX];
         struct configuration *target = mem_dup(c, sizeof(*target));
-        (void)snprintf(reason, sizeof(reason), "remove %s (silent for %" PRIu64 " s)%s", c->members[found].name,
+        (void)snprintf(reason, sizeof(reason), "remove %s (unreachable for %" PRIu64 " s)%s", c->members[found].name,
                        least_us / 1000000, why);
         configuration_drop(target, found);
         removed = duty_reports_allow(a, view, target) == OK && duty_members_propose(a, target, true, now_us) == OK;

@@ -122,7 +122,7 @@ void raft_features_report(const struct raft_actor *a, struct upgrade_report *out
         say_wait(a, &decision, out->waits_for, sizeof(out->waits_for));
         if (decision.level > c->feature_level && c->policy.paused) {
             (void)snprintf(out->waits_for, sizeof(out->waits_for),
-                           "the autopilot is paused: 'holdfastctl cluster resume'");
+                           "the autopilot is paused: run 'holdfastctl cluster resume'");
         }
         uint64_t waited_us = a->upgraded_since_us != 0 ? a->now_us - a->upgraded_since_us : 0;
         out->raises_in_us = waited_us < wait_us(a) ? wait_us(a) - waited_us : 0;

@@ -25,7 +25,7 @@
 static void log_stuck(const struct raft_actor *a, uint64_t now_us)
 {
     const struct raft_checks *c = &a->checks;
-    const char *reason = "no member with holdfast 0.3 or later offers a sound copy";
+    const char *reason = "no member with holdfast 0.3 or later has an intact copy";
     const char *next =
         "start or upgrade another member of the group; if none has an intact copy, restore a backup with "
         "'holdfastctl snapshot restore', or save the intact keys with 'holdfastctl snapshot salvage'";

@@ -58,7 +58,7 @@ static void make_space(const struct snapshot_incoming *in, const char *data_dir,
         kv_damage_mark_for_space(data_dir, in->group, generation, c->repairs_per_day,
                                  c->total_bytes + KV_INCOMING_ROOM_BYTES)) {
         (void)snprintf(detail, sizeof(detail), "group %" PRIu32 ": the disk has no space for both", in->group);
-        actor_start_again(LOG_WARNING, "kv.db makes way for a snapshot", detail);
+        actor_start_again(LOG_WARNING, "replacing kv.db with a snapshot", detail);
     }
 }
 

@@ -179,7 +179,7 @@ mode_manual() {
     local name line
     boot_with_ssh
     run_first_commands
-    check "three members vote" prints '; 3 vote;' inside desk holdfastctl cluster status
+    check "three members vote" prints '; 3 voters now' inside desk holdfastctl cluster status
     check "the operator writes" inside desk holdfastctl put greeting hello
     check "a client without a certificate is refused" not inside desk holdfastctl -e "https://${address[host1]}:2379" get greeting
     check "a node finds itself and its CA, but is no user yet" prints 'permission denied' inside host2 holdfastctl get greeting
@@ -290,7 +290,7 @@ has_values() { [ "$(desk -e "$1:2379" get shop/ --prefix --value-only | xargs)" 
 is_whole() {
     local name
     for name in "${hosts[@]}"; do eventually "$name has: $1" has_values "$name" "$1"; done
-    eventually "three vote" prints '; 3 vote;' desk cluster status
+    eventually "three vote" prints '; 3 voters now' desk cluster status
 }
 
 has_a_time() {
@@ -407,12 +407,12 @@ mode_cloud_init() {
     # shellcheck disable=SC2016  # the inner shell expands it
     check "users are on" inside desk sh -c 'for u in root shared; do holdfastctl user add $u --no-password; done &&
         holdfastctl auth enable && holdfastctl user grant-role shared root'
-    eventually "the zones come from cloud-init" prints 'loss of zone east is survived' inside desk holdfastctl cluster status
+    eventually "the zones come from cloud-init" prints 'cluster survives the loss of zone east' inside desk holdfastctl cluster status
     launch vm4 east
     eventually "a later machine has joined" inside vm4 holdfastctl get greeting
     check "the termination hook" inside vm1 holdfastctl cluster leave
     power_off vm1
-    eventually "three vote" prints '; 3 vote;' inside desk holdfastctl cluster status
+    eventually "three vote" prints '; 3 voters now' inside desk holdfastctl cluster status
     check "vm1 is no member" not prints vm1 inside desk holdfastctl member list
     check "the data is there" prints hello inside vm4 holdfastctl get greeting
 }

@@ -160,7 +160,8 @@ static void a_move_waits_for_the_one_before_but_not_for_ever(void)
     partition_on("abc");
     (void)decide(true);
     begin();
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from b to e, to even out the load");
+    CU_ASSERT_STRING_EQUAL(decide(true),
+                           "move p0 from b to e, to even out the load; waiting for the current move of p0");
     CU_ASSERT_FALSE(decision.due);
     (void)decide(false);
     CU_ASSERT(decision.due);
@@ -180,12 +181,13 @@ static void repairs_come_first_and_wait_only_for_repairs(void)
     partition_on("bde");
     partitions[0].nodes[0][0] = 'f'; /* on its way */
     silence('e', 29);
-    CU_ASSERT(strstr(decide(true), "silent") == NULL);
+    CU_ASSERT(strstr(decide(true), "unreachable") == NULL);
     silence('e', 30);
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p1 from e to c, because a node is silent");
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p1 from e to c, because e is unreachable");
     map.transfer.phase = TRANSFER_COPYING;
     begin();
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p2 from e to a, because a node is silent");
+    CU_ASSERT_STRING_EQUAL(decide(true),
+                           "move p2 from e to a, because e is unreachable; waiting for the current move of p1");
     CU_ASSERT_FALSE(decision.due);
     arrive(1);
     (void)decide(true);
@@ -198,17 +200,17 @@ static void a_partition_gets_its_number_of_replicas(void)
 {
     members("---");
     partition_on("a");
-    CU_ASSERT_STRING_EQUAL(decide(true), "keep p0 on a, b, c, for its number of replicas, as far as there are members");
+    CU_ASSERT_STRING_EQUAL(decide(true), "replicate p0 to b, c, because it wants 3 replicas");
     members("-----");
     partition_on("bde");
     partitions[0].node_count = 0; /* it was on all members */
-    CU_ASSERT_STRING_EQUAL(decide(true), "keep p0 on b, d, e, for its number of replicas, as far as there are members");
+    CU_ASSERT_STRING_EQUAL(decide(true), "remove p0 from a, c, because it wants 3 replicas");
     members("---");
     partition_on("abc");
     silence('c', 99);
     CU_ASSERT_STRING_EQUAL(decide(true), ""); /* no other member could have it */
     partitions[0].nodes[2][0] = 'x';
-    CU_ASSERT_STRING_EQUAL(decide(true), "keep p0 on a, b, for its number of replicas, as far as there are members");
+    CU_ASSERT_STRING_EQUAL(decide(true), "leave p0 on a, b: it wants 3 replicas, but only 2 can be placed");
     partitions[0].automatic = false;
     CU_ASSERT_STRING_EQUAL(decide(true), "");
 }
@@ -222,7 +224,7 @@ static void a_target_is_steady_and_has_room(void)
     (void)rooms_note(&rooms, 5, GIB / 2);
     CU_ASSERT_STRING_EQUAL(decide(true), "");
     (void)rooms_note(&rooms, 5, 2 * GIB);
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a node is draining");
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a is draining");
 }
 
 static void replicas_leave_a_sick_member_only_for_a_sound_one(void)
@@ -232,14 +234,14 @@ static void replicas_leave_a_sick_member_only_for_a_sound_one(void)
     view.members[0].standing = view.members[3].standing = STANDING_ASIDE;
     CU_ASSERT_STRING_EQUAL(decide(true), "");
     view.members[0].aside_us = 99 * SECOND;
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a node has stepped aside");
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a is degraded");
     view.members[4].standing = STANDING_RETURNED;
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a node has stepped aside");
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, because a is degraded");
     view.members[4].standing = STANDING_ASIDE;
     CU_ASSERT_STRING_EQUAL(decide(true), "");
     partition_on("a");
     partitions[1].voters = 1;
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p1 from a to b, because a node has stepped aside");
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p1 from a to b, because a is degraded");
 }
 
 static void a_returned_member_gets_a_replica_for_its_zone_but_not_for_the_load(void)
@@ -249,7 +251,7 @@ static void a_returned_member_gets_a_replica_for_its_zone_but_not_for_the_load(v
     view.members[3].standing = STANDING_ASIDE;
     CU_ASSERT_STRING_EQUAL(decide(true), "");
     view.members[3].standing = STANDING_RETURNED;
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to d, to spread it over the zones");
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to d, to spread it across zones");
 
     members("----");
     for (size_t i = 0; i < 4; i++) {
@@ -266,23 +268,23 @@ static void a_repair_takes_a_returned_member_after_a_sound_one_and_before_a_sick
     partition_on("abc");
     cluster.members[2].draining = true;
     view.members[3].standing = STANDING_RETURNED;
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from c to e, because a node is draining");
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from c to e, because c is draining");
     view.members[3].standing = STANDING_SENDS_AWAY;
     view.members[4].standing = STANDING_RETURNED;
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from c to e, because a node is draining");
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from c to e, because c is draining");
 
     members("xyzzx");
     partition_on("abc");
     cluster.members[2].draining = true;
     view.members[3].standing = STANDING_RETURNED;
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from c to d, because a node is draining");
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from c to d, because c is draining");
 }
 
 static void a_move_for_the_zones_spares_the_leader(void)
 {
     members("xxyz");
     partition_on("abc")->leader = cluster.members[0].id;
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from b to d, to spread it over the zones");
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from b to d, to spread it across zones");
 }
 
 static void zones_count_more_than_load(void)
@@ -291,7 +293,7 @@ static void zones_count_more_than_load(void)
     for (size_t i = 0; i < 6; i++) {
         partition_on("abc");
     }
-    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, to spread it over the zones");
+    CU_ASSERT_STRING_EQUAL(decide(true), "move p0 from a to e, to spread it across zones");
     CU_ASSERT(settle() > 0);
     for (size_t i = 0; i < 5; i++) {
         CU_ASSERT_EQUAL(replicas_on(i), i == 4 ? 6 : 3);
@@ -350,8 +352,8 @@ static void the_next_machine_waits_for_all_voters(void)
     members("-----");
     struct group_report *report = partition_on("bce");
     CU_ASSERT_STRING_EQUAL(unsettled(""), "");
-    CU_ASSERT_STRING_EQUAL(unsettled("a"), "group 0: a votes, but is silent or behind");
-    CU_ASSERT_STRING_EQUAL(unsettled("e"), "p0: e votes, but is silent or behind");
+    CU_ASSERT_STRING_EQUAL(unsettled("a"), "group 0: a votes, but is unreachable or lagging");
+    CU_ASSERT_STRING_EQUAL(unsettled("e"), "p0: e votes, but is unreachable or lagging");
     partitions[0].nodes[2][0] = 'd';
     CU_ASSERT_STRING_EQUAL(unsettled(""), "p0: this node has not caught up");
     report->count = 2;

@@ -89,7 +89,7 @@ static void replaces_a_silent_voter(void)
     silence(&w, 2, 40);
     CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
     CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 3 4");
-    CU_ASSERT_STRING_EQUAL(d.reason, "replace n2 (silent for 40 s) by n4");
+    CU_ASSERT_STRING_EQUAL(d.reason, "replace n2 (unreachable for 40 s) with n4");
     /* the member stays, as a standby */
     CU_ASSERT_EQUAL(d.target.count, 5);
     /* the voter that has been silent longest, one at a time */
@@ -108,7 +108,7 @@ static void waits(void)
     world_make(&w, 3, 0);
     silence(&w, 2, 40); /* no standby can replace it */
     CU_ASSERT_EQUAL(decide(&w, &d), PILOT_WAIT);
-    CU_ASSERT_PTR_NOT_NULL(strstr(d.reason, "no standby"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(d.reason, "no healthy, caught-up standby"));
 
     world_make(&w, 3, 1);
     silence(&w, 2, 40);
@@ -145,7 +145,7 @@ static void never_without_a_majority(void)
     silence(&w, 2, 40);
     silence(&w, 3, 40);
     CU_ASSERT_EQUAL(decide(&w, &d), PILOT_WAIT);
-    CU_ASSERT_PTR_NOT_NULL(strstr(d.reason, "majority"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(d.reason, "quorum"));
     world_make(&w, 5, 0);
     w.policy.voters = PILOT_VOTERS_AUTO;
     silence(&w, 4, 4000);
@@ -236,7 +236,7 @@ static void retires_on_request(void)
     w.view.members[0].draining = true; /* the leader itself */
     CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
     CU_ASSERT_STRING_EQUAL(voters(&d, text), "2 3 4");
-    CU_ASSERT_STRING_EQUAL(d.reason, "replace n1 (draining) by n4");
+    CU_ASSERT_STRING_EQUAL(d.reason, "replace n1 (draining) with n4");
 }
 
 static size_t alive_of(const struct world *w, const struct configuration *c, bool sound, size_t *total)
@@ -375,7 +375,7 @@ static void a_sick_voter_gives_its_vote_only_to_a_sound_standby(void)
     w.view.members[3].standing = STANDING_RETURNED;
     CU_ASSERT_EQUAL(decide(&w, &d), PILOT_CHANGE);
     CU_ASSERT_STRING_EQUAL(voters(&d, text), "1 3 5");
-    CU_ASSERT_STRING_EQUAL(d.reason, "replace n2 (has stepped aside) by n5");
+    CU_ASSERT_STRING_EQUAL(d.reason, "replace n2 (degraded) with n5");
     w.policy.heal_after_us = UINT64_MAX;
     CU_ASSERT_EQUAL(decide(&w, &d), PILOT_REST);
     w.policy.heal_after_us = 30 * SECOND;

@@ -80,7 +80,7 @@ static void a_move_adds_then_exchanges_then_removes(void)
     CU_ASSERT_STRING_EQUAL(next("vvv--"), "vvvll");
     CU_ASSERT_STRING_EQUAL(next("vvvLL"), "vvvll");
     CU_ASSERT_FALSE(placement_is_reached(&partition, &cluster, &group, reason));
-    CU_ASSERT_STRING_EQUAL(reason, "n5 has to catch up before it votes");
+    CU_ASSERT_STRING_EQUAL(reason, "n5 must catch up before it can vote");
     CU_ASSERT_STRING_EQUAL(next("vvvll"), "vllvv");
     CU_ASSERT_STRING_EQUAL(next("vllvv"), "v--vv");
     CU_ASSERT_STRING_EQUAL(next("v--vv"), "v--vv");

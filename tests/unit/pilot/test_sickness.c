@@ -110,12 +110,14 @@ static void the_node_with_the_bad_links_steps_aside(void)
     set_links(1, 200, 0);
     CU_ASSERT_STRING_EQUAL(after(1000), "---");
     CU_ASSERT_STRING_EQUAL(after(1000), "A--");
-    CU_ASSERT_STRING_EQUAL(text_at(1), "its round trips to a majority take 200 ms, those of the others 1.0 ms");
+    CU_ASSERT_STRING_EQUAL(text_at(1),
+                           "its round trips to a majority take 200 ms, compared with 1.0 ms for the other members");
     begin(5);
     set_links(4, 1, 190);
     CU_ASSERT_STRING_EQUAL(after(2000), "---A-");
-    CU_ASSERT_STRING_EQUAL(text_at(4),
-                           "its round trips to a majority take 1.0 ms with 19 % delayed, those of the others 1.0 ms");
+    CU_ASSERT_STRING_EQUAL(
+        text_at(4),
+        "its round trips to a majority take 1.0 ms with 19 % delayed, compared with 1.0 ms for the other members");
 }
 
 static void begin_with_loss(uint32_t delayed_permille_of_n2)
@@ -142,7 +144,7 @@ static void of_one_bad_link_the_follower_steps_aside(void)
     begin(3);
     set_link(1, 3, CUT, 0);
     CU_ASSERT_STRING_EQUAL(after(2000), "--A");
-    CU_ASSERT_STRING_EQUAL(text_at(3), "its link to n1 is cut, which other members still reach");
+    CU_ASSERT_STRING_EQUAL(text_at(3), "it cannot reach n1, although other members can");
     begin(3);
     set_link(1, 2, 80, 0);
     CU_ASSERT_STRING_EQUAL(after(2000), "-A-");
@@ -160,7 +162,7 @@ static void a_follower_does_not_yield_to_a_lossy_leader(void)
     set_link(1, 2, CUT, 0);
     set_link(1, 3, 1, 150);
     CU_ASSERT_STRING_EQUAL(after(2000), "A--");
-    CU_ASSERT_STRING_EQUAL(text_at(2), "it is sound");
+    CU_ASSERT_STRING_EQUAL(text_at(2), "it is healthy");
 }
 
 static void nothing_changes_if_all_are_slow(void)
@@ -245,7 +247,7 @@ static void a_slow_disk_keeps_its_clients_until_the_node_is_behind(void)
     begin(3);
     all[1].disk_write_us = 301 * MS;
     CU_ASSERT_STRING_EQUAL(after(2000), "-a-");
-    CU_ASSERT_STRING_EQUAL(text_at(2), "its disk takes 301 ms for a write, the others 1.0 ms");
+    CU_ASSERT_STRING_EQUAL(text_at(2), "its disk takes 301 ms per write, compared with 1.0 ms on the other members");
     struct sickness_view view = view_at(2);
     view.bears_slow_disk = true;
     CU_ASSERT_EQUAL(sickness_find(&view).kind, SICK_NOT);
@@ -265,7 +267,7 @@ static void of_too_many_the_sickest_steps_aside(void)
     all[1].free_bytes = 1 << 20;
     CU_ASSERT_STRING_EQUAL(after(500), "r--");
     CU_ASSERT_STRING_EQUAL(after(1500), "rA-");
-    CU_ASSERT_STRING_EQUAL(text_at(2), "its disk is full: 1 MiB are free, on the others 5 MiB");
+    CU_ASSERT_STRING_EQUAL(text_at(2), "its disk is full: 1 MiB are free, compared with 5 MiB on the other members");
     begin(5);
     cluster.members[3].voter_incoming = cluster.members[4].voter_incoming = false;
     all[1].disk_full = all[3].disk_full = true;

@@ -81,8 +81,8 @@ static void group_0_never_ends(void)
 static void names_and_places_change(void)
 {
     const struct part other[] = {{"a", "m", 0, 0, NULL}, {"c", "", 1, 1, "n2"}, {0}};
-    expect(other, two, "1. rename b to c\n2. serve c with 1 voter on n2\n");
-    expect(two, other, "1. rename c to b\n2. serve b with the voters of the cluster\n");
+    expect(other, two, "1. rename b to c\n2. place c with 1 voter on n2\n");
+    expect(two, other, "1. rename c to b\n2. place b on the cluster's voters\n");
 }
 
 static struct partition_map random_map(uint64_t *random)

@@ -257,7 +257,7 @@ static void a_silent_voter_is_replaced(void)
     CU_ASSERT_TRUE(votes(&h, 4));
     CU_ASSERT_EQUAL(configuration_voter_count(raft_harness_members(&h)), 3);
     CU_ASSERT_EQUAL(h.config_entries, entries + 2);
-    CU_ASSERT_STRING_EQUAL(report_of(&h)->last_change, "replace n3 (silent for 20 s) by n4");
+    CU_ASSERT_STRING_EQUAL(report_of(&h)->last_change, "replace n3 (unreachable for 20 s) with n4");
     raft_harness_destroy(&h);
 }
 
@@ -288,7 +288,7 @@ static void silence_alone_takes_no_vote(void)
     harness_other(&h, 3)->silent = true;
     raft_harness_run(&h, 60 * HARNESS_SECOND);
     CU_ASSERT_TRUE(votes(&h, 3));
-    CU_ASSERT_STRING_EQUAL(report_of(&h)->reason, "paused");
+    CU_ASSERT_STRING_EQUAL(report_of(&h)->reason, "the voters need to change; run 'holdfastctl cluster resume'");
     pause_pilot(&h, 3, false);
     raft_harness_run(&h, 5 * HARNESS_SECOND);
     CU_ASSERT_FALSE(votes(&h, 3));
