@@ -235,6 +235,8 @@ void peer_waiting_add(struct peer *p, struct peer_socket *m, uint64_t now_us);
 uint64_t peer_waiting_review(struct peer *p, uint64_t now_us);
 /* Send out.call_id on all connections that have arrived under the peer's name. */
 void peer_waiting_vouch(const struct peer *p);
+/* The peer has refused a dial. So it does answer at its address, and the dials so far say nothing against a caller. */
+void peer_waiting_reached(struct peer *p);
 /* The other end has closed a waiting connection. */
 void peer_waiting_closed(struct peer *p, int fd);
 /* p->tls has changed: close the connections whose certificate is revoked. */

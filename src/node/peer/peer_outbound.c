@@ -132,6 +132,10 @@ static void outbound_refused(struct peer *p, uint64_t now_us, const struct peer_
     peer_report_refused(p, why);
     peer_report_dial(p, (struct raft_rival){.rival = why->rival, .is_empty = why->is_empty, .as_clone = why->is_clone});
     outbound_retry_later(p, now_us);
+    bool is_from_other_node = why->error == ERR_ADDRESS || why->error == ERR_CLUSTER_MISMATCH;
+    if (!is_from_other_node) {
+        peer_waiting_reached(p);
+    }
 }
 
 /* Refuse the peer. */

@@ -197,6 +197,14 @@ void peer_waiting_add(struct peer *p, struct peer_socket *m, uint64_t now_us)
     }
 }
 
+void peer_waiting_reached(struct peer *p)
+{
+    ASSERT(p->out.state == OUT_WAITING);
+    for (size_t i = 0; i < CALLERS_MAX; i++) {
+        p->waiting_since[i] = p->out.failed_count;
+    }
+}
+
 void peer_waiting_closed(struct peer *p, int fd)
 {
     for (size_t i = 0; i < CALLERS_MAX; i++) {

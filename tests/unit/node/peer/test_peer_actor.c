@@ -486,6 +486,31 @@ static void a_caller_from_elsewhere_is_not_dialled(void)
     tear_down(&rig);
 }
 
+/* A member that refuses this node's dials answers at its address, so its own call is no clone's. Another node that
+ * has taken over the address proves no such thing. */
+static void a_member_that_refuses_is_not_unreachable(void)
+{
+    static const enum err reasons[] = {ERR_IDENTITY, ERR_ADDRESS, ERR_CLUSTER_MISMATCH};
+    for (size_t i = 0; i < ARRAY_COUNT(reasons); i++) {
+        struct rig rig;
+        set_up_to(&rig, "127.0.0.1", NULL, 60000); /* so that no dial times out */
+        make_member(&rig, "127.0.0.1");
+        struct raw_peer in = connect_in(&rig, &rig.n2);
+        actor_start(rig.peer);
+        for (int dial = 0; dial < 3; dial++) {
+            struct raw_peer raw = take_dial(&rig);
+            raw_refuse(&raw, reasons[i], "reason");
+            raw_expect_end(&raw);
+            raw_close(&raw);
+        }
+        struct raw_peer raw = take_dial(&rig);
+        CU_ASSERT_EQUAL(log_catch_count(&rig.log, "must wait until"), reasons[i] == ERR_IDENTITY ? 0 : 1);
+        raw_close(&raw);
+        raw_close(&in);
+        tear_down(&rig);
+    }
+}
+
 /* A caller with a new id is dialled where it says, but that address gives nobody the member's id. */
 static void a_newcomer_is_dialled_at_its_own_address(void)
 {
@@ -1161,10 +1186,10 @@ SUITE("peer actor", TEST(dial_greet_send), TEST(unconnected_messages_are_dropped
       TEST(answers_that_are_none), TEST(refused_connection_is_repeated), TEST(mute_acceptor_is_given_up),
       TEST(slow_handshake_gets_more_time), TEST(new_start_ends_a_long_handshake), TEST(pauses_grow),
       TEST(name_is_resolved_at_every_dial), TEST(last_good_address_when_names_fail),
-      TEST(a_caller_from_elsewhere_is_not_dialled), TEST(a_newcomer_is_dialled_at_its_own_address),
-      TEST(a_connection_ends_if_the_member_turns_out_to_be_elsewhere), TEST(silent_connection_follows_the_name),
-      TEST(seeds_without_names_are_dialled), TEST(unknown_name_is_told), TEST(addresses_are_tried_in_turn),
-      TEST(being_refused_is_told_once_per_reason), TEST(refused_behind_the_welcome),
+      TEST(a_caller_from_elsewhere_is_not_dialled), TEST(a_member_that_refuses_is_not_unreachable),
+      TEST(a_newcomer_is_dialled_at_its_own_address), TEST(a_connection_ends_if_the_member_turns_out_to_be_elsewhere),
+      TEST(silent_connection_follows_the_name), TEST(seeds_without_names_are_dialled), TEST(unknown_name_is_told),
+      TEST(addresses_are_tried_in_turn), TEST(being_refused_is_told_once_per_reason), TEST(refused_behind_the_welcome),
       TEST(being_refused_as_removed_is_told_to_raft), TEST(answerers_that_do_not_fit), TEST(messages_from_the_peer),
       TEST(early_bytes), TEST(broken_input), TEST(newer_connection_replaces), TEST(older_start_is_refused),
       TEST(newer_welcome_ends_older_input), TEST(news_of_the_peer_reach_raft), TEST(news_wait_for_our_connection),
