@@ -150,6 +150,7 @@ struct config {
     char admit[CONFIG_ADMIT_MAX + 1]; /* "any" or "declared" ... */
     bool admit_declared;              /* ... parsed: only members that are listed or were added may join */
     bool strict_reconfig;             /* not a key: holdfastd --strict-reconfig-check (node/cluster/duty_strict.c) */
+    bool founds_at_once;              /* not a key: listed alone, it does not wait for a call (bootstrap.h) */
     bool heal_after_given;            /* not a key: the file has heal_after_s */
     bool remove_after_given;          /* not a key: the file has remove_after_s */
 

@@ -36,6 +36,7 @@
 #include "node/service/notify.h"
 #include "node/service/password_actor.h"
 #include "node/multi/multi_actor.h"
+#include "api/web/web_policy.h"
 #include "data_dir.h"
 #include "former_members.h"
 #include "recover.h"
@@ -1010,6 +1011,9 @@ int main(int argc, char **argv)
     /* The operator has accepted the damage that was there at the first start, and no later one. */
     daemon.accept_damaged_log = arguments.accept_damaged_log && !starts_again;
     daemon.config.strict_reconfig = arguments.strict_reconfig;
+    /* These are throwaway nodes, which test suites start by the hundred. */
+    daemon.config.founds_at_once =
+        arguments.dev || (arguments.as_etcd && web_is_loopback(daemon.config.members[daemon.config.node_index].peer));
     daemon.as_etcd = arguments.as_etcd;
     daemon.starts_again = starts_again;
     daemon.config_path = arguments.config_path;

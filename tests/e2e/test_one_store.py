@@ -78,6 +78,49 @@ class Base(unittest.TestCase):
         self.cluster.wait_healthy()
 
 
+class Grown(Base):
+    """n1 began alone, and its file still says so. The others joined it."""
+
+    def setUp(self):
+        self.cluster = e2e.Cluster(3, election_timeout_ms=1000, heartbeat_ms=100)
+        self.addCleanup(self.cluster.close)
+        self.addCleanup(self.cluster.check_logs)
+        self.one, self.two, self.three = self.cluster
+        for node in self.cluster:
+            node.write_config([node], join=[] if node is self.one else [self.one])
+        self.one.start()
+        self.one.wait_healthy()
+        self.one.client.put("k", "old")
+
+    def grow(self):
+        for node in self.two, self.three:
+            node.start()
+            node.wait_healthy()
+        self.must(self.ctl(self.one, "cluster", "scale", "3"))
+        e2e.wait_until(lambda: "; 3 voters now\n" in self.ctl(self.two, "cluster", "status")[1], "three members vote")
+
+    def check_one_store(self):
+        for node in self.cluster:
+            answer = e2e.wait_until(lambda node=node: node.client.range("k"), f"{node.name} serves")
+            self.assertEqual([kv.value for kv in answer.kvs], [b"old"], node.name)
+            self.assertNotIn(YIELDS, node.log_text())
+
+    def test_the_first_node_is_wiped(self):
+        self.grow()
+        self.rejoin(self.one)
+        self.check_one_store()
+
+    def test_another_node_is_restored(self):
+        self.grow()
+        path = self.save(self.two)
+        self.lose(self.one, self.three)
+        self.restore(self.two, path)
+        self.two.wait_log("checking for another cluster")
+        self.one.start()
+        self.three.start()
+        self.check_one_store()
+
+
 class OneStore(Base):
     def test_restore_on_every_node(self):
         one, two, three = nodes = self.begin(e2e.Cluster(3))

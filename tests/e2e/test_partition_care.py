@@ -205,8 +205,13 @@ class Care(unittest.TestCase):
 
     def test_status_says_what_makes_standbys_vote(self):
         """A standby is promoted after five election timeouts, which is longer than this test may take."""
-        one, two, three = cluster = e2e.Cluster(3, election_timeout_ms=60000)
+        one, two, three = cluster = e2e.Cluster(3)
         self.addCleanup(cluster.close)
+        one.write_config([one], extra='membership = { voters = "auto"; };')
+        one.start()
+        one.wait_healthy()
+        one.terminate()
+        cluster.election_timeout_ms = 60000  # not before, because it would also delay the creation of the cluster
         one.write_config([one], extra='membership = { voters = "auto"; };')
         one.start()
         for node in two, three:

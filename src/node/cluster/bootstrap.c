@@ -76,7 +76,7 @@ struct bootstrap_decision bootstrap_decide(const struct config *config, const st
             return decision;
         }
     }
-    if (decision.heard_count < listed_count || (listed_count == 0 && config->bootstrap && !quiet)) {
+    if (decision.heard_count < listed_count || (listed_count == 0 && !quiet)) {
         return decision;
     }
     if (config->bootstrap) {

@@ -7,7 +7,8 @@
  * node takes over the cluster's id and waits for its log. Otherwise a node may create the cluster:
  *
  *   from a list   when all listed members answer that they are empty and have the same list of names. Only the member
- *                 whose name is first in the list creates the cluster, with all listed members
+ *                 whose name is first in the list creates the cluster, with all listed members. A node that is listed
+ *                 alone first waits for a call, because others may have joined it before it lost its disk
  *   alone         with `bootstrap = true`, when all listed members answer that they know of no cluster. If none is
  *                 listed, after a time in which any member of a cluster of this name would have called
  *   from DNS      with `expect`, see below

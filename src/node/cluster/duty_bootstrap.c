@@ -35,9 +35,9 @@ static void log_missing_members(const struct raft_actor *a, const struct bootstr
         log_event(LOG_NOTICE, "waiting for a member of the cluster",
                   "reason=\"join or DNS names members, and none has answered yet\"");
     } else if (a->config.member_count == 1) {
-        log_event(
-            LOG_NOTICE, "listening for a cluster of this name",
-            "reason=\"bootstrap = true: this node creates one unless a member calls within six election timeouts\"");
+        log_event(LOG_NOTICE, "listening for a cluster of this name",
+                  "reason=\"this node creates one unless a member calls within %" PRIu64 " ms\"",
+                  duty_bootstrap_quiet_us(a) / 1000);
     } else {
         log_event(LOG_NOTICE, "waiting for the other members",
                   "heard=%zu of=%zu next_missing=%s reason=\"the cluster is created only when all "
@@ -130,13 +130,20 @@ static void found_cluster(struct raft_actor *a, uint64_t now_us)
  *  3. B connects again within one more election timeout (peer.h). The call itself may take another one.
  *
  * With a shorter wait, A would create a second cluster.
+ *
+ * Without `bootstrap`, a node that is listed alone usually stays alone, and its user is waiting. It omits step 2, so it
+ * hears the members that have already noticed its absence. Those that notice later find it as a rival (rivals.h).
  */
 #define QUIET_DIAL_TIMEOUTS 2
 
 uint64_t duty_bootstrap_quiet_us(const struct raft_actor *a)
 {
     uint64_t timeout_ms = a->config.raft.election_timeout_ms;
-    return peer_stall_us(timeout_ms) + QUIET_DIAL_TIMEOUTS * 1000 * timeout_ms;
+    uint64_t dial_us = QUIET_DIAL_TIMEOUTS * 1000 * timeout_ms;
+    if (a->config.bootstrap || a->config.expect != 0) {
+        return peer_stall_us(timeout_ms) + dial_us;
+    }
+    return a->config.founds_at_once ? 0 : dial_us;
 }
 
 /* Tells the other nodes with which answer from DNS this node would create a cluster. */

@@ -19,7 +19,7 @@
 #define VALUE_BYTES 256
 #define RANGE_KEYS  100
 #define WATCHERS    50
-#define START_STEPS 3000 /* the node elects itself */
+#define START_STEPS 5000 /* the node listens for a cluster, creates one and elects itself */
 #define FLUSH_STEPS 600  /* after writes: they reach kv.db, and the log is trimmed */
 #define STEPS_MAX   100000
 

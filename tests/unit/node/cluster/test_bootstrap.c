@@ -154,13 +154,14 @@ static void the_configuration_binds_names_to_identities(void)
     }
 }
 
-static void a_single_member_founds_alone(void)
+static void a_single_member_founds_unless_called(void)
 {
     struct config config;
     list_three(&config, 0);
     config.member_count = 1;
     struct peer_hello own = hello_of(&config, 0, 5);
-    CU_ASSERT_EQUAL(bootstrap_decide(&config, &own, NULL, 0, false).action, BOOTSTRAP_FOUND);
+    CU_ASSERT_EQUAL(bootstrap_decide(&config, &own, NULL, 0, false).action, BOOTSTRAP_WAIT);
+    CU_ASSERT_EQUAL(bootstrap_decide(&config, &own, NULL, 0, true).action, BOOTSTRAP_FOUND);
 }
 
 /* Trap 45: with bootstrap = true a node creates a cluster alone, and only if no node knows of one. */
@@ -268,6 +269,6 @@ SUITE("bootstrap", TEST(from_dns_all_that_it_names_must_have_the_same_answer), T
       TEST(different_lists_found_nothing), TEST(two_clusters_are_not_chosen_between),
       TEST(a_node_that_is_not_empty_holds_founding_back), TEST(digest_ignores_the_order_of_the_list),
       TEST(digest_has_the_partitions), TEST(the_configuration_binds_names_to_identities),
-      TEST(a_single_member_founds_alone), TEST(one_founds_alone), TEST(nobody_founds_beside_a_founder),
+      TEST(a_single_member_founds_unless_called), TEST(one_founds_alone), TEST(nobody_founds_beside_a_founder),
       TEST(a_lone_founder_listens_first), TEST(a_joiner_never_founds),
       TEST(a_node_with_a_hostname_waits_until_dns_has_it))
