@@ -14,6 +14,7 @@ struct rival {
     uint64_t cluster_id; /* 0: there is no rival */
     bool dormant;        /* it was restored or recovered, and has never served */
     bool is_sole_voter;  /* the node that has answered commits writes without any other */
+    bool knows_caller;   /* this node's name is among its members, or in its configuration file */
     bool is_successor;   /* it was restored or recovered from the cluster that it is a rival of */
 };
 

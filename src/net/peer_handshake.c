@@ -178,6 +178,7 @@ enum err peer_handshake_check(const struct handshake_facts *facts, const struct 
                      other->name, other->cluster_id, own->name, own->cluster_id, own->cluster);
         why->is_empty = own->empty;
         why->rival = peer_handshake_as_rival(own);
+        why->rival.knows_caller = name_listed(facts, other->name);
         why->rival.is_successor = configuration_was_removed(facts->configuration, other->cluster_id);
         why->rival.is_sole_voter = configuration_pair_is_quorum(facts->configuration, own->member_id, own->member_id);
         return why->error;

@@ -102,7 +102,13 @@ enum {
     HELLO_TO_SEED = 16,
     HELLO_UNJOINABLE = 128
 };
-enum { RIVAL_DORMANT = 1, RIVAL_IS_SUCCESSOR = 2, RIVAL_IS_SOLE_VOTER = 4, RIVAL_IS_EMPTY = 8 };
+enum {
+    RIVAL_DORMANT = 1,
+    RIVAL_IS_SUCCESSOR = 2,
+    RIVAL_IS_SOLE_VOTER = 4,
+    RIVAL_IS_EMPTY = 8,
+    RIVAL_KNOWS_CALLER = 16
+};
 
 void peer_greeting_encode(enum peer_frame_type type, const struct peer_greeting *greeting, struct buffer *out)
 {
@@ -159,6 +165,7 @@ void peer_refusal_encode(const struct peer_refusal *refusal, struct buffer *out)
     buffer_u8(out, (uint8_t)((refusal->rival.dormant ? RIVAL_DORMANT : 0) |
                              (refusal->rival.is_successor ? RIVAL_IS_SUCCESSOR : 0) |
                              (refusal->rival.is_sole_voter ? RIVAL_IS_SOLE_VOTER : 0) |
+                             (refusal->rival.knows_caller ? RIVAL_KNOWS_CALLER : 0) |
                              (refusal->is_empty ? RIVAL_IS_EMPTY : 0)));
     enum err error = peer_frame_end(out, begin);
     ASSERT(error == OK);
@@ -283,6 +290,7 @@ enum err peer_refusal_decode(struct view body, struct peer_refusal *out)
         out->rival.dormant = (traits & RIVAL_DORMANT) != 0;
         out->rival.is_successor = (traits & RIVAL_IS_SUCCESSOR) != 0;
         out->rival.is_sole_voter = (traits & RIVAL_IS_SOLE_VOTER) != 0;
+        out->rival.knows_caller = (traits & RIVAL_KNOWS_CALLER) != 0;
         out->is_empty = (traits & RIVAL_IS_EMPTY) != 0;
     }
     for (size_t i = 0; i < size; i++) {

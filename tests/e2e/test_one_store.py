@@ -297,6 +297,24 @@ class OneStore(Base):
         voter.start()
         self.cluster.wait_healthy()
 
+    def test_a_machine_that_has_left_is_reused(self):
+        """The others still list it, and are down while it creates its own cluster."""
+        *others, left = self.begin(e2e.Cluster(3))
+        self.must(self.ctl(others[0], "cluster", "leave", left.name))
+        for node in others:
+            node.terminate()
+        self.lose(left)
+        left.write_config([left])
+        left.start()
+        left.wait_healthy()
+        for node in others:
+            node.start()
+        for node in others:
+            node.wait_log("belongs to another cluster")
+            e2e.wait_until(lambda node=node: node.client.put("k", "v"), f"{node.name} serves")
+            self.assertNotIn(YIELDS, node.log_text())
+        self.assertEqual(left.client.range("k").count, 0)
+
     def test_a_second_cluster_with_its_own_name_or_members(self):
         one, two, three = self.begin(e2e.Cluster(3))
         one.client.put("k", "v")

@@ -58,6 +58,14 @@ uint64_t rivals_expire(struct rivals *r, uint64_t now_us)
     return next_us;
 }
 
+/* Rule 4. A sole member has no list to go by, because a restore has just emptied it. */
+static bool is_harmless(const struct met_rival *met, const struct configuration *members)
+{
+    bool is_separate =
+        !met->rival.knows_caller && members->count > 1 && configuration_find_name(members, met->node) < 0;
+    return is_separate || configuration_was_removed(members, met->rival.cluster_id);
+}
+
 struct rivals_verdict rivals_judge(const struct rivals *r, const struct rivals_own *own)
 {
     ASSERT(own->connected_count > 0);
@@ -74,7 +82,7 @@ struct rivals_verdict rivals_judge(const struct rivals *r, const struct rivals_o
         if (met->rival.is_successor && !met->rival.dormant) {
             return (struct rivals_verdict){YIELD_TO_SUCCESSOR, met};
         }
-        if (!met->rival.dormant && !configuration_was_removed(own->configuration, met->rival.cluster_id)) {
+        if (!met->rival.dormant && !is_harmless(met, own->configuration)) {
             equal = equal != NULL ? equal : met;
             equal_count++;
             has_sole_voter = has_sole_voter || met->rival.is_sole_voter;

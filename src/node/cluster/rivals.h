@@ -11,7 +11,8 @@
  *  2. No other node yields to a dormant rival. So a mistaken restore does not stop a running cluster.
  *  3. A node yields to its cluster's successor, whose clients have seen higher revisions. It goes on yielding while the
  *     successor is down, until that address answers for this cluster or as an empty node.
- *  4. A node does not yield to its cluster's predecessor.
+ *  4. A node does not yield to its cluster's predecessor. Nor does it yield to a cluster that has its own members, and
+ *     is found only because the configuration file still has the address of a former member.
  *  5. A node yields to a sole voter, which may have acknowledged writes. Only the operator can choose between the two.
  *  6. Otherwise it yields, unless its cluster has most of the listed members, and more nodes than its rivals. So one
  *     node with a foreign disk does not stop a running cluster.

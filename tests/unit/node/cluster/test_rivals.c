@@ -69,6 +69,24 @@ static void a_majority_never_hides_the_writes_of_a_restored_node(void)
     CU_ASSERT_EQUAL(judge(restored, majority), YIELD_AS_EQUAL);
 }
 
+static void a_former_member_with_its_own_cluster_stops_nobody(void)
+{
+    static struct configuration members = {.count = 2, .members = {{.name = "n1"}, {.name = "n2"}}};
+    static const struct {
+        const char *node;
+        bool knows_caller;
+        enum yield yield;
+    } cases[] = {{"n3", false, YIELD_NOT}, {"n3", true, YIELD_AS_EQUAL}, {"n2", false, YIELD_AS_EQUAL}};
+    const struct rivals_own own = {.configuration = &members, .listed_count = 3, .connected_count = 1};
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        static struct rivals met;
+        const struct rival rival = {.cluster_id = 2, .is_sole_voter = true, .knows_caller = cases[i].knows_caller};
+        met = (struct rivals){0};
+        rivals_note(&met, cases[i].node, rival, false, 10);
+        CU_ASSERT_EQUAL(rivals_judge(&met, &own).yield, cases[i].yield);
+    }
+}
+
 static void a_rival_with_newer_writes_is_remembered_while_it_is_down(void)
 {
     static struct rivals met;
@@ -91,4 +109,5 @@ static void a_rival_with_newer_writes_is_remembered_while_it_is_down(void)
 
 SUITE("node rivals", TEST(one_side_always_yields), TEST(a_mistake_on_one_node_does_not_stop_the_cluster),
       TEST(a_majority_never_hides_the_writes_of_a_restored_node),
+      TEST(a_former_member_with_its_own_cluster_stops_nobody),
       TEST(a_rival_with_newer_writes_is_remembered_while_it_is_down))
