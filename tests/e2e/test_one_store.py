@@ -110,6 +110,16 @@ class Grown(Base):
         self.rejoin(self.one)
         self.check_one_store()
 
+    def test_the_first_node_gets_a_new_peer_address_before_others_join(self):
+        self.one.terminate()
+        self.one.peer_port = e2e.free_port()
+        for node in self.cluster:
+            node.write_config([node], join=[] if node is self.one else [self.one])
+        self.one.start()
+        e2e.wait_until(lambda: self.one.peer_address in self.ctl(self.one, "member", "list")[1], "the address is stored")
+        self.grow()
+        self.check_one_store()
+
     def test_another_node_is_restored(self):
         self.grow()
         path = self.save(self.two)

@@ -352,10 +352,11 @@ static bool has_other_address(const struct member *m, const struct peer_hello *h
 }
 
 /* Whether the member announces another peer address. If its configuration file lists the members, only an operator
- * changes that address in the cluster. A clone announces nothing, because it is not connected. */
-static bool has_moved(const struct member *m, const struct peer_hello *hello)
+ * changes that address in the cluster, unless it is the only member. A clone announces nothing, because it is not
+ * connected. */
+static bool has_moved(const struct configuration *c, const struct member *m, const struct peer_hello *hello)
 {
-    return hello->unlisted && hello->peer[0] != '\0' && strcmp(hello->peer, m->peer) != 0;
+    return (hello->unlisted || c->count == 1) && hello->peer[0] != '\0' && strcmp(hello->peer, m->peer) != 0;
 }
 
 static bool has_other_zone(const struct configuration *c, const struct member *m, const struct peer_hello *hello)
@@ -379,7 +380,7 @@ static void publish_announced(struct raft_actor *a, const struct raft_status *st
         const struct peer_hello *hello = raft_actor_hello(a, c->members[i].id);
         bool address = hello != NULL && has_other_address(&c->members[i], hello);
         bool zone = hello != NULL && has_other_zone(c, &c->members[i], hello);
-        bool peer = hello != NULL && has_moved(&c->members[i], hello);
+        bool peer = hello != NULL && has_moved(c, &c->members[i], hello);
         if (target == NULL && (address || zone || peer)) {
             target = mem_dup(c, sizeof(*c));
         }
