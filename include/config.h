@@ -327,6 +327,8 @@ size_t config_shared(const struct config *c, struct config_setting out[CONFIG_SH
 bool config_discovers(const struct config *c);
 /* Whether the node asks DNS for other nodes, or has addresses to join by. */
 bool config_finds_others(const struct config *c);
+/* Whether `members` stands for the whole cluster. A node that joins, or was joined, may list only itself. */
+bool config_lists_all_members(const struct config *c);
 
 /* The place of the member with this name; SIZE_MAX: there is none. */
 size_t config_member_find(const struct config *c, const char *name);

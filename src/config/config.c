@@ -654,10 +654,6 @@ static enum err load_text(struct view text, bool declared, struct config *out, c
     bool only_map = declared && config_setting_length(root) == 1 && config_lookup(&file, CONFIG_PARTITIONS) != NULL;
     error = only_map ? read_map(root, &loaded, at) : read_root(root, !declared, &loaded, at);
     config_destroy(&file);
-    /* A node that joins, or that others join, lists only itself. That does not ask to remove all other members. */
-    if (error == OK && declared && loaded.member_count == 1 && (loaded.bootstrap || config_finds_others(&loaded))) {
-        loaded.member_count = 0;
-    }
     if (error == OK) {
         *out = loaded;
     }

@@ -32,6 +32,11 @@ bool config_finds_others(const struct config *c)
     return c->join_count > 0 || config_discovers(c);
 }
 
+bool config_lists_all_members(const struct config *c)
+{
+    return c->member_count > 1;
+}
+
 void config_member_names(const struct config *c, const char **names)
 {
     for (size_t i = 0; i < c->member_count; i++) {

@@ -31,6 +31,13 @@ class Certs(WithFiles):
         listed = json.loads(self.cluster.certs("list", "-o", "json"))
         self.assertEqual([(row["kind"], row["name"]) for row in listed[1:]], [("node", "n1"), ("node", "n2"), ("client", "root")])
 
+    def test_the_file_of_a_node_that_joins(self):
+        path, folder = os.path.join(self.cluster.directory, "joins.conf"), os.path.join(self.cluster.directory, "new")
+        with open(path, "w", encoding="ascii") as file:
+            file.write('cluster = "test"; members = ("host4"); join = "host1:2380";')
+        must(e2e.HOLDFASTCTL, "certs", "create", "-f", path, "--dir", folder)
+        self.assertEqual(os.listdir(os.path.join(folder, "nodes")), ["host4"])
+
     def test_create_again_changes_only_what_is_missing(self):
         ca, first = self.cluster.ca.der(), self.own.der()
         self.cluster.certs("create", "-f", self.node.config_path)

@@ -120,6 +120,13 @@ class Grown(Base):
         self.grow()
         self.check_one_store()
 
+    def test_the_file_of_the_first_node_removes_nobody(self):
+        self.grow()
+        code, out, err = self.ctl(self.one, "cluster", "apply", "-f", self.one.config_path)
+        self.assertEqual(code, 0, out + err)
+        self.assertIn("removes no member", err)
+        self.assertIn("; 3 voters now", self.must(self.ctl(self.one, "cluster", "status")))
+
     def test_another_node_is_restored(self):
         self.grow()
         path = self.save(self.two)

@@ -102,7 +102,7 @@ static bool a_voter_goes(const struct config *c, const Holdfast__V1__GetClusterR
         goes = goes || ((m->role == HOLDFAST__V1__ROLE__ROLE_VOTER || m->role == HOLDFAST__V1__ROLE__ROLE_JOINING) &&
                         config_member_find(c, m->name) == SIZE_MAX);
     }
-    return goes;
+    return goes && config_lists_all_members(c);
 }
 
 /* The peer address of a member that can answer a node that joins. */
@@ -146,7 +146,7 @@ static void plan_arrivals(const struct config *c, const Holdfast__V1__GetCluster
 static void plan_departures(const struct config *c, const Holdfast__V1__GetClusterResponse *actual,
                             struct cluster_plan *out)
 {
-    for (size_t i = 0; c->member_count > 0 && i < actual->n_members; i++) { /* without a list any member may stay */
+    for (size_t i = 0; config_lists_all_members(c) && i < actual->n_members; i++) {
         const Holdfast__V1__Member *m = actual->members[i];
         bool come = m->role != HOLDFAST__V1__ROLE__ROLE_DECLARED;
         bool wanted = come && config_member_find(c, m->name) != SIZE_MAX;

@@ -37,9 +37,7 @@ static bool members_differ(const struct config *file, const struct configuration
             return true;
         }
     }
-    /* A node that joins, or that others join, may list only itself. */
-    bool lists_all = !file->unlisted && (file->member_count > 1 || !(file->bootstrap || config_finds_others(file)));
-    for (size_t i = 0; lists_all && i < cluster->count; i++) {
+    for (size_t i = 0; config_lists_all_members(file) && i < cluster->count; i++) {
         if (config_member_find(file, cluster->members[i].name) == SIZE_MAX) {
             (void)snprintf(text, TEXT_SIZE, "the file does not list the member %s, so applying it removes that member",
                            cluster->members[i].name);

@@ -240,6 +240,9 @@ static int run_declared(const struct cli_arguments *arguments, bool applies)
     struct cluster_plan *plan = mem_zalloc(sizeof(*plan));
     bool partitions = false;
     enum cli_exit code = print_plan(&session, declared, plan, &partitions);
+    if (code == CLI_OK && declared->member_count == 1) {
+        fprintf(stderr, "holdfastctl: the file lists only one node, so it removes no member; 'cluster leave' does\n");
+    }
     if (code == CLI_OK && applies) {
         code = apply(&session, declared, plan, partitions);
     }
