@@ -16,6 +16,9 @@
 /* Of the machine's memory. Above the ceiling is room for the kernel, and for work that has been accepted. */
 #define SPARE_CEILING_PERCENT 80
 #define SPARE_RESERVE_PERCENT 10
+/* An idle replica releases its buffers, and takes them back at the next writes without asking for credits. So each
+ * replica after the first lowers the ceiling by this much, in all by at most the size of the reserve. */
+#define SPARE_REPLICA_BYTES (UINT64_C(4) << 20)
 
 /* A node whose own data fills its memory must still serve. */
 #define SPARE_BYTES_ALWAYS_ALLOWED       (UINT64_C(8) << 20) /* of all requests and responses in flight */

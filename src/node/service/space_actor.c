@@ -86,7 +86,9 @@ static uint64_t measure_memory(struct space_actor *a, uint64_t now_us)
     if (spare->credits == NULL) {
         return UINT64_MAX;
     }
-    uint64_t ceiling = a->memory.bytes / 100 * SPARE_CEILING_PERCENT;
+    ASSERT(a->groups.count > 0);
+    uint64_t refill_bytes = MIN((a->groups.count - 1) * SPARE_REPLICA_BYTES, spare->reserve_bytes);
+    uint64_t ceiling = a->memory.bytes / 100 * SPARE_CEILING_PERCENT - refill_bytes;
     uint64_t used = machine_memory_used(&a->memory);
     if (used + 2 * spare->reserve_bytes > ceiling && now_us >= a->trim_at_us) {
         a->trim_at_us = now_us + MEMORY_TRIM_US;
