@@ -27,11 +27,12 @@ struct partition_map;
 #define CONFIG_PEER_PORT   2380
 #define CONFIG_DATA_DIR    "/var/lib/holdfast"
 
-/* Variables of the environment. Each counts if the file does not have its key. */
+/* Variables of the environment. Each counts if the file leaves its key at the default. */
 #define CONFIG_NODE_VARIABLE     "HOLDFAST_NODE"
 #define CONFIG_HOST_VARIABLE     "HOLDFAST_HOST"
 #define CONFIG_ZONE_VARIABLE     "HOLDFAST_ZONE"
 #define CONFIG_PRIORITY_VARIABLE "HOLDFAST_LEADER_PRIORITY"
+#define CONFIG_INSECURE_VARIABLE "HOLDFAST_INSECURE"
 
 #define CONFIG_EXPECT_MIN 3 /* two single machines that see only themselves would create two clusters */
 
@@ -113,6 +114,13 @@ struct config_backup {
 /* NULL if the text may be backup.to. Otherwise what is wrong with it, as the end of a sentence. */
 const char *config_archive_mistake(const char *location);
 
+/* What other machines can do at a node's listeners. Loopback addresses and Unix sockets do not count. */
+struct config_exposure {
+    bool clients;   /* connect without a client certificate, so that only authentication protects the keys */
+    bool plaintext; /* connect as clients without TLS */
+    bool peers;     /* connect as peers without a verified certificate */
+};
+
 struct config {
     char cluster[MEMBER_NAME_MAX + 1];
     char node[MEMBER_NAME_MAX + 1];
@@ -155,6 +163,9 @@ struct config {
     bool remove_after_given;          /* not a key: the file has remove_after_s */
 
     struct config_tls client_tls, peer_tls;
+    bool insecure;
+    /* Not a key: zero until holdfastd has called config_exposure. */
+    struct config_exposure exposure;
 
     enum log_level log_level;
 
@@ -218,6 +229,7 @@ struct config {
         char token[CONFIG_TOKEN_KIND_MAX + 1];
         char jwt_key[PATH_TEXT_MAX + 1];
         char root_password_file[PATH_TEXT_MAX + 1];
+        bool required;
         uint32_t token_ttl_s;
         uint32_t bcrypt_cost;
         bool metrics;
@@ -364,6 +376,28 @@ struct listen_address {
 bool config_listen_next(const char **list, struct listen_address *out);
 /* The first address of such a list that has a port. Its text is "" if there is none. */
 struct listen_address config_listen_first(const char *list);
+
+/* Whether every peer must present a verified certificate. */
+static inline bool config_verifies_peers(const struct config *c)
+{
+    return c->peer_tls.mode == TLS_REQUIRE && c->peer_tls.verify;
+}
+
+/* Whether every client must present a verified certificate, except at addresses that never use TLS. */
+static inline bool config_verifies_clients(const struct config *c)
+{
+    return c->client_tls.mode == TLS_REQUIRE && c->client_tls.client_certificates == TLS_REQUIRE;
+}
+
+/* Whether the node enables authentication itself, and serves no client before that. */
+static inline bool config_enables_auth(const struct config *c)
+{
+    return c->auth.required || c->auth.root_password_file[0] != '\0';
+}
+
+/* Judges the listeners of a configuration from config_load. It may wait for name servers. A name counts as loopback if
+ * it resolves to nothing else. */
+struct config_exposure config_exposure(const struct config *c);
 
 /* Derives the memory limits that the file does not set, for a node with one replica. bytes 0: the memory is unknown. */
 void config_fit_memory(struct config *c, uint64_t bytes);

@@ -53,8 +53,8 @@ MUST_USE enum err inspect_next_cell(struct inspect *s, struct inspect_cell *out)
  * ERR_IO: the caller removes the file. */
 MUST_USE enum err inspect_save(struct inspect *s, const char *path, int64_t *revision, struct problem *problem);
 
-/* True if kv.db says that authentication is on, or the log has a later change of users or roles. False also without
- * files. */
+/* True if kv.db says that authentication is on, the log has a later change of users or roles, or there is a log but no
+ * readable kv.db. False for an empty node. */
 bool inspect_auth_may_be_on(const char *data_dir);
 
 #endif

@@ -989,7 +989,12 @@ int main(int argc, char **argv)
         fprintf(alive ? stdout : stderr, "holdfastd: %s\n", problem.text);
         return alive ? EXIT_CODE_OK : EXIT_CODE_FAILURE;
     }
+    /* Otherwise all threads share one lock for each allocation. It must come before SQLite's first use. */
+    (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
     bool checks = arguments.check_path != NULL;
+    if ((checks || !arguments.print_config) && !exposure_allows_start(&daemon.config, config_path)) {
+        return EXIT_CODE_CONFIG;
+    }
     if (load_token_keys(&daemon, checks, &problem) != OK) {
         fprintf(stderr, "holdfastd: %s: %s\n", config_path, problem.text);
         return EXIT_CODE_CONFIG;
@@ -1018,7 +1023,6 @@ int main(int argc, char **argv)
     daemon.starts_again = starts_again;
     daemon.config_path = arguments.config_path;
     mem_keep_freed(daemon.config.memory.cut_permille);
-    (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); /* else all threads share one lock for each allocation */
     writeback_install();
     read_hook_install();
     return (int)run(&daemon);

@@ -292,10 +292,7 @@ static enum err choose_listen(struct config *c, bool peers, unsigned line, const
     const char *address = peers ? c->members[c->node_index].peer : c->members[c->node_index].client;
     char host[HOST_SIZE];
     uint16_t port = host_of(address, host);
-    bool needs_certificate =
-        peers ? c->peer_tls.mode == TLS_REQUIRE && c->peer_tls.verify
-              : c->client_tls.mode == TLS_REQUIRE && c->client_tls.client_certificates == TLS_REQUIRE;
-    if (needs_certificate) {
+    if (peers ? config_verifies_peers(c) : config_verifies_clients(c)) {
         (void)address_join(listen, address_all_interfaces(), port);
         return OK;
     }
@@ -315,6 +312,40 @@ static enum err choose_listen(struct config *c, bool peers, unsigned line, const
         text_copy(listen + used, sizeof(c->listen_client) - used, address);
     }
     return OK;
+}
+
+/* Whether only this machine can connect to a listener at this address. */
+static bool is_local_listener(const char *address)
+{
+    if (address_socket_path(address) != NULL) {
+        return true;
+    }
+    struct addrinfo *found = look_up(address);
+    if (found == NULL) {
+        return false;
+    }
+    bool local = true;
+    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
+        local = local && is_loopback(at->ai_addr);
+    }
+    freeaddrinfo(found);
+    return local;
+}
+
+struct config_exposure config_exposure(const struct config *c)
+{
+    struct config_exposure found = {0};
+    struct listen_address address;
+    for (const char *list = c->listen_client; config_listen_next(&list, &address);) {
+        if ((address.plain || !config_verifies_clients(c)) && !is_local_listener(address.text)) {
+            found.clients = true;
+            found.plaintext = found.plaintext || address.plain || c->client_tls.mode != TLS_REQUIRE;
+        }
+    }
+    for (const char *list = c->listen_peer; config_listen_next(&list, &address);) {
+        found.peers = found.peers || (!config_verifies_peers(c) && !is_local_listener(address.text));
+    }
+    return found;
 }
 
 /* ---- a node that no list names ------------------------------------------------------------------------------ */
@@ -451,6 +482,20 @@ static enum err read_environment(struct config_member *own, const struct config_
     return OK;
 }
 
+/* Sets `insecure` from the environment, unless the file has set it already. */
+static enum err read_insecure(struct config *c, const struct config_problem *at)
+{
+    const char *value = getenv(CONFIG_INSECURE_VARIABLE);
+    if (value == NULL || value[0] == '\0' || c->insecure) {
+        return OK;
+    }
+    c->insecure = strcmp(value, "1") == 0 || strcmp(value, "true") == 0;
+    if (!c->insecure && strcmp(value, "0") != 0 && strcmp(value, "false") != 0) {
+        return config_refuse(at, 0, CONFIG_INSECURE_VARIABLE " is malformed; expected 1 or 0, and nothing after it");
+    }
+    return OK;
+}
+
 /* ---- entrances ---------------------------------------------------------------------------------------------- */
 
 enum err config_member_complete(struct config_member *member, unsigned line, const struct config_problem *at)
@@ -479,7 +524,10 @@ enum err config_member_complete(struct config_member *member, unsigned line, con
 
 enum err config_node_complete(struct config *c, const struct config_lines *lines, const struct config_problem *at)
 {
-    enum err error = OK;
+    enum err error = read_insecure(c, at);
+    if (error != OK) {
+        return error;
+    }
     if (c->member_count == 0) {
         error = make_member(c, at);
     } else if (c->node[0] == '\0') {

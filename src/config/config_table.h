@@ -52,6 +52,8 @@
       CONFIG_PEER_PORT, "addresses to listen on for peers")                                                            \
     X("", "listen_metrics", RESTART, CONFIG_LISTEN, struct config, listen_metrics, "host:port", 0, CONFIG_WORDS_MAX,   \
       0, "addresses for health, version and metrics; empty: none")                                                     \
+    X("", "insecure", RESTART, CONFIG_FLAG, struct config, insecure, "", 0, 1, 0,                                      \
+      "true: other machines may use the client and peer ports without credentials")                                    \
                                                                                                                        \
     X("", "bootstrap", RESTART, CONFIG_FLAG, struct config, bootstrap, "", 0, 1, 0,                                    \
       "true: an empty node creates the cluster alone, and others join it")                                             \
@@ -251,6 +253,8 @@
     X("web", "console_read_only", RELOAD, CONFIG_FLAG, struct config, web_console_read_only, "", 0, 1, 0,              \
       "true: the node refuses changes that come from the web console")                                                 \
                                                                                                                        \
+    X("auth", "required", RESTART, CONFIG_FLAG, struct config, auth.required, "", 0, 1, 0,                             \
+      "true: keeps authentication enabled, with certificate users for root and this node")                             \
     X("auth", "root_password_file", RESTART, CONFIG_PATH, struct config, auth.root_password_file, "", 0,               \
       PATH_TEXT_MAX, 0, "file with root's password, watched for changes; keeps authentication enabled")                \
     X("auth", "token", RESTART, CONFIG_WORDS, struct config, auth.token, "", 0, CONFIG_TOKEN_KIND_MAX, 0,              \

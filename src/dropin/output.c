@@ -73,9 +73,13 @@ static const char *comment_for(struct dropin *d, const struct setting *from)
     return dropin_format(d, "%s%s", from->given ? "" : "without ", dropin_escape(d, from->source, ""));
 }
 
-/* Loads the text as holdfastd will. A problem is "PATH:LINE: TEXT", and the line tells which setting is wrong. */
-static void check(struct dropin *d, const char *text, const struct texts *sources)
+/*
+ * Loads the text as holdfastd will. A problem is "PATH:LINE: TEXT", and the line tells which setting is wrong. Returns
+ * whether etcd's settings leave a port open to other machines.
+ */
+static bool check(struct dropin *d, const char *text, const struct texts *sources)
 {
+    bool is_open = false;
     struct config *config = mem_zalloc(sizeof(*config));
     struct problem problem = {""};
     int fd = memfd_create("configuration", MFD_CLOEXEC);
@@ -86,12 +90,16 @@ static void check(struct dropin *d, const char *text, const struct texts *source
         size_t line = strtoul(problem.text + strcspn(problem.text, ":") + 1, &rest, 10);
         ASSERT(line >= 1 && line <= sources->count);
         dropin_refuse(d, sources->items[line - 1], "%s", rest + strspn(rest, ": "));
+    } else {
+        struct config_exposure exposure = config_exposure(config);
+        is_open = exposure.peers || (exposure.clients && !config_enables_auth(config));
     }
     if (fd >= 0) {
         (void)close(fd);
     }
     config_free(config);
     mem_free(config);
+    return is_open;
 }
 
 const char *output_config(struct dropin *d)
@@ -118,7 +126,9 @@ const char *output_config(struct dropin *d)
     }
     add_lines(&page, open_group[0] != '\0' ? "};\n" : "", NULL);
     const char *text = texts_join(d, &page.parts, "");
-    check(d, text, &page.sources);
+    if (check(d, text, &page.sources) && d->choices[output_find("insecure")].value == NULL) {
+        text = dropin_format(d, "%sinsecure = true; # as with etcd, other machines need no certificate\n", text);
+    }
     mem_free(page.parts.items);
     mem_free(page.sources.items);
     return text;

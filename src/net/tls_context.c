@@ -408,6 +408,18 @@ enum err tls_context_check(const struct tls_context *context, const struct tls_f
     return ERR_CONFIG;
 }
 
+bool tls_context_common_name(const struct tls_context *context, char *out, size_t out_size)
+{
+    const X509 *certificate = context->ssl != NULL ? SSL_CTX_get0_certificate(context->ssl) : NULL;
+    char *name = certificate != NULL ? x509_common_name(certificate) : NULL;
+    bool fits = name != NULL && strlen(name) < out_size;
+    if (fits) {
+        text_copy(out, out_size, name);
+    }
+    mem_free(name);
+    return fits;
+}
+
 bool tls_context_has_host(const struct tls_context *context, const char *host)
 {
     return x509_has_host(SSL_CTX_get0_certificate(context->ssl), host);

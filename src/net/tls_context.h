@@ -63,6 +63,9 @@ MUST_USE enum err tls_context_check(const struct tls_context *context, const str
 /* Is the certificate valid for this host name or IP address? */
 bool tls_context_has_host(const struct tls_context *context, const char *host);
 
+/* Copies the common name of the certificate. False: there is no certificate, or no name that fits. */
+bool tls_context_common_name(const struct tls_context *context, char *out, size_t out_size);
+
 /* Replace *to by a copy of *from. Either may be without a context. */
 void tls_context_copy(struct tls_context *to, const struct tls_context *from);
 void tls_context_free(struct tls_context *context);

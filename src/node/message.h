@@ -394,6 +394,7 @@ struct raft_applied {
     /* While this group is prepared for a two-phase commit, the group that decides it (two_phase.h). Otherwise this
      * group's own number. */
     uint32_t decider;
+    bool auth_enabled;         /* only in group 0 */
     bool has_rejected_prepare; /* the last PREPARE since the previous report did not prepare the group */
     uint64_t index;
     uint64_t cluster_time_us; /* the greatest time stamp in the applied entries; 0: none */
@@ -1158,7 +1159,7 @@ struct client_compacted {
 };
 
 /* Which requests the client port accepts. raft decides it (cluster/duty_port.c). A client actor also uses PORT_PROBES
- * while auth.root_password_file is set and authentication is off. */
+ * while the node needs authentication, and that is off. */
 enum client_port {
     PORT_SERVES, /* all: this node is a member */
     PORT_PROBES, /* only questions about the node itself over plain HTTP: it is not a member yet, or yields */

@@ -78,6 +78,7 @@ static const struct usage_term environment[] = {
     {"HOLDFAST_CONTAINER", "If 1, as in the container images, --dev accepts clients on all interfaces"},
     {"HOLDFAST_NODE", "This node's name, if the configuration does not set node"},
     {"HOLDFAST_HOST", "The hostname that this node advertises, if the configuration does not set members"},
+    {"HOLDFAST_INSECURE", "If 1, other machines may connect without credentials, as with insecure = true"},
     {"TMPDIR", "Where --dev creates its directory (default /tmp)"},
     {0},
 };

@@ -28,7 +28,9 @@ import archive
 import clones
 import cluster as e2e
 import damage
+import exposures
 import groups
+import isolation
 import odd_machine
 import rpc
 import secured
@@ -671,6 +673,21 @@ class Conditions(Examined):
                 put(node, b"hot\x1b[2J\xff\0", bytes(MIB))
         self.see("history_grows_fast", re.escape(r'"hot\x1b[2J\xff\x00" grows by'))
         self.let_pass(400)
+
+    @isolation.required
+    def test_ports_are_open_to_other_machines(self) -> None:
+        n1, _, _ = self.begin(extra="insecure = true; auth = { bcrypt_cost = 4; };")
+        exposures.listen_everywhere(n1, peers=False)
+        restart(n1)
+        self.see("clients_open", "can read and delete all keys", n1)
+        for words in ("user add root:secret", "auth enable"):
+            self.ctl(*words.split())
+        self.options = ["--user", "root:secret"]
+        exposures.listen_everywhere(n1)
+        restart(n1)
+        self.see("peers_open", "can act as a member", n1)
+        n1.write_config()
+        restart(n1)
 
     def test_a_user_without_rights(self) -> None:
         self.begin(extra="auth = { bcrypt_cost = 4; };")

@@ -204,7 +204,7 @@ class HostNode(e2e.Node):
                                        f"{listen_host}:{CLIENT_PORT}", f"{listen_host}:{PEER_PORT}",
                                        [Named(m) for m in members or self.cluster.nodes.values()],
                                        self.cluster.election_timeout_ms, self.cluster.heartbeat_ms,
-                                       self.cluster.extra + extra))
+                                       self.cluster.extra + extra + " insecure = true;"))
 
     def start(self, stderr: int | IO[bytes] | None = None, args: Iterable[str] = ()) -> None:
         assert not self.alive(), f"{self.name} runs already"

@@ -107,6 +107,11 @@ class Settings(unittest.TestCase):
             with self.subTest(flags):
                 self.gives(expected, flags)
 
+    def test_insecure_is_set_only_if_the_flags_leave_a_port_open(self):
+        self.assertNotIn("insecure", self.gives({}, "").stdout)
+        for words in ("--listen-client-urls=http://0.0.0.0:1", "--listen-peer-urls=http://10.1.2.3:2"):
+            self.assertIn("\ninsecure = true;", self.gives({}, words).stdout)
+
     def test_a_restriction_that_would_not_hold_is_refused(self):
         for flag in ("--client-cert-allowed-hostname=a", "--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=a", "--client-cert-auth",
                      "--client-crl-file=/crl", "--peer-client-cert-auth", "--tls-max-version=TLS1.2", "--cipher-suites=TLS_AES_128_SHA",

@@ -113,7 +113,7 @@ class Listen(unittest.TestCase):
         node = self.begin(secured.Cluster(1))["n1"]
         for more, warns in (("http://127.0.0.1:1", False), (self.unix, False), ("0.0.0.0:1", False), ("http://0.0.0.0:1", True)):
             set_keys(node, listen_client=f"{node.client_address},{more}")
-            code, _, err = e2e.run([e2e.HOLDFASTD, "--check-config", node.config_path])
+            code, _, err = e2e.run(["env", "HOLDFAST_INSECURE=1", e2e.HOLDFASTD, "--check-config", node.config_path])
             self.assertEqual((code, "without encryption" in err, "without a certificate" in err), (0, warns, warns), more)
 
     def test_other_members_need_no_client_address(self):

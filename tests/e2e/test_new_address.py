@@ -30,7 +30,7 @@ class NewAddress(unittest.TestCase):
 
     def start(self, text):
         for machine in self.site:
-            pathlib.Path(machine.config_path).write_text('cluster = "prod"; ' + text.replace("OWN", machine.name))
+            pathlib.Path(machine.config_path).write_text('cluster = "prod"; insecure = true; ' + text.replace("OWN", machine.name))
         self.site.start()
 
     def move(self, machine, address):
@@ -115,7 +115,7 @@ class NewAddress(unittest.TestCase):
     def test_a_node_that_only_joins_waits_for_member_update(self):
         for machine in self.site:
             finds = "bootstrap = true;" if machine is self.a else 'join = "a:2380, b:2380, c:2380";'
-            pathlib.Path(machine.config_path).write_text('cluster = "prod"; ' + finds)
+            pathlib.Path(machine.config_path).write_text('cluster = "prod"; insecure = true; ' + finds)
         self.site.start()
         self.c.kill9()
         self.move(self.c, "10.77.2.13")

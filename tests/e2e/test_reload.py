@@ -379,7 +379,7 @@ class OfTheNode(Base):
         self.addCleanup(site.close)
 
         def write(machine, text):
-            pathlib.Path(machine.config_path).write_text(f'cluster = "x"; members = ("{machine.name}"); {text}')
+            pathlib.Path(machine.config_path).write_text(f'cluster = "x"; insecure = true; members = ("{machine.name}"); {text}')
         for machine, text in zip(site, ("", 'join = "a:1";', 'discovery_srv = "_none._tcp.hf.test";')):
             write(machine, text)
             machine.start()

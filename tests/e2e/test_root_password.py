@@ -10,12 +10,13 @@ import unittest
 import archive
 import cluster as e2e
 import groups
+import secured
 import users
 
 SETTING = 'auth = { bcrypt_cost = 4; root_password_file = "SECRET"; };'
 SET, MATCHES, NEWER = "root password set from file", "root password matches file", "root password comes from a newer file"
 INVALID = "root password file is invalid"
-WAITS = "auth.root_password_file is set, and authentication is not enabled yet"
+WAITS = "authentication is required, and is not enabled yet"
 _numbers = itertools.count()
 
 
@@ -103,6 +104,8 @@ class Enabling(Base):
                 new = c.nodes["n4"] = e2e.Node(c, "n4")
                 c.extra = ""
                 configure(new, "s3cret-1", members=[new], join=[c["n1"]])
+                secured.must(e2e.HOLDFASTCTL, "-e", c["n1"].client_address, "--user", "root:s3cret-1", "member", "add", "n4",
+                             "--learner", f"--peer-urls=http://{new.peer_address}")
                 new.start()
                 new.wait_log(MATCHES)
                 self.assert_protected(new, "s3cret-1")

@@ -8,7 +8,7 @@ import cluster as e2e
 import machines
 import netns
 
-CONFIG = f'''cluster = "prod"; discovery_dns = "{netns.POOL}"; expect = 5;
+CONFIG = f'''cluster = "prod"; discovery_dns = "{netns.POOL}"; expect = 5; insecure = true;
 raft = {{ election_timeout_ms = 500; heartbeat_ms = 50; }};
 membership = {{ voters = "auto"; heal_after_s = 2; remove_after_s = 3; }};
 partitions = ({{ name = "a"; to = "m"; }}, {{ name = "b"; from = "m"; }});

@@ -241,7 +241,8 @@ static bool has_setting(const struct doctor_member *m, const char *key, const ch
     return actual != NULL && strcmp(actual, value) == 0;
 }
 
-/* The findings about peers are only notes, because a firewall may protect the port. */
+/* A port that is open to other machines is a warning. On loopback, or at a node before 0.6, which does not say where it
+ * listens, an unprotected peer port is a note. */
 void doctor_check_security(struct doctor *d)
 {
     if (d->view->permissions_not_enforced) {
@@ -252,7 +253,18 @@ void doctor_check_security(struct doctor *d)
             "every client can read and write all keys.");
     }
     for (const struct doctor_member *m = d->members; m < d->members + d->count; m++) {
-        if (has_setting(m, "peer_tls.mode", "off") || has_setting(m, "peer_tls.mode", "accept")) {
+        if (m->facts != NULL && m->facts->clients_open) {
+            doctor_report(d, "clients_open", WARNING, m,
+                          "Enable authentication or require client certificates, then remove the insecure setting.",
+                          "Anyone who can reach the client port of %s can read and delete all keys, download a "
+                          "snapshot and change the members.",
+                          m->name);
+        }
+        if (m->facts != NULL && m->facts->peers_open) {
+            doctor_report(d, "peers_open", WARNING, m,
+                          "Configure peer_tls with mode require and a ca_file, then remove the insecure setting.",
+                          "Anyone who can reach the peer port of %s can act as a member and read all data.", m->name);
+        } else if (has_setting(m, "peer_tls.mode", "off") || has_setting(m, "peer_tls.mode", "accept")) {
             doctor_report(d, "peers_plaintext", NOTE, m,
                           "Configure peer_tls with mode require, or firewall the port so that only members can reach "
                           "it.",

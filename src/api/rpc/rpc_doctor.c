@@ -129,6 +129,8 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
     out.at_connection_limit = metrics->clients.at_connection_limit;
     out.writes_refused = metrics->raft.cluster_low_space;
     out.permissions_not_enforced = auth != NULL && !auth->enabled && auth->users.count + auth->roles.count > 0;
+    out.clients_open = config->exposure.clients && auth != NULL && !auth->enabled;
+    out.peers_open = config->exposure.peers;
     out.disk_hangs = metrics->disk_hangs;
     out.recent_syncs = metrics->recent_syncs;
     out.recent_slow_syncs = metrics->recent_slow_syncs;

@@ -3,9 +3,11 @@
 #include "inspect.h"
 
 #include "node_files.h"
+#include "store/db.h"
 #include "system_rows.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 static bool has_row(const struct read_only *file, const char *sql)
 {
@@ -26,7 +28,9 @@ bool inspect_auth_may_be_on(const char *data_dir)
                                   " AND json_extract(CAST(value AS TEXT), '$.enabled')";
     struct problem problem = {""};
     struct node_files files = {.interrupted = never};
-    bool on = false;
+    char *log_path = db_path_with(data_dir, "/raft.db");
+    bool on = access(log_path, F_OK) == 0; /* a node that must repair its kv.db cannot tell */
+    mem_free(log_path);
     if (node_files_open(&files, data_dir, &problem) == OK && files.group_count > 0 &&
         files.groups[0].group == GROUP_DEFAULT) {
         char later_change[128];

@@ -891,6 +891,7 @@ static void flush(void *self, uint64_t now_us)
         struct kv_commit change;
         report->decider =
             kv_prepared(a->kv) != 0 && kv_unfinished_commit(a->kv, &change) ? change.decider : report->group;
+        report->auth_enabled = kv_auth(a->kv)->enabled;
         report->has_rejected_prepare = a->has_rejected_prepare;
         ACTOR_SEND(a->raft, report);
         a->applied_reported = applied;

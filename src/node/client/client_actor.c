@@ -104,7 +104,7 @@ static void follow_sickness(struct client_actor *a)
 static void take_state(struct client_actor *a, struct client_state *state)
 {
     a->member_port = state->port;
-    if (state->port == PORT_SERVES && access_root_is_awaited(a)) {
+    if (state->port == PORT_SERVES && access_awaits_auth(a)) {
         state->port = PORT_PROBES;
     }
     bool served = a->state.port == PORT_SERVES;
@@ -161,7 +161,7 @@ static void take_auth(struct client_actor *a, struct client_auth *m)
     bool known = a->auth != NULL;
     bool was_enabled = known && a->auth->enabled;
     access_take_auth(a, m);
-    if (access_root_is_managed(a) && a->auth->enabled != was_enabled) { /* the port opens or closes */
+    if (access_needs_auth(a) && a->auth->enabled != was_enabled) { /* the port opens or closes */
         struct client_state state = a->state;
         state.port = a->member_port;
         take_state(a, &state);

@@ -206,6 +206,7 @@ void duties_handle(struct raft_actor *a, struct msg *m, uint64_t now_us)
         break;
     case RAFT_APPLIED:
         d->rights.applied_index = ((const struct raft_applied *)m)->index;
+        d->rights.auth = ((const struct raft_applied *)m)->auth_enabled ? AUTH_SWITCH_ON : AUTH_SWITCH_OFF;
         break;
     case RAFT_SEQUENCER_STATE:
         duty_sequencer_take_state(a, (const struct raft_sequencer_state *)m);

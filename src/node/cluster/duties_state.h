@@ -61,6 +61,7 @@ struct duty_rights {
     uint64_t applied_index; /* as apply has reported it. The core counts a snapshot as applied earlier */
     uint64_t leader_due_us; /* until then this node expects its first leader; UINT64_MAX: it has stopped waiting */
     bool in_doubt;
+    enum { AUTH_SWITCH_UNKNOWN, AUTH_SWITCH_OFF, AUTH_SWITCH_ON } auth; /* as of applied_index */
 };
 
 /* duty_rivals.c */

@@ -73,6 +73,40 @@ static bool is_declared(const struct raft_actor *a, const struct member_request 
     return configuration_find_name(c, request->name) >= 0;
 }
 
+/* Whether the operator has named the node's peer address, which is where its copy of the data would go. */
+static bool is_announced(struct raft_actor *a, const struct member_request *request, uint64_t now_us)
+{
+    const struct config *file = config_declared(&a->config);
+    const struct configuration *c = raft_configuration(a->core);
+    bool found = false;
+    for (size_t i = 0; i < file->member_count; i++) {
+        found = found || strcmp(file->members[i].peer, request->peer) == 0;
+    }
+    for (size_t i = 0; i < c->count; i++) {
+        found = found || strcmp(c->members[i].peer, request->peer) == 0;
+    }
+    for (size_t i = 0; i < c->declared_count; i++) {
+        found = found || strcmp(c->declared[i].peer, request->peer) == 0;
+    }
+    return found || duty_peers_dns_names(&a->duties->peers, request->name, request->peer, now_us);
+}
+
+/* A member reads all keys without a login. So while authentication is on, a new one needs a verified certificate or an
+ * announced address. ERR_CHANGE_PENDING: this node does not know yet whether authentication is on. */
+static enum err check_applicant(struct raft_actor *a, const struct member_request *request, uint64_t now_us)
+{
+    const struct duty_rights *rights = &a->duties->rights;
+    bool is_known = rights->auth != AUTH_SWITCH_UNKNOWN && rights->applied_index >= rights->index;
+    if (config_verifies_peers(&a->config) ||
+        (is_known && rights->auth == AUTH_SWITCH_OFF && !config_enables_auth(&a->config))) {
+        return OK;
+    }
+    if (is_announced(a, request, now_us)) {
+        return OK;
+    }
+    return is_known ? ERR_PERMISSION_DENIED : ERR_CHANGE_PENDING;
+}
+
 static void log_not_admitted(struct raft_actor *a, const struct member_request *request, enum err error)
 {
     if (a->duties->refused_id == request->id && a->duties->refused_error == error) {
@@ -83,6 +117,9 @@ static void log_not_admitted(struct raft_actor *a, const struct member_request *
     const char *next = "";
     if (error == ERR_UNKNOWN_MEMBER) {
         next = " next=\"declare it in this node's members setting, or with 'member add'\"";
+    } else if (error == ERR_PERMISSION_DENIED) {
+        next = " next=\"authentication is on, and peers are not verified; announce its peer address with 'member add', "
+               "in the members setting or in DNS\"";
     } else if (error == ERR_IDENTITY) {
         next = " next=\"a voter has this name; if it is gone for good, run 'holdfastctl cluster replace' or wait for "
                "heal_after_s\"";
@@ -181,6 +218,10 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     if (request->action == MEMBER_ADMIT && a->config.admit_declared && !is_declared(a, request)) {
         return ERR_UNKNOWN_MEMBER;
     }
+    enum err error = request->action == MEMBER_ADMIT ? check_applicant(a, request, now_us) : OK;
+    if (error != OK) {
+        return error;
+    }
     unsigned level = member_request_feature_level(request);
     if (!raft_features_possible(a, level)) {
         return ERR_NOT_AGREED;
@@ -198,7 +239,7 @@ static enum err carry_out(struct raft_actor *a, const struct raft_status *status
     struct pilot_view *view = mem_alloc(sizeof(*view));
     struct configuration *target = mem_alloc(sizeof(*target));
     raft_pilot_view(a, now_us, view);
-    enum err error = begin_change(a, status, view, request, target, index, now_us);
+    error = begin_change(a, status, view, request, target, index, now_us);
     if (is_new && error == OK) {
         log_event(LOG_NOTICE, "node admitted", "peer=%s member_id=%016" PRIx64 " address=%s as=standby", request->name,
                   target->members[target->count - 1].id, request->peer);
@@ -323,12 +364,13 @@ static void admit(struct raft_actor *a, const struct raft_status *status, const 
     memcpy(request.name, hello->name, sizeof(request.name));
     memcpy(request.peer, hello->peer, sizeof(request.peer));
     memcpy(request.client, hello->client, sizeof(request.client));
-    if (status->role != RAFT_LEADER) {
-        send(a, &request, 0, status->leader);
-        return;
-    }
     uint64_t index = 0;
-    enum err error = carry_out(a, status, &request, &index, now_us);
+    /* A follower checks too, because the leader may verify its own peers while this node does not. */
+    enum err error = status->role == RAFT_LEADER ? carry_out(a, status, &request, &index, now_us)
+                                                 : check_applicant(a, &request, now_us);
+    if (error == OK && status->role != RAFT_LEADER) {
+        send(a, &request, 0, status->leader);
+    }
     if (error != OK && error != ERR_CHANGE_PENDING) {
         log_not_admitted(a, &request, error);
     }

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#define APPLICANT_US UINT64_C(30000000) /* how long DNS is asked after a node's last request to join */
+
 static const struct raft_seeds no_seeds;
 
 static void tell_target(struct duty_peers *p, size_t at)
@@ -55,12 +57,12 @@ static void tell_listener(struct duty_peers *p)
     ACTOR_SEND(p->to->listener, names);
 }
 
-/* The discovery actor asks DNS while this node belongs to no cluster, and while a member is not connected: it may have
- * moved. */
+/* The discovery actor asks DNS while this node belongs to no cluster, while a member is not connected and may have moved,
+ * and while a node needs DNS to vouch for it. */
 static void want_discovery(struct duty_peers *p)
 {
     const struct configuration *c = &p->peers->configuration;
-    bool wanted = p->own.cluster_id == 0 || !raft_peers_any(p->peers);
+    bool wanted = p->own.cluster_id == 0 || !raft_peers_any(p->peers) || p->applicant_until_us != 0;
     for (size_t i = 0; p->discovers && !wanted && i < c->count; i++) {
         wanted = c->members[i].id != p->own.member_id && raft_peers_hello(p->peers, c->members[i].id) == NULL;
     }
@@ -177,6 +179,10 @@ void duty_peers_init(struct duty_peers *p, struct raft_peers *peers, const struc
 uint64_t duty_peers_look(struct duty_peers *p, uint64_t now_us)
 {
     bool changed[PEER_SLOTS_MAX] = {false};
+    if (p->applicant_until_us != 0 && now_us >= p->applicant_until_us) {
+        p->applicant_until_us = 0;
+        want_discovery(p);
+    }
     if (!p->has_seeds || (!p->dirty && now_us < p->lost_at_us)) {
         return p->lost_at_us; /* this is called after each batch of messages, so it must be cheap */
     }
@@ -299,6 +305,13 @@ bool duty_peers_dns_omits(const struct duty_peers *p, const struct member *m)
     /* An answer without this node is about other machines, or spells their addresses in another way. */
     return peer_slots_seeds_name_node(&p->dns, p->own.name, p->own.peer) &&
            !peer_slots_seeds_name_node(&p->dns, m->name, m->peer) && raft_peers_hello(p->peers, m->id) == NULL;
+}
+
+bool duty_peers_dns_names(struct duty_peers *p, const char *name, const char *peer, uint64_t now_us)
+{
+    p->applicant_until_us = now_us + APPLICANT_US;
+    want_discovery(p);
+    return peer_slots_seeds_name_node(&p->dns, name, peer);
 }
 
 void duty_peers_reload(struct duty_peers *p, const struct config *before, const struct config *config)

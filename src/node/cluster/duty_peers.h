@@ -27,8 +27,9 @@ struct duty_peers {
     bool running[PEER_SLOTS_MAX];
     /* `discovers`: there is a name to look up in DNS. `discovery_wanted`: what the discovery actor was told last. */
     bool discovers, discovery_wanted;
-    struct raft_seeds dns; /* its last answer; empty while none is wanted, because that would get stale */
-    bool has_seeds, dirty; /* there are seeds; something has changed since the last look */
+    struct raft_seeds dns;       /* its last answer; empty while none is wanted, because that would get stale */
+    uint64_t applicant_until_us; /* DNS is wanted until then, for a node that asks to join; 0: there is none */
+    bool has_seeds, dirty;       /* there are seeds; something has changed since the last look */
     uint64_t patience_us;
     bool lost;           /* no node has been heard for patience_us */
     uint64_t lost_at_us; /* while no node is heard: when to try all seeds again; else UINT64_MAX */
@@ -52,6 +53,8 @@ void duty_peers_lost(struct duty_peers *p);
 void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds);
 /* Whether the member is disconnected, and DNS names this node but not the member. */
 bool duty_peers_dns_omits(const struct duty_peers *p, const struct member *m);
+/* Whether DNS names this node, which asks to join. If there is no such answer yet, it is fetched for the next call. */
+bool duty_peers_dns_names(struct duty_peers *p, const char *name, const char *peer, uint64_t now_us);
 /* Follow a change of `join`, `discovery_dns` or `discovery_srv`. */
 void duty_peers_reload(struct duty_peers *p, const struct config *before, const struct config *config);
 /* Decide whether seeds are needed. Returns when to look again; UINT64_MAX: when something has changed. */

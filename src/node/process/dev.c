@@ -108,7 +108,7 @@ static bool write_config(const struct dev *d, uint16_t client_port, uint16_t pee
     if (dev_in_container()) { /* a published port does not lead to the container's loopback */
         char address[MEMBER_ADDRESS_MAX + 1];
         (void)address_join(address, address_all_interfaces(), client_port);
-        fprintf(file, "listen_client = \"%s\";\n", address);
+        fprintf(file, "listen_client = \"%s\";\ninsecure = true;\n", address);
     }
     fputs("log = { level = \"warning\"; };\n", file);
     /* A temporary directory is often small, or in memory. */

@@ -2,24 +2,68 @@
 /* exposure.c: see exposure.h. */
 #include "exposure.h"
 
-#include "api/web/web_policy.h"
 #include "inspect.h"
 
-/* Can other machines reach an address of the list? only_plain: count only addresses that never use TLS. */
-static bool is_public(const char *list, bool only_plain)
+#include <stdio.h>
+
+static void print_refusal(const struct config *c, const char *path, bool clients_open)
 {
-    for (struct listen_address address; config_listen_next(&list, &address);) {
-        if ((address.plain || !only_plain) && address_socket_path(address.text) == NULL &&
-            !web_is_loopback(address.text)) {
-            return true;
-        }
+    fprintf(stderr, "holdfastd: %s: other machines could use this node without credentials, so it does not start.\n",
+            path);
+    if (clients_open) {
+        fprintf(stderr,
+                "  Clients at %s could read and delete all keys. They need a certificate (client_tls) or a login "
+                "(auth.root_password_file).\n",
+                c->listen_client);
     }
-    return false;
+    if (c->exposure.peers) {
+        fprintf(stderr,
+                "  Peers at %s could copy all data without a login. They need verified certificates (peer_tls with "
+                "mode \"require\").\n",
+                c->listen_peer);
+    }
+    fprintf(stderr,
+            "To create a secure cluster, run: holdfastctl config new --cluster %s %s\n"
+            "To run an open cluster, set insecure = true; in the file, or " CONFIG_INSECURE_VARIABLE "=1 in the "
+            "environment.\n"
+            "To upgrade an open cluster, add that variable to /etc/holdfast/environment, because 0.5.0 rejects the "
+            "setting. security.md shows how to secure the cluster afterwards.\n",
+            c->cluster, config_discovers(c) ? "--dns NAME" : "--nodes HOST,HOST,HOST");
+}
+
+/* Whether nobody could authenticate as the root user that auth.required creates. */
+static bool locks_out_root(const struct config *c)
+{
+    const struct config_tls *tls = &c->client_tls;
+    bool has_certificate_users = tls->mode != TLS_OFF && tls->client_certificates != TLS_OFF && tls->name_is_user;
+    return c->auth.required && !has_certificate_users && c->auth.root_password_file[0] == '\0';
+}
+
+bool exposure_allows_start(struct config *config, const char *path)
+{
+    if (locks_out_root(config)) {
+        fprintf(stderr,
+                "holdfastd: %s: auth.required would lock out root; expected client certificates that name users "
+                "(client_tls.ca_file), or auth.root_password_file\n",
+                path);
+        return false;
+    }
+    config->exposure = config_exposure(config);
+    if (config->insecure) {
+        return true;
+    }
+    bool clients_open =
+        config->exposure.clients && !config_enables_auth(config) && !inspect_auth_may_be_on(config->data_dir);
+    if (clients_open || config->exposure.peers) {
+        print_refusal(config, path, clients_open);
+        return false;
+    }
+    return true;
 }
 
 static void warn_of_ports(const struct config *c)
 {
-    if (is_public(c->listen_client, c->client_tls.mode == TLS_REQUIRE)) {
+    if (c->exposure.plaintext) {
         log_event(LOG_WARNING, "clients are served without encryption beyond this machine",
                   "client=%s next=\"unless the network is trusted, set client_tls.mode to require and remove any "
                   "http:// address\"",
@@ -33,7 +77,7 @@ static void warn_of_ports(const struct config *c)
                   "firewall\"",
                   c->listen_peer);
     } else if (c->peer_tls.mode == TLS_ACCEPT) {
-        log_event(LOG_WARNING, "nodes without a certificate are accepted",
+        log_event(LOG_WARNING, "nodes without a certificate are accepted, and can read all data",
                   "peer=%s next=\"set peer_tls.mode to require once no member is set to off\"", c->listen_peer);
     }
 }
@@ -41,34 +85,42 @@ static void warn_of_ports(const struct config *c)
 /* Does the configuration show that users are meant to be on? */
 static bool expects_users(const struct config *c)
 {
-    return c->auth.metrics || c->auth.jwt_key[0] != '\0' || c->auth.audit_log[0] != '\0' ||
-           c->auth.root_password_file[0] != '\0';
+    return c->auth.metrics || c->auth.jwt_key[0] != '\0' || c->auth.audit_log[0] != '\0' || config_enables_auth(c);
+}
+
+static void warn_of_clients(const struct config *c)
+{
+    if (c->exposure.clients && !c->insecure) {
+        log_event(LOG_WARNING, "serving no clients while authentication is off",
+                  "client=%s next=\"if the cluster has disabled it, restart this node with auth.root_password_file, "
+                  "with required client certificates, or with insecure = true\"",
+                  c->listen_client);
+    } else if (c->exposure.clients || (c->client_tls.mode != TLS_OFF && !config_verifies_clients(c))) {
+        log_event(LOG_WARNING, "clients without a certificate can read and write all keys while authentication is off",
+                  "client=%s next=\"run holdfastctl auth enable, or require client certificates and point probes at "
+                  "listen_metrics\"",
+                  c->listen_client);
+    }
 }
 
 void exposure_warn(const struct config *config, enum exposure_moment moment)
 {
-    const struct config_tls *client = &config->client_tls;
     bool checks = moment == EXPOSURE_CHECK;
     bool first = checks || moment == EXPOSURE_START;
     if (first) {
         warn_of_ports(config);
     }
-    bool known_at_start = client->mode != TLS_OFF || is_public(config->listen_peer, false);
+    bool known_at_start = config->client_tls.mode != TLS_OFF || config->exposure.peers;
     bool matters = known_at_start ? first : moment == EXPOSURE_AUTH_ON || (checks && expects_users(config));
     if (config->peer_tls.mode == TLS_OFF && matters) {
         log_event(LOG_WARNING,
-                  "the peer port is plain: every program that reaches it can join and read all data, without a user",
+                  "the peer port is plain: every program that reaches it can act as a member and read all data, "
+                  "without a user",
                   "peer=%s next=\"set up peer_tls, or restrict the port to members with a firewall\"",
                   config->listen_peer);
     }
-    bool optional = client->mode == TLS_ACCEPT ||
-                    (client->mode == TLS_REQUIRE &&
-                     (client->client_certificates != TLS_REQUIRE || is_public(config->listen_client, true)));
-    bool may_serve_anyone = optional && config->auth.root_password_file[0] == '\0';
-    if (may_serve_anyone && (checks ? !inspect_auth_may_be_on(config->data_dir) : moment == EXPOSURE_AUTH_OFF)) {
-        log_event(LOG_WARNING, "clients without a certificate can read and write all keys while authentication is off",
-                  "client=%s next=\"run holdfastctl auth enable, or require client certificates and point probes at "
-                  "listen_metrics\"",
-                  config->listen_client);
+    if (!config_enables_auth(config) &&
+        (checks ? !inspect_auth_may_be_on(config->data_dir) : moment == EXPOSURE_AUTH_OFF)) {
+        warn_of_clients(config);
     }
 }

@@ -1,9 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* exposure.h: warns of settings that leave a port more open than the operator probably thinks. */
+/*
+ * exposure.h: keeps a node from serving other machines without credentials, and says what `insecure` leaves open
+ * (docs/decisions/0252-secure-by-default.md).
+ */
 #ifndef HOLDFAST_NODE_EXPOSURE_H
 #define HOLDFAST_NODE_EXPOSURE_H
 
 #include "config.h"
+
+/*
+ * Sets config->exposure, and decides whether the node may start. False: the reason has been printed.
+ *
+ * A node that relies on `auth enable` starts if its files say that authentication may be on. It then serves clients
+ * only while that is so (access_awaits_auth).
+ */
+MUST_USE bool exposure_allows_start(struct config *config, const char *path);
 
 enum exposure_moment {
     EXPOSURE_CHECK,    /* --check-config, which reads in the data directory whether authentication is on */

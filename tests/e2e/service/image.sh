@@ -187,7 +187,7 @@ podman network create --internal "$network" >/dev/null
 for i in 1 2 3; do
     cat >"$WORK/n$i.conf" <<CONF
 cluster = "image"; node = "n$i"; data_dir = "/var/lib/holdfast/data";
-listen_client = "0.0.0.0:2379"; listen_peer = "0.0.0.0:2380";
+listen_client = "0.0.0.0:2379"; listen_peer = "0.0.0.0:2380"; insecure = true;
 members = (
     { name = "n1"; peer = "$network-n1:2380"; client = "$network-n1:2379"; },
     { name = "n2"; peer = "$network-n2:2380"; client = "$network-n2:2379"; },

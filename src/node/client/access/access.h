@@ -8,7 +8,7 @@
  *   access_methods.c   checks the rule of a method; holds a call's messages while its check waits
  *   access_forward.c   tells another member who makes a forwarded call
  *   access_signer.c    announces the key that checks this node's tokens
- *   access_root.c      applies auth.root_password_file to the cluster
+ *   access_root.c      applies auth.required and auth.root_password_file to the cluster
  *   access_audit.c     lines for the audit log
  *
  * Every message of an RPC and every step is checked (call/call_guard.h), so most ops need nothing from here. Ops that
@@ -103,18 +103,21 @@ void access_propose_change(struct client_actor *a, struct client_call *call, con
 bool access_signer_is_missing(const struct client_actor *a);
 void access_signer_propose(struct client_actor *a, struct client_call *call);
 
-static inline bool access_root_is_managed(const struct client_actor *a)
+/* Whether the node serves clients only while authentication is on: its settings ask for that, or nothing else keeps
+ * other machines out. */
+static inline bool access_needs_auth(const struct client_actor *a)
 {
-    return a->config.auth.root_password_file[0] != '\0';
+    return config_enables_auth(&a->config) || (a->config.exposure.clients && !a->config.insecure);
 }
 
-/* Whether the node must not serve clients, because it has auth.root_password_file and authentication is off. */
-static inline bool access_root_is_awaited(const struct client_actor *a)
+/* Whether the node must not serve clients now, because it needs authentication, and that is off. */
+static inline bool access_awaits_auth(const struct client_actor *a)
 {
-    return access_root_is_managed(a) && (a->auth == NULL || !a->auth->enabled);
+    return access_needs_auth(a) && (a->auth == NULL || !a->auth->enabled);
 }
 
-/* The error text for a client's change that this node would undo to follow the file. NULL: the change is allowed. */
+/* The error text for a client's change that this node would undo, or that would close its port. NULL: the change is
+ * allowed. */
 const char *access_root_objection(const struct client_actor *a, const struct auth_change *change);
 
 /* Write a line to the audit log, if there is one. key: the first key of the call; may be empty. */

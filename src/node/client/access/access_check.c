@@ -176,8 +176,8 @@ static enum err refusal_of(struct client_actor *a, struct client_call *call, con
                            struct auth_leases *leases)
 {
     if (!a->auth->enabled) {
-        /* The port is closed while root is awaited, but a connection that is draining may still carry requests. */
-        return access_root_is_awaited(a) ? ERR_USER_EMPTY : OK;
+        /* The port is closed while authentication is awaited, but a connection that is draining may still carry requests. */
+        return access_awaits_auth(a) ? ERR_USER_EMPTY : OK;
     }
     enum err error = access_identify(a, &access_of(call)->caller);
     if (error != OK) {
@@ -335,7 +335,7 @@ bool access_check(struct client_actor *a, struct client_call *call, const struct
 {
     *error = OK;
     call->rights_revision = a->auth->revision;
-    bool allows_anyone = !a->auth->enabled && !access_root_is_managed(a);
+    bool allows_anyone = !a->auth->enabled && !access_needs_auth(a);
     if (call->trusted || (call->access == NULL && allows_anyone && !needs_newest_rights(a, call, need))) {
         return true;
     }

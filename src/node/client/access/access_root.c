@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * access_root.c: makes the cluster follow auth.root_password_file. The user root gets the file's password and the role
- * root, and authentication is enabled. Client actor 0 does this on every node with the setting, leader or not, by
- * proposing the same changes that a client would.
+ * access_root.c: makes the cluster follow auth.required and auth.root_password_file. The user root gets the role root
+ * and the file's password, if there is a file, and authentication is enabled. With auth.required, the node's own
+ * certificate gets a user too. Client actor 0 does this on every node with such a setting, leader or not, by proposing
+ * the same changes that a client would.
  *
  * A *round* is one internal call. It begins when the file or the auth revision has changed, catches up, and proposes
  * one change at a time until nothing is missing. bcrypt runs only for a new file or a new hash.
@@ -27,7 +28,7 @@
 
 /*
  * Invariants, which root_check asserts
- *  1. There is a password, and a version that a stamp can hold.
+ *  1. With a file, there is a password, and a version that a stamp can hold.
  *  2. `own_hash` is empty, or carries `version`.
  *  3. A proposal is in flight only during a round.
  */
@@ -41,17 +42,27 @@ struct root_password {
     uint64_t settled_revision;              /* the auth revision at which nothing was missing; 0: none */
     struct client_call *round;              /* NULL: none */
     enum auth_change_kind proposed;         /* 0: no proposal is in flight */
-    const char *reason;                     /* for the log line of that proposal */
+    const char *reason;                     /* why that proposal sets a password; NULL: it sets none */
     enum err logged_error;
 };
+
+static bool has_file(const struct client_actor *a)
+{
+    return a->config.auth.root_password_file[0] != '\0';
+}
 
 static void root_check(const struct client_actor *a)
 {
     const struct root_password *r = a->root_password;
-    ASSERT(a->index == 0 && access_root_is_managed(a));
-    ASSERT(r->password[0] != '\0' && r->version >= 1 && r->version <= PASSWORD_VERSION_MAX);
+    ASSERT(a->index == 0 && config_enables_auth(&a->config));
+    ASSERT(!has_file(a) || (r->password[0] != '\0' && r->version >= 1 && r->version <= PASSWORD_VERSION_MAX));
     ASSERT(r->own_hash[0] == '\0' || password_version(r->own_hash, a->state.cluster_id) == r->version);
     ASSERT(r->proposed == 0 || r->round != NULL);
+}
+
+static const char *setting_name(const struct client_actor *a)
+{
+    return has_file(a) ? "auth.root_password_file" : "auth.required";
 }
 
 static const char *stored_hash(const struct client_actor *a)
@@ -105,31 +116,73 @@ static void store_password(struct client_actor *a)
     propose(a, &change, reason_to_replace(a));
 }
 
+/* Starts a step towards the file's password. False: none is needed. */
+static bool advance_password(struct client_actor *a)
+{
+    const struct root_password *r = a->root_password;
+    const char *hash = stored_hash(a);
+    bool is_own = hash[0] != '\0' && strcmp(hash, r->own_hash) == 0;
+    if (hash[0] != '\0' && !is_own && strcmp(hash, r->compared_hash) != 0) {
+        access_check_password(a, r->round, view_of_text(AUTH_ROOT), view_of_text(r->password), false);
+        return true;
+    }
+    bool matches = is_own || (hash[0] != '\0' && r->matches);
+    if (matches || r->version <= stored_version(a)) {
+        return false;
+    }
+    store_password(a);
+    return true;
+}
+
+/* Starts a step towards a user of this name with the role root. False: none is needed. */
+static bool advance_user(struct client_actor *a, const char *name)
+{
+    const struct auth_user *user = auth_user(a->auth, name);
+    if (user != NULL && auth_has_role(user, AUTH_ROOT)) {
+        return false;
+    }
+    struct auth_change change = {.kind = user == NULL ? AUTH_USER_ADD : AUTH_USER_GRANT};
+    text_copy(change.user, sizeof(change.user), name);
+    text_copy(change.role, sizeof(change.role), user == NULL ? "" : AUTH_ROOT);
+    propose(a, &change, NULL);
+    return true;
+}
+
+/*
+ * As advance_user, for the node's own certificate, which the backup service and a local holdfastctl present. That
+ * grants nothing new, because the same certificate lets a peer read and write all data. A user with a password or a
+ * role is the operator's, and stays as it is.
+ */
+static bool advance_own_user(struct client_actor *a)
+{
+    const struct config *c = &a->config;
+    char name[AUTH_NAME_MAX + 1];
+    if (!c->auth.required || !config_verifies_peers(c) || !c->client_tls.name_is_user ||
+        strcmp(c->client_tls.cert_file, c->peer_tls.cert_file) != 0 ||
+        !tls_context_common_name(&a->shared.certificates.ports[TLS_CLIENT_PORT], name, sizeof(name))) {
+        return false;
+    }
+    const struct auth_user *user = auth_user(a->auth, name);
+    return (user == NULL || (user->hash[0] == '\0' && user->roles.count == 0)) && advance_user(a, name);
+}
+
 /* Starts the next step, or ends the round. The password comes first, so that enabling authentication never makes an
  * unwanted password valid. */
 static void advance(struct client_actor *a)
 {
     struct root_password *r = a->root_password;
-    const char *hash = stored_hash(a);
     root_check(a);
     ASSERT(r->round != NULL && r->proposed == 0 && !r->must_win);
-    bool is_own = hash[0] != '\0' && strcmp(hash, r->own_hash) == 0;
-    if (hash[0] != '\0' && !is_own && strcmp(hash, r->compared_hash) != 0) {
-        access_check_password(a, r->round, view_of_text(AUTH_ROOT), view_of_text(r->password), false);
+    if ((has_file(a) && advance_password(a)) || advance_user(a, AUTH_ROOT) || advance_own_user(a)) {
         return;
     }
-    bool matches = is_own || (hash[0] != '\0' && r->matches);
-    if (!matches && r->version > stored_version(a)) {
-        store_password(a);
-    } else if (!auth_has_role(auth_user(a->auth, AUTH_ROOT), AUTH_ROOT)) {
-        propose(a, &(struct auth_change){.kind = AUTH_USER_GRANT, .user = AUTH_ROOT, .role = AUTH_ROOT}, NULL);
-    } else if (!a->auth->enabled) {
+    if (!a->auth->enabled) {
         propose(a, &(struct auth_change){.kind = AUTH_ENABLE}, NULL);
-    } else {
-        r->settled_revision = a->auth->revision;
-        r->logged_error = OK;
-        call_finish(a, r->round);
+        return;
     }
+    r->settled_revision = a->auth->revision;
+    r->logged_error = OK;
+    call_finish(a, r->round);
 }
 
 static void on_reply(struct client_actor *a, struct client_call *call, const struct result *result)
@@ -137,10 +190,10 @@ static void on_reply(struct client_actor *a, struct client_call *call, const str
     struct root_password *r = a->root_password;
     const char *path = a->config.auth.root_password_file;
     UNUSED(result);
-    if (r->proposed == AUTH_USER_ADD || r->proposed == AUTH_USER_PASSWORD) {
+    if (r->proposed != 0 && r->reason != NULL) {
         log_event(LOG_NOTICE, "root password set from file", "file=%s reason=\"%s\"", path, r->reason);
     } else if (r->proposed == AUTH_ENABLE) {
-        log_event(LOG_NOTICE, "authentication enabled", "reason=\"auth.root_password_file is set\"");
+        log_event(LOG_NOTICE, "authentication enabled", "reason=\"%s is set\"", setting_name(a));
     }
     if (r->proposed != 0) {
         r->proposed = 0;
@@ -164,8 +217,8 @@ static void on_refused(struct client_actor *a, struct client_call *call, enum er
     }
     if (error != r->logged_error) {
         r->logged_error = error;
-        log_event(LOG_WARNING, "root password file not applied yet", "reason=\"%s\" next=\"retrying every second\"",
-                  err_text(error));
+        log_event(LOG_WARNING, "authentication setting not applied yet",
+                  "setting=%s reason=\"%s\" next=\"retrying every second\"", setting_name(a), err_text(error));
     }
     call_set_timer(a, call, a->now_us + RETRY_US);
 }
@@ -241,6 +294,9 @@ void access_root_flush(struct client_actor *a)
                                         .rights_changed = on_rights_changed,
                                         .timer = call_finish,
                                         .closed = on_closed};
+    if (a->root_password == NULL && a->index == 0 && a->config.auth.required && !has_file(a)) {
+        a->root_password = mem_zalloc(sizeof(*a->root_password));
+    }
     struct root_password *r = a->root_password;
     if (r == NULL || r->round != NULL || a->auth == NULL || r->settled_revision == a->auth->revision) {
         return;
@@ -263,14 +319,18 @@ void access_root_free(struct client_actor *a)
 
 const char *access_root_objection(const struct client_actor *a, const struct auth_change *change)
 {
-    if (!access_root_is_managed(a)) {
-        return NULL;
-    }
-    if (change->kind == AUTH_DISABLE) {
+    if (change->kind == AUTH_DISABLE && has_file(a)) {
         return "holdfast: auth.root_password_file keeps authentication enabled; remove that setting from all nodes "
                "first";
     }
-    if (change->kind == AUTH_USER_PASSWORD && strcmp(change->user, AUTH_ROOT) == 0) {
+    if (change->kind == AUTH_DISABLE && a->config.auth.required) {
+        return "holdfast: auth.required keeps authentication enabled; remove that setting from all nodes first";
+    }
+    if (change->kind == AUTH_DISABLE && access_needs_auth(a)) {
+        return "holdfast: only authentication protects this node's client port; require client certificates on all "
+               "nodes first, or set insecure";
+    }
+    if (change->kind == AUTH_USER_PASSWORD && has_file(a) && strcmp(change->user, AUTH_ROOT) == 0) {
         return "holdfast: root's password comes from auth.root_password_file; change that file instead";
     }
     return NULL;

@@ -25,8 +25,9 @@ static const char *not_serving_reason(const struct client_actor *a)
     if (a->state.yields[0] != '\0') {
         return a->state.yields;
     }
-    if (a->member_port == PORT_SERVES && access_root_is_awaited(a)) {
-        return "auth.root_password_file is set, and authentication is not enabled yet";
+    if (a->member_port == PORT_SERVES && access_awaits_auth(a)) {
+        return config_enables_auth(&a->config) ? "authentication is required, and is not enabled yet"
+                                               : "authentication is off, and this node is not set to be insecure";
     }
     return "this node does not accept clients yet";
 }
