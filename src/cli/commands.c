@@ -755,14 +755,17 @@ static const struct usage_command commands[] = {
      .run = command_config_new,
      .offline = true,
      .text = "Generate a new cluster's configuration, with an install bundle for each machine and the operator",
-     .options = {"cluster", "nodes", "dns", "expect", "tls", "partitions", "release", "days", "hosts"},
-     .details = "DIR defaults to the cluster name and must not exist. A bundle is a self-contained shell script: "
+     .options = {"cluster", "nodes", "dns", "expect", "tls", "insecure", "partitions", "release", "days", "hosts",
+                 "backup-to", "s3-credentials-file", "s3-endpoint", "s3-region", "encrypt-to"},
+     .details = "The cluster gets a private CA, mutual TLS and authentication, unless you pass --insecure. The root "
+                "user authenticates with the certificate in operator.sh.\n\n"
+                "DIR defaults to the cluster name and must not exist. A bundle is a self-contained shell script: "
                 "node-NAME.sh installs its files in /etc/holdfast and starts holdfastd, and operator.sh installs its "
                 "files in ~/.config/holdfast.\n\n"
                 "With --dns, all machines share one node.sh, which also works as cloud-init user data. With "
                 "--release, the bundles install holdfast itself, but are too large for user data. Without "
                 "--partitions, the cluster is a single Raft group and every machine stores all keys.",
-     .example = "holdfastctl config new --cluster prod --nodes host1,host2,host3 --tls"},
+     .example = "holdfastctl config new --cluster prod --nodes host1,host2,host3"},
     {.group = CERTS,
      .name = "config bundle",
      .arguments = "DIR",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Prometheus scrapes the cluster of the eight commands, with the certificate and the configuration of docs/security.md."""
+"""Prometheus scrapes the cluster of the five commands, with the certificate and the configuration of docs/security.md."""
 import json
 import pathlib
 import shutil

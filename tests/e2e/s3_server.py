@@ -28,6 +28,7 @@ import http.server
 import os
 import pathlib
 import re
+import shutil
 import ssl
 import subprocess
 import sys
@@ -39,6 +40,7 @@ from typing import Any
 from xml.sax.saxutils import escape
 
 import cluster as e2e
+import netns
 import uncaught
 
 REGION = "us-east-1"
@@ -93,6 +95,22 @@ class S3Server:
     def requests(self) -> list[str]:
         """All requests so far, such as "PUT /bucket/archive/NAME"."""
         return (self.directory / ".requests").read_text().splitlines()
+
+
+def start_for(site: Any, credentials: str) -> S3Server:
+    """Starts the manual's server and bucket for a machines.Site, with a certificate that all its machines trust."""
+    host, address = "s3.example.org", netns.SERVER
+    server = S3Server(os.path.join(site.directory, "s3"), address, 443)
+    (server.directory / "backups").mkdir()
+    pathlib.Path(server.credentials_file).write_text(credentials, encoding="ascii")
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=" + host,
+                    "-keyout", server.directory / ".key", "-out", server.directory / ".certificate"], capture_output=True, check=True)
+    for machine in (site.desk, *site):
+        (machine.root / "etc/pki/ca-trust/extracted/pem").mkdir(parents=True)  # as on RHEL, which Debian's libcurl does not know
+        shutil.copy(server.directory / ".certificate", machine.root / "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem")
+        with open(machine.root / "etc/hosts", "a", encoding="ascii") as hosts:
+            print(address, host, file=hosts)
+    return server.start()
 
 
 class Refusal(Exception):

@@ -17,10 +17,10 @@ import isolation
 import machines
 import netns
 import s3_server
+import secured
 
 PAGE = os.path.join(e2e.ROOT, "docs", "backups.md")
 RECOVERY = os.path.join(e2e.ROOT, "docs", "recovery.md")
-S3_HOST = "s3.example.org"
 ARCHIVE = ("-f", "prod/holdfast.conf", "--s3-credentials-file", "prod/s3", "--identity-file", "prod/backup.key")
 
 
@@ -49,20 +49,10 @@ class Document(unittest.TestCase):
         self.revision = revision
 
     def start_s3(self):
-        """The server of the page, with a certificate that all machines trust."""
-        server = s3_server.S3Server(os.path.join(self.site.directory, "s3"), netns.SERVER, 443)
-        (server.directory / "backups").mkdir()
-        for path in (server.credentials_file, os.path.join(self.site.directory, "prod/s3")):
-            pathlib.Path(path).write_text(document.listings(PAGE, "ini")[0])
-        code, _, said = e2e.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=" + S3_HOST,
-                                 "-keyout", f"{server.directory}/.key", "-out", f"{server.directory}/.certificate"])
-        self.assertEqual(code, 0, said)
-        for machine in (self.site.desk, *self.site):
-            (machine.root / "etc/pki/ca-trust/extracted/pem").mkdir(parents=True)  # as on RHEL, which Debian's libcurl does not know
-            shutil.copy(server.directory / ".certificate", machine.root / "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem")
-            with open(machine.root / "etc/hosts", "a", encoding="ascii") as hosts:
-                print(netns.SERVER, S3_HOST, file=hosts)
-        self.addCleanup(server.start().kill)
+        credentials = document.listings(PAGE, "ini")[0]
+        pathlib.Path(self.site.directory, "prod/s3").write_text(credentials)
+        server = s3_server.start_for(self.site, credentials)
+        self.addCleanup(server.kill)
         return server
 
     def verify_as_cron_does(self):
@@ -85,13 +75,18 @@ class Document(unittest.TestCase):
             self.assertEqual(self.ctl("-e", f"{machine.name}:2379", "get", "shop/", "--prefix", "--value-only").split(), list(values))
         e2e.wait_until(lambda: "; 3 voters now" in self.ctl("cluster", "status"), "three members vote", every_s=0.2)
         self.assertIn("shop/m", self.ctl("partition", "list"))
-        self.assertIn("permission denied", self.site["host2"].run("holdfastctl", "put", "shop/a", "x")[2])
+        self.assertIn("permission denied", self.site.desk.run("holdfastctl", *self.reader.options, "put", "shop/a", "x")[2])
+        self.site.desk.must("holdfastctl", *self.reader.options, "get", "shop/a")
 
     def test_four_ways_back(self):
         self.site = machines.Site(["host1", "host2", "host3"])
         self.addCleanup(self.site.close)
         self.done, self.good_time, self.revision = [], "", 0
         self.site.run_at_desk(document.shell_blocks(os.path.join(e2e.ROOT, "docs", "security.md"))[0][1])
+        for words in ("certs client reader --dir prod/certs", "role add reader", "role grant-permission reader read shop/ --prefix",
+                      "user add reader --no-password", "user grant-role reader reader"):
+            self.ctl(*words.split())
+        self.reader = secured.Files(f"{self.site.directory}/prod/certs/clients/reader", "client")
         self.ctl("put", "shop/a", "apple")
         self.ctl("partition", "split", "shop/m")
         server = self.start_s3()

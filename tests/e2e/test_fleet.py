@@ -34,7 +34,7 @@ class Group(unittest.TestCase):
         self.site = machines.Site([])
         self.addCleanup(self.site.close)
         self.network, self.desk = self.site.network, self.site.desk
-        self.desk.must("holdfastctl", "config", "new", "--cluster", "prod", "--dns", netns.POOL, "--tls", "--partitions")
+        self.desk.must("holdfastctl", "config", "new", "--cluster", "prod", "--dns", netns.POOL, "--partitions")
         path = pathlib.Path(self.site.directory, "prod/holdfast.conf")
         path.write_text(re.sub("(?m)^partitions = .*$", QUICK, path.read_text()))
         self.desk.must("holdfastctl", "config", "bundle", "prod")

@@ -12,7 +12,7 @@ import netns
 
 # uutils' install, the default on Ubuntu 26.04, cannot replace a file from a pipe.
 UUTILS_INSTALL = '#!/bin/sh\nfor word; do [ ! -p "$word" ] || exit 1; done\nexec /usr/bin/install "$@"\n'
-LEAST = 'cluster = "prod"; members = ("a", "b", "c");\n'
+LEAST = 'cluster = "prod"; members = ("a", "b", "c"); insecure = true;\n'
 
 
 @unittest.skipIf(netns.why_not(), netns.why_not())
@@ -50,7 +50,7 @@ class OnMachines(unittest.TestCase):
             e2e.wait_until(lambda: machine.must("holdfastctl", "get", "k", "--value-only") == "v\n", f"{machine.name} reads by itself")
             machine.must("holdfastd", "--check-health")
 
-    def test_two_keys_are_a_whole_file_and_plain_ports_stay_off_other_addresses(self):
+    def test_three_settings_are_a_whole_file_and_plain_ports_stay_off_other_addresses(self):
         self.write(LEAST + 'partitions = ({ name = "x"; to = "g"; }, { name = "y"; from = "g"; });')
         self.b.host_name = "other"  # so only its address tells
         self.c.name_itself_as_debian_does()
@@ -67,7 +67,7 @@ class OnMachines(unittest.TestCase):
         self.site.stop()
 
     def test_bundles_without_tls(self):
-        self.install()
+        self.install("--insecure")
         self.read_everywhere()
 
     def test_bundles_with_tls(self):
@@ -75,7 +75,7 @@ class OnMachines(unittest.TestCase):
         pathlib.Path(self.a.config_path).write_text("# edited\n")
         (self.a.root / "bin/install").write_text(UUTILS_INSTALL)
         (self.a.root / "bin/install").chmod(0o755)
-        self.install("--tls")
+        self.install()
         self.assertEqual([key.stat().st_mode & 0o777 for key in self.a.root.glob("etc/holdfast/*/*.key")], [0o600])
         self.read_everywhere()
         socket.create_connection((self.add_public_address(self.a), 2379), e2e.LIMIT_S).close()
@@ -101,7 +101,7 @@ class OnMachines(unittest.TestCase):
             self.assertEqual(self.desk.run("env", "HOLDFASTCTL_ENDPOINTS=localhost:1", "holdfastctl", "get", "k")[0], 4)
 
     def test_a_bundle_on_the_wrong_machine_or_cut_off_starts_nothing(self):
-        self.desk.must("holdfastctl", "config", "new", "--cluster", "prod", "--nodes", "a,b,c", "--tls")
+        self.desk.must("holdfastctl", "config", "new", "--cluster", "prod", "--nodes", "a,b,c")
         self.assertNotEqual(self.a.run("sh", input_text=self.bundle("node-a.sh")[:1500])[0], 0)
         self.assertFalse(os.path.exists(self.a.config_path))
         self.assertEqual(self.a.run("sh", input_text=self.bundle("node-b.sh"))[0], e2e.EXIT_CONFIG)
@@ -150,16 +150,22 @@ class Mistakes(unittest.TestCase):
         return code, err
 
     def test_the_printed_steps_are_those_of_the_manual(self):
-        command = "config new --cluster prod --nodes host1,host2,host3 --tls"
+        command = "config new --cluster prod --nodes host1,host2,host3"
         steps = e2e.run(["env", "-C", str(self.folder), e2e.HOLDFASTCTL, *command.split()])[1]
-        self.assertTrue(steps.endswith("holdfastctl auth enable\n"), steps)
+        self.assertTrue(steps.endswith("sh prod/operator.sh\n"), steps)
         self.assertIn(steps[steps.index("ssh "):], pathlib.Path(e2e.ROOT, "docs/security.md").read_text())
 
     def test_config_new_writes_nothing_after_a_mistake(self):
         for words, text in (("--nodes a", "expected --cluster NAME"), ("--cluster a/b --nodes a", "--cluster: expected"),
                             ("--cluster p --nodes a:1", "--nodes: expected"), ("--cluster p --nodes a,a", "is there twice"),
-                            ("--cluster p --nodes ,", "members has 0"), ("--cluster p --nodes a --hosts lb", "expected --tls"),
-                            ("--cluster p --nodes a --tls --hosts a:1", "is not a host")):
+                            ("--cluster p --nodes ,", "members has 0"), ("--cluster p --nodes a --hosts a:1", "is not a host"),
+                            ("--cluster p --nodes a --insecure --hosts lb", "creates no certificates"),
+                            ("--cluster p --nodes a --insecure --tls", "creates no certificates"),
+                            ("--cluster p --nodes a --backup-to s3://b", "expected --s3-credentials-file"),
+                            ("--cluster p --nodes a --backup-to /b --s3-region r", "expected --backup-to s3://"),
+                            ("--cluster p --nodes a --backup-to b", "expected an absolute path"),
+                            ("--cluster p --nodes a --encrypt-to age1", "and --backup-to"),
+                            ("--cluster p --nodes a --backup-to /b --encrypt-to AGE-SECRET", "expected public keys")):
             with self.subTest(words):
                 code, err = self.ctl("config", "new", *words.split())
                 self.assertEqual((code, text in err, list(self.folder.iterdir())), (e2e.EXIT_USAGE, True, []), err)
@@ -170,8 +176,12 @@ class Mistakes(unittest.TestCase):
             self.ctl("config", "new", "--cluster", "p", *machines_by, name + "-divided", "--partitions")
             simple, divided = ((self.folder / folder / "holdfast.conf").read_text() for folder in (name, name + "-divided"))
             self.assertNotIn("partition", simple)
-            self.assertEqual(divided.removeprefix(simple).splitlines()[2:],
+            self.assertEqual([line for line in divided.splitlines() if line not in simple.splitlines()][1:],
                              ["kv = { split_bytes = 1073741824; };", 'partitions = ({ name = "main"; replicas = 3; });'])
+
+    def test_config_new_keeps_a_path_as_text(self):
+        self.assertEqual(self.ctl("config", "new", "--cluster", "p", "--nodes", "a", "--backup-to", '/a"; x = "\\')[0], 0)
+        self.assertIn('to = "/a\\x22; x = \\x22\\x5c";', (self.folder / "p/node-a.sh").read_text())
 
     def test_config_new_leaves_a_directory_that_exists(self):
         (self.folder / "p").mkdir()

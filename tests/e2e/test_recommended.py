@@ -55,7 +55,7 @@ class Recommended(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
-    def test_from_eight_commands_to_sqlite3_and_on_to_partitions(self):
+    def test_from_five_commands_to_sqlite3_and_on_to_partitions(self):
         self.site = machines.Site(["host1", "host2", "host3"])
         self.addCleanup(self.site.close)
         self.follow("security.md", "Creating a secure cluster")

@@ -129,10 +129,25 @@ static bool outlast(struct authority *ca, uint32_t days)
     return write_ca(ca, "renewed");
 }
 
+/* A node's name is a user with the role root (auth.required), so no client may get a certificate with that name. */
+static bool is_name_free(const struct authority *ca, const struct certs_place *place)
+{
+    struct certs_place other;
+    certs_locate(ca->options->directory, place->kind == CERTS_NODE ? CERTS_CLIENT : CERTS_NODE, place->name, &other);
+    if (file_set_exists(&ca->files, place->certificate) || !file_set_exists(&ca->files, other.certificate)) {
+        return true;
+    }
+    fprintf(stderr,
+            "holdfastctl: %s exists, and a client with a node's name would have that node's permissions; choose "
+            "another name\n",
+            other.certificate);
+    return false;
+}
+
 /* Issue a certificate. old: the one that it replaces, or NULL. */
 static bool issue(struct authority *ca, const struct certs_place *place, GENERAL_NAMES *hosts, X509 *old)
 {
-    if (!check_name(place->name) || !outlast(ca, ca->options->days)) {
+    if (!check_name(place->name) || !is_name_free(ca, place) || !outlast(ca, ca->options->days)) {
         return false;
     }
     if (old != NULL) {

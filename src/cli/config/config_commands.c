@@ -8,6 +8,7 @@
  *   operator.sh     the bundle of the operator: it installs the file of holdfastctl and the certificate of root, and
  *                   waits for the cluster
  *   certs/          the CA, as `holdfastctl certs` keeps it. Its key is in no bundle
+ *   s3              with --s3-credentials-file: its default profile, which the bundles of the machines install
  *   release-*       with --release: the tar files that the bundles of the machines install first (bundle_release.h)
  *
  * `config bundle` writes the bundles again. They follow from the other files alone. Both commands write all their files
@@ -17,6 +18,8 @@
  * work is in a function that the last line calls, so a bundle that was cut off on its way does nothing.
  */
 #include "bundle_release.h"
+#include "cli/backup/archive_config.h"
+#include "cli/backup/storage/s3_credentials.h"
 #include "cli/certs/certs_commands.h"
 #include "cli/certs/certs_files.h"
 #include "cli/commands.h"
@@ -37,12 +40,15 @@
 #define OPERATOR    "root"
 #define ENVIRONMENT "/etc/holdfast/environment" /* holdfastd.service reads it */
 #define TLS_FOLDER  "/etc/holdfast/tls"
-#define WAIT_TRIES  "20" /* of the operator's bundle, while the nodes create the cluster */
+#define S3_NAME     "s3"
+#define S3_PATH     "/etc/holdfast/s3-credentials" /* bundles have S3_NAME only if the configuration names this path */
+#define WAIT_TRIES  "20"                           /* of the operator's bundle, while the nodes create the cluster */
 
 struct config_options {
     const char *cluster, *nodes, *dns, *release; /* NULL: not given */
+    const char *backup_to, *s3_endpoint, *s3_region, *encrypt_to;
     uint32_t expect;
-    bool tls, partitions;
+    bool tls, insecure, partitions;
 };
 
 static const struct usage_option option_rows[] = {
@@ -53,8 +59,17 @@ static const struct usage_option option_rows[] = {
                 "Instead of --nodes: a DNS name that resolves to all machines"),
     OPTION_COUNT(config_options, expect, "expect", "N", CONFIG_EXPECT_MIN, MEMBERS_MAX, "3",
                  "With --dns: number of machines that bootstrap the cluster"),
-    OPTION_FLAG(config_options, tls, "tls",
-                "Also create a private CA, and certificates for the machines and the root user"),
+    OPTION_FLAG(config_options, tls, "tls", "Use mutual TLS and authentication, which is the default"),
+    OPTION_FLAG(config_options, insecure, "insecure",
+                "Use neither, so that anyone who can reach the machines can read and write all data"),
+    OPTION_TEXT(config_options, backup_to, "backup-to", USAGE_TEXT, "LOCATION", NULL,
+                "Back up continuously to s3://BUCKET/PATH, or to a directory that all machines share"),
+    OPTION_TEXT(config_options, s3_endpoint, "s3-endpoint", USAGE_TEXT, "URL", NULL,
+                "With --backup-to: the S3 server, unless it is AWS"),
+    OPTION_TEXT(config_options, s3_region, "s3-region", USAGE_TEXT, "NAME", NULL,
+                "With --backup-to: the bucket's region"),
+    OPTION_TEXT(config_options, encrypt_to, "encrypt-to", USAGE_TEXT, "KEY,...", NULL,
+                "With --backup-to: age public keys to encrypt the archive to"),
     OPTION_FLAG(config_options, partitions, "partitions",
                 "Shard the keys into partitions that have three replicas and split as they grow"),
     OPTION_TEXT(config_options, release, "release", USAGE_FILE, "FILE", NULL,
@@ -71,8 +86,10 @@ struct setup {
     struct config config;
     struct file_set files;
     const char *release_path; /* of --release, or NULL */
+    const char *s3_path;      /* of --s3-credentials-file, or NULL */
     struct bundle_release release;
-    char *bundle; /* the one that is being made; from malloc */
+    struct buffer s3; /* the credentials that the bundles install; empty: none */
+    char *bundle;     /* the one that is being made; from malloc */
     size_t bundle_size;
 };
 
@@ -94,6 +111,7 @@ static void setup_free(struct setup *s)
 {
     file_set_free(&s->files);
     bundle_release_free(&s->release);
+    buffer_free(&s->s3);
     config_free(&s->config);
     free(s->text);
     mem_free(s);
@@ -118,8 +136,32 @@ static bool print_members(const char *nodes, FILE *out)
     return good;
 }
 
+/* Prints a setting of a group, unless `value` is NULL. */
+static void print_text(const char *key, const char *value, FILE *out)
+{
+    if (value == NULL) {
+        return;
+    }
+    fprintf(out, "    %s = \"", key);
+    for (const unsigned char *at = (const unsigned char *)value; *at != '\0'; at++) {
+        fprintf(out, *at < ' ' || *at == '"' || *at == '\\' ? "\\x%02x" : "%c", *at);
+    }
+    fprintf(out, "\";\n");
+}
+
+static void print_backup(const struct setup *s, const struct config_options *options, FILE *out)
+{
+    fprintf(out, "\nbackup = {\n");
+    print_text("to", options->backup_to, out);
+    print_text("s3_endpoint", options->s3_endpoint, out);
+    print_text("s3_region", options->s3_region, out);
+    print_text("s3_credentials_file", s->s3_path != NULL ? S3_PATH : NULL, out);
+    print_text("encrypt_to", options->encrypt_to, out);
+    fprintf(out, "};\n");
+}
+
 /* Print holdfast.conf. False: a word of --nodes is no name. */
-static bool print_config(const struct cli_arguments *a, FILE *out)
+static bool print_config(const struct setup *s, const struct cli_arguments *a, FILE *out)
 {
     const struct config_options *options = CLI_OPTIONS(a, config_options);
     fprintf(out, "# The same file serves all machines. holdfast.conf(5) explains every key.\ncluster = \"%s\";\n",
@@ -135,10 +177,35 @@ static bool print_config(const struct cli_arguments *a, FILE *out)
                      "kv = { split_bytes = 1073741824; };\n"
                      "partitions = ({ name = \"main\"; replicas = 3; });\n");
     }
-    if (options->tls) {
+    if (options->insecure) {
+        fprintf(out, "\n# Anyone who can reach the machines can read and write all data.\ninsecure = true;\n");
+    } else {
         certs_print_groups(CLI_OPTIONS(a, certs_options), true, options->dns != NULL ? options->dns : "", out);
+        fprintf(out, "\n# Permissions are enforced from the first request.\nauth = { required = true; };\n");
+    }
+    if (options->backup_to != NULL) {
+        print_backup(s, options, out);
     }
     return true;
+}
+
+/* Returns NULL, or what is wrong with the options for backups. The configuration's own checks cover their values. */
+static const char *check_backup_options(const struct setup *s, const struct config_options *options)
+{
+    bool to_s3 = options->backup_to != NULL && text_after(options->backup_to, CONFIG_S3_SCHEME) != NULL;
+    if (options->backup_to != NULL && options->backup_to[0] == '\0') {
+        return "--backup-to is empty; expected s3://BUCKET/PATH or an absolute path";
+    }
+    if (options->encrypt_to != NULL && (options->backup_to == NULL || options->encrypt_to[0] == '\0')) {
+        return "--encrypt-to: expected age public keys, and --backup-to";
+    }
+    if (!to_s3 && (options->s3_endpoint != NULL || options->s3_region != NULL || s->s3_path != NULL)) {
+        return "the --s3 options describe a bucket; expected --backup-to s3://BUCKET/PATH";
+    }
+    if (to_s3 && s->s3_path == NULL) {
+        return "the machines need credentials for the bucket; expected --s3-credentials-file FILE";
+    }
+    return NULL;
 }
 
 /* Makes the text, and reads it as a node will. Returns NULL, or what is wrong with the command line. */
@@ -157,8 +224,12 @@ static const char *plan(struct setup *s, const struct cli_arguments *a, struct p
     if (!text_is_name(options->cluster)) {
         return "--cluster: expected letters, digits, '.', '_' and '-' only";
     }
-    if (s->certs.hosts != NULL && !options->tls) {
-        return "--hosts adds names to certificates; expected --tls";
+    if (options->insecure && (options->tls || s->certs.hosts != NULL)) {
+        return "--insecure creates no certificates; expected neither --tls nor --hosts";
+    }
+    const char *mistake = check_backup_options(s, options);
+    if (mistake != NULL) {
+        return mistake;
     }
     s->directory = a->word_count > 2 ? a->words[2] : options->cluster;
     if (snprintf(s->certs_dir, sizeof(s->certs_dir), "%s/certs", s->directory) > PATH_TEXT_MAX) {
@@ -167,7 +238,7 @@ static const char *plan(struct setup *s, const struct cli_arguments *a, struct p
     s->certs.directory = s->certs_dir;
     FILE *text = open_memstream(&s->text, &s->text_size);
     ASSERT(text != NULL);
-    bool named = print_config(a, text);
+    bool named = print_config(s, a, text);
     (void)fclose(text);
     if (!named) {
         return "--nodes: expected comma-separated host names or IPv4 addresses without ports";
@@ -195,7 +266,7 @@ static FILE *begin_bundle(struct setup *s, const char *usage)
             "case ${BASH_VERSION:+$-} in *s*) eval \"$(cat)\"; exit ;; esac\n"
             "put() { install --backup=numbered -m \"$1\" /dev/null \"$2\" && cat >\"$2\"; }\n"
             "refuse() { echo \"nothing was changed: $*\" >&2; exit 1; }\nmain() {\n",
-            s->config.cluster, has_tls(s) ? " It has a private key." : "", usage);
+            s->config.cluster, has_tls(s) || s->s3.size > 0 ? " It contains secrets." : "", usage);
     return out;
 }
 
@@ -295,6 +366,10 @@ static bool add_node_bundle(struct setup *s, const char *node)
         good = embed_certificates(s, CERTS_NODE, node != NULL ? node : CERTS_SHARED, out);
         fprintf(out, "chown -R holdfast: \"$to\"\n");
     }
+    if (s->s3.size > 0) {
+        fprintf(out, "put 600 " S3_PATH " <<'END'\n%.*sEND\nchown holdfast: " S3_PATH "\n", (int)s->s3.size,
+                (const char *)s->s3.data);
+    }
     fprintf(out, "zone=$(cloud-init query --format '{{ v1.availability_zone or \"\" }}' 2>/dev/null | tr -cd "
                  "'A-Za-z0-9._-') || true\n"
                  "[ -z \"$zone\" ] || echo \"" CONFIG_ZONE_VARIABLE "=$zone\" | put 644 " ENVIRONMENT "\n");
@@ -339,9 +414,28 @@ static bool add_operator_bundle(struct setup *s)
 
 /* ---- commands -------------------------------------------------------------------------------------------- */
 
+/* Reads the credentials for the bundles, from the option's file or else from the directory's copy. */
+static bool read_s3_credentials(struct setup *s)
+{
+    char kept_path[CERTS_PATH_SIZE];
+    struct problem problem = {""};
+    if (strcmp(s->config.backup.s3_credentials_file, S3_PATH) != 0) {
+        return true;
+    }
+    (void)snprintf(kept_path, sizeof(kept_path), "%s/" S3_NAME, s->directory);
+    if (s3_credentials_extract(s->s3_path != NULL ? s->s3_path : kept_path, &s->s3, &problem) != OK) {
+        fprintf(stderr, "holdfastctl: %s\n", problem.text);
+        return false;
+    }
+    if (s->s3_path != NULL) {
+        add_file(s, S3_NAME, view_of(s->s3.data, s->s3.size), 0600);
+    }
+    return true;
+}
+
 static bool add_bundles(struct setup *s)
 {
-    if (!bundle_release_read(s->directory, s->release_path, &s->files, &s->release)) {
+    if (!read_s3_credentials(s) || !bundle_release_read(s->directory, s->release_path, &s->files, &s->release)) {
         return false;
     }
     bool good = s->config.member_count > 0 || add_node_bundle(s, NULL);
@@ -367,7 +461,7 @@ static enum cli_exit write_directory(struct setup *s)
     if (has_tls(s)) {
         fprintf(stderr, "Keep %s/ca.key secret; no node needs it. Next:\n", s->certs_dir);
     } else {
-        fprintf(stderr, "Without --tls, anyone who can reach the machines can read and write all data. Next:\n");
+        fprintf(stderr, "With --insecure, anyone who can reach the machines can read and write all data. Next:\n");
     }
     for (size_t i = 0; i < s->config.member_count; i++) {
         const char *node = s->config.members[i].name;
@@ -377,12 +471,6 @@ static enum cli_exit write_directory(struct setup *s)
         printf("ssh root@HOST sh <%s/node.sh   # on each machine, or as its user data\n", s->directory);
     }
     printf("sh %s/operator.sh\n", s->directory);
-    if (has_tls(s)) {
-        printf("holdfastctl user add " OPERATOR " --no-password\n"
-               "holdfastctl auth enable\n");
-        (void)fflush(stdout);
-        fprintf(stderr, "Until authentication is enabled, every client with a certificate has all permissions.\n");
-    }
     return CLI_OK;
 }
 
@@ -392,6 +480,7 @@ int command_config_new(const struct cli_arguments *arguments)
     struct problem problem = {""};
     s->certs = *CLI_OPTIONS(arguments, certs_options);
     s->release_path = CLI_OPTIONS(arguments, config_options)->release;
+    s->s3_path = CLI_OPTIONS(arguments, archive_options)->s3_credentials_file;
     const char *mistake = plan(s, arguments, &problem);
     int code = mistake != NULL ? cli_misuse(arguments, mistake) : CLI_USAGE;
     if (mistake == NULL && certs_check_hosts(s->certs.hosts)) {

@@ -167,7 +167,7 @@ run_first_commands() {
     local line commands
     # shellcheck disable=SC2016  # the backquotes are those of Markdown
     mapfile -t commands < <(sed -n '/^```sh$/,/^```$/{/^```sh$/d;/^```$/q;p}' "$source_tree/docs/security.md")
-    check "the manual has ${#commands[@]} commands, which is at most ten" test "${#commands[@]}" -le 10
+    check "the manual has ${#commands[@]} commands, which is at most five" test "${#commands[@]}" -le 5
     check "no line of it hides a second command" not grep -E '[;&|`]|\$\(' <(printf '%s\n' "${commands[@]}")
     commands[0]+=" $*"
     for line in "${commands[@]}"; do
@@ -404,9 +404,6 @@ mode_cloud_init() {
     launch vm3 north
     check "the operator's bundle finds the cluster" inside desk sh prod/operator.sh
     check "the operator writes" inside desk holdfastctl put greeting hello
-    # shellcheck disable=SC2016  # the inner shell expands it
-    check "users are on" inside desk sh -c 'for u in root shared; do holdfastctl user add $u --no-password; done &&
-        holdfastctl auth enable && holdfastctl user grant-role shared root'
     eventually "the zones come from cloud-init" prints 'cluster survives the loss of zone east' inside desk holdfastctl cluster status
     launch vm4 east
     eventually "a later machine has joined" inside vm4 holdfastctl get greeting

@@ -108,11 +108,13 @@ static enum err take_setting(const struct secret_file *file, struct view line, s
     return OK;
 }
 
-/* Takes the section [default], and the lines before the first section. As with AWS, keys take precedence over a
- * command. */
-static enum err from_file(struct secret_file *file, struct s3_credentials *out, struct problem *why)
+/* Reads the section [default], and the lines before the first section. They must have keys or a command, which points
+ * into the file. */
+static enum err read_default(struct secret_file *file, struct s3_credentials *out, struct view *command,
+                             struct problem *why)
 {
-    struct view line, command = view_of("", 0);
+    struct view line;
+    *command = view_of("", 0);
     bool counts = true;
     while (secret_file_next(file, &line)) {
         /* An invisible character may hide the beginning of a section, whose keys must not count for the one before. */
@@ -121,19 +123,27 @@ static enum err from_file(struct secret_file *file, struct s3_credentials *out, 
         }
         if (line.data[0] == '[') {
             counts = begins_default(line);
-        } else if (counts && take_setting(file, line, out, &command, why) != OK) {
+        } else if (counts && take_setting(file, line, out, command, why) != OK) {
             return ERR_CONFIG;
         }
     }
-    if (are_complete(out)) {
-        return OK;
-    }
-    if (command.size == 0) {
+    if (!are_complete(out) && command->size == 0) {
         problem_set(why,
                     "%s has no credentials; expected aws_access_key_id and aws_secret_access_key, or "
                     "credential_process, in [default]",
                     file->name);
         return ERR_CONFIG;
+    }
+    return OK;
+}
+
+/* As with AWS, keys take precedence over a command. */
+static enum err from_file(struct secret_file *file, struct s3_credentials *out, struct problem *why)
+{
+    struct view command;
+    enum err error = read_default(file, out, &command, why);
+    if (error != OK || are_complete(out)) {
+        return error;
     }
     struct problem failure;
     if (s3_process_ask(command, out, &failure) != OK) {
@@ -158,5 +168,39 @@ enum err s3_credentials_find(const char *path, struct s3_credentials *out, struc
     enum err error = from_file(&file, out, why);
     secret_file_close(&file);
     ASSERT(error != OK || are_complete(out));
+    return error;
+}
+
+static void print_default(const struct s3_credentials *found, struct view command, struct buffer *out)
+{
+    buffer_printf(out, "[default]\n");
+    if (!are_complete(found)) {
+        buffer_printf(out, "credential_process = %.*s\n", (int)command.size, (const char *)command.data);
+        return;
+    }
+    for (enum s3_credential i = 0; i < S3_CREDENTIAL_COUNT && found->values[i][0] != '\0'; i++) {
+        for (const char *at = names[i]; *at != '\0'; at++) {
+            buffer_u8(out, (uint8_t)tolower(*at));
+        }
+        buffer_append(out, " = ", strlen(" = "));
+        buffer_append(out, found->values[i], strlen(found->values[i]));
+        buffer_u8(out, '\n');
+    }
+}
+
+enum err s3_credentials_extract(const char *path, struct buffer *out, struct problem *why)
+{
+    struct secret_file file;
+    if (secret_file_open(path, &file, why) != OK) {
+        return ERR_CONFIG;
+    }
+    struct s3_credentials found = {0};
+    struct view command;
+    enum err error = read_default(&file, &found, &command, why);
+    if (error == OK) {
+        print_default(&found, command, out);
+    }
+    explicit_bzero(&found, sizeof(found));
+    secret_file_close(&file);
     return error;
 }

@@ -22,6 +22,9 @@ struct s3_credentials {
 
 /* path: "" for the environment. ERR_CONFIG: there are none. The problem contains no secret. */
 MUST_USE enum err s3_credentials_find(const char *path, struct s3_credentials *out, struct problem *why);
+/* Appends a file that has only what s3_credentials_find would use of this one, and no other profiles. It does not run
+ * the command. ERR_CONFIG, as there. */
+MUST_USE enum err s3_credentials_extract(const char *path, struct buffer *out, struct problem *why);
 /* False: the text is too long, or has a character that no credential has. */
 MUST_USE bool s3_credentials_set(struct s3_credentials *c, enum s3_credential which, struct view text);
 
