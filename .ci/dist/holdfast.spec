@@ -34,6 +34,16 @@ end
 
 %pre -p <lua>
 %{refuse_beside_tar_file}
+if posix.access("/usr/bin/holdfastd") and posix.access("/bin/sh", "x") then
+    local shell = io.popen("/bin/sh", "w")
+    shell:write([==[
+%include %{holdfast_check}
+check_upgrade /usr/bin/holdfastd </dev/null
+]==])
+    if not shell:close() then
+        error("holdfast was not upgraded")
+    end
+end
 
 %pre client -p <lua>
 %{refuse_beside_tar_file}

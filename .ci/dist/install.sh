@@ -71,6 +71,9 @@ cd "$(dirname "$0")"
 check_machine "$@"
 check_uid
 copy_files
+# shellcheck source=.ci/dist/upgrade-check.sh
+. ./upgrade-check.sh
+check_upgrade $prefix/bin/holdfastd $prefix/bin/holdfastd.new || refuse "the installed version stays"
 add_user
 replace_files
 echo "installed in $prefix: $said"

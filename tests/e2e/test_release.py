@@ -103,6 +103,15 @@ class Release(unittest.TestCase):
             machine.must(f"{release}/install")
             self.assertEqual(machine.files(), installed)
 
+        with self.subTest("an open node stops the upgrade until the operator allows it"):
+            (machine.root / "etc/holdfast").mkdir()
+            (machine.root / "etc/holdfast/holdfast.conf").write_text('cluster = "prod"; members = ("a");')
+            before = (machine.root / "local/bin/holdfastd").stat().st_ino
+            code, _, err = machine.run(f"{release}/install")
+            self.assertEqual((code, machine.files(), (machine.root / "local/bin/holdfastd").stat().st_ino), (1, installed, before), err)
+            machine.must("sh", "-c", re.search("echo HOLDFAST_INSECURE.*", err)[0])
+            machine.must(f"{release}/install")
+
         with self.subTest("a failed upgrade leaves the installed version"):
             (release / "share/man/man8/holdfastd.8").unlink()
             for script, why in ((release, "holdfastd.8 cannot be copied"), (self.unpack(OTHER), "does not run on this")):
