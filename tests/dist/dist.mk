@@ -99,6 +99,7 @@ test-release-built:
 	@HOLDFAST_BIN=$(TRIAL)/unpacked/bin tests/run --jobs $(TEST_JOBS) \
 	    "e2e/test_promises power cuts=/usr/bin/python3 tests/e2e/test_promises.py -k power_cut" \
 	    $(call script_items,$(TRIAL_SCRIPTS)) "dist/install=tests/dist/install.sh $(TRIAL)/dist" \
+	    "dist/upgrade=tests/dist/upgrade.sh $(TRIAL)/dist" \
 	    $(foreach name,$(TRIAL_SCENARIOS),$(call sim_item,--scenario $(name))) \
 	    $(call sim_item,--seeds 1-8) $(call sim_item,--seeds 1-2 --damage) \
 	    "fuzz/fuzz_http1=$(TRIAL)/fuzz/fuzz_http1 -runs=$(FUZZ_INPUTS) -seed=$(FUZZ_SEED) -timeout=60 \

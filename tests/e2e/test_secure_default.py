@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import unittest
 
@@ -251,6 +252,8 @@ class Manual(Base):
             stranger.start()
             stranger.wait_log(refusal)
             self.assertEqual(stranger.terminate(), 0)
+        cluster_id = re.search(r"cluster_id=(\w+)", site["host1"].log_text())[1]
+        self.assertNotRegex(stranger.log_text(), f"host2|host3|{cluster_id}", "the peer port tells only the node's own name")
         self.assertNotIn("stranger", site.desk.must("holdfastctl", "member", "list"))
         self.assertEqual(e2e.run(["grep", "-rl", "s3cret", stranger.data_dir])[1], "")
 
