@@ -52,7 +52,8 @@ class WrongNode(unittest.TestCase):
         self.refused("'/CN=n3' is self-signed", "does not trust the CA of our", peer_files=self.cluster.openssl("/CN=n3", None))
 
     def test_certificate_of_a_user_with_the_name_of_a_node(self):
-        self.refused("is made for another use", "our certificate is made for another use", peer_files=self.cluster.client_files("n3"))
+        files = self.cluster.openssl("/CN=n3", self.cluster.ca, use="clientAuth")
+        self.refused("is made for another use", "our certificate is made for another use", peer_files=files)
 
     def test_plain_text(self):
         self.refused("the peer does not answer with TLS", "node 'n1' requires TLS", peer="off")
