@@ -130,7 +130,8 @@ class Node(e2e.Node):
     def will_run(self, words: Sequence[str]) -> None:
         """Sets the whole command line for the next start."""
         script = pathlib.Path(self.program)
-        script.write_text(f"#!/bin/sh\nexec {shlex.join([*wire().inside(self.host), *self.syncs.words, *words])}\n", encoding="utf-8")
+        command = shlex.join([*wire().inside(self.host), *self.syncs.words, *words])
+        script.write_text(f"#!/bin/sh\nexport HOLDFAST_INSECURE=1\nexec {command}\n", encoding="utf-8")
         script.chmod(0o755)
 
     @property
