@@ -365,10 +365,11 @@ static void admit(struct raft_actor *a, const struct raft_status *status, const 
     memcpy(request.peer, hello->peer, sizeof(request.peer));
     memcpy(request.client, hello->client, sizeof(request.client));
     uint64_t index = 0;
-    /* A follower checks too, because the leader may verify its own peers while this node does not. */
+    /* A follower checks too, because the leader may verify its own peers while this node does not. If it cannot
+     * tell, as after a restart in an idle cluster, the leader decides. */
     enum err error = status->role == RAFT_LEADER ? carry_out(a, status, &request, &index, now_us)
                                                  : check_applicant(a, &request, now_us);
-    if (error == OK && status->role != RAFT_LEADER) {
+    if (status->role != RAFT_LEADER && (error == OK || error == ERR_CHANGE_PENDING)) {
         send(a, &request, 0, status->leader);
     }
     if (error != OK && error != ERR_CHANGE_PENDING) {
