@@ -428,12 +428,19 @@ class Tree(Base):
         self.assertEqual(self.run_ctl("import", "q/", self.tree)[1], "")
         self.assertEqual({b"p" + key[1:]: value for key, value in self.state("q/").items()}, before)
 
+    def test_what_an_export_creates_is_private(self):
+        self.load({"p/folder/a": "1", "p/" + "n" * 300: "1"})
+        self.addCleanup(os.umask, os.umask(0))
+        self.export()
+        self.assertEqual({(path.is_dir(), path.stat().st_mode & 0o777) for path in (self.tree, *self.tree.rglob("*"))},
+                         {(True, 0o700), (False, 0o600)})
+
     def test_a_second_export(self):
         (self.tree / ".git").mkdir(parents=True)
         (self.tree / ".git" / "HEAD").write_text("main")
         self.load({"p/same": "1", "p/secret": "old", "p/file": "1", "p/folder/a": "1", "p/" + "n" * 300: "1"})
         self.export()
-        (self.tree / "secret").chmod(0o600)
+        (self.tree / "secret").chmod(0o640)
         (self.tree / "notes").write_text("mine")
         before, same = contents(self.tree), (self.tree / "same").stat().st_ino
         self.load({"p/same": "1", "p/secret": "new", "p/file/a": "2", "p/folder": "2"}, "--prune")
@@ -446,7 +453,7 @@ class Tree(Base):
         self.assertEqual(named, [["delete", name] for name in strangers] + [["change", "secret"]])
         self.assertEqual(contents(self.tree), {".git/HEAD": b"main", ".holdfast-export": before[".holdfast-export"], "same": b"1",
                                                "secret": b"new", "file/a": b"2", "folder": b"2"})
-        self.assertEqual(((self.tree / "secret").stat().st_mode & 0o777, (self.tree / "same").stat().st_ino), (0o600, same))
+        self.assertEqual(((self.tree / "secret").stat().st_mode & 0o777, (self.tree / "same").stat().st_ino), (0o640, same))
 
     def test_the_tree_of_a_killed_export_is_rejected(self):
         """The kernel kills the export with SIGXFSZ when it writes the large value."""

@@ -17,7 +17,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PART_NAME       ".holdfast-part" /* of a file while it is written */
+#define PART_NAME ".holdfast-part" /* of a file while it is written */
+/* Values may be secrets, so what the export creates is private, like a snapshot. */
+#define FILE_MODE       0600
+#define FOLDER_MODE     0700
 #define INCOMPLETE_TEXT "holdfastctl export has not finished writing this directory. Run it again.\n"
 
 struct exporting {
@@ -102,7 +105,7 @@ static int open_folder(int root, const char **path)
         (void)snprintf(name, sizeof(name), "%.*s", (int)(slash - *path), *path);
         ASSERT(name[0] != '.');
         int inner = openat(folder, name, flags);
-        if (inner < 0 && errno == ENOENT && mkdirat(folder, name, 0777) == 0) {
+        if (inner < 0 && errno == ENOENT && mkdirat(folder, name, FOLDER_MODE) == 0) {
             inner = openat(folder, name, flags);
         }
         close_keeping_errno(folder);
@@ -128,7 +131,7 @@ static bool write_whole(int file, struct view content)
 static bool replace_file(int folder, const char *name, struct view content, const struct stat *old)
 {
     const int flags = O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC;
-    const mode_t mode = old != NULL ? old->st_mode & 0777 : 0666;
+    const mode_t mode = old != NULL ? old->st_mode & 0777 : FILE_MODE;
     int file = openat(folder, PART_NAME, flags, mode);
     if (file < 0 && errno == EEXIST && unlinkat(folder, PART_NAME, 0) == 0) {
         file = openat(folder, PART_NAME, flags, mode);
@@ -289,7 +292,7 @@ static enum err update_tree(struct exporting *e, struct problem *problem)
 
 enum err tree_export_run(struct tree_export *job, struct problem *problem)
 {
-    if (mkdir(job->directory, 0777) != 0 && errno != EEXIST) {
+    if (mkdir(job->directory, FOLDER_MODE) != 0 && errno != EEXIST) {
         return tree_problem(problem, job->directory);
     }
     struct exporting e = {.job = job, .root = open(job->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
