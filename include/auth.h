@@ -157,6 +157,8 @@ MUST_USE enum err auth_change_apply(struct auth *auth, const struct auth_change 
 
 /* Adds a row that a writer got. ERR_CORRUPT: the state may then have a part of the row. */
 MUST_USE enum err auth_rows_load(struct auth *auth, struct view name, struct view value);
+/* Raises the revision, and writes the row that has it. */
+void auth_rows_raise_revision(struct auth *auth, uint64_t revision, const struct auth_writer *writer);
 
 /* ---- rights (auth_rights.c) ------------------------------------------------------------------------ */
 

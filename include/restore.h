@@ -111,6 +111,7 @@ struct restore_settings {
     const struct member *own;           /* id and roles are not looked at */
     struct membership_policy policy;    /* how many members should vote in the new cluster */
     int64_t revision;                   /* if it is above the backup's, all earlier ones are marked compacted */
+    uint64_t now_ms;                    /* since 1970, to raise the revision of the users; 0: it stays */
     uint64_t seed;                      /* randomness for the member id */
     uint64_t cluster_id;                /* new, random, never 0 */
     const struct backup_origin *origin; /* heir_id is ignored. NULL: the backup's cluster and revision */

@@ -107,6 +107,13 @@ void auth_rows_write_head(const struct auth *auth, const struct auth_writer *wri
     }
 }
 
+void auth_rows_raise_revision(struct auth *auth, uint64_t revision, const struct auth_writer *writer)
+{
+    ASSERT(revision > auth->revision && revision <= INT64_MAX);
+    auth->revision = revision;
+    auth_rows_write_head(auth, writer);
+}
+
 void auth_rows_write_signers(const struct auth *auth, const struct auth_writer *writer)
 {
     if (writer != NULL) {

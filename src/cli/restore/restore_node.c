@@ -198,6 +198,8 @@ static enum err restore(const struct config *config, const struct restore_source
     memcpy(own.name, config->node, sizeof(own.name));
     memcpy(own.peer, listed->peer, sizeof(own.peer));
     memcpy(own.client, listed->client, sizeof(own.client));
+    const struct backup_facts *f = backup_facts(source->backup);
+    bool loses_nothing = f->cluster_id == 0 && revision == f->revision; /* a migration from etcd */
     const struct restore_settings settings = {
         .data_dir = config->data_dir,
         .cluster = config->cluster,
@@ -205,6 +207,7 @@ static enum err restore(const struct config *config, const struct restore_source
         .policy = restore_policy_of(config, backup_facts(source->backup)),
         .revision = revision,
         .origin = source->origin,
+        .now_ms = loses_nothing ? 0 : (uint64_t)MAX(wall_time_now_ms(), 1),
         .seed = random_id(),
         .cluster_id = random_id(),
         .may_move = source->file == NULL,
