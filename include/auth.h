@@ -78,9 +78,10 @@ struct auth {
 /* A log-in: the user has shown the right password. A token carries these fields. */
 struct auth_login {
     char user[AUTH_NAME_MAX + 1];
-    uint64_t revision;  /* of users and roles at that time */
-    uint64_t expires_s; /* the last second in which it counts, since 1970 */
-    uint64_t begins_s;  /* the first one */
+    uint64_t revision;   /* of users and roles at that time */
+    uint64_t expires_s;  /* the last second in which it counts, since 1970 */
+    uint64_t begins_s;   /* the first one */
+    uint64_t cluster_id; /* it counts only in this cluster; 0: in any */
 };
 
 /* ---- the state (auth_state.c) ---------------------------------------------------------------------- */
@@ -118,7 +119,8 @@ enum auth_change_kind {
     AUTH_SIGNER = 12, /* adds `key` to the signers; needs form_0_3 */
 };
 
-/* Fields that a kind does not use are empty. */
+/* Fields that a kind does not use are empty. Only in a log-out, AUTH_USER_PASSWORD has a `key`. The state ignores it
+ * (auth/logouts.h). */
 struct auth_change {
     enum auth_change_kind kind;
     char user[AUTH_NAME_MAX + 1];

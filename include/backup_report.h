@@ -117,6 +117,9 @@ struct backup_service {
     char problem[BACKUP_PROBLEM_MAX + 1];
 };
 
+/* Replaces the text of a problem, which may name the archive's location or keys, with one that any user may read. */
+void backup_problem_hide(char problem[BACKUP_PROBLEM_MAX + 1]);
+
 /* Beyond these ages, a full copy or a verification is overdue. */
 uint64_t backup_uncopied_limit_s(uint32_t full_every_s);
 uint64_t backup_unverified_limit_s(uint32_t verify_every_s, bool lacks_key);

@@ -23,6 +23,7 @@ struct certificate_facts {
 
 #define EXPIRING_CLIENTS_MAX     16
 #define EXPIRING_CLIENT_NAME_MAX 255
+#define EXPIRING_CLIENT_HIDDEN   "(hidden)" /* replaces the name for callers who may not know it */
 
 /* The connected clients whose certificates have less than CERTIFICATE_WARNING_S left, one item for each name. */
 struct expiring_clients {

@@ -163,9 +163,11 @@ const char *partition_range_text(struct view from, struct view to, char *out);
 #define PARTITION_OUTAGE_TEXT_MAX  384
 #define PARTITION_OUTAGES_TEXT_MAX 1984 /* several of them */
 
-/* `partition b (the keys from "m/" on) has no leader`. If `cause` is another group: `... is held, waits for a`. The map
- * must run `group`. out has PARTITION_OUTAGE_TEXT_MAX bytes; returns out. */
-const char *partition_outage_text(const struct partition_map *m, uint32_t group, uint32_t cause, char *out);
+/* `partition b (the keys from "m/" on) has no leader`, or without bounds `partition b has no leader`. If `cause` is
+ * another group: `... is held, waits for a`. The map must run `group`. out has PARTITION_OUTAGE_TEXT_MAX bytes; returns
+ * out. */
+const char *partition_outage_text(const struct partition_map *m, uint32_t group, uint32_t cause, bool with_bounds,
+                                  char *out);
 
 #define PARTITION_DIFFERENCE_MAX 512
 

@@ -18,7 +18,9 @@ enum method_rule {
     RULE_ROOT,    /* the role root */
     RULE_BACKUP,  /* the role root or holdfast-backup */
     RULE_USER,    /* any user */
-    RULE_STATUS,  /* any user if auth.status is set, else nothing */
+    RULE_STATUS,  /* any user, or nothing if auth.status is false */
+    RULE_ALARM,   /* as RULE_STATUS to list alarms, else the role root */
+    RULE_KEY,     /* the right to write the key that the request names */
     RULE_STEPS,   /* only the rights for the reads and writes that the call makes */
     RULE_WATCH,   /* the right to read the keys of each watcher */
     RULE_RENEW,   /* the right to write the keys of each lease */

@@ -56,7 +56,7 @@
       client_member_promote_ops, etcdserverpb__member_promote_request, etcdserverpb__member_promote_response)          \
     X(STATUS, "/etcdserverpb.Maintenance/Status", UNARY, RULE_STATUS, "maintenance/status", client_status_ops,         \
       etcdserverpb__status_request, etcdserverpb__status_response)                                                     \
-    X(ALARM, "/etcdserverpb.Maintenance/Alarm", UNARY, RULE_STATUS, "maintenance/alarm", client_alarm_ops,             \
+    X(ALARM, "/etcdserverpb.Maintenance/Alarm", UNARY, RULE_ALARM, "maintenance/alarm", client_alarm_ops,              \
       etcdserverpb__alarm_request, etcdserverpb__alarm_response)                                                       \
     X(DEFRAGMENT, "/etcdserverpb.Maintenance/Defragment", UNARY, RULE_ROOT, "maintenance/defragment",                  \
       client_defragment_ops, etcdserverpb__defragment_request, etcdserverpb__defragment_response)                      \
@@ -166,7 +166,9 @@
       holdfast__v1__get_config_request, holdfast__v1__get_config_response)                                             \
     X(GET_SIZES, "/holdfast.v1.Cluster/GetSizes", UNARY, RULE_STEPS, "cluster/sizes", client_get_sizes_ops,            \
       holdfast__v1__get_sizes_request, holdfast__v1__get_sizes_response)                                               \
-    X(SHARE_LEASE, "/holdfast.v1.Keys/ShareLease", UNARY, RULE_USER, NULL, client_share_lease_ops,                     \
+    X(LOG_OUT, "/holdfast.v1.Cluster/LogOut", UNARY, RULE_USER, "auth/logout", client_log_out_ops,                     \
+      holdfast__v1__log_out_request, holdfast__v1__log_out_response)                                                   \
+    X(SHARE_LEASE, "/holdfast.v1.Keys/ShareLease", UNARY, RULE_KEY, NULL, client_share_lease_ops,                      \
       holdfast__v1__share_lease_request, holdfast__v1__share_lease_response)                                           \
     X(ADD, "/holdfast.v1.Keys/Add", UNARY, RULE_STEPS, NULL, client_add_ops, holdfast__v1__add_request,                \
       holdfast__v1__add_response)                                                                                      \

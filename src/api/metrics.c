@@ -682,18 +682,23 @@ static void write_process(const struct process_metrics *p, struct buffer *out)
     }
 }
 
-static void write_expiring_clients(const struct expiring_clients *clients, struct buffer *out)
+/* If the names are hidden, one sample stands for the certificate that expires first. */
+static void write_expiring_clients(const struct expiring_clients *clients, bool hidden, struct buffer *out)
 {
     static const char name[] = "holdfast_tls_client_certificate_remaining_seconds";
     head(out, name, "gauge", "Time until the certificate of a connected client expires, if it is less than 14 days.");
+    int64_t least_s = INT64_MAX;
     for (size_t i = 0; i < clients->count; i++) {
+        least_s = MIN(clients->items[i].remaining_s, least_s);
+    }
+    for (size_t i = 0; i < (hidden ? MIN(clients->count, (size_t)1) : clients->count); i++) {
         buffer_printf(out, "%s", name);
-        put_label(out, "client", clients->items[i].name, "{", "}");
-        buffer_printf(out, " %" PRId64 "\n", clients->items[i].remaining_s);
+        put_label(out, "client", hidden ? EXPIRING_CLIENT_HIDDEN : clients->items[i].name, "{", "}");
+        buffer_printf(out, " %" PRId64 "\n", hidden ? least_s : clients->items[i].remaining_s);
     }
 }
 
-static void write_tls(const struct metrics_tls *tls, struct buffer *out)
+static void write_tls(const struct metrics_tls *tls, bool hides_clients, struct buffer *out)
 {
     static const char remaining[] = "holdfast_tls_certificate_remaining_seconds";
     static const char handshakes[] = "holdfast_tls_handshakes_total";
@@ -702,7 +707,7 @@ static void write_tls(const struct metrics_tls *tls, struct buffer *out)
         const struct certificate_fact *fact = &tls->certificates.items[i];
         buffer_printf(out, "%s{certificate=\"%s\"} %" PRId64 "\n", remaining, fact->name, fact->remaining_s);
     }
-    write_expiring_clients(&tls->expiring_clients, out);
+    write_expiring_clients(&tls->expiring_clients, hides_clients, out);
     gauge(out, "holdfast_tls_files_invalid", "1 if changed certificate files cannot be used.",
           tls->certificates.files_invalid);
     head(out, handshakes, "counter", "TLS handshakes on the client port.");
@@ -794,7 +799,7 @@ void metrics_write(const struct node_metrics *metrics, const struct metrics_keys
               "Partitions blocked on a transaction that a leaderless partition must decide.", keys->partitions_held);
     }
     if (metrics->tls.certificates.count > 0) {
-        write_tls(&metrics->tls, out);
+        write_tls(&metrics->tls, keys->hides_clients, out);
     }
     write_process(process, out);
 }

@@ -17,12 +17,13 @@ struct process_metrics {
     int64_t resident_bytes, virtual_bytes, open_fds, max_fds;
 };
 
-/* The keys and partitions of the whole cluster, as the client actor knows them. */
+/* What the client actor adds: the keys and partitions of the whole cluster, and what the caller may see. */
 struct metrics_keys {
     bool known; /* the number of keys is known */
     uint64_t count;
     uint64_t partitions; /* 0: the cluster has no map */
     uint64_t partitions_without_leader, partitions_held;
+    bool hides_clients; /* the names in certificates are those of users, which this caller may not know */
 };
 
 /* The disk space that should be free: a quarter of the largest replica for the log and the saved pages of a snapshot,

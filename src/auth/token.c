@@ -17,6 +17,7 @@
 #define MAC_SIZE        (2 * MAC_BYTES)
 #define SIGNER_ID_BYTES ((size_t)8)
 #define SIGNATURE_BYTES ((size_t)64)
+#define CLUSTER_CLAIM   "holdfast_cluster"
 
 /* ---- simple tokens -------------------------------------------------------------------------------- */
 
@@ -134,9 +135,12 @@ static bool read_simple(const struct auth *auth, const char *token, struct auth_
 static char *make_jwt(const struct token_keys *keys, const struct auth_login *claims)
 {
     jwt_t *jwt = NULL;
+    char cluster[2 * sizeof(claims->cluster_id) + 1];
+    (void)snprintf(cluster, sizeof(cluster), "%016" PRIx64, claims->cluster_id);
     bool built = jwt_new(&jwt) == 0 && jwt_add_grant(jwt, "username", claims->user) == 0 &&
                  jwt_add_grant_int(jwt, "revision", (long)claims->revision) == 0 &&
                  jwt_add_grant_int(jwt, "exp", (long)claims->expires_s + 1) == 0 &&
+                 jwt_add_grant(jwt, CLUSTER_CLAIM, cluster) == 0 &&
                  jwt_set_alg(jwt, jwt_str_alg(keys->algorithm), keys->signing, (int)keys->signing_size) == 0;
     char *text = built ? jwt_encode_str(jwt) : NULL;
     ASSERT(text != NULL); /* token_keys_load has checked the key */
@@ -183,6 +187,8 @@ static bool read_claims(const json_t *claims, struct auth_login *out)
     json_int_t revision = json_integer_value(json_object_get(claims, "revision"));
     uint64_t end_s = second_of(json_object_get(claims, "exp"));
     const json_t *begin = json_object_get(claims, "nbf");
+    const char *cluster = json_string_value(json_object_get(claims, CLUSTER_CLAIM));
+    out->cluster_id = cluster != NULL ? strtoull(cluster, NULL, 16) : 0;
     out->revision = (uint64_t)revision;
     out->expires_s = end_s - 1;
     out->begins_s = second_of(begin);

@@ -9,7 +9,9 @@
  *    cheaply.
  * Holdfast 0.2 ends its tokens after EXPIRY, and checks only the MAC. So both versions accept each other's tokens.
  *
- * A JSON Web Token has etcd's claims: username, revision and exp.
+ * A JSON Web Token has etcd's claims: username, revision and exp. One that a node makes also has holdfast_cluster, the
+ * cluster id in hexadecimal. A restore or a recovery may lose a user, and a new user of that name must not inherit the
+ * token. Both give the cluster a new id. A simple token needs no such claim, because of its MAC.
  */
 #ifndef HOLDFAST_AUTH_TOKEN_H
 #define HOLDFAST_AUTH_TOKEN_H

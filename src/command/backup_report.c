@@ -3,6 +3,7 @@
 #include "backup_report.h"
 
 #include "stamp.h"
+#include "text.h"
 
 #include <string.h>
 
@@ -215,4 +216,13 @@ uint64_t backup_unverified_limit_s(uint32_t verify_every_s, bool lacks_key)
 {
     uint64_t limit_s = OVERDUE_PERIODS * (uint64_t)verify_every_s + OVERDUE_MARGIN_S;
     return verify_every_s == 0 || lacks_key ? MAX(limit_s, (uint64_t)UNVERIFIED_OUTSIDE_S) : limit_s;
+}
+
+void backup_problem_hide(char problem[BACKUP_PROBLEM_MAX + 1])
+{
+    bool shares = strncmp(problem, BACKUP_PROBLEM_SHARED, strlen(BACKUP_PROBLEM_SHARED)) == 0;
+    if (problem[0] != '\0') {
+        text_copy(problem, BACKUP_PROBLEM_MAX + 1,
+                  shares ? BACKUP_PROBLEM_SHARED : "details are hidden from this user");
+    }
 }

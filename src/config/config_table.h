@@ -265,9 +265,9 @@
       "life of a token; of a simple token, after its last use")                                                        \
     X("auth", "bcrypt_cost", RESTART, CONFIG_U32, struct config, auth.bcrypt_cost, "", CONFIG_BCRYPT_COST_MIN,         \
       CONFIG_BCRYPT_COST_MAX, 10, "work to hash a new password; each step doubles it")                                 \
-    X("auth", "metrics", RELOAD, CONFIG_FLAG, struct config, auth.metrics, "", 0, 1, 0,                                \
-      "true: /metrics needs a user while authentication is on")                                                        \
-    X("auth", "status", RELOAD, CONFIG_FLAG, struct config, auth.status, "", 0, 1, 0,                                  \
+    X("auth", "metrics", RELOAD, CONFIG_FLAG, struct config, auth.metrics, "", 0, 1, 1,                                \
+      "true: /metrics on the client port needs a user while authentication is on")                                     \
+    X("auth", "status", RELOAD, CONFIG_FLAG, struct config, auth.status, "", 0, 1, 1,                                  \
       "true: Status, MemberList and alarms need a user while authentication is on")                                    \
     X("auth", "audit_log", RELOAD, CONFIG_PATH, struct config, auth.audit_log, "", 0, PATH_TEXT_MAX, 0,                \
       "audit log file, which records every change and every rejected request")                                         \

@@ -55,5 +55,5 @@ void translate_security(struct dropin *d)
 {
     translate_token(d);
     translate_browsers(d);
-    output_set(d, "auth.status", NULL, "true");
+    output_set(d, "auth.metrics", NULL, "false"); /* etcd has no flag that closes them */
 }

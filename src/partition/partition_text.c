@@ -51,16 +51,21 @@ const char *partition_range_text(struct view from, struct view to, char *out)
     return out;
 }
 
-const char *partition_outage_text(const struct partition_map *m, uint32_t group, uint32_t cause, char *out)
+const char *partition_outage_text(const struct partition_map *m, uint32_t group, uint32_t cause, bool with_bounds,
+                                  char *out)
 {
     const struct partition *p = partition_map_running(m, group), *other = partition_map_running(m, cause);
     bool spare = p == &m->transfer.spare;
     bool keyless = !spare && partition_map_of_group(m, group) == NULL;
-    char range[PARTITION_RANGE_TEXT_MAX];
-    (void)snprintf(out, PARTITION_OUTAGE_TEXT_MAX, "%s%s (%s) %s%s", keyless ? "" : "partition ", p->name,
-                   keyless ? "which all partitions need"
-                           : partition_range_text(bytes_view(spare ? &m->transfer.from : &p->from),
-                                                  bytes_view(spare ? &m->transfer.to : &p->to), range),
+    char range[PARTITION_RANGE_TEXT_MAX], keys[sizeof(range) + sizeof(" ()")] = "";
+    if (keyless) {
+        (void)snprintf(keys, sizeof(keys), " (which all partitions need)");
+    } else if (with_bounds) {
+        (void)snprintf(keys, sizeof(keys), " (%s)",
+                       partition_range_text(bytes_view(spare ? &m->transfer.from : &p->from),
+                                            bytes_view(spare ? &m->transfer.to : &p->to), range));
+    }
+    (void)snprintf(out, PARTITION_OUTAGE_TEXT_MAX, "%s%s%s %s%s", keyless ? "" : "partition ", p->name, keys,
                    cause == group ? "has no leader" : "is held, waits for ",
                    cause == group  ? ""
                    : other != NULL ? other->name

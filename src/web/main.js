@@ -4,7 +4,7 @@
 import {connection} from "./data/api.js";
 import {caller, cluster, currentMember, isHomeRemoved, members, onStatus, outage, setListening} from "./data/cluster.js";
 import {originOf, readOnly} from "./data/page.js";
-import {logInByCertificate, logOut, tasks, user} from "./data/session.js";
+import {endToken, logInByCertificate, logOut, tasks, user} from "./data/session.js";
 import {showName} from "./lib/bytes.js";
 import {byId, h, update} from "./lib/dom.js";
 import {badge, button, empty, heading} from "./parts/widgets.js";
@@ -116,21 +116,24 @@ function showStatus() {
     setListening(!connection.awaitsLogin && (!document.hidden || tasks.size > 0)); // a hidden tab costs the nodes nothing
 }
 
+// The page forgets the token at once, because the cluster may take long to answer.
 function leave() {
+    const ended = endToken();
     logOut();
     view.abort();
     byId("view").replaceChildren();
-    needLogin();
+    needLogin(ended);
 }
 
-async function needLogin() {
+/** @param {Promise<boolean>} [ended]  see `askForLogin` */
+async function needLogin(ended) {
     if (connection.awaitsLogin) {
         return;
     }
     const before = user();
     connection.awaitsLogin = true;
     showStatus();
-    await askForLogin();
+    await askForLogin(ended);
     connection.awaitsLogin = false;
     (before && before === user() && document.querySelector("dialog") ? showStatus : showView)();
 }

@@ -51,6 +51,11 @@ def _invalid_sort(op: Op, _left: Answer, right: Answer) -> bool:
         "etcdserver: invalid sort option" in (right.text, _json(right, "message"))
 
 
+def _no_password(op: Op, left: Answer, right: Answer) -> bool:
+    return op.kind == "Authenticate" and "no password user" in (_json(left, "message") or left.text) and \
+        "invalid user ID or password" in (_json(right, "message") or right.text)
+
+
 def _json(answer: Answer, field: str) -> Any:
     return answer.message.get(field) if isinstance(answer.message, dict) else None
 
@@ -225,6 +230,8 @@ TABLE = [
     Allowed("auth-empty-password", "`UserAdd` and `UserChangePassword` refuse an empty password.", "Sets it. Not tested."),
     Allowed("auth-first-password", "`UserChangePassword` gives a password also to a user who was added with `no_password`.",
             "Answers with success, but the user cannot log in. Not tested."),
+    Allowed("auth-no-password", "`Authenticate` rejects a user without a password like an unknown user.",
+            "Says that the user has no password, and so that it exists.", _no_password),
     Allowed("auth-compact", "`Compact` needs the role root, as in etcd 3.5.28.", "Every client can remove the history."),
     Allowed("auth-range", "A permission that covers no key is refused, as in etcd 3.5.8.", "Stores it."),
     Allowed("auth-watch", "A watch ends when its user loses the right to read its keys.",

@@ -217,6 +217,19 @@ class Node:
             self._client.wait_for_ready = self.tls is not None  # gRPC works on a handshake only while a call waits
         return self._client
 
+    def status(self) -> Any:
+        """With authentication it asks as root."""
+        import users  # pylint: disable=import-outside-toplevel
+
+        try:
+            return self.client.status(timeout_s=5)
+        except users.grpc.RpcError as error:
+            if error.details() != users.NO_USER:
+                raise
+        with users.User(self.client_address, credentials=self.tls and self.tls.credentials(), timeout_s=5) as root:
+            root.token = root.auth("Authenticate", name="root", password=self.cluster.root_password or users.password("root")).token
+            return root.status()
+
     def write_config(self, members: Iterable[Node] | None = None, cluster_name: str | None = None, extra: str = "",
                      node_name: str | None = None, bootstrap: bool = False, join: Iterable[Node] = ()) -> None:
         """bootstrap: founds a cluster alone; join: nodes by whose addresses it joins."""
@@ -354,6 +367,7 @@ class Cluster:
         self.heartbeat_ms = heartbeat_ms
         self.extra = extra
         self.raft = raft
+        self.root_password = ""  # if it is not the one that users.py gives root
         self.directory = tempfile.mkdtemp(prefix="holdfast-e2e-")
         self.nodes = {}
         for i in range(count):
@@ -406,7 +420,7 @@ class Cluster:
         def look() -> Node | None:
             answers = []
             for node in self.running():
-                answers.append((node, node.client.status(timeout_s=5)))
+                answers.append((node, node.status()))
             for node, own in answers:
                 if own.leader != own.header.member_id:
                     continue

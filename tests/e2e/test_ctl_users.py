@@ -146,8 +146,11 @@ class Enabled(unittest.TestCase):
         must(*self.root, "user", "passwd", "late", "--new-user-password", "first")
         self.assertIn("User: late\n", must(*self.anonymous, "--user", "late:first", "user", "get", "late"))
 
-    def test_status_needs_no_user(self):
-        self.assertRegex(must(*self.anonymous, "status"), "(?s)leader.*n1: .* and partitions are unknown: .*user name is empty")
+    def test_status_needs_a_user(self):
+        code, out, err = e2e.run([*self.anonymous, "status"])
+        self.assertEqual((code, out), (1, ""))
+        self.assertIn("--user", err)
+        self.assertIn("leader", must(*self.root, "status"))
 
     def test_the_terminal_asks_without_echo(self):
         for typed, code in (([b"typed\n", b"other\n"], 64), ([b"ty\x03"], 64), ([b"typed\n", b"typed\n"], 0)):

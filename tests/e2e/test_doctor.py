@@ -86,10 +86,10 @@ class Calls(conditions.Examined):
         n4.kill9()
         os.remove(os.path.join(n4.data_dir, "raft.mark"))
         n4.start()
-        self.see("no_leader", "n4 is running, but needs a leader", severity="CRITICAL")
+        self.see("no_leader", f"{n4.client_address} is running, but needs a leader", severity="CRITICAL")
 
     def test_advice_on_credentials_while_a_member_is_down(self):
-        n1, _, _ = self.begin(extra="auth = { bcrypt_cost = 4; };")
+        n1, _, _ = self.begin(extra="auth = { bcrypt_cost = 4; status = false; };")
         with users.User(n1.client_address) as root:
             root.enable()
         n1.kill9()

@@ -55,7 +55,7 @@ class Settings(unittest.TestCase):
         self.gives({"node": "default", "cluster": "etcd-cluster", "data_dir": f"{self.folder}/default.etcd", "compaction.keep_s": "0",
                     "listen_client": "127.0.0.1:2379", "listen_peer": "127.0.0.1:2380", "membership.admit": "declared",
                     "membership.voters": "1", "membership.heal_after_s": "0", "membership.remove_after_s": "0",
-                    "auth.status": "true", "web.origins": None}, [])
+                    "auth.status": None, "auth.metrics": "false", "web.origins": None}, [])
 
     def test_every_flag_of_etcds_help_is_known_with_its_type(self):
         flags = re.findall(r"^ +(--[a-z0-9-]+)(.*)", "".join(e2e.run([etcd.ETCD, "--help"])[1:]), re.MULTILINE)

@@ -51,7 +51,7 @@ class Care(unittest.TestCase):
             node.wait_log("partition has no leader partition=lost")
             e2e.wait_until(lambda node=node: "\nholdfast_partitions_without_leader 1\n" in get(node, "/metrics")[1], "it is counted")
             status, body = get(node, "/health")
-            self.assertEqual((status, json.loads(body)["reason"]), (503, "partition lost (the keys from 'g' to 't') has no leader"))
+            self.assertEqual((status, json.loads(body)["reason"]), (503, "partition lost has no leader"))
             for path in ("/health?exclude=partitions", "/health?serializable=true", "/readyz", "/livez"):
                 self.assertEqual(get(node, path)[0], 200, path)
         self.assertIn("lost: has no leader", self.command(two, "partition", "list", code=1))

@@ -265,17 +265,17 @@ class OfUsers(Base):
     def test_metrics(self):
         self.start()
         self.root()
-        self.status(200, "/metrics")
-        self.change("auth.metrics", True)
         self.status(401, "/metrics")
+        self.change("auth.metrics", False)
+        self.status(200, "/metrics")
 
     @shows("auth.status")
     def test_status(self):
         client = self.start()
         self.root()
-        client.status()
-        self.change("auth.status", True)
         self.refused(users.NO_USER, client.status)
+        self.change("auth.status", False)
+        e2e.wait_until(client.status, "Status needs no user")
 
     @shows("auth.token_ttl_s")
     def test_life_of_a_token(self):

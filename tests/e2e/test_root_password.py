@@ -205,8 +205,9 @@ class Rotation(Base):
         for node in stale:
             restart(node)
             logged(node, NEWER, 2)
+        c.root_password = "s3cret-2"
         for node in c:
-            member = node.client.status().header.member_id
+            member = node.status().header.member_id
             e2e.wait_until(lambda: self.root(c.leader(), "s3cret-2").ask("Maintenance", "MoveLeader", targetID=member),
                            f"{node.name} leads")
         for node in c:

@@ -103,7 +103,7 @@ class Top(Shared):
         self.assertEqual([self.counted("keys", key, "calls") for key in ("app/k", "lock", "never")], [20, 0, 0])
         self.assertEqual(self.counted("users", "curl", "calls"), 1)
         rows = self.counted("addresses", "127.0.0.1", "rows")
-        self.assertEqual(web.ask(self.address, "GET", "/metrics").status, 200)
+        self.assertEqual(web.ask(self.address, "GET", "/metrics", headers=basic("curl")).status, 200)
         self.assertEqual(self.counted("addresses", "127.0.0.1", "rows"), rows, "a scrape does not look like a list of all keys")
 
     def test_a_sample_gives_about_the_right_number(self):

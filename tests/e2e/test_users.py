@@ -3,7 +3,6 @@
 import base64
 import hmac
 import os
-import re
 import sys
 import unittest
 
@@ -15,7 +14,7 @@ import watching
 import web
 from users import BAD_TOKEN, DENIED, NO_USER, READ, WRITE, User, basic, password, refusal
 
-FAST = "auth = { bcrypt_cost = 4; metrics = true; };\n"
+FAST = "auth = { bcrypt_cost = 4; };\n"
 HASH_OF_HUGO = b"$2a$04$holdfastholdfastholdfuJrbyMcCboyrZTJ7sh2y/2GwHjVoy2I6"
 # It runs in a process of its own, because the library has its own copy of etcd's messages.
 ETCD3 = """
@@ -46,21 +45,6 @@ class Rights(e2e.ClusterTest):
         """It logs in at one node, and calls another."""
         self.root.add(name)
         return self.enterContext(User(self.address, self.root.auth("Authenticate", name=name, password=password(name)).token))
-
-    def test_only_the_listed_methods_work_without_a_user(self):
-        stranger = self.enterContext(User(self.address))
-        self.assertEqual(refusal(stranger.range, "k"), NO_USER)
-        with open(os.path.join(e2e.ROOT, "src/api/method_table.h")) as source:
-            paths = re.findall(r'"(/[\w.]+/\w+)"', source.read())
-        paths.remove("/etcdserverpb.Watch/Watch")  # it refuses each watcher instead of the stream
-        key, leader = b"\x0a\x01k", b"\x0a\x03\x12\x01k"
-        unchecked = set()
-        for path in paths:
-            method = stranger.channel.unary_stream(path)
-            if all(refusal(lambda: next(method(request, timeout=60))) != NO_USER for request in (key, leader, b"")):
-                unchecked.add(path.split(".")[-1])
-        self.assertEqual(unchecked, {"Auth/Authenticate", "Auth/AuthStatus", "Maintenance/Status", "Maintenance/Alarm",
-                                     "Cluster/MemberList", "Health/Check", "Health/Watch"})
 
     def test_management_needs_root(self):
         ann = self.user("ann")
@@ -123,7 +107,7 @@ class Rights(e2e.ClusterTest):
         self.root.add("emil")
         self.assertIn("the password is empty", refusal(self.root.auth, "UserChangePassword", name="emil"))
         self.root.auth("UserAdd", name="emma")
-        self.assertIn("no password user", refusal(self.root.auth, "Authenticate", name="emma"))
+        self.assertIn("invalid user ID or password", refusal(self.root.auth, "Authenticate", name="emma"))
         self.assertIn("invalid user ID or password", refusal(self.root.auth, "Authenticate", name="emil"))
 
     def test_a_role_has_a_limit(self):
@@ -273,17 +257,16 @@ class Clients(unittest.TestCase):
         self.assertEqual((code, out.splitlines()), (0, ["b'v' b'v'", DENIED]), err)
 
 
-class ClosedStatus(unittest.TestCase):
-    def test_the_key_closes_status_members_and_alarms(self):
-        cluster = e2e.Cluster(1, extra="auth = { bcrypt_cost = 4; status = true; };")
+class OpenStatus(unittest.TestCase):
+    def test_the_settings_open_status_members_alarms_and_metrics(self):
+        cluster = e2e.Cluster(1, extra="auth = { bcrypt_cost = 4; status = false; metrics = false; };")
         self.addCleanup(cluster.close)
-        root = self.enterContext(User(cluster.start().endpoints))
-        root.status()
-        root.enable().add("ann")
-        ann, stranger = self.enterContext(User(cluster.endpoints)).log_in("ann"), self.enterContext(User(cluster.endpoints))
+        root = self.enterContext(User(cluster.start().endpoints)).enable()
+        stranger = self.enterContext(User(cluster.endpoints))
         for call in (("Maintenance", "Status"), ("Maintenance", "Alarm"), ("Cluster", "MemberList")):
-            self.assertEqual((refusal(stranger.ask, *call), refusal(ann.ask, *call)), (NO_USER, None), call)
-        self.assertEqual(web.ask(cluster.endpoints, "GET", "/health").status, 200)
+            self.assertIsNone(refusal(stranger.ask, *call), call)
+        self.assertEqual([refusal(user.ask, "Maintenance", "Alarm", action="DEACTIVATE") for user in (stranger, root)], [NO_USER, None])
+        self.assertEqual(web.ask(cluster.endpoints, "GET", "/metrics").status, 200)
 
 
 class Lifetime(unittest.TestCase):

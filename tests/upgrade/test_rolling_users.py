@@ -20,8 +20,9 @@ import released  # noqa: E402
 import cluster as e2e  # noqa: E402
 import rpc  # noqa: E402
 import watching  # noqa: E402
+import web  # noqa: E402
 from rpc import grpc  # noqa: E402
-from users import DENIED, User, refusal  # noqa: E402
+from users import DENIED, User, basic, refusal  # noqa: E402
 
 KEYS = ("ann/a", "ann/z")  # in two partitions
 WRITES_PER_STEP = 12
@@ -118,7 +119,7 @@ class From0_2(unittest.TestCase):
         node.wait_healthy()
 
     def level(self, node: e2e.Node) -> int:
-        lines = e2e.http_get(node.client_address, "/metrics")[1].splitlines()
+        lines = web.ask(node.client_address, "GET", "/metrics", headers=basic("root")).text.splitlines()
         return next(int(line.split()[1]) for line in lines if line.startswith("holdfast_feature_level "))
 
     def log_ins_count_everywhere(self) -> None:

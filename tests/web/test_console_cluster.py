@@ -15,6 +15,7 @@ from console import ConsoleTest
 import cluster as e2e
 import conditions
 import damage
+import groups
 import secured
 import web
 from web import b64
@@ -513,8 +514,12 @@ class Access(ConsoleTest):
         b.press("Save")
         self.wait_lines("dialog, pre.value", ["draft"])
         self.assertNotIn("-pw", b.execute_script("return JSON.stringify([sessionStorage, localStorage, location])"))
+        token = {"Authorization": b.execute_script("return sessionStorage.getItem('/token')")}
+        self.assertEqual(web.post(self.node.client_address, "/v3/cluster", {}, token).status, 200)
         b.press("Log out")
         self.assertEqual(b.execute_script("return sessionStorage.length"), 0)
+        b.wait_text("You are logged out.", "dialog")
+        self.assertEqual(web.post(self.node.client_address, "/v3/cluster", {}, token).status, 401)
         self.log_in("root", "root-pw")
         b.press("Keys")
         self.wait_lines("#list tbody th", ["app/ 1 key", "docs/ 2 keys", "secret/ 1 key"])
@@ -524,6 +529,16 @@ class Access(ConsoleTest):
         b.wait_text("Your session has expired.", "dialog")
         self.log_in("root", "other-pw")
         self.wait_lines("dialog, #users tbody th", ["ann", "root"])
+
+    def test_bounds_that_the_user_may_not_read_are_hidden(self):
+        self.new_cluster(1, extra=groups.listed(["app/m", "secret/m"]) + "auth = { bcrypt_cost = 4; };").start()
+        self.add_users()
+        self.load()
+        self.log_in("ann", "ann-pw")
+        self.wait_lines(STATES, ["up"])
+        self.go("partitions")
+        self.wait_lines("#partitions tbody td:is(:nth-child(2), :nth-child(3))",
+                        ["the start", "app/m", "app/m", "hidden", "hidden", "the end"])
 
     def test_tls_with_a_client_certificate(self):
         cluster = secured.Cluster(3, election_timeout_ms=2000, heartbeat_ms=200, extra="auth = { bcrypt_cost = 4; };")

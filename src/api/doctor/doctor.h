@@ -26,7 +26,7 @@ struct diagnosis {
 
 /* request: borrowed. Free the result with doctor_free. */
 void doctor_diagnose(const Holdfast__V1__DiagnoseRequest *request, struct diagnosis *out);
-/* In place of doctor_diagnose, if no member gives facts, no voter knows a leader, and the member `waiting` runs. */
+/* In place of doctor_diagnose, if no member gives facts, and the node at the endpoint `waiting` knows no leader. */
 void doctor_diagnose_outage(const char *waiting, struct diagnosis *out);
 /* Adds the finding that two endpoints answer for different clusters, unless a member has already reported a rival. */
 void doctor_add_second_cluster(const char *const endpoints[2], const uint64_t cluster_ids[2], struct diagnosis *out);

@@ -28,10 +28,23 @@ static bool malformed(struct rpc_error *error)
     return false;
 }
 
+enum { ALARM_ACTION = 1, ALARM_MEMBER, ALARM_TYPE };
+enum { ACTION_GET = 0, ACTION_ACTIVATE, ACTION_DEACTIVATE };
+
+bool rpc_alarm_changes(struct view in)
+{
+    int32_t action = ACTION_GET;
+    struct proto_reader r = proto_reader_of(in);
+    while (proto_next(&r)) {
+        if (r.field == ALARM_ACTION) {
+            action = (int32_t)proto_number(&r);
+        }
+    }
+    return action != ACTION_GET;
+}
+
 bool rpc_alarm_decode(struct view in, bool *lists, struct rpc_error *error)
 {
-    enum { ALARM_ACTION = 1, ALARM_MEMBER, ALARM_TYPE };
-    enum { ACTION_GET = 0, ACTION_ACTIVATE, ACTION_DEACTIVATE };
     enum { TYPE_NONE = 0, TYPE_NOSPACE, TYPE_CORRUPT };
     int32_t action = ACTION_GET;
     int32_t type = TYPE_NONE;

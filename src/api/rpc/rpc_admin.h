@@ -24,6 +24,8 @@
 
 /* Alarm. *lists: answer with the alarms; otherwise with none, because none has changed. */
 MUST_USE bool rpc_alarm_decode(struct view in, bool *lists, struct rpc_error *error);
+/* Whether the Alarm request would raise or disarm an alarm. */
+bool rpc_alarm_changes(struct view in);
 /* Downgrade: true for `cancel`, which has nothing to cancel. Answer with the current version. */
 MUST_USE bool rpc_downgrade_decode(struct view in, struct rpc_error *error);
 size_t rpc_downgrade_size(const struct response_header *header);

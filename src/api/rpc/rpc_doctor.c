@@ -3,6 +3,7 @@
 #include "rpc_doctor.h"
 
 #include "api/doctor/doctor.h"
+#include "text.h"
 
 #include <string.h>
 
@@ -106,9 +107,25 @@ static void add_clones(const struct node_metrics *m, struct clones *room, Holdfa
     }
 }
 
+/* Overwrites texts in the rooms that *out points to. */
+static void hide_details(Holdfast__V1__ExamineResponse *out)
+{
+    backup_problem_hide(out->backup_service_problem);
+    for (size_t i = 0; i < out->n_expiring_clients; i++) {
+        ProtobufCBinaryData *name = &out->expiring_clients[i]->name;
+        name->len = strlen(EXPIRING_CLIENT_HIDDEN);
+        memcpy(name->data, EXPIRING_CLIENT_HIDDEN, sizeof(EXPIRING_CLIENT_HIDDEN));
+    }
+    for (size_t i = 0; i < out->n_differences; i++) {
+        if (strcmp(out->differences[i]->key, "partitions") == 0) {
+            text_copy(out->differences[i]->text, PARTITION_DIFFERENCE_MAX, "details are hidden from this user");
+        }
+    }
+}
+
 uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metrics,
                             const struct process_metrics *process, const struct config *config,
-                            const struct stored_values *stored, const struct auth *auth, size_t *size)
+                            const struct stored_values *stored, const struct auth *auth, bool sees_all, size_t *size)
 {
     struct config_setting shared[CONFIG_SHARED_MAX];
     Holdfast__V1__Setting settings[CONFIG_SHARED_MAX], *list[CONFIG_SHARED_MAX];
@@ -159,6 +176,9 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
         holdfast__v1__setting__init(list[i]);
         list[i]->key = shared[i].key;
         list[i]->value = shared[i].value;
+    }
+    if (!sees_all) {
+        hide_details(&out);
     }
     uint8_t *message = rpc_pack(&out.base, 0, size);
     holdfast__v1__get_cluster_response__free_unpacked(out.cluster, NULL);

@@ -10,10 +10,11 @@
 #include "config.h"
 #include "rpc_answer.h"
 
-/* cluster: an encoded GetClusterResponse. auth: NULL if the node has not loaded its users yet. */
+/* cluster: an encoded GetClusterResponse. auth: NULL if the node has not loaded its users yet. Without sees_all,
+ * the answer has no bounds, no names of clients, and no text of a backup problem. */
 uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metrics,
                             const struct process_metrics *process, const struct config *config,
-                            const struct stored_values *stored, const struct auth *auth, size_t *size);
+                            const struct stored_values *stored, const struct auth *auth, bool sees_all, size_t *size);
 
 /* Answers an encoded DiagnoseRequest. ERR_MALFORMED. ERR_TOO_LARGE: it has more members or fields than any cluster. */
 MUST_USE enum err rpc_diagnose(struct view in, const struct response_header *header, uint8_t **out, size_t *size);

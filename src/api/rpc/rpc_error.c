@@ -175,14 +175,13 @@ struct rpc_error rpc_error_of(enum err error)
         return (struct rpc_error){CODE_FAILED_PRECONDITION, "etcdserver: authentication is not enabled"};
     case ERR_AUTH_MANAGEMENT:
         return (struct rpc_error){CODE_INVALID, "etcdserver: invalid auth management"};
+    case ERR_NO_PASSWORD: /* etcd has a text of its own, which tells a stranger that the user exists */
     case ERR_LOGIN_FAILED:
         return (struct rpc_error){CODE_INVALID, "etcdserver: authentication failed, invalid user ID or password"};
     case ERR_TOKEN_INVALID:
         return (struct rpc_error){CODE_UNAUTHENTICATED, "etcdserver: invalid auth token"};
     case ERR_TOKEN_OLD:
         return (struct rpc_error){CODE_INVALID, "etcdserver: revision of auth store is old"};
-    case ERR_NO_PASSWORD:
-        return (struct rpc_error){CODE_UNKNOWN, "auth: authentication failed, password was given for no password user"};
     case ERR_NO_SIGNING_KEY:
         return (struct rpc_error){CODE_UNKNOWN, "auth: token signing attempted with verify-only key"};
     case ERR_AUTH_NAME:

@@ -3,6 +3,7 @@
 #include "rpc_keys.h"
 
 #include "api/web/web_target.h"
+#include "proto.h"
 #include "shared_lease.h"
 
 static enum err take_key(ProtobufCBinaryData key, int64_t ttl_s, struct rest_request *out)
@@ -24,6 +25,19 @@ enum err rpc_share_lease_decode(struct view in, struct rest_request *out)
     enum err error = take_key(request->key, request->ttl_s, out);
     holdfast__v1__share_lease_request__free_unpacked(request, NULL);
     return error == OK && out->ttl_s == 0 ? ERR_INVALID : error;
+}
+
+struct view rpc_share_lease_key(struct view in)
+{
+    enum { SHARE_KEY = 1 };
+    struct view key = {0};
+    struct proto_reader r = proto_reader_of(in);
+    while (proto_next(&r)) {
+        if (r.field == SHARE_KEY) {
+            key = proto_bytes(&r);
+        }
+    }
+    return key;
 }
 
 enum err rpc_add_decode(struct view in, struct rest_request *out)

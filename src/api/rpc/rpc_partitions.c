@@ -29,8 +29,10 @@ static void describe(struct partition *p, const struct partition_facts *facts, s
     Holdfast__V1__Partition *m = &out->message;
     holdfast__v1__partition__init(m);
     m->name = p->name;
-    m->from = (ProtobufCBinaryData){.data = p->from.data, .len = p->from.size};
-    m->to = (ProtobufCBinaryData){.data = p->to.data, .len = p->to.size};
+    m->from = (ProtobufCBinaryData){.data = p->from.data, .len = facts->from_hidden ? 0 : p->from.size};
+    m->to = (ProtobufCBinaryData){.data = p->to.data, .len = facts->to_hidden ? 0 : p->to.size};
+    m->from_hidden = facts->from_hidden;
+    m->to_hidden = facts->to_hidden;
     m->group = p->group;
     m->voters = p->voters;
     m->automatic = p->automatic;
@@ -97,6 +99,11 @@ static bool take_name(char *out, const char *name)
 
 enum err rpc_partitions_map(const Holdfast__V1__GetPartitionsResponse *response, struct partition_map *out)
 {
+    for (size_t i = 0; i < response->n_partitions; i++) {
+        if (response->partitions[i]->from_hidden) {
+            return ERR_PERMISSION_DENIED;
+        }
+    }
     struct partition_map map = {.version = response->version};
     bool good = response->n_partitions <= PARTITIONS_MAX;
     for (size_t i = 0; good && i < response->n_partitions; i++) {

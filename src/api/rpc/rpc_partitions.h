@@ -15,6 +15,7 @@
 struct partition_facts {
     bool here; /* this node uses a replica of its own */
     bool transferring;
+    bool from_hidden, to_hidden; /* the caller may not read the bound, so the answer omits it */
     char progress[PARTITION_PROBLEM_MAX];
     char outage[PARTITION_NAME_MAX + 32];
     /* The following fields are 0 if this node reaches no replica of the group. */
@@ -35,7 +36,7 @@ MUST_USE enum err rpc_get_partitions_decode(struct view in);
 uint8_t *rpc_get_partitions_encode(const struct response_header *header, const struct partition_map *map,
                                    const struct partition_facts *facts, size_t prefix_size, size_t *size);
 /* The map in an answer, without founders and transfer. A cluster without partitions has PARTITION_FIRST_NAME. The
- * caller frees *out. ERR_MALFORMED */
+ * caller frees *out. ERR_MALFORMED. ERR_PERMISSION_DENIED: a bound is hidden. */
 MUST_USE enum err rpc_partitions_map(const Holdfast__V1__GetPartitionsResponse *response, struct partition_map *out);
 
 void rpc_change_partitions_request(const struct partition_request *r, struct buffer *out);

@@ -39,14 +39,15 @@ static const char *port_of(const char *address)
 }
 
 /* A policy cannot name an IPv6 address or a host with an underscore. For such a member it names only the port. */
-static void write_policy(const struct configuration *members, struct buffer *out)
+static void write_policy(const struct web_console_request *request, struct buffer *out)
 {
+    const struct configuration *members = request->members;
     append(out, POLICY);
     for (size_t i = 0; i < members->count; i++) {
         const char *address = members->members[i].client;
         const char *port = port_of(address);
         if (port != NULL) {
-            bool named = address + strspn(address, HOST_LETTERS) == port;
+            bool named = !request->hides_members && address + strspn(address, HOST_LETTERS) == port;
             append(out, named ? " " : " *");
             append(out, named ? address : port);
         }
@@ -63,9 +64,10 @@ static void write_page(const struct web_console_request *request, struct view pa
     append(out, request->http_only ? " http-only" : "");
     for (size_t i = 0; i < request->members->count; i++) {
         const char *address = request->members->members[i].client;
-        if (port_of(address) != NULL) {
-            append(out, " ");
-            append(out, address);
+        const char *port = port_of(address);
+        if (port != NULL) {
+            append(out, request->hides_members ? " *" : " ");
+            append(out, request->hides_members ? port : address);
         }
     }
     buffer_append(out, mark + strlen(SETTINGS_MARK), page.size - before - strlen(SETTINGS_MARK));
@@ -116,7 +118,7 @@ struct web_answer web_console_answer(const struct web_console_request *request, 
     struct web_answer answer = {.status = 200, .content_type = type_of(file->name)};
     /* The policy names the members. A node whose console is off serves the OpenAPI file, and must not show them. */
     if (strcmp(file->name, WEB_OPENAPI_FILE) != 0) {
-        write_policy(request->members, policy);
+        write_policy(request, policy);
         web_add_header(&answer, "content-security-policy", view_of(policy->data, policy->size));
     }
     web_add_header(&answer, "cache-control", view_of_text("no-cache"));
@@ -153,6 +155,7 @@ bool web_console_only_reads(const char *method, struct view path)
         "cluster/times",
         "auth/status",
         "auth/authenticate",
+        "auth/logout",
         "auth/user/get",
         "auth/role/get",
         "auth/user/list",

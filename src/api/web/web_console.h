@@ -27,6 +27,7 @@ struct web_console_request {
     struct view name;                           /* of a file; empty: the console's page */
     struct view accept_encoding, if_none_match; /* fields of the request; empty: absent */
     const struct configuration *members;        /* the page may connect to their client addresses */
+    bool hides_members; /* the page needs no login, so it then names only the ports of those addresses */
     bool read_only;
     bool http_only; /* the page goes through a proxy that speaks HTTP/1 to the node, so its address is not for gRPC */
 };
@@ -36,7 +37,7 @@ struct web_console_request {
 struct web_answer web_console_answer(const struct web_console_request *request, struct buffer *policy,
                                      struct buffer *body);
 
-/* Is it certain that a request with this HTTP method and path changes nothing? A log-in counts as a read. */
+/* Is it certain that a request with this HTTP method and path changes nothing? Logging in or out counts as a read. */
 bool web_console_only_reads(const char *method, struct view path);
 
 #endif

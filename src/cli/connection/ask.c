@@ -104,7 +104,7 @@ static void route_end(struct ask_route *r)
 static void start_direct(const struct cli_asking *asking, struct cli_question *q)
 {
     route_start(asking, &q->direct, q->address,
-                (struct grpc_stream_settings){.method = q->method, .request = q->request});
+                (struct grpc_stream_settings){.method = q->method, .request = q->request, .has_leader = q->has_leader});
 }
 
 static void start_through_entry(const struct cli_asking *asking, struct cli_question *q)

@@ -29,6 +29,7 @@ struct cli_question {
     const char *entry; /* borrowed; NULL: ask only at `address`. It is not used for methods that nodes do not forward */
     uint64_t member_id; /* for the entry */
     enum method_kind method;
+    bool has_leader; /* a node that knows no leader rejects it; only for `address` */
 
     bool done;
     bool answered;            /* `answer` has arrived, with any status */

@@ -656,7 +656,7 @@ static void logged_in(void *context, const struct grpc_answer *answer)
  */
 static bool may_need_no_user(const struct grpc_call *call)
 {
-    return call->method->kind == METHOD_STATUS || call->method->kind == METHOD_MEMBER_LIST;
+    return call->method->rule == RULE_STATUS || call->method->kind == METHOD_HEALTH_CHECK;
 }
 
 static void submit(struct grpc_call *call)

@@ -7,15 +7,18 @@
 #include "cli/commands.h"
 #include "cli/output/listing.h"
 #include "cli/output/wall_time.h"
+#include "api/rpc/rpc_error.h"
 #include "cli/connection/ask.h"
 #include "cli/connection/each_member.h"
 #include "cli/connection/grpc_channel.h"
 #include "net/grpc.h"
 
+#include <string.h>
+
 /*
- * The command has three steps: it fetches the list of members, calls Examine, and calls GetLoad or Status. They share
- * --timeout, because a monitor ends a slow check. If the time of one step is left, it also tries a read at each member.
- * With what is left after that, it compares the cluster IDs of the endpoints.
+ * The command has three steps: it fetches the list of members, calls Examine, and calls GetLoad or a health check.
+ * They share --timeout, because a monitor ends a slow check. If the time of one step is left, it also tries a read at
+ * each member. With what is left after that, it compares the cluster IDs of the endpoints.
  */
 #define STEPS          3
 #define COMPARE_MS_MAX 1000 /* an endpoint that hangs must not use up the whole timeout */
@@ -27,26 +30,29 @@ static const char *const states[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};
 static const char *const severities[] = {"NOTE", "WARNING", "CRITICAL"};
 
 /*
- * A log-in or a check of rights may wait for a leader, but Status needs neither. Call this after Examine has failed at
- * all members. Returns the name of a member that answers only Status. NULL: there is none, or a voter knows a leader.
+ * A log-in or a check of rights may wait for a leader, but a health check needs neither. Call this if no member could
+ * be examined in time. Returns an endpoint that knows no leader. NULL: there is none, or another one knows a leader.
  */
-static const char *find_waiting(struct each_member *all)
+static const char *find_waiting(const struct cli_arguments *a)
 {
-    bool unanswered[MEMBERS_MAX] = {false};
+    struct cli_question questions[ENDPOINTS_MAX] = {0};
+    struct cli_asking asking;
     const char *waiting = NULL;
-    for (size_t i = 0; i < all->count; i++) {
-        unanswered[i] = all->members[i].status == GRPC_UNAVAILABLE;
-        all->members[i].skipped = false;
+    bool is_led = false;
+    for (size_t i = 0; i < a->endpoint_count; i++) {
+        questions[i] =
+            (struct cli_question){.address = a->endpoints[i], .method = METHOD_HEALTH_CHECK, .has_leader = true};
     }
-    (void)each_member_ask(all, METHOD_STATUS, NULL);
-    for (size_t i = 0; i < all->count; i++) {
-        const Etcdserverpb__StatusResponse *status = all->members[i].response;
-        if (status != NULL && status->leader != 0 && !status->islearner) {
-            return NULL;
+    cli_ask_start(&asking, questions, a->endpoint_count, a->credentials, a->timeout_ms);
+    (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
+    for (const struct cli_question *q = questions; q < questions + a->endpoint_count; q++) {
+        is_led = is_led || (q->answered && q->answer.status == GRPC_OK);
+        if (q->answered && strcmp(q->answer.message, rpc_error_of(ERR_NO_LEADER).text) == 0) {
+            waiting = q->address;
         }
-        waiting = status != NULL && unanswered[i] ? all->members[i].name : waiting;
     }
-    return waiting;
+    cli_ask_end(&asking);
+    return is_led ? NULL : waiting;
 }
 
 static bool is_catching_up(const Holdfast__V1__GetClusterResponse *cluster, uint64_t member_id)
@@ -78,12 +84,14 @@ static void try_reads(struct each_member *all, Holdfast__V1__Examination *member
     }
 }
 
-static void examine(struct each_member *all, uint64_t end_ms, struct diagnosis *out)
+/* True: no member was examined, and at least one has not answered in time. */
+static bool examine(struct each_member *all, uint64_t end_ms, struct diagnosis *out)
 {
     Holdfast__V1__Examination members[MEMBERS_MAX], *list[MEMBERS_MAX];
     Holdfast__V1__DiagnoseRequest request = HOLDFAST__V1__DIAGNOSE_REQUEST__INIT;
     int64_t asked_ms = wall_time_now_ms();
     size_t answers = each_member_ask(all, METHOD_EXAMINE, NULL);
+    bool is_silent = false;
     request.members = list;
     request.n_members = all->count;
     for (size_t i = 0; i < request.n_members; i++) {
@@ -95,6 +103,7 @@ static void examine(struct each_member *all, uint64_t end_ms, struct diagnosis *
         e->error = e->facts == NULL ? m->problem : e->error;
         e->asked_ms = asked_ms;
         e->answered_ms = asked_ms + (int64_t)m->took_ms;
+        is_silent = is_silent || m->status == GRPC_UNAVAILABLE;
         m->response = NULL;
         m->skipped = e->facts == NULL; /* a member that hangs costs only one timeout */
     }
@@ -114,11 +123,7 @@ static void examine(struct each_member *all, uint64_t end_ms, struct diagnosis *
         cli_free(members[i].facts);
         cli_free(members[i].load);
     }
-    const char *waiting = answers == 0 ? find_waiting(all) : NULL;
-    if (waiting != NULL) {
-        doctor_free(out);
-        doctor_diagnose_outage(waiting, out);
-    }
+    return answers == 0 && is_silent;
 }
 
 /* The members that were examined are those of one endpoint's cluster. Another endpoint may belong to a second one. */
@@ -199,11 +204,18 @@ int command_doctor(const struct cli_arguments *arguments)
     uint64_t end_ms = grpc_channel_clock_ms() + arguments->timeout_ms;
     struct cli_arguments step = *arguments;
     step.timeout_ms = MAX(arguments->timeout_ms / STEPS, 1U);
-    if (each_member_open(&step, &all) == CLI_OK) {
+    enum cli_exit listed = each_member_open(&step, &all);
+    bool is_silent = listed == CLI_UNREACHABLE;
+    if (listed == CLI_OK) {
         member_count = all.count;
-        examine(&all, end_ms, &d);
+        is_silent = examine(&all, end_ms, &d);
         compare_endpoints(arguments, &all, end_ms, &d);
         each_member_close(&all);
+    }
+    const char *waiting = is_silent ? find_waiting(&step) : NULL;
+    if (waiting != NULL) {
+        doctor_free(&d);
+        doctor_diagnose_outage(waiting, &d);
     }
     enum state state = d.count == 0 ? STATE_OK : (enum state)d.findings[0]->severity;
     state = d.examined == 0 && state != STATE_CRITICAL ? STATE_UNKNOWN : state;

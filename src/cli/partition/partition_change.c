@@ -122,7 +122,11 @@ static enum cli_exit look(struct change *c, const char *placed, bool *busy)
         return code;
     }
     partition_map_free(&c->map);
-    if (rpc_partitions_map(response, &c->map) != OK) {
+    enum err error = rpc_partitions_map(response, &c->map);
+    if (error == ERR_PERMISSION_DENIED) {
+        fprintf(stderr, "holdfastctl: permission denied: this user may not read the bounds of all partitions\n");
+        code = CLI_FAILED;
+    } else if (error != OK) {
         fprintf(stderr, "holdfastctl: this version cannot read the node's partition map; upgrade holdfastctl\n");
         code = CLI_FAILED;
     }

@@ -17,10 +17,11 @@ static const char *leader_text(const Holdfast__V1__Partition *p)
     return p->raft_term == 0 && p->outage[0] == '\0' ? "?" : "-";
 }
 
-static void bound_cell(struct table *t, const ProtobufCBinaryData *bound)
+static void bound_cell(struct table *t, const ProtobufCBinaryData *bound, bool hidden)
 {
     char text[PARTITION_BOUND_TEXT_MAX];
-    table_cell(t, "%s", bound->len > 0 ? partition_bound_text(cli_view(bound), text) : "-");
+    const char *none = hidden ? "(hidden)" : "-";
+    table_cell(t, "%s", bound->len > 0 ? partition_bound_text(cli_view(bound), text) : none);
 }
 
 static void names_cell(struct table *t, char *const *names, size_t count, const char *none)
@@ -41,6 +42,16 @@ static void list_names(struct listing *l, const char *field, char *const *names,
     listing_close(l);
 }
 
+/* A hidden bound is null, because an empty one would mean the beginning or the end of all keys. */
+static void list_bound(struct listing *l, const char *field, const ProtobufCBinaryData *bound, bool hidden)
+{
+    if (hidden) {
+        listing_value(l, field, NULL, "null");
+    } else {
+        listing_bytes(l, field, cli_view(bound));
+    }
+}
+
 static void print_list(const Holdfast__V1__GetPartitionsResponse *response)
 {
     static const char *const titles[] = {"PARTITION", "FROM",  "TO",  "GROUP",   "LEADER",
@@ -50,8 +61,8 @@ static void print_list(const Holdfast__V1__GetPartitionsResponse *response)
     for (size_t i = 0; i < response->n_partitions; i++) {
         const Holdfast__V1__Partition *p = response->partitions[i];
         table_cell(&t, "%s", p->name[0] != '\0' ? p->name : "-");
-        bound_cell(&t, &p->from);
-        bound_cell(&t, &p->to);
+        bound_cell(&t, &p->from, p->from_hidden);
+        bound_cell(&t, &p->to, p->to_hidden);
         table_cell(&t, "%u", p->group);
         table_cell(&t, "%s", leader_text(p));
         names_cell(&t, p->voting, p->n_voting, "?");
@@ -89,8 +100,8 @@ static void print_json_list(const Holdfast__V1__GetPartitionsResponse *response)
         const Holdfast__V1__Partition *p = response->partitions[i];
         listing_object(&l, NULL);
         listing_text(&l, "name", NULL, p->name);
-        listing_bytes(&l, "from", cli_view(&p->from));
-        listing_bytes(&l, "to", cli_view(&p->to));
+        list_bound(&l, "from", &p->from, p->from_hidden);
+        list_bound(&l, "to", &p->to, p->to_hidden);
         listing_value(&l, "group", NULL, "%" PRIu32, p->group);
         listing_value(&l, "voters", NULL, "%" PRIu32, p->voters);
         listing_flag(&l, "automatic", NULL, p->automatic);

@@ -85,7 +85,7 @@ static void warn_of_ports(const struct config *c)
 /* Does the configuration show that users are meant to be on? */
 static bool expects_users(const struct config *c)
 {
-    return c->auth.metrics || c->auth.jwt_key[0] != '\0' || c->auth.audit_log[0] != '\0' || config_enables_auth(c);
+    return c->auth.jwt_key[0] != '\0' || c->auth.audit_log[0] != '\0' || config_enables_auth(c);
 }
 
 static void warn_of_clients(const struct config *c)

@@ -8,7 +8,7 @@
 import {message} from "../lib/format.js";
 import {pause, within} from "../lib/time.js";
 import {call, Code, connection, hasCode, stream, useNode} from "./api.js";
-import {firstOrigins, homeOrigin, originOf} from "./page.js";
+import {firstOrigins, homeOrigin, mayConnect, originOf} from "./page.js";
 
 /**
  * @typedef {{id: string, name?: string, peer: string, client?: string, role: string, leader?: boolean, alive?: boolean,
@@ -233,14 +233,16 @@ function keepLinks(origins) {
     origins.forEach(origin => links.has(origin) || addLink(origin));
 }
 
+const reachable = () => members().filter(member => mayConnect(member.client ?? ""));
+
 /** The addresses of the members for which the node that gets calls cannot speak. */
 function directOrigins() {
     const home = links.get(homeOrigin), current = links.get(connection.origin);
     const speaksForAll = current?.forwards && ownStatus(current)?.cluster.leader_id;
-    return members()
+    return reachable()
         .filter(member => !speaksForAll || current.feeds.get(member.id)?.problem)
         .filter(member => home?.problem || member.id !== home?.id)
-        .map(member => originOf(member.client ?? "")).filter(origin => firstOrigins.includes(origin));
+        .map(member => originOf(member.client ?? ""));
 }
 
 /**
@@ -260,7 +262,7 @@ function takeNews(urgent) {
         useNode(usable[0]);
     }
     keepLinks(cluster ? [homeOrigin, connection.origin, ...directOrigins()] : firstOrigins);
-    connection.others = [...usable, ...links.keys(), ...firstOrigins];
+    connection.others = [...usable, ...links.keys(), ...firstOrigins, ...reachable().map(member => originOf(member.client ?? ""))];
     if (outage() && [...links.values()].some(link => link.refusesToken)) {
         connection.onLoginNeeded();
     }

@@ -2,7 +2,7 @@
 // Where this page came from, and what the node has written into it.
 
 const settings = document.documentElement.dataset.settings?.split(" ") ?? [];
-const addresses = settings.filter(word => word.includes(":"));
+const addresses = settings.filter(word => word.includes(":") && !word.startsWith("*"));
 
 /** web.console_read_only of the node that served the page. */
 export const readOnly = settings.includes("read-only");
@@ -28,5 +28,11 @@ export function originOf(address) {
     }
 }
 
-/** The content security policy allows these: this page's origin, and the members that the cluster had when the page was loaded. */
+/** This page's origin, and those of the members when the page was loaded, unless the member list needs a login. */
 export const firstOrigins = [...new Set([homeOrigin, ...addresses.map(originOf).filter(Boolean)])];
+
+/**
+ * Does the content security policy allow this member? If the node has hidden the members, the policy names only their ports.
+ * @param {string} address  host:port
+ */
+export const mayConnect = address => firstOrigins.includes(originOf(address)) || settings.includes(`*:${address.split(":").at(-1)}`);

@@ -8,7 +8,8 @@ import {perSecond} from "./figures.js";
 import {loader} from "./loader.js";
 
 /**
- * @typedef {{name?: string, from?: string, to?: string, group?: number, leader?: string, leader_id?: string, voters?: number,
+ * @typedef {{name?: string, from?: string, to?: string, from_hidden?: boolean, to_hidden?: boolean,
+ *     group?: number, leader?: string, leader_id?: string, voters?: number,
  *     nodes?: string[], automatic?: boolean, voting?: string[], replicas?: string[], transferring?: boolean,
  *     progress?: string, outage?: string, size_bytes?: string, writes_per_second?: string}} Listed  as the API has it
  * @typedef {ReturnType<typeof describe>} Partition

@@ -2,7 +2,7 @@
 // The user who is logged in, and the keys that the user's roles allow. The nodes enforce the rights; the page only hides what would fail.
 
 import {END} from "../lib/bytes.js";
-import {connection, read} from "./api.js";
+import {call, Code, connection, hasCode, read} from "./api.js";
 import {pathPrefix, readOnly} from "./page.js";
 
 /** @typedef {{from: string, to: string}} Range  keys from `from` on and before `to` */
@@ -97,6 +97,13 @@ export function logInByCertificate(name) {
     rights = NOTHING;
 }
 
+/**
+ * Have the cluster invalidate the token. It resolves to false if the token may still be valid.
+ * @returns {Promise<boolean>}
+ */
+export const endToken = () => call(connection.origin, "auth/logout", {}).then(() => true, error => hasCode(error, Code.UNAUTHENTICATED));
+
+/** Forget the user in this tab. */
 export function logOut() {
     certified = "";
     tasks.forEach(task => task.abort());

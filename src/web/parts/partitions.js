@@ -36,8 +36,8 @@ export function partitionsTable(parts, more = {}) {
             row(h("a", {href: address("keys", {from: showKey(part.from) || undefined})},
                 h("svg.swatch", {"aria-hidden": "true"}, h("rect", {width: "100%", height: "100%", fill: colourOf(part)})), part.title),
             part.outage && badge(part.outage, "bad"), part.progress && badge("changing", "accent")),
-            part.from ? h("code", {}, showKey(part.from)) : quiet("the start"),
-            part.to === END ? quiet("the end") : h("code", {}, showKey(part.to)),
+            part.from ? h("code", {}, showKey(part.from)) : quiet(part.from_hidden ? "hidden" : "the start"),
+            part.to === END ? quiet(part.to_hidden ? "hidden" : "the end") : h("code", {}, showKey(part.to)),
             size(part.bytes), rate(part.writes), part.leader ?? badge("none", "bad"), ...Object.values(more).map(cell => cell(part)),
         ],
     })));

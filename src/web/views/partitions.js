@@ -120,6 +120,9 @@ function actions(part, all) {
         part.name && action("Rename", part.title, () => rename(part)));
 }
 
+/** @param {import("../data/partitions.js").Partition} part */
+const isHidden = part => Boolean(part.from_hidden || part.to_hidden);
+
 /** @type {import("../main.js").View} */
 export function partitions({parameters, signal, draw}) {
     const map = partitionsLoader(signal, draw);
@@ -128,9 +131,10 @@ export function partitions({parameters, signal, draw}) {
     onStatus(draw, signal);
     return () => [heading("Partitions", commandButton(() => COMMANDS)), finder("Name or key", parameters), whenLoaded(map, listed => {
         const all = listed.map(describe);
-        const found = all.filter(part => isFound(parameters, part.title) || (part.from <= key && key < part.to));
+        const found = all.filter(part => isFound(parameters, part.title) || (!isHidden(part) && part.from <= key && key < part.to));
         return [
-            !isRoot() && h("p.quiet", {}, "Partition changes require the root role."),
+            !isRoot() && h("p.quiet", {}, "Partition changes require the root role.",
+                all.some(isHidden) && " Bounds that you may not read are hidden."),
             progressCard(all),
             card("partitions", count(all.length, "partition"), null, partitionsBar(all),
                 partitionsTable(pages.cut(found), {"Voters": voters, ...mayManage() && {">Actions": part => actions(part, all)}}),

@@ -2,6 +2,7 @@
 /* test_token.c: tokens and passwords. tests/e2e/test_tokens.py has keys from files, and another library's view of a JWT. */
 #include "suite.h"
 
+#include "auth/logouts.h"
 #include "auth/password.h"
 #include "auth/token.h"
 
@@ -118,5 +119,37 @@ static void a_stamp_is_read_only_by_its_own_cluster(void)
     CU_ASSERT_EQUAL(password_version("", 7), 0);
 }
 
-SUITE("auth tokens", TEST(a_stamp_is_read_only_by_its_own_cluster), TEST(a_simple_token_needs_the_hash_of_its_user),
+static void log_out(struct logouts *l, struct auth *auth, const char *user, uint64_t token_id)
+{
+    uint8_t room[sizeof(token_id)];
+    const struct auth_change change = logouts_change(auth_user(auth, user), token_id, room);
+    logouts_note(l, auth, &change);
+    CU_ASSERT_EQUAL(auth_change_apply(auth, &change, NULL), OK);
+}
+
+static void a_forgotten_logout_ends_more_tokens_and_never_fewer(void)
+{
+    static struct logouts l;
+    struct auth *auth = auth_create();
+    CU_ASSERT_EQUAL(auth_change_apply(auth, &(struct auth_change){.kind = AUTH_USER_ADD, .user = "u"}, NULL), OK);
+    CU_ASSERT_EQUAL(auth_change_apply(auth, &(struct auth_change){.kind = AUTH_USER_ADD, .user = "v"}, NULL), OK);
+    const struct auth_user *u = auth_user(auth, "u");
+    uint64_t login = auth->revision;
+    log_out(&l, auth, "u", 1);
+    log_out(&l, auth, "u", 2);
+    while (l.count < LOGOUTS_MAX) {
+        log_out(&l, auth, "v", 3);
+    }
+    CU_ASSERT_TRUE(logouts_spare(&l, u, login, 3));
+    for (uint64_t token_id = 0; token_id <= 2; token_id++) {
+        CU_ASSERT_FALSE(logouts_spare(&l, u, login, token_id));
+    }
+    log_out(&l, auth, "v", 3);
+    CU_ASSERT_FALSE(logouts_spare(&l, u, login, 1) || logouts_spare(&l, u, login, 3));
+    CU_ASSERT_TRUE(logouts_spare(&l, u, auth->revision, 0));
+    auth_free(&auth);
+}
+
+SUITE("auth tokens", TEST(a_forgotten_logout_ends_more_tokens_and_never_fewer),
+      TEST(a_stamp_is_read_only_by_its_own_cluster), TEST(a_simple_token_needs_the_hash_of_its_user),
       TEST(after_the_first_signer_a_hash_makes_no_new_token), TEST(passwords_are_salted_and_count_whole))

@@ -39,6 +39,7 @@ enum need_kind {
     NEED_CLUSTER, /* the role root, for a change that the state machine does not check */
     NEED_BACKUP,  /* the role root or holdfast-backup */
     NEED_KEYS,    /* the right to read key and range_end */
+    NEED_WRITE,   /* the right to write `key` */
     NEED_LEASE,   /* the right to write the keys of `lease`, to renew it */
     NEED_COMMAND, /* the rights for call->step.command */
     NEED_QUERY,   /* the rights for query */
@@ -50,8 +51,8 @@ struct need {
     struct view key, range_end;
     const struct query *query;
     int64_t lease;
-    /* NEED_USER, NEED_ROOT, NEED_BACKUP, NEED_LEASE: the call cannot succeed without a leader, so a refusal waits for
-     * one. */
+    /* NEED_USER, NEED_ROOT, NEED_BACKUP, NEED_WRITE, NEED_LEASE: the call cannot succeed without a leader, so a refusal
+     * waits for one. */
     bool with_leader;
 };
 
@@ -73,8 +74,16 @@ bool access_is_refusal(enum err error);
 
 /* The call's user after a successful check while authentication is on. */
 const struct auth_user *access_user(const struct client_actor *a, const struct client_call *call);
-/* Whether a new password or `auth enable` has ended the call's log-in, or this node cannot check its token. */
+/* Whether an answer may contain this key, such as the bound of a partition. It does not wait for newer rights. */
+bool access_may_see(const struct client_actor *a, const struct client_call *call, struct view key);
+/* Whether an answer may contain texts about any key, about the archive, or about other clients. That is so for users
+ * who may read all keys. */
+bool access_may_see_all(const struct client_actor *a, const struct client_call *call);
+/* Whether a new password, a log-out or `auth enable` has ended the call's log-in, or this node cannot check its
+ * token. */
 bool access_login_has_ended(struct client_actor *a, const struct client_call *call);
+/* The step that ends the token of a call that has just passed its check (auth/logouts.h). False: it has no token. */
+MUST_USE bool access_log_out(struct client_actor *a, struct client_call *call);
 /* The internal call acts for the user of `client` from now on. */
 void access_inherit(struct client_call *internal, struct client_call *client);
 
@@ -114,6 +123,13 @@ static inline bool access_needs_auth(const struct client_actor *a)
 static inline bool access_awaits_auth(const struct client_actor *a)
 {
     return access_needs_auth(a) && (a->auth == NULL || !a->auth->enabled);
+}
+
+/* Whether auth.status and auth.metrics apply. Operators need status and metrics most when there is no leader, so a node
+ * that knows of no authentication does not wait to learn whether it was enabled. */
+static inline bool access_is_enforced(const struct client_actor *a)
+{
+    return access_needs_auth(a) || (a->auth != NULL && a->auth->enabled);
 }
 
 /* The error text for a client's change that this node would undo, or that would close its port. NULL: the change is

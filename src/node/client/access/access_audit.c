@@ -114,7 +114,9 @@ static void add_subjects(struct buffer *line, const struct command *command)
         if (change.role[0] != '\0') {
             add_text(line, "target_role", view_of_text(change.role));
         }
-        add_key(line, change.key);
+        if (change.kind != AUTH_USER_PASSWORD) { /* in a log-out, the key identifies the token */
+            add_key(line, change.key);
+        }
     }
 }
 

@@ -198,12 +198,17 @@ static enum err refusal_of(struct client_actor *a, struct client_call *call, con
     case NEED_KEYS:
         allowed = auth_allows(a->auth, user, AUTH_READ, need->key, need->range_end);
         break;
+    case NEED_WRITE:
+        allowed = auth_allows(a->auth, user, AUTH_WRITE, need->key, view_of(NULL, 0));
+        break;
     case NEED_LEASE:
         auth_leases_add(a->auth, user, need->lease, leases);
         return OK;
     case NEED_COMMAND: {
         struct command command = access_command(call);
-        allowed = auth_allows_command(a->auth, user, &command, leases);
+        /* A log-out sets the user's old hash again. It cannot undo a new password, because that ends its token. */
+        bool logs_out = call->method != NULL && call->method->kind == METHOD_LOG_OUT;
+        allowed = logs_out || auth_allows_command(a->auth, user, &command, leases);
         break;
     }
     case NEED_QUERY:
@@ -321,6 +326,10 @@ static void audit_refusal(struct client_actor *a, struct client_call *call, cons
     if (!access_is_refusal(error) || need->kind == NEED_COMMAND) {
         return;
     }
+    /* holdfastctl tries these methods without a log-in first, because a log-in may need a leader. */
+    if (error == ERR_USER_EMPTY && call->method != NULL && call->method->rule == RULE_STATUS) {
+        return;
+    }
     struct txn_body *body = NULL;
     struct view key = need->kind == NEED_QUERY ? need->query->key : need->key;
     if (need->kind == NEED_QUERY && need->query->kind == QUERY_TXN && txn_body_decode(need->query->body, &body) == OK) {
@@ -391,6 +400,26 @@ enum err access_check_answer(struct client_actor *a, struct client_call *call, c
     enum err error = refusal_of_keys(a, call, AUTH_READ, result);
     audit_refusal(a, call, &(struct need){.kind = NEED_QUERY, .query = query}, error);
     return error;
+}
+
+/* NULL: the call has no user. That can be so at a member that runs a forwarded call, or if authentication was enabled
+ * after the call's check. */
+static const struct auth_user *proven_user(const struct client_actor *a, const struct client_call *call)
+{
+    const struct caller *caller = call->access != NULL ? &call->access->caller : NULL;
+    return caller != NULL && (caller->known || caller->kind == CREDENTIALS_CERTIFICATE) ? access_user(a, call) : NULL;
+}
+
+bool access_may_see(const struct client_actor *a, const struct client_call *call, struct view key)
+{
+    const struct auth_user *user = proven_user(a, call);
+    return !a->auth->enabled || (user != NULL && auth_allows(a->auth, user, AUTH_READ, key, view_of(NULL, 0)));
+}
+
+bool access_may_see_all(const struct client_actor *a, const struct client_call *call)
+{
+    const struct auth_user *user = proven_user(a, call);
+    return !a->auth->enabled || (user != NULL && auth_allows_all(a->auth, user, AUTH_READ));
 }
 
 void access_require_still(struct client_actor *a, struct client_call *call, const struct need *need)

@@ -65,6 +65,7 @@ enum err access_take_caller(struct client_actor *a, struct client_call *call, st
     }
     caller->kind = (enum credentials_kind)kind;
     caller->known = caller->kind == CREDENTIALS_TOKEN || caller->kind == CREDENTIALS_BASIC;
+    caller->token_id = digest.size == SESSION_DIGEST_BYTES ? access_token_id(digest.data) : 0;
     keep_session(a, digest, &caller->login);
     const struct need need = access_forwarded_need(call->method);
     return a->auth->revision > checked_revision ? access_check_again(a, call, &need) : OK;

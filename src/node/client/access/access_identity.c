@@ -118,6 +118,12 @@ void access_digest_of(enum credentials_kind of, struct view credentials, uint8_t
     sha256_finish(&digest, out);
 }
 
+uint64_t access_token_id(const uint8_t digest[SESSION_DIGEST_BYTES])
+{
+    struct reader in = {.data = digest, .size = SESSION_DIGEST_BYTES};
+    return reader_u64(&in) | 1;
+}
+
 /* The client's next connection may go to another client actor, so all of them learn the session. */
 void access_share_session(struct client_actor *a, const uint8_t digest[SESSION_DIGEST_BYTES],
                           const struct auth_login *login)
@@ -147,10 +153,12 @@ void access_take_token(struct client_actor *a, const struct password_job *job)
 
 /* `auth enable` makes a revision, which it does not in etcd. A service that issues tokens can know only the one before.
  * No node has made a token with that one, because authentication was off then. */
-static bool login_counts(const struct auth *auth, const struct auth_login *login)
+static bool login_counts(const struct client_actor *a, const struct caller *caller)
 {
+    const struct auth *auth = a->auth;
+    const struct auth_login *login = &caller->login;
     const struct auth_user *user = auth_user(auth, login->user);
-    return user != NULL && login->revision >= user->password_revision &&
+    return user != NULL && logouts_spare(&a->logouts, user, login->revision, caller->token_id) &&
            login->revision + 1 >= auth->enabled_revision && login->revision <= auth->revision;
 }
 
@@ -161,8 +169,7 @@ bool access_login_has_ended(struct client_actor *a, const struct client_call *ca
     if (caller != NULL && !caller->known && a->auth->enabled && access_identify(a, caller) == ERR_TOKEN_INVALID) {
         return true;
     }
-    return caller != NULL && caller->known && caller->login.revision <= a->auth->revision &&
-           !login_counts(a->auth, &caller->login);
+    return caller != NULL && caller->known && caller->login.revision <= a->auth->revision && !login_counts(a, caller);
 }
 
 /* Checks a token that has no session, and gives it one. A wrong JWT gets one that has expired, so that it is checked
@@ -196,6 +203,7 @@ static enum err find_login(struct client_actor *a, struct caller *caller)
     uint8_t digest[SESSION_DIGEST_BYTES];
     access_digest_of(caller->kind, bytes_view(&caller->credentials), digest);
     bool is_token = caller->kind == CREDENTIALS_TOKEN;
+    caller->token_id = access_token_id(digest);
     const struct auth_login *found = sessions_find(&a->sessions, digest);
     if (found != NULL) {
         caller->login = *found;
@@ -207,8 +215,13 @@ static enum err find_login(struct client_actor *a, struct caller *caller)
     }
     uint64_t now_s = wall_s(a);
     uint64_t ttl_s = a->config.auth.token_ttl_s;
-    if (caller->login.expires_s < now_s || caller->login.begins_s > now_s) {
+    bool is_foreign = caller->login.cluster_id != 0 && caller->login.cluster_id != a->state.cluster_id;
+    if (caller->login.expires_s < now_s || caller->login.begins_s > now_s || is_foreign) {
         return ERR_TOKEN_INVALID;
+    }
+    if (is_token && a->token_keys.kind != TOKEN_SIMPLE) {
+        /* Its holder can spell the signature of a JWT in several ways, but cannot change a claim. */
+        caller->token_id = (caller->login.revision << 32 ^ caller->login.expires_s) | UINT64_C(1) << 63;
     }
     if (is_token && a->token_keys.kind == TOKEN_SIMPLE && caller->login.expires_s < now_s + ttl_s) {
         caller->login.expires_s = now_s + ttl_s + ttl_s / RENEWAL_SHARE;
@@ -230,7 +243,7 @@ enum err access_identify(struct client_actor *a, struct caller *caller)
         return error;
     }
     caller->known = error == OK;
-    if (caller->known && login_counts(a->auth, &caller->login)) {
+    if (caller->known && login_counts(a, caller)) {
         return OK;
     }
     if (caller->kind == CREDENTIALS_BASIC) {
@@ -244,6 +257,18 @@ bool access_is_stranger(struct client_actor *a, struct client_call *call)
     /* A log-in counts as a stranger even if its client sends a valid old token with it. */
     bool logs_in = call->method != NULL && call->method->kind == METHOD_AUTHENTICATE;
     return a->auth->enabled && (logs_in || access_identify(a, &access_of(call)->caller) != OK);
+}
+
+bool access_log_out(struct client_actor *a, struct client_call *call)
+{
+    const struct caller *caller = &call->access->caller;
+    uint8_t room[sizeof(caller->token_id)];
+    if (caller->kind != CREDENTIALS_TOKEN) {
+        return false;
+    }
+    const struct auth_change change = logouts_change(access_user(a, call), caller->token_id, room);
+    access_propose_change(a, call, &change);
+    return true;
 }
 
 /* ---- passwords ------------------------------------------------------------------------------------ */
@@ -270,6 +295,7 @@ void access_check_password(struct client_actor *a, struct client_call *call, str
     }
     job->login.revision = a->auth->revision;
     job->login.expires_s = wall_s(a) + a->config.auth.token_ttl_s;
+    job->login.cluster_id = a->state.cluster_id;
     job->want_token = want_token;
     access_send_job(a, call, &job);
 }

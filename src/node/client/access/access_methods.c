@@ -5,6 +5,8 @@
  */
 #include "access_parts.h"
 
+#include "api/rpc/rpc_admin.h"
+#include "api/rpc/rpc_keys.h"
 #include "api/rpc/rpc_lease.h"
 #include "api/rpc/rpc_watch.h"
 #include "node/client/call/calls.h"
@@ -14,13 +16,18 @@
 
 #define HELD_BYTES 16 /* charged for each message that waits, in addition to its size */
 
+static bool status_needs_user(const struct client_actor *a)
+{
+    return a->config.auth.status && access_is_enforced(a);
+}
+
 static enum method_rule rule_of(const struct client_actor *a, const struct client_call *call)
 {
     if (call->method == NULL) {
         return call->ops->open ? RULE_OPEN : RULE_STEPS;
     }
     enum method_rule rule = call->method->rule;
-    return rule == RULE_STATUS && !a->config.auth.status ? RULE_OPEN : rule;
+    return rule == RULE_STATUS && !status_needs_user(a) ? RULE_OPEN : rule;
 }
 
 void access_begin(struct client_actor *a, struct client_call *call, const struct call_request *request)
@@ -60,6 +67,12 @@ static bool need_of(const struct client_actor *a, const struct client_call *call
     case RULE_USER:
     case RULE_STATUS:
         *out = (struct need){.kind = NEED_USER, .with_leader = with_leader};
+        return true;
+    case RULE_ALARM:
+        *out = (struct need){.kind = rpc_alarm_changes(message) ? NEED_ROOT : NEED_USER, .with_leader = with_leader};
+        return out->kind == NEED_ROOT || status_needs_user(a);
+    case RULE_KEY: /* each partition has its own shared leases, so their ids would reveal the bounds */
+        *out = (struct need){.kind = NEED_WRITE, .key = rpc_share_lease_key(message), .with_leader = true};
         return true;
     case RULE_RENEW:
         *out = (struct need){.kind = NEED_LEASE, .with_leader = true};
@@ -185,6 +198,10 @@ static void check_open_call(struct client_actor *a, struct client_call *call)
 void access_take_auth(struct client_actor *a, struct client_auth *m)
 {
     uint64_t before = a->auth != NULL ? a->auth->revision : 0;
+    struct auth_change change;
+    if (m->all == NULL && auth_change_decode(bytes_view(&m->change), &change) == OK) {
+        logouts_note(&a->logouts, a->auth, &change);
+    }
     client_auth_take(m, &a->auth);
     if (a->auth->enabled && a->auth->restricted_revision > before) {
         calls_each_long_lived(a, check_open_call);

@@ -16,6 +16,7 @@ struct caller {
     struct bytes credentials; /* without "Bearer " or "Basic " */
     bool known;               /* `login` is proven. It stays so after its token has expired */
     struct auth_login login;
+    uint64_t token_id; /* tells the credentials from others of the user (auth/logouts.h); 0: not known */
     /* for the audit log */
     char method[32];
     char address[SOCKET_ADDRESS_TEXT_MAX + 1];
@@ -53,6 +54,8 @@ void access_set_credentials(struct client_call *call, const struct http_fields *
 MUST_USE enum err access_identify(struct client_actor *a, struct caller *caller);
 /* The key of the session of these credentials. */
 void access_digest_of(enum credentials_kind of, struct view credentials, uint8_t out[SESSION_DIGEST_BYTES]);
+/* The token_id of a simple token or a password. */
+uint64_t access_token_id(const uint8_t digest[SESSION_DIGEST_BYTES]);
 /* Adds or replaces a session at all client actors. */
 void access_share_session(struct client_actor *a, const uint8_t digest[SESSION_DIGEST_BYTES],
                           const struct auth_login *login);

@@ -5,6 +5,7 @@
 
 #include "call.h"
 
+#include "auth/logouts.h"
 #include "auth/sessions.h"
 #include "auth/token.h"
 #include "config.h"
@@ -68,6 +69,7 @@ struct client_actor {
     struct client_socket **early;
     size_t early_count, early_capacity;
     struct sessions sessions;
+    struct logouts logouts;
     struct token_keys token_keys;
     uint8_t signer[AUTH_SIGNER_BYTES]; /* the public key of token_keys, if tokens are simple */
     bool signer_used;                  /* this actor has made a token before the cluster knew `signer` */

@@ -7,6 +7,7 @@
 
 #include "api/web/web_console.h"
 #include "api/web/web_routes.h"
+#include "node/client/access/access.h"
 
 static void file_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {
@@ -32,6 +33,7 @@ static void send_file(struct client_actor *a, const struct web_request *request,
         .accept_encoding = http_fields_get(request->fields, "accept-encoding"),
         .if_none_match = http_fields_get(request->fields, "if-none-match"),
         .members = &a->state.configuration,
+        .hides_members = a->config.auth.status && access_is_enforced(a),
         .read_only = a->config.web_console_read_only,
         .http_only = request->stream == NULL && web_is_proxied(request),
     };

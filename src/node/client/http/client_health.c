@@ -82,14 +82,11 @@ static void health_fail(struct client_actor *a, struct client_call *call, struct
     web_answer_call(a, call, &answer);
 }
 
-/* Names the partitions that cannot write, as a reason for /health. False: this node knows none. */
+/* Names the partitions that cannot write, as a reason for /health. Anyone may ask, so it has no bounds. False: this
+ * node knows none. */
 static bool outage_reason(const struct client_actor *a, char reason[HEALTH_REASON_MAX])
 {
-    client_outages_text(a, reason);
-    /* JSON would have to escape the quotes around bounds. Bounds themselves have none, and no backslash. */
-    for (char *c = reason; *c != '\0'; c++) {
-        *c = (char)(*c == '"' ? '\'' : *c);
-    }
+    client_outages_text(a, false, reason);
     return reason[0] != '\0';
 }
 
@@ -398,7 +395,8 @@ struct metrics_carrier {
  * snapshot, /metrics omits the number. */
 static void count_keys(struct client_actor *a, struct client_call *call)
 {
-    if (a->config.auth.metrics && !access_require(a, call, &(struct need){.kind = NEED_USER}, count_keys)) {
+    bool needs_user = a->config.auth.metrics && access_is_enforced(a) && !call->connection->metrics_port;
+    if (needs_user && !access_require(a, call, &(struct need){.kind = NEED_USER}, count_keys)) {
         return;
     }
     call_set_timer(a, call, a->now_us + METRICS_COUNT_US);
@@ -440,6 +438,7 @@ static void metrics_collected(struct client_actor *a, struct client_call *call, 
     struct buffer text = {0};
     process_metrics_read(&process);
     struct metrics_keys keys = {.known = carrier->counted, .count = carrier->keys};
+    keys.hides_clients = call->connection->metrics_port ? a->auth->enabled : !access_may_see_all(a, call);
     client_count_partitions(a, &keys);
     metrics_write(metrics, &keys, &process, a->state.member_id, &text);
     if (!call_charge(a, call, text.size)) {

@@ -231,3 +231,18 @@ static void login_checked(struct client_actor *a, struct client_call *call, cons
 
 const struct call_ops client_authenticate_ops = {
     .message = catch_up_message, .reply = login_reply, .password = login_checked, .closed = auth_closed};
+
+/* ---- LogOut of holdfast.v1.Cluster ---------------------------------------------------------------- */
+
+static void log_out_message(struct client_actor *a, struct client_call *call, struct view message)
+{
+    static const struct rpc_error no_token = {GRPC_INVALID_ARGUMENT, "holdfast: only a token can be logged out"};
+    UNUSED(message); /* the request has no fields */
+    if (!a->auth->enabled) {
+        call_fail_with(a, call, ERR_AUTH_OFF);
+    } else if (!access_log_out(a, call)) {
+        call_fail(a, call, no_token);
+    }
+}
+
+const struct call_ops client_log_out_ops = {.needs_leader = true, .message = log_out_message, .reply = call_reply_bare};

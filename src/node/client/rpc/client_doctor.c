@@ -5,6 +5,7 @@
 
 #include "api/rpc/rpc_cluster.h"
 #include "api/rpc/rpc_doctor.h"
+#include "node/client/access/access.h"
 #include "process_metrics.h"
 
 #include <string.h>
@@ -38,7 +39,7 @@ static void examine_reply(struct client_actor *a, struct client_call *call, cons
 static void examine_status(struct client_actor *a, struct client_call *call, const struct node_status *status)
 {
     size_t size = 0;
-    uint8_t *cluster = client_cluster_encode(a, status, &size);
+    uint8_t *cluster = client_cluster_encode(a, call, status, &size);
     struct examined *kept = call->state = mem_alloc(sizeof(*kept) + size);
     kept->size = size;
     memcpy(kept->cluster, cluster, size);
@@ -53,8 +54,8 @@ static void examine_metrics(struct client_actor *a, struct client_call *call, co
     size_t size = 0;
     process_metrics_read(&process);
     const struct stored_values stored = client_stored_values(a);
-    uint8_t *message =
-        rpc_examine_encode(view_of(kept->cluster, kept->size), metrics, &process, &a->config, &stored, a->auth, &size);
+    uint8_t *message = rpc_examine_encode(view_of(kept->cluster, kept->size), metrics, &process, &a->config, &stored,
+                                          a->auth, access_may_see_all(a, call), &size);
     call_answer_encoded(a, call, &message, size);
 }
 

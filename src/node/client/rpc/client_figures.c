@@ -32,7 +32,7 @@ static void figures_status(struct client_actor *a, struct client_call *call, con
 {
     struct round *round = call->state;
     mem_free(round->cluster);
-    round->cluster = client_cluster_encode(a, status, &round->cluster_size);
+    round->cluster = client_cluster_encode(a, call, status, &round->cluster_size);
     call_metrics(a, call);
 }
 

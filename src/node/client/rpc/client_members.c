@@ -10,6 +10,7 @@
 #include "api/rpc/rpc_cluster.h"
 #include "api/rpc/rpc_maintenance.h"
 #include "api/rpc/rpc_members.h"
+#include "node/client/access/access.h"
 
 /* Ask for the members; ops->status follows. They are read through the leader if the request asks for that. */
 static void look(struct client_actor *a, struct client_call *call, struct view message,
@@ -171,7 +172,8 @@ const struct call_ops client_move_leader_ops = {
 
 /* ---- holdfast.v1.Cluster ---------------------------------------------------------------------------- */
 
-static void fill_facts(const struct client_actor *a, const struct node_status *status, struct cluster_facts *out)
+static void fill_facts(const struct client_actor *a, const struct node_status *status, bool sees_all,
+                       struct cluster_facts *out)
 {
     *out = (struct cluster_facts){
         .cluster = a->config.cluster,
@@ -193,7 +195,10 @@ static void fill_facts(const struct client_actor *a, const struct node_status *s
         .catch_up_count = status->catch_up_count,
         .partitioned = a->routes.partitioned,
     };
-    client_outages_text(a, out->outage);
+    if (!sees_all) {
+        backup_problem_hide(out->backup.report.problem);
+    }
+    client_outages_text(a, sees_all, out->outage);
     client_damage_text(a, out->damage);
     certificates_describe(&a->shared.certificates, a->now_us, &out->certificates);
 }
@@ -203,18 +208,19 @@ static void get_cluster_message(struct client_actor *a, struct client_call *call
     look(a, call, message, rpc_get_cluster_decode);
 }
 
-uint8_t *client_cluster_encode(const struct client_actor *a, const struct node_status *status, size_t *size)
+uint8_t *client_cluster_encode(const struct client_actor *a, const struct client_call *call,
+                               const struct node_status *status, size_t *size)
 {
     struct response_header header = call_header(a, 0);
     struct cluster_facts facts;
-    fill_facts(a, status, &facts);
+    fill_facts(a, status, access_may_see_all(a, call), &facts);
     return rpc_get_cluster_encode(&header, &facts, 0, size);
 }
 
 static void get_cluster_answer(struct client_actor *a, struct client_call *call, const struct node_status *status)
 {
     size_t size = 0;
-    uint8_t *message = client_cluster_encode(a, status, &size);
+    uint8_t *message = client_cluster_encode(a, call, status, &size);
     call_answer_encoded(a, call, &message, size);
 }
 
@@ -274,7 +280,7 @@ static void replace_answer(struct client_actor *a, struct client_call *call, con
     struct response_header header = call_header(a, 0);
     struct cluster_facts facts;
     size_t size = 0;
-    fill_facts(a, status, &facts);
+    fill_facts(a, status, access_may_see_all(a, call), &facts);
     uint8_t *message = rpc_replace_encode(&header, &facts, 0, &size);
     call_answer_encoded(a, call, &message, size);
 }

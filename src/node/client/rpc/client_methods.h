@@ -29,7 +29,8 @@ void client_count_keys(struct client_actor *a, struct client_call *call);
 
 /* client_members.c */
 /* The answer of GetCluster for this status. Free it with mem_free. */
-uint8_t *client_cluster_encode(const struct client_actor *a, const struct node_status *status, size_t *size);
+uint8_t *client_cluster_encode(const struct client_actor *a, const struct client_call *call,
+                               const struct node_status *status, size_t *size);
 
 /* client_maintenance.c */
 /* The cluster's members and map, to compare with the configuration file. Valid only during this handler. */
@@ -47,7 +48,7 @@ void client_damage_text(const struct client_actor *a, char out[ALARMS_TEXT_MAX])
 
 /* client_partitions.c */
 /* Names the partitions whose keys cannot be written, as many as fit. "": this node knows none. */
-void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGES_TEXT_MAX]);
+void client_outages_text(const struct client_actor *a, bool with_bounds, char out[PARTITION_OUTAGES_TEXT_MAX]);
 /* Fails the call with `why` and that text. False: this node knows no outage, and the call goes on. */
 bool client_refuse_outages(struct client_actor *a, struct client_call *call, const char *why);
 /* Fills in the counts of partitions for /metrics. */

@@ -13,6 +13,7 @@
 #include "client_methods.h"
 
 #include "api/rpc/rpc_partitions.h"
+#include "node/client/access/access.h"
 #include "node/groups/group_links.h"
 #include "node/multi/key_sizes.h"
 
@@ -29,7 +30,7 @@ static const struct outage *outage_of(const struct client_actor *a, uint32_t gro
     return outage != NULL && (outage->cause != GROUP_DEFAULT || a->state.leader_id == 0) ? outage : NULL;
 }
 
-void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGES_TEXT_MAX])
+void client_outages_text(const struct client_actor *a, bool with_bounds, char out[PARTITION_OUTAGES_TEXT_MAX])
 {
     const struct partition_map *map = a->routes.map;
     size_t used = 0, unnamed = 0, count = routes_have_map(&a->routes) ? partition_map_group_count(map) : 0;
@@ -47,7 +48,7 @@ void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGE
         }
         /* doctor splits this list at "; partition ", also across versions. */
         used += (size_t)snprintf(out + used, PARTITION_OUTAGES_TEXT_MAX - used, "%s%s", used > 0 ? "; " : "",
-                                 partition_outage_text(map, outage->group, outage->cause, text));
+                                 partition_outage_text(map, outage->group, outage->cause, with_bounds, text));
     }
     if (unnamed > 0) {
         (void)snprintf(out + used, PARTITION_OUTAGES_TEXT_MAX - used, "; and %zu more", unnamed);
@@ -57,7 +58,7 @@ void client_outages_text(const struct client_actor *a, char out[PARTITION_OUTAGE
 bool client_refuse_outages(struct client_actor *a, struct client_call *call, const char *why)
 {
     char outages[PARTITION_OUTAGES_TEXT_MAX], text[PARTITION_OUTAGES_TEXT_MAX + 128];
-    client_outages_text(a, outages);
+    client_outages_text(a, access_may_see_all(a, call), outages);
     if (outages[0] == '\0') {
         return false;
     }
@@ -110,13 +111,13 @@ struct look {
     struct partition_facts facts[];
 };
 
-static void describe_transfer(const struct partition_map *map, char out[PARTITION_PROBLEM_MAX])
+static void describe_transfer(const struct partition_map *map, bool with_bounds, char out[PARTITION_PROBLEM_MAX])
 {
     const struct partition_transfer *t = &map->transfer;
     const struct partition *target = partition_map_running(map, t->target);
     char range[PARTITION_RANGE_TEXT_MAX];
     (void)snprintf(out, PARTITION_PROBLEM_MAX, "%s go to %s: %s, %" PRIu64 " rows and %.1f MiB so far",
-                   partition_range_text(bytes_view(&t->from), bytes_view(&t->to), range),
+                   with_bounds ? partition_range_text(bytes_view(&t->from), bytes_view(&t->to), range) : "some keys",
                    target != NULL ? target->name : "?", transfer_phase_text(t->phase), t->copied_rows,
                    (double)t->copied_bytes / (1 << 20));
 }
@@ -135,6 +136,12 @@ static void describe_outage(const struct client_actor *a, const struct partition
     }
 }
 
+/* A bound may be a key or the beginning of one. An empty bound is the beginning or the end of all keys. */
+static bool is_hidden(const struct client_actor *a, const struct client_call *call, const struct bytes *bound)
+{
+    return bound->size > 0 && !access_may_see(a, call, bytes_view(bound));
+}
+
 static void answer(struct client_actor *a, struct client_call *call)
 {
     struct look *look = call->state;
@@ -142,10 +149,12 @@ static void answer(struct client_actor *a, struct client_call *call)
     for (size_t i = 0; i < look->map.count; i++) {
         struct partition_facts *facts = &look->facts[i];
         uint32_t group = look->map.items[i].group;
+        facts->from_hidden = is_hidden(a, call, &look->map.items[i].from);
+        facts->to_hidden = is_hidden(a, call, &look->map.items[i].to);
         describe_outage(a, &look->map, group, facts);
         facts->transferring = t->phase != TRANSFER_NONE && (group == t->source || group == t->target);
         if (facts->transferring) {
-            describe_transfer(&look->map, facts->progress);
+            describe_transfer(&look->map, access_may_see_all(a, call), facts->progress);
         } else if (facts->leader_id == 0) {
             (void)snprintf(facts->progress, sizeof(facts->progress), "the asked node knows no leader");
         }
@@ -311,7 +320,7 @@ static bool refuse_outage(struct client_actor *a, struct client_call *call)
         return false;
     }
     (void)snprintf(problem, sizeof(problem), "%s; nothing was changed",
-                   partition_outage_text(&c->next, outage->group, outage->cause, text));
+                   partition_outage_text(&c->next, outage->group, outage->cause, access_may_see_all(a, call), text));
     refuse_as(a, call, GRPC_FAILED_PRECONDITION, problem);
     return true;
 }

@@ -3,12 +3,17 @@
 #include "client_methods.h"
 
 #include "api/rpc/rpc_plan.h"
+#include "node/client/access/access.h"
 
 static void plan_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     static const struct rpc_error no_map = {GRPC_UNAVAILABLE, "holdfast: this node does not know the partitions yet"};
     if (routes_await_map(&a->routes)) {
         call_fail(a, call, no_map);
+        return;
+    }
+    if (routes_have_map(&a->routes) && !access_may_see_all(a, call)) { /* the steps name bounds */
+        call_fail_with(a, call, ERR_PERMISSION_DENIED);
         return;
     }
     struct response_header header = call_header(a, 0);

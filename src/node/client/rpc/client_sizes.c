@@ -3,6 +3,7 @@
 #include "client_methods.h"
 
 #include "api/rpc/rpc_sizes.h"
+#include "node/client/access/access.h"
 
 #include <stdio.h>
 
@@ -55,8 +56,9 @@ static void sizes_timer(struct client_actor *a, struct client_call *call)
         call_set_timer(a, call, a->now_us + OUTAGE_CHECK_US);
         return;
     }
-    (void)snprintf(text, sizeof(text), "holdfast: %s",
-                   partition_outage_text(a->routes.map, outage->group, outage->cause, reason));
+    (void)snprintf(
+        text, sizeof(text), "holdfast: %s",
+        partition_outage_text(a->routes.map, outage->group, outage->cause, access_may_see_all(a, call), reason));
     call_fail(a, call, (struct rpc_error){.code = GRPC_UNAVAILABLE, .text = text});
 }
 

@@ -29,7 +29,7 @@ static void every_path_has_its_rpc(void)
         CU_ASSERT_TRUE(json_knows(method->request));
         CU_ASSERT_TRUE(json_knows(method->response));
     }
-    CU_ASSERT_EQUAL(count, 58 + 18);
+    CU_ASSERT_EQUAL(count, 58 + 19);
     CU_ASSERT_PTR_NULL(web_route_find(view_of_text("kv/ranges")));
     CU_ASSERT_PTR_NULL(web_route_find(view_of_text("")));
 }

@@ -71,9 +71,9 @@ static void a_group_waits_for_a_silent_decider(void)
         round_after(SECOND_US);
     }
     CU_ASSERT_EQUAL_FATAL(outages.count, 2);
-    CU_ASSERT_STRING_EQUAL(partition_outage_text(&map, 1, outages_find(&outages, 1)->cause, text),
+    CU_ASSERT_STRING_EQUAL(partition_outage_text(&map, 1, outages_find(&outages, 1)->cause, true, text),
                            "partition b (the keys from \"g\" to \"t\") has no leader");
-    CU_ASSERT_STRING_EQUAL(partition_outage_text(&map, 2, outages_find(&outages, 2)->cause, text),
+    CU_ASSERT_STRING_EQUAL(partition_outage_text(&map, 2, outages_find(&outages, 2)->cause, true, text),
                            "partition c (the keys from \"t\" on) is held, waits for b");
     report(1, 3, 1);
     round_after(1);
