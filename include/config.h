@@ -233,6 +233,7 @@ struct config {
         uint32_t token_ttl_s;
         uint32_t bcrypt_cost;
         bool metrics;
+        bool metrics_given; /* not a key: the file has `metrics`, which then applies to listen_metrics too */
         bool status;
         char audit_log[PATH_TEXT_MAX + 1];
     } auth;

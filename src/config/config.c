@@ -565,6 +565,7 @@ static enum err read_root(const config_setting_t *root, bool for_node, struct co
     }
     c->heal_after_given = key_lines[key_find("membership", "heal_after_s") - config_keys] != 0;
     c->remove_after_given = key_lines[key_find("membership", "remove_after_s") - config_keys] != 0;
+    c->auth.metrics_given = key_lines[key_find("auth", "metrics") - config_keys] != 0;
     config_memory_note_given(c, &lines);
     error = config_check(c, &lines, at);
     if (error != OK) {

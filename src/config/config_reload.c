@@ -104,6 +104,7 @@ enum err config_reload(const char *path, const struct config *running, const str
     out->backup = file->backup; /* for the service, except for the two settings of the node's first start */
     memcpy(out->backup.restore_from, running->backup.restore_from, sizeof(out->backup.restore_from));
     memcpy(out->backup.restore_at, running->backup.restore_at, sizeof(out->backup.restore_at));
+    out->auth.metrics_given = file->auth.metrics_given;
     out->restart_keys[0] = '\0';
     for (size_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];

@@ -3,6 +3,7 @@
 import base64
 import hmac
 import os
+import signal
 import sys
 import unittest
 
@@ -258,6 +259,18 @@ class Clients(unittest.TestCase):
 
 
 class OpenStatus(unittest.TestCase):
+    def test_an_explicit_setting_protects_listen_metrics_too(self):
+        address = f"127.0.0.1:{e2e.free_port()}"
+        cluster = e2e.Cluster(1, extra=f'listen_metrics = "{address}";')
+        self.addCleanup(cluster.close)
+        node = cluster.start()["n1"]
+        for words in ("user add root:secret", "auth enable"):
+            self.assertEqual(e2e.run([e2e.HOLDFASTCTL, "-e", node.client_address, *words.split()])[0], 0)
+        for setting, status in (("", 200), ("auth = { metrics = true; };", 401), ("", 200)):
+            node.write_config(extra=setting)
+            node.signal(signal.SIGHUP)
+            e2e.wait_until(lambda: web.ask(address, "GET", "/metrics").status == status, f"{setting!r} gives {status}")
+
     def test_the_settings_open_status_members_alarms_and_metrics(self):
         cluster = e2e.Cluster(1, extra="auth = { bcrypt_cost = 4; status = false; metrics = false; };")
         self.addCleanup(cluster.close)

@@ -71,7 +71,7 @@ enum reload_result reload_node(const char *path, struct config *running, uint32_
     size_t changes = config_log_changes(running, &next);
     bool needs_apply = stored_keys[0] != '\0';
     if (changes > 0 || needs_apply || strcmp(running->restart_keys, next.restart_keys) != 0 ||
-        backups_differ(&running->backup, &next.backup)) {
+        backups_differ(&running->backup, &next.backup) || running->auth.metrics_given != next.auth.metrics_given) {
         tell_all(actors, &next);
     }
     *running = next;

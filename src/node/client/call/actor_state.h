@@ -20,7 +20,7 @@ struct client_actor {
     size_t index;
     struct config config;
     struct client_state state;
-    enum client_port member_port; /* as raft reported it; state.port differs while access_root_is_awaited */
+    enum client_port member_port; /* as raft reported it; state.port differs while access_awaits_auth */
     struct credits *connections, *requests, *streams, *bytes;
     const struct node_actors *links;
     struct routes routes;

@@ -395,7 +395,8 @@ struct metrics_carrier {
  * snapshot, /metrics omits the number. */
 static void count_keys(struct client_actor *a, struct client_call *call)
 {
-    bool needs_user = a->config.auth.metrics && access_is_enforced(a) && !call->connection->metrics_port;
+    bool is_protected = a->config.auth.metrics && (a->config.auth.metrics_given || !call->connection->metrics_port);
+    bool needs_user = is_protected && access_is_enforced(a);
     if (needs_user && !access_require(a, call, &(struct need){.kind = NEED_USER}, count_keys)) {
         return;
     }
