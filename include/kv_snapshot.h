@@ -69,6 +69,7 @@ struct kv_frozen {
     uint32_t group, slot;
     uint64_t generation;
     uint32_t page_count;
+    bool is_wiped; /* set by the reader: remains of deleted rows read as zeros (src/store/page_wipe.h) */
 };
 
 struct kv_writer;
@@ -138,6 +139,7 @@ MUST_USE enum err kv_merged_copy(struct kv_merged *s, struct kv_snapshot *source
 struct result;
 MUST_USE enum err kv_merged_fill(struct kv_merged *s, const struct result *part);
 const struct kv_snapshot_facts *kv_merged_facts(const struct kv_merged *s);
+/* Remains of deleted rows read as zeros. offset and size: multiples of 4096. */
 MUST_USE enum err kv_merged_read(struct kv_merged *s, uint64_t offset, void *out, size_t size);
 /* The file stays until kv_snapshot_remove. NULL is fine. */
 void kv_merged_close(struct kv_merged **s);

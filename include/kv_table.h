@@ -205,6 +205,11 @@ MUST_USE enum err kv_writer_prepare_restart(struct kv_writer *w, bool *pinned);
 bool kv_writer_postpones_checkpoint(const struct kv_writer *w);
 /* Gives a slice of kv.db's free pages back to the file system. Arguments and errors are those of log_db_give_back. */
 MUST_USE enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more);
+/* Whether the table is frozen for a snapshot, an export or a hash. */
+bool kv_writer_is_being_copied(const struct kv_writer *w);
+/* Starts or continues to remove free pages and all remains of deleted rows from kv.db and its WAL. Do not call it while
+ * kv_writer_is_being_copied. Errors are those of purge_slice (src/store/purge.h). */
+MUST_USE enum err kv_writer_purge_slice(struct kv_writer *w, bool *done);
 /* How many pages the last transaction wrote. */
 uint64_t kv_writer_commit_pages(const struct kv_writer *w);
 void kv_writer_figures(struct kv_writer *w, struct db_figures *out);

@@ -71,6 +71,7 @@ int command_backup_list(const struct cli_arguments *arguments);
 int command_backup_verify(const struct cli_arguments *arguments);
 int command_backup_restore(const struct cli_arguments *arguments);
 int command_compact(const struct cli_arguments *arguments);
+int command_defrag(const struct cli_arguments *arguments);
 int command_hash(const struct cli_arguments *arguments);
 int command_compare(const struct cli_arguments *arguments);
 int command_doctor(const struct cli_arguments *arguments);

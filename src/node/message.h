@@ -717,6 +717,7 @@ enum apply_kind {
     APPLY_FLUSH_STALLED,
     APPLY_LOGGED,  /* struct log_sequence */
     APPLY_FETCHED, /* struct fetch_job */
+    APPLY_PURGED,  /* struct flush_purge */
 };
 
 /* raft -> apply: a majority has another state than this replica had at this index. Treat kv.db as damaged. */
@@ -891,7 +892,16 @@ struct watch_ack {
 
 /* ---- to flush ----------------------------------------------------------------------------------- */
 
-enum flush_kind { FLUSH_BATCH = 500, FLUSH_METRICS, FLUSH_INSTALL, FLUSH_SPACE, FLUSH_HOLD, FLUSH_FREEZE, FLUSH_THAW };
+enum flush_kind {
+    FLUSH_BATCH = 500,
+    FLUSH_METRICS,
+    FLUSH_INSTALL,
+    FLUSH_SPACE,
+    FLUSH_HOLD,
+    FLUSH_FREEZE,
+    FLUSH_THAW,
+    FLUSH_PURGE
+};
 
 /* apply -> flush: write this batch in one transaction. Answered by APPLY_FLUSHED, and by RAFT_KV_DURABLE to raft. */
 struct flush_batch {
@@ -906,6 +916,13 @@ struct flush_hold {
     struct msg base;
     uint32_t group;
     int64_t revision;
+};
+
+/* apply -> flush: remove all remains of deleted rows from kv.db. The message comes back as APPLY_PURGED, and only then
+ * may another one follow. */
+struct flush_purge {
+    struct msg base;
+    enum err error; /* ERR_INVALID: the file cannot be purged */
 };
 
 /* ---- to snapshot ---------------------------------------------------------------------------------- */
@@ -950,12 +967,15 @@ struct snapshot_frozen {
  * A copy with a hash_revision is an *export* of the keys at that revision (kv_export.h). Its chunks are responses of
  * ExportKeys, and have that revision in hash.revision. With at_watermark, the first chunk only says that the table is
  * frozen, and the others wait for a SNAPSHOT_ACK.
+ *
+ * A request with `purges` is for a local replica. apply serves it with FLUSH_PURGE, and sends the CLIENT_SNAPSHOT.
  */
 struct snapshot_request {
     struct msg base;
     uint32_t group;
     uint64_t number;       /* call_stream_number of the client's call */
     bool snapshot;         /* false: a hash */
+    bool purges;           /* neither a copy nor a hash, but a defragmentation */
     uint64_t member;       /* the copy is for this member, or the hash for raft; 0: for a client */
     bool is_page_sum;      /* the digest of the copy (stream_digest.h) */
     int64_t hash_revision; /* 0: the newest */

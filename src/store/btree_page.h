@@ -11,6 +11,17 @@
 /* The size of a buffer for a page. The extra bytes are for a corrupt cell at its end. */
 #define BTREE_BUFFER_BYTES (DB_PAGE_BYTES + BTREE_PAGE_NUMBER_BYTES + 2 * BTREE_VARINT_BYTES_MAX)
 
+#define BTREE_LOCK_PAGE ((1U << 30) / DB_PAGE_BYTES + 1) /* SQLite never uses it */
+
+/* Fields of the file's header (section 1.3), and of a trunk page of the free list (section 1.5). */
+enum {
+    BTREE_HEADER_PAGE_SIZE_AT = 16,
+    BTREE_HEADER_RESERVED_AT = 20,
+    BTREE_HEADER_FIRST_TRUNK_AT = 32,
+    BTREE_HEADER_LAST_ROOT_AT = 52, /* 0: the file has no pointer map */
+};
+enum { BTREE_TRUNK_LEAF_COUNT_AT = 4, BTREE_TRUNK_LEAVES_AT = 8 };
+
 struct btree_page {
     const uint8_t *data; /* borrowed */
     bool is_leaf, is_index;

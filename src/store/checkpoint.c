@@ -260,7 +260,7 @@ static bool is_worth_it(const struct db *db, bool scarce, uint64_t free_pages, u
                            : free_pages >= DB_VACUUM_FREE_MIN && free_pages >= pages / 2;
 }
 
-static enum err vacuum_slice(struct db *db)
+enum err db_vacuum_slice(struct db *db)
 {
     char sql[64];
     (void)snprintf(sql, sizeof(sql), "PRAGMA incremental_vacuum(%d)", DB_VACUUM_PAGES_MAX);
@@ -306,7 +306,7 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
     bool was_giving_back = db->giving_back;
     db->giving_back = is_worth_it(db, scarce, free_pages, pages);
     if (db->giving_back) {
-        error = vacuum_slice(db);
+        error = db_vacuum_slice(db);
         if (error != OK) {
             return error;
         }

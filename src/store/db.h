@@ -10,6 +10,7 @@
  *   wal_autocheckpoint=0      the owner decides when checkpoints run (docs/decisions/0013)
  *   locking_mode=NORMAL       an operator can read the file while it is in use (trap 24)
  *   auto_vacuum=INCREMENTAL   free pages are given back in slices, without a long pause
+ *   secure_delete=OFF         zeroing freed pages would cost every put (docs/decisions/0022)
  *   page_size=4096
  *
  * Invariants
@@ -232,6 +233,8 @@ MUST_USE enum err db_prepare_restart(struct db *db, bool *pinned);
  * ERR_BUSY_FILE, ERR_DISK_FULL: nothing was done, try again later.
  */
 MUST_USE enum err db_give_back(struct db *db, bool scarce, bool *more);
+/* Removes up to DB_VACUUM_PAGES_MAX free pages, in a transaction of its own. */
+MUST_USE enum err db_vacuum_slice(struct db *db);
 /* Runs a checkpoint now. The WAL file keeps its size, so the next commit can use that room. */
 MUST_USE enum err db_checkpoint(struct db *db);
 /* Copies the whole WAL into the database and truncates it, durably. If a connection reads, it copies as much as

@@ -6,10 +6,9 @@
 
 #include <string.h>
 
-enum { FREE_BLOCK_BYTES_MIN = 4, HEADER_RESERVED_AT = 20, HEADER_LAST_ROOT_AT = 52 };
+enum { FREE_BLOCK_BYTES_MIN = 4 }; /* its header */
 
-#define LOCK_PAGE ((1U << 30) / DB_PAGE_BYTES + 1) /* SQLite never uses it */
-_Static_assert((LOCK_PAGE - BTREE_MAP_FIRST_PAGE) % (BTREE_MAP_ENTRIES + 1) != 0,
+_Static_assert((BTREE_LOCK_PAGE - BTREE_MAP_FIRST_PAGE) % (BTREE_MAP_ENTRIES + 1) != 0,
                "it displaces no page of the pointer map");
 
 static uint64_t hash_of(uint32_t page, uint32_t type, uint32_t parent)
@@ -18,13 +17,13 @@ static uint64_t hash_of(uint32_t page, uint32_t type, uint32_t parent)
     return checksum64(view_of(words, sizeof(words)));
 }
 
-/* False: the bytes are outside of the content, or already in use. */
+/* Marks bytes in `used`. False: they are outside of the content, or already in use. */
 static bool claim(const struct btree_page *page, uint8_t *used, size_t at, size_t bytes, size_t *claimed)
 {
-    if (at < page->content_at || at + bytes > DB_PAGE_BYTES || memchr(used + at, 1, bytes) != NULL) {
+    if (at < page->content_at || at + bytes > DB_PAGE_BYTES || memchr(used + at, UINT8_MAX, bytes) != NULL) {
         return false;
     }
-    memset(used + at, 1, bytes);
+    memset(used + at, UINT8_MAX, bytes);
     *claimed += bytes;
     return true;
 }
@@ -40,18 +39,21 @@ static bool claim_free_blocks(const struct btree_page *page, uint8_t *used, size
             (next != 0 && next < at + bytes + FREE_BLOCK_BYTES_MIN)) {
             return false;
         }
+        memset(used + at + FREE_BLOCK_BYTES_MIN, 0, bytes - FREE_BLOCK_BYTES_MIN); /* later blocks begin after it */
         at = next;
     }
     return true;
 }
 
-static bool add_tree_page(struct page_audit *a, const uint8_t *bytes)
+/* used: receives the mask of page_audit_live_bytes. */
+static bool add_tree_page(struct page_audit *a, const uint8_t *bytes, uint8_t used[DB_PAGE_BYTES])
 {
-    uint8_t data[BTREE_BUFFER_BYTES] = {0}, used[DB_PAGE_BYTES] = {0};
+    uint8_t data[BTREE_BUFFER_BYTES] = {0};
     struct btree_page page;
     struct btree_cell cell = {0};
     size_t claimed = 0;
     memcpy(data, bytes, DB_PAGE_BYTES);
+    memset(used, 0, DB_PAGE_BYTES);
     if (btree_page_read(data, a->page_count, &page) != OK ||
         page.pointers_at + 2 * (size_t)page.cell_count > page.content_at) {
         return false;
@@ -67,7 +69,14 @@ static bool add_tree_page(struct page_audit *a, const uint8_t *bytes)
         a->overflow_balance += cell.overflow_count;
     }
     a->balance -= page.is_leaf ? 0 : hash_of(page.right_child, BTREE_CHILD, a->page_count);
+    memset(used, UINT8_MAX, page.pointers_at + 2 * (size_t)page.cell_count);
     return claim_free_blocks(&page, used, &claimed) && page.content_at + claimed + page.fragment_bytes == DB_PAGE_BYTES;
+}
+
+bool page_audit_live_bytes(uint32_t number, const uint8_t page[DB_PAGE_BYTES], uint8_t mask[DB_PAGE_BYTES])
+{
+    struct page_audit alone = {.page_count = number};
+    return add_tree_page(&alone, page, mask);
 }
 
 static bool add_mapped_page(struct page_audit *a, const uint8_t *page)
@@ -79,7 +88,8 @@ static bool add_mapped_page(struct page_audit *a, const uint8_t *page)
     }
     a->balance += hash_of(a->page_count, entry.role, entry.parent);
     if (entry.role != BTREE_FIRST_OVERFLOW && entry.role != BTREE_LATER_OVERFLOW) {
-        return add_tree_page(a, page);
+        uint8_t used[DB_PAGE_BYTES];
+        return add_tree_page(a, page, used);
     }
     uint32_t next = btree_number(page, BTREE_PAGE_NUMBER_BYTES);
     a->balance -= next == 0 ? 0 : hash_of(next, BTREE_LATER_OVERFLOW, a->page_count);
@@ -90,12 +100,13 @@ static bool add_mapped_page(struct page_audit *a, const uint8_t *page)
 void page_audit_add(struct page_audit *a, const uint8_t page[DB_PAGE_BYTES])
 {
     uint32_t number = ++a->page_count;
-    if (a->has_failed || number == LOCK_PAGE) {
+    if (a->has_failed || number == BTREE_LOCK_PAGE) {
         return;
     }
     if (number == 1) {
-        a->last_root = btree_number(page + HEADER_LAST_ROOT_AT, BTREE_PAGE_NUMBER_BYTES); /* 0: no pointer map */
-        a->has_failed = a->last_root == 0 || page[HEADER_RESERVED_AT] != 0 || !add_tree_page(a, page);
+        uint8_t used[DB_PAGE_BYTES];
+        a->last_root = btree_number(page + BTREE_HEADER_LAST_ROOT_AT, BTREE_PAGE_NUMBER_BYTES);
+        a->has_failed = a->last_root == 0 || page[BTREE_HEADER_RESERVED_AT] != 0 || !add_tree_page(a, page, used);
         return;
     }
     if (btree_map_page(number) == number) {

@@ -31,4 +31,7 @@ void page_audit_add(struct page_audit *a, const uint8_t page[DB_PAGE_BYTES]);
  * map. Errors are those of db_number. */
 MUST_USE enum err page_audit_finish(struct page_audit *a, struct db *db, bool *is_intact);
 
+/* Checks one B-tree page by itself. mask: 0xff for each byte that SQLite may read, else 0. False: it is corrupt. */
+bool page_audit_live_bytes(uint32_t number, const uint8_t page[DB_PAGE_BYTES], uint8_t mask[DB_PAGE_BYTES]);
+
 #endif

@@ -3,6 +3,7 @@
  * this file from 0. */
 #include "saved_pages.h"
 
+#include "btree_page.h"
 #include "vfs_file.h"
 
 #include <endian.h>
@@ -21,13 +22,10 @@ struct record {
 _Static_assert(DB_PAGE_BYTES % sizeof(struct record) == 0, "the reader stores offsets in units of a header");
 
 /* The size of an abandoned side file tells the reason. */
-enum { ABANDONED_FULL_BYTES = 1, ABANDONED_IO_BYTES = 2 };
+enum { ABANDONED_FULL_BYTES = 1, ABANDONED_IO_BYTES = 2, ABANDONED_STOPPED_BYTES = 3 };
 
-#define FRAME_PAGE_COUNT_AT   4 /* in a frame header, after the page number; 0 unless the frame ends a commit */
-#define HEADER_FIRST_TRUNK_AT 32
-#define TRUNK_LEAF_COUNT_AT   4
-#define TRUNK_LEAVES_AT       8
-#define TRUNK_LEAVES_MAX      ((DB_PAGE_BYTES - TRUNK_LEAVES_AT) / sizeof(uint32_t))
+#define FRAME_PAGE_COUNT_AT 4 /* in a frame header, after the page number; 0 unless the frame ends a commit */
+#define TRUNK_LEAVES_MAX    ((DB_PAGE_BYTES - BTREE_TRUNK_LEAVES_AT) / sizeof(uint32_t))
 
 /* ---- the writer ------------------------------------------------------------------------------------ */
 
@@ -115,16 +113,16 @@ static enum err save_free_list(struct saved_pages *s)
 {
     uint8_t page[DB_PAGE_BYTES];
     enum err error = read_at(s->database, 0, page, sizeof(page));
-    uint32_t trunk = error == OK ? number_at(page + HEADER_FIRST_TRUNK_AT) : 0;
+    uint32_t trunk = error == OK ? number_at(page + BTREE_HEADER_FIRST_TRUNK_AT) : 0;
     for (uint64_t listed = 0; error == OK && trunk != 0; trunk = number_at(page)) {
         error = read_at(s->database, (uint64_t)(trunk - 1) * DB_PAGE_BYTES, page, sizeof(page));
-        uint32_t leaf_count = number_at(page + TRUNK_LEAF_COUNT_AT);
+        uint32_t leaf_count = number_at(page + BTREE_TRUNK_LEAF_COUNT_AT);
         listed += UINT64_C(1) + leaf_count;
         if (error == OK && (leaf_count > TRUNK_LEAVES_MAX || listed > s->page_count)) {
             return ERR_CORRUPT;
         }
         for (size_t i = 0; error == OK && i < leaf_count; i++) {
-            error = save(s, number_at(page + TRUNK_LEAVES_AT + i * sizeof(uint32_t)) - 1, NULL, 0);
+            error = save(s, number_at(page + BTREE_TRUNK_LEAVES_AT + i * sizeof(uint32_t)) - 1, NULL, 0);
         }
     }
     return error;
@@ -199,15 +197,25 @@ static enum err save_for_frame(struct saved_pages *s, const uint8_t *frame_heade
     return error == OK && s->record.count > 0 ? write_record(s) : error;
 }
 
+static enum err abandon(struct saved_pages *s, uint64_t reason_bytes)
+{
+    enum err error = vfs_file_truncate(s->file, reason_bytes);
+    vfs_file_close(&s->file);
+    return error == OK ? OK : ERR_IO;
+}
+
+enum err saved_pages_abandon(struct saved_pages *s)
+{
+    return s->file != NULL ? abandon(s, ABANDONED_STOPPED_BYTES) : OK;
+}
+
 enum err saved_pages_on_frame(struct saved_pages *s, const uint8_t *frame_header)
 {
     enum err error = s->file != NULL ? save_for_frame(s, frame_header) : OK;
     if (error == OK) {
         return OK;
     }
-    error = vfs_file_truncate(s->file, error == ERR_DISK_FULL ? ABANDONED_FULL_BYTES : ABANDONED_IO_BYTES);
-    vfs_file_close(&s->file);
-    return error == OK ? OK : ERR_IO;
+    return abandon(s, error == ERR_DISK_FULL ? ABANDONED_FULL_BYTES : ABANDONED_IO_BYTES);
 }
 
 void saved_pages_set_limit(struct saved_pages *s, uint64_t bytes_max)
@@ -255,6 +263,9 @@ static enum err read_new_records(struct saved_pages_reader *r)
     uint64_t size = 0;
     if (vfs_file_size(r->file, &size) != OK) {
         return ERR_IO;
+    }
+    if (size == ABANDONED_STOPPED_BYTES) {
+        return ERR_STOPPED;
     }
     if (size < r->known_bytes) { /* SQLite's unix VFS reports a size of 1 as 0 */
         return size <= ABANDONED_FULL_BYTES ? ERR_DISK_FULL : ERR_IO;

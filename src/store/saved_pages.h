@@ -34,6 +34,8 @@ MUST_USE enum err saved_pages_begin(struct db *db, const char *path, struct save
 /* Call it for each frame of each later commit, as write_gather.on_frame. ERR_IO: the page could not be saved and the
  * reader could not be told, so the commit must fail. */
 MUST_USE enum err saved_pages_on_frame(struct saved_pages *s, const uint8_t *frame_header);
+/* Abandons the image with ERR_STOPPED, and drops the saved pages. ERR_IO: the reader could not be told. */
+MUST_USE enum err saved_pages_abandon(struct saved_pages *s);
 /* The image is abandoned with ERR_DISK_FULL when the side file would grow beyond this size. */
 void saved_pages_set_limit(struct saved_pages *s, uint64_t bytes_max);
 /* Stops saving; the side file stays. The image is valid until the next commit. NULL is fine. */
@@ -46,7 +48,7 @@ struct saved_pages_reader;
 /* ERR_NOT_FOUND, ERR_IO. */
 MUST_USE enum err saved_pages_open(const char *path, uint32_t page_count, struct saved_pages_reader **out);
 /* Turns `count` pages that were just read from the database file into those of the image. `first` counts from 0.
- * ERR_DISK_FULL, ERR_IO: the image is lost. */
+ * ERR_DISK_FULL, ERR_IO, ERR_STOPPED: the image is lost. */
 MUST_USE enum err saved_pages_overlay(struct saved_pages_reader *r, uint32_t first, uint32_t count, uint8_t *pages);
 /* The size of the side file at the last saved_pages_overlay. */
 uint64_t saved_pages_bytes(const struct saved_pages_reader *r);

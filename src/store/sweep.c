@@ -16,13 +16,20 @@ static struct page_cache *cache_of(struct sweep *s)
     return &s->cache;
 }
 
+static enum err error_of_read(int rc)
+{
+    if (rc == SQLITE_OK || rc == SQLITE_IOERR_SHORT_READ) { /* on_read may have the missing pages */
+        return OK;
+    }
+    return rc == SQLITE_IOERR_CORRUPTFS ? ERR_CORRUPT : ERR_IO;
+}
+
 static enum err finish_read(struct sweep *s, int rc, uint64_t offset, uint64_t size, uint8_t *pages)
 {
     ASSERT(s->error == OK);
-    if (rc == SQLITE_OK || rc == SQLITE_IOERR_SHORT_READ) { /* on_read may have the missing pages */
+    s->error = error_of_read(rc);
+    if (s->error == OK) {
         s->error = s->on_read(s->context, offset, size, pages);
-    } else {
-        s->error = rc == SQLITE_IOERR_CORRUPTFS ? ERR_CORRUPT : ERR_IO;
     }
     return s->error;
 }
@@ -127,7 +134,8 @@ static bool is_overflow_page(const uint8_t *page)
     return page[0] == 0;
 }
 
-static enum err read_stray(struct sweep *s, uint64_t offset, uint8_t *page)
+/* Returns SQLite's result. */
+static int read_stray(struct sweep *s, uint64_t offset, uint8_t *page)
 {
     bool is_cold = is_only_on_disk(s, offset);
     if (is_cold) { /* otherwise the kernel might read ahead */
@@ -138,7 +146,23 @@ static enum err read_stray(struct sweep *s, uint64_t offset, uint8_t *page)
     if (is_cold && rc == SQLITE_OK && is_overflow_page(page)) {
         evict_later(s, offset, DB_PAGE_BYTES);
     }
-    return finish_read(s, rc, offset, DB_PAGE_BYTES, page);
+    return rc;
+}
+
+enum err sweep_peek(struct sweep *s, uint64_t offset, uint8_t page[DB_PAGE_BYTES])
+{
+    ASSERT(offset < s->bytes && offset % DB_PAGE_BYTES == 0);
+    const struct sweep_block *b = block_for(s, offset);
+    if (block_has(b, offset, DB_PAGE_BYTES)) {
+        memcpy(page, block_data(b) + (offset - b->offset), DB_PAGE_BYTES);
+        return OK;
+    }
+    bool is_cold = is_only_on_disk(s, offset);
+    int rc = read_stray(s, offset, page);
+    if (is_cold) {
+        evict_later(s, offset, DB_PAGE_BYTES);
+    }
+    return error_of_read(rc);
 }
 
 enum err sweep_read(struct sweep *s, uint64_t offset, void *out, size_t size)
@@ -151,7 +175,7 @@ enum err sweep_read(struct sweep *s, uint64_t offset, void *out, size_t size)
         s->stray_end = page_at + DB_PAGE_BYTES;
         if (s->stray_run < STRAY_RUN_MAX) {
             uint8_t page[DB_PAGE_BYTES];
-            if (read_stray(s, page_at, page) == OK) {
+            if (finish_read(s, read_stray(s, page_at, page), page_at, DB_PAGE_BYTES, page) == OK) {
                 memcpy(out, page + within, size);
             }
             return s->error;

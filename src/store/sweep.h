@@ -61,6 +61,9 @@ void sweep_insist_on_disk(struct sweep *s);
 MUST_USE enum err sweep_load(struct sweep *s, uint64_t offset, uint64_t size);
 /* Copies bytes from within one page. */
 MUST_USE enum err sweep_read(struct sweep *s, uint64_t offset, void *out, size_t size);
+/* Copies a page without calling on_read, which may therefore use it. If the page is in memory, on_read may have
+ * changed it. */
+MUST_USE enum err sweep_peek(struct sweep *s, uint64_t offset, uint8_t page[DB_PAGE_BYTES]);
 /* Starts to read these overflow pages, and does not wait. The range may be a wrong guess. */
 void sweep_expect(struct sweep *s, uint64_t offset, uint64_t size);
 /* Call it before the connection is closed. */

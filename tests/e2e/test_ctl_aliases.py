@@ -28,6 +28,7 @@ SAME = {
     "endpoint hashkv --cluster --rev 2": "hash --rev 2",
     "-- endpoint hashkv": "hash",
     "version": "--version",
+    "defrag --cluster": "defrag",
     "help compaction": "help compact",
     "move-leader --help": "help cluster move-leader",
 }
@@ -50,7 +51,6 @@ REJECTED = {
     "endpoint": "use status, doctor or hash",
     "help alarm": "use doctor",
     "alarm disarm": "use doctor",
-    "defrag --cluster": "needs no defragmentation",
     "check perf --load=s": "use bench",
     "make-mirror other:2379": "export and import",
     "snapshot restore a.db --name n1 --data-dir d": "use --file",

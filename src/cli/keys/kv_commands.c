@@ -40,7 +40,8 @@ struct compact_options {
 };
 
 static const struct usage_option compact_rows[] = {
-    OPTION_FLAG(compact_options, physical, "physical", "Wait until the history has been removed from disk"),
+    OPTION_FLAG(compact_options, physical, "physical",
+                "Wait until the rows are deleted from kv.db; defrag erases their remains"),
 };
 const struct usage_set compact_options = OPTION_SET(compact_options, compact_rows);
 

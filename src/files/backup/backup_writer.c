@@ -98,7 +98,7 @@ static enum err begin(struct backup_writer *w, const char *folder, uint64_t clus
     if (error != OK) {
         return error;
     }
-    error = execute(w, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA secure_delete=OFF");
+    error = execute(w, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA secure_delete=ON");
     if (error != OK) {
         return error;
     }

@@ -40,10 +40,12 @@
 #define APPLY_DELETE_KEYS_MAX  1000            /* keys of a large deletion in one slice */
 #define APPLY_REPLIES_HELD_MAX 256             /* answers that wait for the changes of their block */
 
-/* A request for a hash or a copy of kv.db. It waits until kv.db holds what was applied when it came. */
+/* A request for a hash, a copy or a purge of kv.db. It waits until kv.db holds what was applied when it came. */
 struct waiting_snapshot {
     struct snapshot_request *request;
     uint64_t index;
+    int64_t compact_revision; /* at that time */
+    bool is_being_purged;     /* the next APPLY_PURGED answers it */
 };
 
 /* The answer to a physical compaction. It waits until the rows are deleted from kv.db. */
@@ -105,6 +107,7 @@ struct apply_actor {
     uint64_t leases_granted, leases_revoked, leases_expired, leases_renewed;
     uint64_t slow_applies;
     bool installing;                    /* a received snapshot is being opened: entries and reads wait */
+    bool is_purging;                    /* flush has a FLUSH_PURGE */
     uint64_t installed_index;           /* of the last received snapshot */
     uint64_t applied_reported;          /* index of the last RAFT_APPLIED */
     bool has_rejected_prepare;          /* for the next RAFT_APPLIED */
@@ -479,27 +482,75 @@ static void take_block(struct apply_actor *a, struct apply_entries *block, uint6
 
 /* ---- requests for snapshots ----------------------------------------------------------------------- */
 
-/* Passes the requests whose index kv.db has reached to the snapshot actor. */
+/* A purge and a client's copy of the file also wait until the compacted rows are deleted. The copy does not wait for
+ * the rows that a long read holds, because a backup matters more. */
+static bool is_ready(const struct apply_actor *a, const struct waiting_snapshot *s)
+{
+    const struct snapshot_request *r = s->request;
+    int64_t needed = 0;
+    if (r->purges) {
+        needed = s->compact_revision;
+    } else if (r->snapshot && r->member == 0 && r->fill_id == 0 && !snapshot_request_is_export(r)) {
+        needed = MIN(s->compact_revision, a->held_revision);
+    }
+    return s->index <= a->flushed_index && needed <= a->compacted_revision;
+}
 
+/* Passes the requests that are ready to the snapshot actor, or starts a purge for them. */
 static void forward_snapshots(struct apply_actor *a)
 {
-    size_t gone = 0;
-    while (gone < a->snapshot_count && a->snapshots[gone].index <= a->flushed_index) {
-        struct snapshot_request *request = a->snapshots[gone++].request;
-        request->base.kind = SNAPSHOT_BEGIN;
-        ACTOR_SEND(a->snapshot, request);
+    size_t kept = 0;
+    bool was_purging = a->is_purging;
+    for (size_t i = 0; i < a->snapshot_count; i++) {
+        struct waiting_snapshot s = a->snapshots[i];
+        if (is_ready(a, &s) && !s.request->purges) {
+            s.request->base.kind = SNAPSHOT_BEGIN;
+            ACTOR_SEND(a->snapshot, s.request);
+            continue;
+        }
+        if (is_ready(a, &s) && !was_purging) {
+            s.is_being_purged = a->is_purging = true;
+        }
+        a->snapshots[kept++] = s;
     }
-    a->snapshot_count -= gone;
-    for (size_t i = 0; gone > 0 && i < a->snapshot_count; i++) {
-        a->snapshots[i] = a->snapshots[gone + i];
+    a->snapshot_count = kept;
+    if (a->is_purging && !was_purging) {
+        struct flush_purge *m = MSG_NEW(struct flush_purge, FLUSH_PURGE, NULL);
+        ACTOR_SEND(a->flush, m);
     }
+}
+
+static bool is_purge_wanted(const struct apply_actor *a)
+{
+    bool wanted = false;
+    for (size_t i = 0; i < a->snapshot_count; i++) {
+        wanted = wanted || a->snapshots[i].request->purges;
+    }
+    return wanted;
+}
+
+/* Answers the requests of the purge that has ended. ERR_STOPPED also answers those that wait for one. */
+static void answer_purges(struct apply_actor *a, enum err error)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < a->snapshot_count; i++) {
+        struct waiting_snapshot s = a->snapshots[i];
+        if (s.is_being_purged || (s.request->purges && error == ERR_STOPPED)) {
+            answer_send(a->links, s.request->number, &answer_snapshot_new(s.request->number, error)->base);
+            MSG_FREE(s.request);
+        } else {
+            a->snapshots[kept++] = s;
+        }
+    }
+    a->snapshot_count = kept;
 }
 
 static void take_snapshot(struct apply_actor *a, struct snapshot_request *request)
 {
     request->revision = kv_revision(a->kv);
     ARRAY_RESERVE(a->snapshots, a->snapshot_capacity, a->snapshot_count + 1);
-    a->snapshots[a->snapshot_count++] = (struct waiting_snapshot){.request = request, .index = kv_applied_index(a->kv)};
+    a->snapshots[a->snapshot_count++] = (struct waiting_snapshot){
+        .request = request, .index = kv_applied_index(a->kv), .compact_revision = kv_compact_revision(a->kv)};
     forward_snapshots(a);
 }
 
@@ -752,6 +803,10 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         a->compacted_revision = ((const struct apply_compacted *)m)->revision;
         answer_compactions(a, a->compacted_revision);
         break;
+    case APPLY_PURGED:
+        a->is_purging = false;
+        answer_purges(a, ((const struct flush_purge *)m)->error);
+        break;
     case APPLY_CLOCK:
         if (a->leases.multi == NULL && a->links->groups != NULL && kv_map_version(a->kv) != 0) {
             a->leases.multi = a->clients[a->client_count - 1];
@@ -901,12 +956,17 @@ static void flush(void *self, uint64_t now_us)
     map_report_look(&a->map, a->kv, a->links);
     tell_compaction(a);
     track_backlog(a, now_us);
-    compaction_grace_step(&a->watchers.grace, a->kv, now_us, a->compaction_count > 0, a->watchers.epoch != 0);
+    bool is_physical = a->compaction_count > 0 || is_purge_wanted(a);
+    compaction_grace_step(&a->watchers.grace, a->kv, now_us, is_physical, a->watchers.epoch != 0);
     watch_sender_update(&a->watchers, a->kv); /* a flush or a compaction may be new */
     seal_if_due(a, now_us);
     if (!a->installing) {
         hold_rows(a);
     }
+    if (a->stopping) {
+        answer_purges(a, ERR_STOPPED);
+    }
+    forward_snapshots(a);
     uint64_t at_us = next_deadline_us(a, now_us);
     actor_set_deadline(actor_self(), MIN(tidy_at_us, at_us));
     if (a->stopping && may_stop(a)) {

@@ -5,14 +5,14 @@
  *
  * In    from raft: APPLY_ENTRIES, APPLY_READ, APPLY_STATUS, APPLY_CLOCK, APPLY_INSTALL, APPLY_CONDEMN
  *       from clients: APPLY_READ for serializable reads, APPLY_READ_ON, APPLY_SNAPSHOT, APPLY_SNAPSHOT_CANCEL
- *       from flush: APPLY_FLUSHED, APPLY_FLUSH_STALLED, APPLY_COMPACTED, APPLY_INSTALLED
+ *       from flush: APPLY_FLUSHED, APPLY_FLUSH_STALLED, APPLY_COMPACTED, APPLY_INSTALLED, APPLY_PURGED
  *       from fetch: APPLY_FETCHED
  *       from log: APPLY_LOGGED
  *       from snapshot: APPLY_SCANNED
  *       from watch: APPLY_WATCH
  * Out   to clients: CLIENT_REPLY, CLIENT_STATUS, CLIENT_BARRIER, CLIENT_UNKNOWN, CLIENT_READ_IS_LONG
  *       to raft: RAFT_APPLIED, RAFT_MAP, and RAFT_PROPOSE for expired leases and automatic compaction
- *       to flush: FLUSH_BATCH, FLUSH_HOLD, FLUSH_INSTALL
+ *       to flush: FLUSH_BATCH, FLUSH_HOLD, FLUSH_INSTALL, FLUSH_PURGE
  *       to fetch: FETCH_PAGES
  *       to log: LOG_AWAIT
  *       to watch: WATCH_CHANGES, WATCH_INSTALL

@@ -15,6 +15,8 @@
  *  - When more pages are free than in use, they are returned to the file system. When the disk is short of space, all
  *    free pages are returned, at once.
  *
+ * A purge (store/purge.h) also runs in slices. A client waits for it, so it takes up to half of the time.
+ *
  * Invariants
  *  1. Batches are written in the order they came, each once.
  *  2. Only a received snapshot replaces kv.db (node/table/install.h).
@@ -43,6 +45,7 @@
 #define FLUSH_SLICE_PAUSE_US UINT64_C(1000)
 #define FLUSH_SLICE_SHARE    4
 #define FLUSH_DEBT_TURN_US   UINT64_C(1000000) /* owed slices keep the thread for about this long */
+#define FLUSH_PURGE_TURN_US  UINT64_C(200000)  /* the same for a purge */
 
 #define FLUSH_READERS_POLL_US   UINT64_C(2000) /* SQLite has no event for the end of a read transaction */
 #define FLUSH_READERS_WAIT_US   UINT64_C(1000000)
@@ -62,6 +65,9 @@ struct flush_actor {
     uint64_t quiet_at_us;
     uint64_t readers_until_us; /* the end of the current or last futile wait for readers; 0: they are not in the way */
     struct histogram commit_us, changes;
+
+    struct flush_purge *purge; /* NULL: none is wanted */
+    uint64_t purge_slice_at_us;
 
     uint64_t slice_at_us; /* when the next slice of background work may run */
     bool scarce;          /* the disk is short of space */
@@ -148,7 +154,6 @@ static void freeze(struct flush_actor *a, struct snapshot_frozen *m)
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct flush_actor *a = self;
-    UNUSED(now_us);
     switch ((enum flush_kind)m->kind) {
     case FLUSH_BATCH:
         ARRAY_RESERVE(a->waiting, a->waiting_capacity, a->waiting_count + 1);
@@ -176,6 +181,11 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         break;
     case FLUSH_FREEZE:
         freeze(a, (struct snapshot_frozen *)m);
+        return;
+    case FLUSH_PURGE:
+        ASSERT(a->purge == NULL);
+        a->purge = (struct flush_purge *)m;
+        a->purge_slice_at_us = now_us;
         return;
     case FLUSH_THAW:
         kv_writer_thaw(a->writer, ((const struct snapshot_frozen *)m)->frozen.slot);
@@ -353,6 +363,39 @@ static void give_back_some(struct flush_actor *a, uint64_t now_us)
     a->may_give_back = more;
 }
 
+/* ---- a purge --------------------------------------------------------------------------------------- */
+
+static uint64_t purge_at_us(const struct flush_actor *a)
+{
+    bool may_run = a->purge != NULL && a->waiting_count == 0 && !kv_writer_is_being_copied(a->writer);
+    return may_run ? a->purge_slice_at_us : UINT64_MAX;
+}
+
+/* Under load, the purge gets one turn for each batch. That turn lasts as long as it has been overdue. */
+static void purge_some(struct flush_actor *a, uint64_t now_us)
+{
+    bool done = false;
+    uint64_t start_us = actor_stopwatch_us();
+    uint64_t until_us = start_us + MIN(now_us - a->purge_slice_at_us, FLUSH_PURGE_TURN_US);
+    enum err error = OK;
+    do {
+        error = kv_writer_purge_slice(a->writer, &done);
+    } while (error == OK && !done && actor_stopwatch_us() < until_us);
+    if (error != OK && error != ERR_INVALID && !is_stall(error)) {
+        fail(a, error, "purge");
+    }
+    uint64_t pause_us = is_stall(error) ? FLUSH_RETRY_US : FLUSH_SLICE_PAUSE_US;
+    a->purge_slice_at_us = now_us + pause_us + 2 * (actor_stopwatch_us() - start_us);
+    if (done) {
+        log_event(LOG_INFO, "kv.db defragmented", "group=%" PRIu32, a->links->group);
+    }
+    if (done || error == ERR_INVALID) {
+        a->purge->error = error;
+        a->purge->base.kind = APPLY_PURGED;
+        ACTOR_SEND(a->apply, a->purge);
+    }
+}
+
 /* ---- a received snapshot ---------------------------------------------------------------------------- */
 
 static void open_failed(enum err error, const char *problem)
@@ -429,10 +472,14 @@ static void flush(void *self, uint64_t now_us)
     if (may_write(a, give_back_at_us(a), now_us)) {
         give_back_some(a, now_us);
     }
+    if (may_write(a, purge_at_us(a), now_us)) {
+        purge_some(a, now_us);
+    }
     report_compacted(a);
     report_checksums(a);
     uint64_t at_us = MIN(batch_at_us(a), work_at_us(a));
     at_us = MIN(at_us, give_back_at_us(a));
+    at_us = MIN(at_us, purge_at_us(a));
     at_us = MAX(at_us, a->retry_at_us);
     /* While batches wait for another process's lock, a quiet_at_us in the past would make the actor spin. */
     if (a->wal_dirty && a->waiting_count == 0) {
@@ -471,6 +518,7 @@ static void destroy(void *self)
     }
     mem_free(a->waiting);
     MSG_FREE(a->install);
+    MSG_FREE(a->purge);
     kv_writer_leave(&a->writer);
     mem_free(a);
 }

@@ -160,6 +160,11 @@ static void slot_begin(struct snapshot_outgoing *o, struct snapshot_slot *slot, 
             r->slot = slot;
         }
     }
+    /* Invariant 7. A merged file is wiped when it is read. */
+    slot->is_wiped = false;
+    for (const struct receiver *r = o->receivers; r < o->receivers + RECEIVERS_MAX; r++) {
+        slot->is_wiped = slot->is_wiped || (r->slot == slot && r->member == 0 && r->fill_id == 0 && !is_export(r));
+    }
 }
 
 /* True: there is more to do at once. */

@@ -14,6 +14,7 @@
  *  5. A client that reads nothing for a minute is rejected, because it holds a slot. Raft does that for members.
  *  6. If the table is one group of several, a client's request for the whole store gets ERR_MOVED. That is checked when
  *     the snapshot begins, because the first map of partitions may be applied while a request waits.
+ *  7. A client's file has no remains of deleted rows. A member's may, because the wipe can slow down its catch-up.
  */
 #ifndef HOLDFAST_NODE_SNAPSHOT_OUTGOING_H
 #define HOLDFAST_NODE_SNAPSHOT_OUTGOING_H

@@ -37,7 +37,9 @@ enum err snapshot_slot_frozen(struct snapshot_slot *s, const struct snapshot_fro
     if (m->frozen.generation == KV_GENERATION_EMPTY) { /* it stands in for a corrupt table */
         return ERR_CORRUPT;
     }
-    enum err error = kv_snapshot_open(s->data_dir, &m->frozen, &s->snapshot);
+    struct kv_frozen frozen = m->frozen;
+    frozen.is_wiped = s->is_wiped;
+    enum err error = kv_snapshot_open(s->data_dir, &frozen, &s->snapshot);
     if (error != OK || s->fill_id == 0) {
         return error;
     }

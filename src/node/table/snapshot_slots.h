@@ -22,6 +22,7 @@ struct snapshot_slot {
     const char *data_dir;
     uint32_t number;
 
+    bool is_wiped; /* as in struct kv_frozen; the owner may set it until the table is frozen */
     enum slot_state state;
     uint64_t fill_id; /* as in struct snapshot_request */
     uint64_t begun_us;

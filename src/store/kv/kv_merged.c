@@ -10,6 +10,7 @@
 #include "kv_schema.h"
 #include "kv_snapshot.h"
 #include "store/host_files.h"
+#include "store/page_wipe.h"
 #include "store/vfs_file.h"
 
 #include <errno.h>
@@ -24,6 +25,7 @@ struct kv_merged {
     struct vfs_file *file; /* open while `copy` is not */
     sqlite3 *copy;
     struct kv_fill fill;
+    struct page_wipe wipe; /* once the file is complete */
 };
 
 /* errno must have been 0 before the call (vfs_no_room). */
@@ -174,6 +176,11 @@ static void copy_close(struct kv_merged *s)
     s->copy = NULL;
 }
 
+static enum err read_for_wipe(void *file, uint64_t offset, uint8_t page[DB_PAGE_BYTES])
+{
+    return vfs_file_read(file, offset, page, DB_PAGE_BYTES);
+}
+
 /* The sync reports a failed writeback, after which reads could return wrong bytes. */
 static enum err complete(struct kv_merged *s)
 {
@@ -188,6 +195,8 @@ static enum err complete(struct kv_merged *s)
     }
     error = vfs_file_size(s->file, &s->facts.bytes);
     s->facts.verified = error == OK;
+    s->wipe = (struct page_wipe){
+        .read = read_for_wipe, .context = s->file, .page_count = (uint32_t)(s->facts.bytes / DB_PAGE_BYTES)};
     return error;
 }
 
@@ -220,8 +229,12 @@ const struct kv_snapshot_facts *kv_merged_facts(const struct kv_merged *s)
 enum err kv_merged_read(struct kv_merged *s, uint64_t offset, void *out, size_t size)
 {
     ASSERT(s->facts.verified);
-    ASSERT(offset + size <= s->facts.bytes);
-    return vfs_file_read(s->file, offset, out, size);
+    ASSERT(offset + size <= s->facts.bytes && size % DB_PAGE_BYTES == 0);
+    enum err error = vfs_file_read(s->file, offset, out, size);
+    for (size_t at = 0; error == OK && at < size; at += DB_PAGE_BYTES) {
+        error = page_wipe(&s->wipe, offset + at, (uint8_t *)out + at);
+    }
+    return error;
 }
 
 void kv_merged_close(struct kv_merged **s)
@@ -232,6 +245,7 @@ void kv_merged_close(struct kv_merged **s)
         return;
     }
     copy_close(freed);
+    page_wipe_free(&freed->wipe);
     vfs_file_close(&freed->file);
     mem_free(freed->path);
     mem_free(freed->data_dir);

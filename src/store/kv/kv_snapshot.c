@@ -11,6 +11,7 @@
  *  1. Every read of a page gives the same bytes, or fails. So what is sent is what the scan has verified, even if the
  *     disk corrupts a page between the two reads.
  *  2. The image is not in WAL mode. It is a single file that any sqlite3 can open, also without write permission.
+ *  3. Dead bytes are wiped before the scan sees a page. So the scan also verifies the result of the wipe.
  *
  * File names contain a slot number, not a log index. So the files that a crash left are found without listing a
  * directory, which an SQLite VFS cannot do.
@@ -21,6 +22,7 @@
 #include "kv_meta.h"
 #include "kv_scan.h"
 #include "kv_schema.h"
+#include "store/page_wipe.h"
 #include "store/saved_pages.h"
 #include "store/vfs_file.h"
 
@@ -36,7 +38,8 @@ struct kv_snapshot {
     struct db db;
     struct saved_pages_reader *saved;
     struct kv_snapshot_facts facts;
-    struct sweep sweep; /* it keeps the first error, whose reason SQLite would hide */
+    struct sweep sweep;    /* it keeps the first error, whose reason SQLite would hide */
+    struct page_wipe wipe; /* without `read`: dead bytes stay */
 
     uint32_t *checksums;    /* for each page; 0: not read yet */
     uint64_t stream_offset; /* the furthest that kv_snapshot_read has come */
@@ -115,11 +118,21 @@ static void leave_wal_mode(uint8_t *header)
     }
 }
 
+static enum err read_for_wipe(void *context, uint64_t offset, uint8_t page[DB_PAGE_BYTES])
+{
+    struct kv_snapshot *s = context;
+    enum err error = sweep_peek(&s->sweep, offset, page);
+    return error == OK ? saved_pages_overlay(s->saved, (uint32_t)(offset / DB_PAGE_BYTES), 1, page) : error;
+}
+
 static enum err turn_into_image(void *context, uint64_t offset, uint64_t size, uint8_t *pages)
 {
     struct kv_snapshot *s = context;
     uint32_t first = (uint32_t)(offset / DB_PAGE_BYTES), count = (uint32_t)(size / DB_PAGE_BYTES);
     enum err error = saved_pages_overlay(s->saved, first, count, pages);
+    for (uint64_t at = 0; error == OK && s->wipe.read != NULL && at < size; at += DB_PAGE_BYTES) {
+        error = page_wipe(&s->wipe, offset + at, pages + at);
+    }
     for (uint32_t i = 0; error == OK && i < count; i++) {
         error = compare_with_earlier_read(s, first + i, pages + (size_t)i * DB_PAGE_BYTES);
     }
@@ -217,6 +230,9 @@ enum err kv_snapshot_open(const char *data_dir, const struct kv_frozen *frozen, 
                               .fills_cache = s->facts.bytes <= KV_STRUCTURE_FAST_BYTES,
                               .on_read = turn_into_image,
                               .context = s};
+    if (frozen->is_wiped) {
+        s->wipe = (struct page_wipe){.read = read_for_wipe, .context = s, .page_count = frozen->page_count};
+    }
     enum err error = open_files(s, data_dir, frozen);
     if (error == OK) {
         error = read_facts(s);
@@ -316,6 +332,7 @@ void kv_snapshot_close(struct kv_snapshot **s)
     }
     kv_scan_close(&freed->scan);
     sweep_free(&freed->sweep);
+    page_wipe_free(&freed->wipe);
     db_close(&freed->db);
     saved_pages_close(&freed->saved);
     mem_free(freed->checksums);

@@ -14,6 +14,7 @@
 #include "kv_partitions.h"
 #include "kv_schema.h"
 #include "kv_snapshot.h"
+#include "store/purge.h"
 #include "store/saved_pages.h"
 #include "store/vfs_file.h"
 
@@ -56,6 +57,7 @@ struct kv_writer {
     bool is_churning;                            /* is_churn held for the last batch */
     struct kv_compact compact;
     struct kv_backfill backfill;
+    struct purge purge;
     struct kv_meta_row meta;
     struct kv_cursor meta_reads; /* reads `meta` again after an upgrade, which adds columns */
     struct kv_inserter history, current, leases, system;
@@ -263,6 +265,7 @@ void kv_writer_close(struct kv_writer **w)
         }
         kv_compact_free(&writer->compact);
         kv_backfill_free(&writer->backfill);
+        purge_free(&writer->purge);
         db_close(&writer->db);
         mem_free(writer);
     }
@@ -279,14 +282,22 @@ static bool is_frozen(const struct kv_writer *w)
     return frozen;
 }
 
-static enum err save_old_page(void *context, const uint8_t *frame_header)
+static enum err on_frame(void *context, const uint8_t *frame_header)
 {
     struct kv_writer *w = context;
     enum err error = OK;
+    purge_on_frame(&w->purge, frame_header);
     for (size_t slot = 0; error == OK && slot < KV_FROZEN_SLOTS; slot++) {
         error = w->frozen[slot] != NULL ? saved_pages_on_frame(w->frozen[slot], frame_header) : OK;
     }
     return error;
+}
+
+/* Call it when a freeze or a purge has begun or ended. At other times, commits pay nothing for either. */
+static void follow_frames(struct kv_writer *w)
+{
+    w->db.shim->gather.on_frame = is_frozen(w) || w->purge.stage == PURGE_WIPES ? on_frame : NULL;
+    w->db.shim->gather.context = w;
 }
 
 enum err kv_writer_freeze(struct kv_writer *w, const char *data_dir, uint32_t slot, struct kv_frozen *out)
@@ -299,8 +310,7 @@ enum err kv_writer_freeze(struct kv_writer *w, const char *data_dir, uint32_t sl
         error = saved_pages_begin(&w->db, path, &w->frozen[slot], &out->page_count);
     }
     mem_free(path);
-    w->db.shim->gather.on_frame = is_frozen(w) ? save_old_page : NULL;
-    w->db.shim->gather.context = w;
+    follow_frames(w);
     return error;
 }
 
@@ -308,7 +318,7 @@ void kv_writer_thaw(struct kv_writer *w, uint32_t slot)
 {
     ASSERT(slot < KV_FROZEN_SLOTS);
     saved_pages_end(&w->frozen[slot]);
-    w->db.shim->gather.on_frame = is_frozen(w) ? save_old_page : NULL;
+    follow_frames(w);
 }
 
 void kv_writer_set_scarce(struct kv_writer *w, bool scarce)
@@ -749,16 +759,34 @@ enum err kv_writer_prepare_restart(struct kv_writer *w, bool *pinned)
     return kv_writer_postpones_checkpoint(w) ? OK : db_prepare_restart(&w->db, pinned);
 }
 
+bool kv_writer_is_being_copied(const struct kv_writer *w)
+{
+    for (size_t slot = 0; slot < KV_FROZEN_SLOTS; slot++) {
+        if (w->frozen[slot] != NULL && slot != KV_SCAN_SLOT) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *more)
 {
     *more = false;
-    for (size_t slot = 0; slot < KV_FROZEN_SLOTS; slot++) {
-        /* Each page that moves would have to be saved. Only a scrub takes too long to wait for. */
-        if (w->frozen[slot] != NULL && slot != KV_SCAN_SLOT) {
-            return OK;
-        }
+    /* Each page that moves would have to be saved. Only a scrub takes too long to wait for. */
+    return kv_writer_is_being_copied(w) ? OK : db_give_back(&w->db, scarce, more);
+}
+
+enum err kv_writer_purge_slice(struct kv_writer *w, bool *done)
+{
+    ASSERT(!kv_writer_is_being_copied(w));
+    *done = false;
+    /* The saved pages of a scrub have dead data too. It continues on the live table. */
+    enum err error = w->frozen[KV_SCAN_SLOT] != NULL ? saved_pages_abandon(w->frozen[KV_SCAN_SLOT]) : OK;
+    if (error == OK) {
+        error = purge_slice(&w->purge, &w->db, done);
     }
-    return db_give_back(&w->db, scarce, more);
+    follow_frames(w);
+    return error;
 }
 
 void kv_writer_release_idle(struct kv_writer *w)

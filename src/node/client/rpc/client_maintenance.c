@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * client_maintenance.c: Defragment, Downgrade and GetConfig. The answers follow from the request and the node's state.
+ * client_maintenance.c: Defragment, Downgrade and GetConfig. They concern only this node.
  */
 #include "client_methods.h"
 
@@ -10,7 +10,51 @@
 
 /* ---- Defragment ------------------------------------------------------------------------------------ */
 
-/* kv.db reuses free pages and returns them to the file system in small steps, so there is nothing to do. */
+/*
+ * Defragment purges the kv.db of each replica on this node, in the order of the groups. It first catches up with the
+ * leader, if there is one, so that a compaction at another node counts. Only the client's deadline ends the call, and
+ * a purge that has begun runs to its end even then.
+ */
+struct defragment {
+    uint32_t group; /* that is being purged; at first 0 */
+};
+
+static const struct rpc_error defragment_needs_auto_vacuum = {
+    GRPC_FAILED_PRECONDITION, "holdfast: kv.db cannot be defragmented because its auto_vacuum setting was turned off"};
+
+/* The local replica with the lowest number from `group` on. NULL: there is none. */
+static const struct group_actors *next_replica(const struct client_actor *a, uint32_t group)
+{
+    const struct group_actors *next = group == GROUP_DEFAULT ? &a->routes.first : NULL;
+    for (size_t i = 0; a->routes.groups != NULL && i < a->routes.groups->count; i++) {
+        const struct group_actors *g = &a->routes.groups->items[i];
+        if (g->link == 0 && g->group >= group && (next == NULL || g->group < next->group)) {
+            next = g;
+        }
+    }
+    return next;
+}
+
+static void defragment_next(struct client_actor *a, struct client_call *call)
+{
+    struct defragment *d = call->state;
+    if (routes_await_map(&a->routes)) {
+        call_wait_for_map(a, call);
+        return;
+    }
+    const struct group_actors *replica = next_replica(a, d->group);
+    if (replica == NULL) {
+        call_send(a, call, (struct view){0});
+        call_finish(a, call);
+        return;
+    }
+    struct snapshot_request *m = MSG_NEW(struct snapshot_request, APPLY_SNAPSHOT, NULL);
+    m->group = d->group = replica->group;
+    m->number = call_stream_number(a, call);
+    m->purges = true;
+    ACTOR_SEND(replica->apply, m);
+}
+
 static void defragment_message(struct client_actor *a, struct client_call *call, struct view message)
 {
     enum err error = rpc_empty_decode(message);
@@ -18,11 +62,47 @@ static void defragment_message(struct client_actor *a, struct client_call *call,
         call_fail_with(a, call, error);
         return;
     }
-    call_send(a, call, (struct view){0});
-    call_finish(a, call);
+    call->state = mem_zalloc(sizeof(struct defragment));
+    call_catch_up(a, call, true);
 }
 
-const struct call_ops client_defragment_ops = {.message = defragment_message};
+static void defragment_caught_up(struct client_actor *a, struct client_call *call, const struct result *result)
+{
+    UNUSED(result);
+    defragment_next(a, call);
+}
+
+static void defragment_purged(struct client_actor *a, struct client_call *call, const struct client_snapshot *m)
+{
+    struct defragment *d = call->state;
+    if (m->error == ERR_INVALID) {
+        call_fail(a, call, defragment_needs_auto_vacuum);
+    } else if (m->error != OK) {
+        call_fail_with(a, call, m->error);
+    } else {
+        d->group++;
+        defragment_next(a, call);
+    }
+}
+
+static void defragment_closed(struct client_actor *a, struct client_call *call)
+{
+    const struct defragment *d = call->state;
+    const struct group_actors *replica = d != NULL && call->stream_number != 0 ? next_replica(a, d->group) : NULL;
+    if (replica != NULL && replica->group == d->group) {
+        struct snapshot_ack *m = MSG_NEW(struct snapshot_ack, APPLY_SNAPSHOT_CANCEL, NULL);
+        m->number = call->stream_number;
+        ACTOR_SEND(replica->apply, m);
+    }
+    call_free_state(a, call);
+}
+
+const struct call_ops client_defragment_ops = {.long_lived = true,
+                                               .message = defragment_message,
+                                               .reply = defragment_caught_up,
+                                               .new_map = defragment_next,
+                                               .snapshot = defragment_purged,
+                                               .closed = defragment_closed};
 
 /* ---- Downgrade ------------------------------------------------------------------------------------- */
 
