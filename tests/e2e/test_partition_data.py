@@ -189,7 +189,7 @@ class OwnClusters(unittest.TestCase):
         keys = [b"left/%d" % i for i in range(45)] + [b"right/%d" % i for i in range(55)]
         call(one.client, "KV/Txn", success=puts(keys, b"x" * 8000))
         e2e.wait_until(lambda: len(groups.partitions(one)) > 1, "the partition is split")
-        self.assertEqual([p.to for p in groups.at_rest(one).partitions], [b"right/", b""])
+        self.assertEqual([p.to for p in groups.at_rest(one).partitions], [b"r", b""])
         self.assertEqual(one.client.range(*ALL, count_only=True).count, len(keys))
         cluster.stop()
 

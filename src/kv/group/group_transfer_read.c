@@ -169,7 +169,7 @@ static enum err read_sizes(struct kv *kv, struct transfer_step *s, struct result
 
 /*
  * Finds a key at which to split, as long as a member runs holdfast 0.2. It takes the shortest prefix of the middle key
- * that ends with "/" and has a quarter of the keys before it. If there is none, it takes the middle key.
+ * that has a quarter of the keys before it.
  */
 static enum err read_middle(struct kv *kv, uint64_t bytes_max, struct result *result)
 {
@@ -193,8 +193,7 @@ static enum err read_middle(struct kv *kv, uint64_t bytes_max, struct result *re
     size_t most = MIN(middle.size, PARTITION_BOUND_MAX);
     for (size_t size = 1; size <= most && result->kv_count == 0; size++) {
         struct view at = view_of(middle.data, size);
-        if ((size == most || middle.data[size - 1] == '/') &&
-            view_compare(at, view_of(quarter.data, quarter.size)) > 0) {
+        if (view_compare(at, view_of(quarter.data, quarter.size)) > 0) {
             result_set_message(result, at);
         }
     }

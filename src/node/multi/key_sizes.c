@@ -49,6 +49,16 @@ static int compare_keys(const void *a, const void *b)
     return view_compare(((const struct key_value *)a)->key, ((const struct key_value *)b)->key);
 }
 
+/* The shortest prefix of `next` that is greater than `previous`. Empty: the two are equal. */
+static struct view separator(struct view previous, struct view next)
+{
+    size_t common = 0;
+    while (common < previous.size && common < next.size && previous.data[common] == next.data[common]) {
+        common++;
+    }
+    return view_of(next.data, common < next.size ? common + 1 : 0);
+}
+
 struct view key_sizes_middle(struct key_sizes *s)
 {
     const struct view none = view_of(NULL, 0);
@@ -59,24 +69,17 @@ struct view key_sizes_middle(struct key_sizes *s)
     }
     struct key_value *samples = s->samples->kvs;
     qsort(samples, s->samples->kv_count, sizeof(*samples), compare_keys);
-    for (size_t i = 0; i < s->samples->kv_count; i++) {
+    for (size_t i = 1; i < s->samples->kv_count; i++) {
+        before += (uint64_t)samples[i - 1].version;
         uint64_t smaller = MIN(before, all - before);
-        if (smaller > best && !view_equal(samples[i].key, samples[i - 1].key)) {
+        struct view bound = separator(samples[i - 1].key, samples[i].key);
+        bool size_decides = smaller >= all / 4 && best >= all / 4 && middle.size > 0 && bound.size != middle.size;
+        if (bound.size > 0 && (size_decides ? bound.size < middle.size : smaller > best)) {
             best = smaller;
-            middle = samples[i].key;
-        }
-        before += (uint64_t)samples[i].version;
-    }
-    if (best < all / 8) {
-        return none;
-    }
-    for (size_t size = 1; size < middle.size; size++) {
-        struct view directory = view_of(middle.data, size);
-        if (middle.data[size - 1] == '/' && key_sizes_between(s, none, directory) >= all / 4) {
-            return directory;
+            middle = bound;
         }
     }
-    return middle;
+    return best < all / 8 ? none : middle;
 }
 
 void key_sizes_free(struct key_sizes *s)

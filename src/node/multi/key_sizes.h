@@ -26,9 +26,14 @@ struct query key_sizes_question(const struct key_sizes *s, struct view key, uint
 bool key_sizes_take(struct key_sizes *s, const struct result *answer);
 /* The bytes of the keys [from, to), as in partition.h. */
 uint64_t key_sizes_between(const struct key_sizes *s, struct view from, struct view to);
-/* Returns a key at which to split the partition, borrowed. That is the key which halves the bytes. But a prefix of it
- * that ends in '/' is preferred, the shortest one that leaves a quarter of the bytes before it. The result is empty if
- * no key leaves an eighth of the bytes on both sides, because one key has nearly all of them. */
+/*
+ * Returns a bound at which to split the partition, borrowed. A key may be a secret, and its bound outlives it. So this
+ * is the shortest separator of two samples that leaves a quarter of the bytes on both sides, and of these the one
+ * nearest to the middle. That also keeps the keys of a directory together.
+ *
+ * Without such a separator it is the most even one. The result is empty if none leaves an eighth of the bytes on both
+ * sides, because one key has nearly all of them.
+ */
 struct view key_sizes_middle(struct key_sizes *s);
 void key_sizes_free(struct key_sizes *s);
 

@@ -34,11 +34,38 @@ static void a_directory_is_preferred_if_a_quarter_is_before_it(void)
     add("a/1", 30);
     add("b/1", 20);
     add("b/2", 50);
-    expect_middle("b/");
+    expect_middle("b");
     add("a/1", 20);
     add("b/1", 30);
     add("b/2", 50);
     expect_middle("b/2");
+}
+
+static void a_bound_reveals_no_more_of_a_key_than_it_must(void)
+{
+    add("sess/1f3a9c", 25);
+    add("sess/7d04e2", 25);
+    add("sess/7d5b11", 25);
+    add("sess/7d5b86", 25);
+    expect_middle("sess/7");
+    add("sess/1f3a9c/user", 50); /* the name of a directory may be the secret */
+    add("sess/c27e55/user", 50);
+    expect_middle("sess/c");
+    add("sess/1f3a9c", 30);
+    add("sess/c27e55", 20);
+    add("sess/c27e55/user", 50);
+    expect_middle("sess/c");
+    add("sess/1f3a9c", 15);
+    add("sess/c27e55", 85);
+    expect_middle("sess/c");
+}
+
+static void of_equally_short_bounds_the_most_even_one_wins(void)
+{
+    for (char key[] = "k/0-secret"; key[2] <= '9'; key[2]++) {
+        add(key, 10);
+    }
+    expect_middle("k/5");
 }
 
 static void no_bound_divides_the_history_of_one_key(void)
@@ -52,4 +79,5 @@ static void no_bound_divides_the_history_of_one_key(void)
 }
 
 SUITE("multi: sizes of keys", TEST(large_keys_count_more), TEST(a_directory_is_preferred_if_a_quarter_is_before_it),
+      TEST(a_bound_reveals_no_more_of_a_key_than_it_must), TEST(of_equally_short_bounds_the_most_even_one_wins),
       TEST(no_bound_divides_the_history_of_one_key))
