@@ -77,6 +77,7 @@ struct auth {
 
 /* A log-in: the user has shown the right password. A token carries these fields. */
 struct auth_login {
+    uint64_t key_id; /* of the key that signed its JWT (struct token_key); 0: none */
     char user[AUTH_NAME_MAX + 1];
     uint64_t revision;   /* of users and roles at that time */
     uint64_t expires_s;  /* the last second in which it counts, since 1970 */

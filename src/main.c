@@ -303,8 +303,8 @@ static void build(struct daemon *d)
     };
     d->actors.listener = listener_actor_create(&listener);
     if (d->config.client_tls.mode != TLS_OFF || d->config.peer_tls.mode != TLS_OFF ||
-        d->config.auth.root_password_file[0] != '\0') {
-        d->actors.certificates = certificates_actor_create(&d->config, &d->certificates, d->actors.clients[0]);
+        d->config.auth.root_password_file[0] != '\0' || d->token_keys.can_be_reread) {
+        d->actors.certificates = certificates_actor_create(&d->config, &d->certificates, &d->token_keys, &d->actors);
     }
     certificates_free(&d->certificates);
 }
@@ -885,11 +885,10 @@ static enum err load_token_keys(struct daemon *d, bool strict, struct problem *p
         return error;
     }
     if (strict) {
-        problem_set(problem, "auth.jwt_key \"%s\": all users have access to the file; run chmod o= on it", path);
+        problem_set(problem, "auth.jwt_key '%s': all users have access to the file; run chmod o= on it", path);
         return ERR_CONFIG;
     }
-    log_event(LOG_WARNING, "all users of this machine have access to a key",
-              "file=%s consequence=\"they can make tokens for any user\" next=\"chmod o-rw\"", path);
+    certificates_warn_of_token_keys(&d->token_keys, path);
     return OK;
 }
 

@@ -197,13 +197,33 @@ static bool read_claims(const json_t *claims, struct auth_login *out)
            json_object_get(claims, "aud") == NULL && auth_name_copy(view_of_text(user), out->user);
 }
 
+/* A node signs with all bytes of a secret's file, as etcd does. But most issuers drop the final newline, and another
+ * node's copy may have a different one. */
+static bool decode(enum token_kind kind, const struct token_key *key, const char *token, jwt_t **out)
+{
+    static const char *const endings[] = {"", "\n", "\r\n"};
+    bool good = jwt_decode(out, token, key->bytes, (int)key->size) == 0;
+    for (size_t i = 0; !good && kind == TOKEN_HMAC && i < ARRAY_COUNT(endings); i++) {
+        const struct view secret = token_secret_trim(view_of(key->bytes, key->size));
+        uint8_t spelling[TOKEN_KEY_MAX + sizeof("\r\n")];
+        memcpy(spelling, secret.data, secret.size);
+        memcpy(spelling + secret.size, endings[i], strlen(endings[i]) + 1);
+        good = jwt_decode(out, token, spelling, (int)(secret.size + strlen(endings[i]))) == 0;
+    }
+    return good;
+}
+
 static bool read_jwt(const struct token_keys *keys, const char *token, struct auth_login *out)
 {
     jwt_t *jwt = NULL;
-    if (!names_algorithm(token, jwt_str_alg(keys->algorithm)) ||
-        jwt_decode(&jwt, token, keys->checking, (int)keys->checking_size) != 0) {
+    size_t at = names_algorithm(token, jwt_str_alg(keys->algorithm)) ? 0 : keys->count;
+    while (at < keys->count && !decode(keys->kind, &keys->checking[at], token, &jwt)) {
+        at++;
+    }
+    if (at == keys->count) {
         return false;
     }
+    out->key_id = keys->checking[at].id;
     json_t *header = parsed(jwt_get_headers_json(jwt, NULL));
     json_t *claims = parsed(jwt_get_grants_json(jwt, NULL));
     /* A token that demands an extension is refused, because a node understands none (RFC 7515 §4.1.11). */

@@ -18,29 +18,46 @@
 
 #include "auth.h"
 
-#define TOKEN_MAX     4096
-#define TOKEN_KEY_MAX 8192 /* enough for an RSA key of 8192 bits in PEM */
+#define TOKEN_MAX      4096
+#define TOKEN_KEY_MAX  8192 /* enough for an RSA key of 8192 bits in PEM */
+#define TOKEN_KEYS_MAX 2    /* the old and the new key of a rotation */
 
 enum token_kind { TOKEN_SIMPLE, TOKEN_RSA, TOKEN_ECDSA, TOKEN_HMAC };
+
+/* A public key in PEM, or the secret of an HMAC. */
+struct token_key {
+    uint64_t id; /* not 0, and independent of the file that has the key */
+    size_t size;
+    uint8_t bytes[TOKEN_KEY_MAX];
+};
 
 /* Has no pointers, so each actor keeps a copy. Zero-initialised: simple tokens with a fixed key, for tests. */
 struct token_keys {
     enum token_kind kind;
     char algorithm[sizeof("RS256")]; /* of JSON Web Tokens */
-    bool only_checks;                /* the key is a public one */
+    bool only_checks;                /* all keys are public ones */
     bool is_exposed;                 /* the key can sign, and all users of the machine may read its file */
-    size_t signing_size, checking_size;
-    uint8_t signing[TOKEN_KEY_MAX], checking[TOKEN_KEY_MAX];
+    bool can_be_reread;              /* the file is a regular one, and not a pipe */
+    uint64_t file_checksum;          /* 0: there is no file */
+    uint64_t signing_id;             /* of the key in `checking` that belongs to `signing` */
+    size_t signing_size, count;
+    uint8_t signing[TOKEN_KEY_MAX];
+    struct token_key checking[TOKEN_KEYS_MAX];
 };
 
 /*
- * Reads the key for a kind of tokens, or draws one for simple tokens.
+ * Reads the keys for a kind of tokens, or draws one for simple tokens. The first key that can sign does so.
  *
  * kind     as in the configuration; "" is "simple"
- * path     a private key, public key or certificate in PEM, or the secret of an HMAC; "" for simple tokens
+ * path     private keys, public keys or certificates in PEM, or secrets of an HMAC; "" for simple tokens
+ * keys     zeroed, or from an earlier call with the same kind and path. It changes only if the file has, and is valid
  * problem  on ERR_CONFIG: what is wrong, and what is expected
  */
-MUST_USE enum err token_keys_load(const char *kind, const char *path, struct token_keys *out, struct problem *problem);
+MUST_USE enum err token_keys_load(const char *kind, const char *path, struct token_keys *keys, struct problem *problem);
+/* Whether a log-in with this key_id still counts. */
+bool token_keys_have(const struct token_keys *keys, uint64_t id);
+/* The secret without a byte-order mark and a final newline. */
+struct view token_secret_trim(struct view secret);
 
 /* The public key that checks the simple tokens of these keys. */
 void token_signer(const struct token_keys *keys, uint8_t out[AUTH_SIGNER_BYTES]);

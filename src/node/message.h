@@ -21,6 +21,7 @@
 
 #include "actor.h"
 #include "auth/password_file.h"
+#include "auth/token.h"
 #include "command.h"
 #include "config.h"
 #include "consensus/stage_times.h"
@@ -1085,6 +1086,7 @@ enum client_kind {
     CLIENT_FORWARDED_CALL,
     CLIENT_CLUSTER_CLOCK, /* struct client_wall_clock with the cluster's clock; raft of group 0 -> client */
     CLIENT_ROOT_PASSWORD,
+    CLIENT_TOKEN_KEYS, /* struct token_keys_changed */
 };
 
 /* listener -> client: an accepted connection. */
@@ -1259,6 +1261,12 @@ struct client_session {
     struct auth_login login;
 };
 
+/* certificates -> client actors (CLIENT_TOKEN_KEYS), password (PASSWORD_TOKEN_KEYS): auth.jwt_key has changed. */
+struct token_keys_changed {
+    struct msg base;
+    struct token_keys keys;
+};
+
 /* certificates -> client actor 0: the contents of auth.root_password_file, at startup and after each change. */
 struct client_root_password {
     struct msg base;
@@ -1293,7 +1301,7 @@ void release_fetch_job(struct msg *m);
 
 /* ---- to password -------------------------------------------------------------------------------- */
 
-enum password_kind { PASSWORD_HASH = 750, PASSWORD_CHECK };
+enum password_kind { PASSWORD_HASH = 750, PASSWORD_CHECK, PASSWORD_TOKEN_KEYS };
 
 /* client -> password -> client (CLIENT_PASSWORD): make `hash` from the password, or check that they belong together. */
 struct password_job {

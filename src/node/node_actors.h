@@ -42,7 +42,7 @@ struct node_actors {
     struct actor *supervisor;     /* NULL in the simulator */
     struct actor *space;          /* NULL in the simulator */
     struct actor *discovery;      /* NULL in the simulator */
-    struct actor *certificates;   /* NULL without TLS or a root password file, and in the simulator */
+    struct actor *certificates;   /* NULL if there is no file to watch, and in the simulator */
     struct credits *answer_bytes; /* limits the bytes of answers to reads; NULL in the simulator: no limit */
     struct spare_memory spare;
     /* A replica needs the one credit of [0] for a slow scan of its kv.db, and that of [1] for a fast scan. So the

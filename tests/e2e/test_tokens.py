@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """JSON Web Tokens as another library sees them, wrong keys in the configuration, and the audit log."""
+import codecs
 import hmac
 import json
 import os
@@ -145,14 +146,107 @@ class Tokens(OneNode):
         self.configure("ES256", pem(key))
         self.check_public("ES256", key, secured.must("openssl", "req", "-x509", "-key", self.path, "-subj", "/CN=issuer").encode())
 
+    def replace(self, content, line="new JWT keys are in use"):
+        before = self.node.log_text().count(line)
+        with open(os.open(self.path + ".new", os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
+            file.write(content)
+        os.rename(self.path + ".new", self.path)
+        e2e.wait_until(lambda: self.node.log_text().count(line) > before, line)
+
+    def accepted(self, root, *tokens):
+        answers = []
+        for root.token in tokens:
+            answers.append(refusal(root.put, "k", "v"))
+        self.assertLessEqual(set(answers), {None, BAD_TOKEN})
+        return [answer is None for answer in answers]
+
+    def watch(self, token):
+        body = json.dumps({"create_request": {"key": web.b64("watched")}})
+        stream = self.enterContext(web.Stream(self.node.client_address, "POST", "/v3/watch", body, {"Authorization": token}))
+        self.assertTrue(stream.json()["result"]["created"])
+        return stream
+
+    def test_a_rotation_of_the_issuers_key(self):
+        old, new = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))
+        root, claims = self.check_public("ES256", old, public_pem(old))
+        tokens = [jwt.encode(claims, key, "ES256") for key in (old, new)]
+        self.assertEqual(self.accepted(root, *tokens), [True, False])
+        of_old = self.watch(tokens[0])
+        self.replace(public_pem(old) + public_pem(new))
+        self.assertEqual(self.accepted(root, *tokens), [True, True])
+        of_new = self.watch(tokens[1])
+        self.replace(public_pem(new)[:100], "the old keys stay in use")
+        self.assertRegex(self.node.log_text(), "the old keys stay in use.*in PEM")
+        self.assertEqual(self.accepted(root, *tokens), [True, True])
+        root.put("watched", "1")
+        for stream in of_old, of_new:
+            self.assertIn("events", stream.json()["result"])
+        self.replace(public_pem(new))
+        self.assertEqual(self.accepted(root, *tokens), [False, True])
+        root.put("watched", "2")
+        self.assertIn("events", of_new.json()["result"])
+        self.assertIn("error", of_old.json())
+
+    def test_a_rotation_of_the_nodes_key(self):
+        pairs = [rsa.generate_private_key(65537, 2048) for _ in range(2)]
+        for kind, old, new, between in ("RS256", *map(pem, pairs), b""), ("HS256", b"o" * 32, b"n" * 32, b"\n---\n"):
+            with self.subTest(kind):
+                self.setUp()
+                self.configure(kind, old)
+                root = self.start()
+                tokens = [root.token]
+                for content in old + between + new, new + between + old:
+                    self.replace(content)
+                    root.token = None
+                    tokens.append(root.log_in("root").token)
+                    self.assertTrue(all(self.accepted(root, *tokens)))
+                self.replace(new)
+                self.assertEqual(self.accepted(root, *tokens), [False, False, True])
+
+    def test_files_as_editors_save_them(self):
+        keys = [ec.generate_private_key(ec.SECP256R1()) for _ in range(2)]
+        root, claims = self.check_public("ES256", keys[0], public_pem(keys[0]))
+        tokens = [jwt.encode(claims, key, "ES256") for key in keys]
+        for save in (lambda text: codecs.BOM_UTF8 + text.replace(b"\n", b"\r\n"), bytes.strip, lambda text: b"# key\n" + text + b"\n"):
+            self.replace(b"".join(save(public_pem(key)) for key in keys))
+            self.assertEqual(self.accepted(root, *tokens), [True, True])
+
+    def test_a_secret_counts_with_and_without_its_newline(self):
+        lines = b"a" * 64 + b"\r\n" + b"b" * 40
+        content = codecs.BOM_UTF8 + lines + b"\r\n"
+        self.configure("HS256", content)
+        root = self.start()
+        claims = jwt.decode(root.token, content, algorithms=["HS256"])
+        tokens = [jwt.encode(claims, secret, "HS256") for secret in (content, lines, lines + b"\n", b"a" * 64)]
+        self.assertEqual(self.accepted(root, *tokens), [True, True, True, False])
+
+    def test_the_ca_of_a_certificate_makes_no_tokens(self):
+        key, ca = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))
+        self.configure("ES256", pem(ca))
+        ca_certificate = secured.must("openssl", "req", "-x509", "-key", self.path, "-subj", "/CN=ca").encode()
+        with open(self.path + ".ca", "wb") as file:
+            file.write(ca_certificate + pem(ca))
+        self.configure("ES256", pem(key))
+        certificate = secured.must("openssl", "req", "-x509", "-key", self.path, "-subj", "/CN=issuer", "-CA", self.path + ".ca").encode()
+        root, claims = self.check_public("ES256", key, certificate + ca_certificate)
+        self.assertEqual(self.accepted(root, jwt.encode(claims, ca, "ES256")), [False])
+
     def test_wrong_keys_are_named(self):
+        other = ec.generate_private_key(ec.SECP384R1())
         p384 = pem(ec.generate_private_key(ec.SECP384R1()))
         public = public_pem(ec.generate_private_key(ec.SECP256R1()))
         for kind, key, mode, text in [("HS256", b"short", 0o600, "at least 32 bytes"), ("HS256", b"s" * 32, 0o644, "chmod o="),
                                       ("RS256", p384, 0o600, "an RSA key"), ("ES256", p384, 0o600, "P-256"),
                                       ("ES256", b"text", 0o600, "in PEM"), ("jwt", b"", 0o600, "expected simple, RS256"),
-                                      ("HS256", public, 0o644, "is not a secret"), ("RS256", public, 0o644, "an RSA key"),
-                                      ("ES256", public, 0o646, "chmod o="), ("ES384", public + p384, 0o644, "chmod o="),
+                                      ("HS256", public, 0o644, "is not a secret"), ("HS256", public, 0o600, "is not a secret"),
+                                      ("HS256", b"s" * 32 + b"\n---\n" + public, 0o600, "is not a secret"),
+                                      ("HS256", public.decode().encode("utf-16"), 0o600, "UTF-16"),
+                                      ("ES256", public.decode().encode("utf-16"), 0o600, "UTF-16"),
+                                      ("HS256", b"s" * 32 + b"\n---\nshort", 0o600, "at least 32 bytes"),
+                                      ("HS256", b"\n---\n".join(c * 32 for c in (b"a", b"b", b"c")), 0o600, "more than two"),
+                                      ("ES256", public + public[:90], 0o644, "in PEM"), ("HS256", b"", 0o600, "at least 32 bytes"),
+                                      ("RS256", public, 0o644, "an RSA key"),
+                                      ("ES256", public, 0o646, "chmod o="), ("ES384", public_pem(other) + p384, 0o644, "chmod o="),
                                       ("ES256", public[:60], 0o644, "in PEM"), ("HS512", b"s" * 63, 0o600, "at least 64 bytes"),
                                       ("simple", b"", 0o600, "use no key")]:
             self.configure(kind, key, mode)

@@ -18,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct token_keys simple;
     static const struct token_keys jwt = {
-        .kind = TOKEN_HMAC, .algorithm = "HS256", .checking_size = 32, .checking = "a secret"};
+        .kind = TOKEN_HMAC, .algorithm = "HS256", .count = 1, .checking = {{.id = 1, .size = 32, .bytes = "a secret"}}};
     static const char *const rows[] = {"auth", "auth/user/b", "auth/role/b"};
     const struct auth_writer writer = {.write = load_row};
     struct auth_request request;

@@ -363,6 +363,7 @@ static void client_handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_SESSION:
     case CLIENT_PASSWORD:
     case CLIENT_ROOT_PASSWORD:
+    case CLIENT_TOKEN_KEYS:
     case CLIENT_WALL_CLOCK:
     case CLIENT_CLUSTER_CLOCK:
     case CLIENT_RELOAD:

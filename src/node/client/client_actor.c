@@ -272,6 +272,9 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
     case CLIENT_PASSWORD:
         take_password(a, (const struct password_job *)m);
         break;
+    case CLIENT_TOKEN_KEYS:
+        access_take_token_keys(a, &((const struct token_keys_changed *)m)->keys);
+        break;
     case CLIENT_ROOT_PASSWORD:
         access_root_take_file(a, &((const struct client_root_password *)m)->file);
         break;

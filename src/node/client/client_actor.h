@@ -5,7 +5,7 @@
  *
  * In    from listener: CLIENT_SOCKET; from clients: requests
  *       from apply, raft, watch and snapshot: the answers (CLIENT_... in message.h)
- *       from certificates: CLIENT_CERTIFICATES, CLIENT_ROOT_PASSWORD
+ *       from certificates: CLIENT_CERTIFICATES, CLIENT_ROOT_PASSWORD, CLIENT_TOKEN_KEYS
  * Out   to raft: RAFT_PROPOSE, RAFT_READ, RAFT_STATUS, RAFT_CHANGE_MEMBERS
  *       to apply: serializable reads, requests for snapshots
  *       to watch: WATCH_...

@@ -155,6 +155,14 @@ void certificates_describe(const struct certificates *certificates, uint64_t now
     }
 }
 
+void certificates_warn_of_token_keys(const struct token_keys *keys, const char *path)
+{
+    if (keys->is_exposed) {
+        log_event(LOG_WARNING, "all users of this machine have access to a key",
+                  "file=%s consequence=\"they can make tokens for any user\" next=\"chmod o-rw\"", path);
+    }
+}
+
 void certificates_subscribe(const struct node_actors *actors, uint32_t kind)
 {
     if (actors->certificates != NULL) {
@@ -188,8 +196,10 @@ struct certificates_actor {
     struct warning warned[CERTIFICATES_MAX];
     size_t subscriber_count;
     struct subscriber subscribers[SUBSCRIBERS_MAX];
-    struct actor *client;
-    struct password_file root_password; /* as last sent to `client` */
+    const struct node_actors *links;
+    struct token_keys token_keys;
+    struct invalid_files invalid_token_keys;
+    struct password_file root_password; /* as last sent to client actor 0 */
     uint64_t root_password_failures;    /* consecutive failures to read it */
 };
 
@@ -225,6 +235,15 @@ out:
     return error;
 }
 
+/* True: it is time to log the problem. */
+static bool count_invalid(struct invalid_files *invalid, uint64_t checksum, const struct problem *problem)
+{
+    checksum ^= checksum64(view_of_text(problem->text));
+    invalid->looks = checksum == invalid->checksum ? invalid->looks + 1 : 1;
+    invalid->checksum = checksum;
+    return invalid->looks == INVALID_LOOKS;
+}
+
 /* True: the port has a new context. Invalid files are tried at every look, because they may become valid with time. */
 static bool look(struct certificates_actor *a, enum tls_port port)
 {
@@ -242,10 +261,7 @@ static bool look(struct certificates_actor *a, enum tls_port port)
         invalid->looks = 0;
         return changed;
     }
-    checksum ^= checksum64(view_of_text(problem.text));
-    invalid->looks = checksum == invalid->checksum ? invalid->looks + 1 : 1;
-    invalid->checksum = checksum;
-    if (invalid->looks == INVALID_LOOKS) {
+    if (count_invalid(invalid, checksum, &problem)) {
         log_event(LOG_ERROR, "new certificate files are invalid; the old certificate stays in use",
                   "port=%s reason=\"%s\" next=\"correct the files before the node restarts\"", port_names[port],
                   problem.text);
@@ -268,8 +284,40 @@ static void look_at_root_password(struct certificates_actor *a)
     if (file.modified_ms != a->root_password.modified_ms || strcmp(file.password, a->root_password.password) != 0) {
         struct client_root_password *m = MSG_NEW(struct client_root_password, CLIENT_ROOT_PASSWORD, NULL);
         m->file = a->root_password = file;
-        ACTOR_SEND(a->client, m);
+        ACTOR_SEND(a->links->clients[0], m);
     }
+}
+
+static void tell_token_keys(const struct certificates_actor *a, struct actor *to, uint32_t kind)
+{
+    struct token_keys_changed *m = MSG_NEW(struct token_keys_changed, kind, NULL);
+    m->keys = a->token_keys;
+    ACTOR_SEND(to, m);
+}
+
+static void look_at_token_keys(struct certificates_actor *a)
+{
+    struct problem problem = {""};
+    const char *path = a->config.auth.jwt_key;
+    uint64_t before = a->token_keys.file_checksum;
+    if (token_keys_load(a->config.auth.token, path, &a->token_keys, &problem) != OK) {
+        if (count_invalid(&a->invalid_token_keys, 0, &problem)) {
+            log_event(LOG_ERROR, "new JWT key file is invalid; the old keys stay in use",
+                      "reason=\"%s\" next=\"correct the file before the node restarts\"", problem.text);
+        }
+        return;
+    }
+    a->invalid_token_keys.looks = 0;
+    if (a->token_keys.file_checksum == before) {
+        return;
+    }
+    /* The client actors come first, so that they know the key of each token that the password actor makes. */
+    for (size_t i = 0; i < a->links->checking_count; i++) {
+        tell_token_keys(a, a->links->clients[i], CLIENT_TOKEN_KEYS);
+    }
+    tell_token_keys(a, a->links->password, PASSWORD_TOKEN_KEYS);
+    certificates_warn_of_token_keys(&a->token_keys, path);
+    log_event(LOG_NOTICE, "new JWT keys are in use", "file=%s keys=%zu", path, a->token_keys.count);
 }
 
 /* Once a day, and when a certificate expires. */
@@ -325,6 +373,9 @@ static void expired(void *self, uint64_t now_us)
     if (a->config.auth.root_password_file[0] != '\0') {
         look_at_root_password(a);
     }
+    if (a->token_keys.can_be_reread) {
+        look_at_token_keys(a);
+    }
     actor_set_deadline(actor_self(), now_us + LOOK_US);
 }
 
@@ -350,13 +401,14 @@ static void destroy(void *self)
 }
 
 struct actor *certificates_actor_create(const struct config *config, const struct certificates *first,
-                                        struct actor *client)
+                                        const struct token_keys *token_keys, const struct node_actors *actors)
 {
     static const struct actor_ops ops = {
         .started = expired, .handle = handle, .expired = expired, .stop = actor_stop_at_once, .destroy = destroy};
     struct certificates_actor *a = mem_zalloc(sizeof(*a));
     a->config = *config;
-    a->client = client;
+    a->links = actors;
+    a->token_keys = *token_keys;
     certificates_copy(&a->current, first);
     return actor_create(&ops, a, "certificates");
 }

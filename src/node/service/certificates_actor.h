@@ -2,11 +2,13 @@
 /*
  * certificates_actor.h: the certificates actor looks at the files of client_tls and peer_tls every second. It loads
  * changed files, and warns of certificates that expire soon. It has its own thread, so a slow disk delays no
- * connection. It watches auth.root_password_file in the same way. A node with neither has no such actor.
+ * connection. It watches auth.root_password_file and auth.jwt_key in the same way. A node without any of these files
+ * has no such actor.
  *
  * In    from clients, peers and listener: CERTIFICATES_SUBSCRIBE
  * Out   to them: struct certificates_changed, at once and after each change
  *       to client actor 0: CLIENT_ROOT_PASSWORD, likewise
+ *       to clients and password: struct token_keys_changed, after each change
  */
 #ifndef HOLDFAST_CERTIFICATES_ACTOR_H
 #define HOLDFAST_CERTIFICATES_ACTOR_H
@@ -41,12 +43,14 @@ MUST_USE enum err certificates_load(const struct config *config, bool strict, st
 void certificates_copy(struct certificates *to, const struct certificates *from);
 void certificates_free(struct certificates *certificates);
 void certificates_describe(const struct certificates *certificates, uint64_t now_us, struct certificate_facts *out);
+/* Logs it if all users may read a key that signs tokens. */
+void certificates_warn_of_token_keys(const struct token_keys *keys, const char *path);
 
 /* Let the running actor receive messages of this kind, if the node has a certificates actor. */
 void certificates_subscribe(const struct node_actors *actors, uint32_t kind);
 
-/* The first two arguments are copied. `client` gets CLIENT_ROOT_PASSWORD. */
+/* `actors` is borrowed, and the other arguments are copied. */
 struct actor *certificates_actor_create(const struct config *config, const struct certificates *first,
-                                        struct actor *client);
+                                        const struct token_keys *token_keys, const struct node_actors *actors);
 
 #endif

@@ -65,6 +65,7 @@ static void answer(const struct password_actor *a, struct password_job *job, enu
     if (error == OK && job->want_token && a->keys.only_checks) {
         job->error = ERR_NO_SIGNING_KEY;
     } else if (error == OK && job->want_token) {
+        job->login.key_id = a->keys.signing_id;
         job->token = token_make(&a->keys, &job->login, job->hash);
     }
     job->base.kind = CLIENT_PASSWORD;
@@ -173,6 +174,11 @@ static void serve_one(struct password_actor *a, uint64_t now_us)
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct password_actor *a = self;
+    if (m->kind == PASSWORD_TOKEN_KEYS) {
+        a->keys = ((const struct token_keys_changed *)m)->keys;
+        msg_free_base(&m);
+        return;
+    }
     struct password_job *job = (struct password_job *)m;
     struct lane *address = &a->lanes[BY_ADDRESS][job->origin % LANES];
     struct lane *name = &a->lanes[BY_NAME][(job->origin ^ checksum64(view_of_text(job->login.user))) % LANES];

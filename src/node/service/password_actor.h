@@ -4,6 +4,7 @@
  * own, where it delays only other log-ins.
  *
  * In    from client: PASSWORD_HASH, PASSWORD_CHECK
+ *       from certificates: PASSWORD_TOKEN_KEYS
  * Out   to client: CLIENT_PASSWORD, once for each job
  */
 #ifndef HOLDFAST_PASSWORD_ACTOR_H

@@ -156,6 +156,8 @@ void access_root_free(struct client_actor *a);
 
 /* The messages CLIENT_AUTH, whose contents move, and CLIENT_SESSION. */
 void access_take_auth(struct client_actor *a, struct client_auth *m);
+/* Ends the log-ins of keys that are gone, also in open calls. */
+void access_take_token_keys(struct client_actor *a, const struct token_keys *keys);
 void access_take_session(struct client_actor *a, const struct client_session *m);
 
 #endif

@@ -165,6 +165,9 @@ static bool login_counts(const struct client_actor *a, const struct caller *call
 bool access_login_has_ended(struct client_actor *a, const struct client_call *call)
 {
     struct caller *caller = call->access != NULL ? &call->access->caller : NULL;
+    if (caller != NULL && caller->known && !token_keys_have(&a->token_keys, caller->login.key_id)) {
+        return true;
+    }
     /* A node that catches up may not have the key of the token yet. */
     if (caller != NULL && !caller->known && a->auth->enabled && access_identify(a, caller) == ERR_TOKEN_INVALID) {
         return true;
@@ -241,6 +244,9 @@ enum err access_identify(struct client_actor *a, struct caller *caller)
     enum err error = caller->known ? OK : find_login(a, caller);
     if (error == ERR_OVERLOAD) {
         return error;
+    }
+    if (error == OK && !token_keys_have(&a->token_keys, caller->login.key_id)) {
+        return ERR_TOKEN_INVALID;
     }
     caller->known = error == OK;
     if (caller->known && login_counts(a, caller)) {

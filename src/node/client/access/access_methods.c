@@ -195,6 +195,15 @@ static void check_open_call(struct client_actor *a, struct client_call *call)
     }
 }
 
+void access_take_token_keys(struct client_actor *a, const struct token_keys *keys)
+{
+    a->token_keys = *keys;
+    sessions_free(&a->sessions); /* they also remember wrong tokens, which may be right now */
+    if (a->auth != NULL && a->auth->enabled) {
+        calls_each_long_lived(a, check_open_call);
+    }
+}
+
 void access_take_auth(struct client_actor *a, struct client_auth *m)
 {
     uint64_t before = a->auth != NULL ? a->auth->revision : 0;
