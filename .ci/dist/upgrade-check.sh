@@ -74,6 +74,10 @@ check_upgrade() (
         settings=$(as_unit "$installed" --print-config -c "$config" 2>/dev/null)
         if [ -z "$new" ] && [ -z "$(setting insecure)" ]; then
             ! is_open || refuse_open
+            if setting auth.token | grep -q ^HS && grep -qsE 'BEGIN .*(PUBLIC KEY|CERTIFICATE)' "$(setting auth.jwt_key)"; then
+                echo "The new version would not start: $config uses a public key as the secret of auth.jwt_key." >&2
+                exit 1
+            fi
         elif ! answer=$(as_unit "${new:-$installed}" --check-config "$config" 2>&1); then
             case $answer in *HOLDFAST_INSECURE=1*) refuse_open ;; esac
             if as_unit "$installed" --check-config "$config" >/dev/null 2>&1; then

@@ -35,13 +35,13 @@ class Check(unittest.TestCase):
         self.systemctl.write_text(f"#!/bin/sh\n{script}\n")
         self.systemctl.chmod(0o755)
 
-    def verdicts(self):
+    def verdicts(self, reason="echo HOLDFAST_INSECURE=1 >>/etc/holdfast/environment"):
         """Whether the upgrade may go on, as a package decides and as the tarball's installer does."""
         found = []
         for new in ("", e2e.HOLDFASTD):
             code, _, err = e2e.run(["sh", "-euc", '. "$0"; check_upgrade "$@"', f"{e2e.ROOT}/.ci/dist/upgrade-check.sh", str(self.old), new],
                                    env={"PATH": f"{self.cluster.directory}:{os.environ['PATH']}", "HOLDFAST_INSECURE": "1"})
-            self.assertEqual("echo HOLDFAST_INSECURE=1 >>/etc/holdfast/environment" in err, code != 0, err)
+            self.assertEqual(reason in err, code != 0, err)
             found.append(code == 0)
         return found
 
@@ -66,6 +66,13 @@ class Check(unittest.TestCase):
         (ETC / "environment").unlink()
         self.answer_as_systemd('[ "$3" != Environment ] || echo A=b HOLDFAST_INSECURE=1')
         self.assertEqual(self.verdicts(), [True, True], "a drop-in sets the variable")
+
+    def test_a_public_key_as_the_secret_of_tokens(self):
+        node = self.cluster["n1"]
+        os.chmod(self.cluster.ca.cert, 0o600)
+        node.write_config(extra=f'auth = {{ token = "HS256"; jwt_key = "{self.cluster.ca.cert}"; }};')
+        shutil.copy(node.config_path, ETC / "holdfast.conf")
+        self.assertEqual(self.verdicts("auth.jwt_key"), [False, False])
 
     def test_enabled_authentication_protects_the_client_port(self):
         node = self.cluster["n1"]
