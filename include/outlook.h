@@ -12,7 +12,11 @@ struct outlook {
     /* Why the next machine should not be replaced yet. "": every group has all its voters and is not changing them,
      * and this node could take a vote in each group of which it is a host. */
     char unsettled[PILOT_REASON_MAX];
-    size_t at_risk_count;                       /* groups with a leader that the loss of one more member can stop */
+    /* What this node's own replicas lack; "": nothing. The failure of another member is no reason, and neither is a
+     * partition without a leader. */
+    char lagging[PILOT_REASON_MAX]; /* a replica that votes has not caught up */
+    char joining[PILOT_REASON_MAX]; /* any replica has not caught up, or this node cannot give a vote that is needed */
+    size_t at_risk_count;           /* groups with a leader that the loss of one more member can stop */
     char first_at_risk[PARTITION_NAME_MAX + 1]; /* a partition or "group 0"; "": none */
     size_t zone_count;
     struct outlook_zone {

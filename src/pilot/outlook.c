@@ -148,6 +148,60 @@ static const char *lack_of(const struct seen *seen, const struct partition *p, c
     return hosts && (flags < 0 || (flags & REPLICA_READY) == 0) ? "this node has not caught up" : NULL;
 }
 
+/* ---- this node's replicas ---------------------------------------------------------------------------- */
+
+static bool has_firm_vote(int flags)
+{
+    return flags >= 0 && (flags & REPLICA_VOTES) != 0 && (flags & REPLICA_VOTED) != 0;
+}
+
+/* Whether the group has fewer voters than it should. A voter that is down counts, but a former member does not. */
+static bool has_vacancy(const struct seen *seen, const struct partition *p, const struct group_report *report)
+{
+    size_t voters = 0;
+    for (size_t i = 0; i < report->count; i++) {
+        voters += has_firm_vote(report->flags[i]) && configuration_find(seen->cluster, report->ids[i]) >= 0;
+    }
+    /* A node that has just started may not have reached the others, and then expects too few voters. But the
+     * autopilot never rests at an even number while it has a standby. */
+    return voters < voters_wanted(seen, p) || (p->group == GROUP_DEFAULT && voters % 2 == 0);
+}
+
+/* Returns what this node has yet to do for the group; NULL: nothing. `report` is NULL if none has arrived. */
+static const char *own_lack_of(const struct seen *seen, const struct partition *p, const struct group_report *report)
+{
+    int at = configuration_find(seen->cluster, seen->own_id);
+    if (at < 0) {
+        return "this node is not a member yet";
+    }
+    if (report == NULL) {
+        return "its leader has not reported yet";
+    }
+    const struct member *own = &seen->cluster->members[at];
+    int flags = group_report_flags(report, own->id);
+    bool hosts = placement_is_host(p, own->name);
+    if (hosts && (flags < 0 || (flags & REPLICA_READY) == 0)) {
+        return "this node has not caught up";
+    }
+    bool may_get_vote = (hosts || p->automatic) && !own->draining && !has_firm_vote(flags);
+    return may_get_vote && has_vacancy(seen, p, report) ? "it lacks a voter, and this node does not vote yet" : NULL;
+}
+
+static void judge_own_replica(const struct seen *seen, const struct partition *p, const struct group_report *report,
+                              struct outlook *out)
+{
+    const char *lack = own_lack_of(seen, p, report);
+    if (lack != NULL && out->joining[0] == '\0') {
+        (void)snprintf(out->joining, sizeof(out->joining), "%s: %s", p->name, lack);
+    }
+    int flags = report != NULL ? group_report_flags(report, seen->own_id) : -1;
+    if (has_firm_vote(flags) && (flags & REPLICA_READY) == 0 && out->lagging[0] == '\0') {
+        (void)snprintf(out->lagging, sizeof(out->lagging), "%s: this node votes, but has not caught up", p->name);
+    }
+}
+
+/* ---- all groups -------------------------------------------------------------------------------------- */
+
 /* Adds the verdicts on one group to the outlook. `report` is NULL if the group has no leader. */
 static void judge(const struct seen *seen, const struct partition *p, const struct group_report *report,
                   struct outlook *out)
@@ -170,16 +224,22 @@ void outlook_make(const struct configuration *cluster, const struct configuratio
     static const struct partition group_0 = {.name = "group 0"};
     const struct seen seen = {.cluster = cluster, .connected = connected, .own_id = own_id};
     struct group_report first;
-    out->unsettled[0] = out->first_at_risk[0] = '\0';
+    out->unsettled[0] = out->lagging[0] = out->joining[0] = out->first_at_risk[0] = '\0';
     out->at_risk_count = 0;
     list_zones(cluster, out);
     report_group_0(cluster, committed, &first);
     judge(&seen, &group_0, &first, out);
+    judge_own_replica(&seen, &group_0, &first, out);
     for (size_t i = 0; i < groups->map->count; i++) {
         const struct partition *p = &groups->map->items[i];
         const struct group_report *report = group_reports_find(groups->reports, groups->report_count, p->group);
-        if (p->group != GROUP_DEFAULT) {
-            judge(&seen, p, report != NULL && outages_find(groups->outages, p->group) == NULL ? report : NULL, out);
+        if (p->group == GROUP_DEFAULT) {
+            continue;
+        }
+        bool is_down = groups->outages != NULL && outages_find(groups->outages, p->group) != NULL;
+        judge(&seen, p, is_down ? NULL : report, out);
+        if (!is_down) {
+            judge_own_replica(&seen, p, report, out);
         }
     }
 }

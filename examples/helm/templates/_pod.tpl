@@ -72,7 +72,7 @@ spec:
         timeoutSeconds: 10
         failureThreshold: 6
       readinessProbe:
-        httpGet: {port: metrics, path: "/readyz?exclude=non_learner"}
+        httpGet: {port: metrics, path: "/readyz?exclude=non_learner&include=caught_up"}
         periodSeconds: 2
         timeoutSeconds: 5
         failureThreshold: 3

@@ -61,6 +61,7 @@ static const char *const check_names[WEB_CHECK_COUNT] = {
     [WEB_CHECK_NON_LEARNER] = "non_learner",
     [WEB_CHECK_SETTLED] = "settled",
     [WEB_CHECK_NOT_DEGRADED] = "not_degraded",
+    [WEB_CHECK_CAUGHT_UP] = "caught_up",
 };
 
 bool web_checks_parse(struct view path, struct view query, struct web_checks *out)
@@ -80,8 +81,9 @@ bool web_checks_parse(struct view path, struct view query, struct web_checks *ou
         checks.wanted[i] = of_path && (one ? view_equal(path, view_of_text(check_names[i])) : i < WEB_CHECK_SETTLED);
         found = found || checks.wanted[i];
     }
-    checks.wanted[WEB_CHECK_LINEARIZABLE_READ] |=
-        checks.wanted[WEB_CHECK_SETTLED] || checks.wanted[WEB_CHECK_NOT_DEGRADED];
+    for (size_t i = WEB_CHECK_SETTLED; i < WEB_CHECK_COUNT; i++) {
+        checks.wanted[WEB_CHECK_LINEARIZABLE_READ] |= checks.wanted[i];
+    }
     struct view name;
     struct view value;
     bool has_value;
@@ -92,6 +94,10 @@ bool web_checks_parse(struct view path, struct view query, struct web_checks *ou
         for (size_t i = 0; i < WEB_CHECK_COUNT; i++) {
             if (view_equal(name, view_of_text("exclude")) && view_equal(value, view_of_text(check_names[i]))) {
                 checks.wanted[i] = false;
+            }
+            if (ready && !one && view_equal(name, view_of_text("include")) &&
+                view_equal(value, view_of_text(check_names[i]))) {
+                checks.wanted[i] = true;
             }
         }
     }

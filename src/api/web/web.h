@@ -47,8 +47,9 @@ enum web_check {
     WEB_CHECK_SERIALIZABLE_READ,
     WEB_CHECK_LINEARIZABLE_READ,
     WEB_CHECK_NON_LEARNER,
-    WEB_CHECK_SETTLED,      /* only on its own path, and then after WEB_CHECK_LINEARIZABLE_READ */
+    WEB_CHECK_SETTLED,      /* only if the request names it, and then after WEB_CHECK_LINEARIZABLE_READ */
     WEB_CHECK_NOT_DEGRADED, /* likewise */
+    WEB_CHECK_CAUGHT_UP,    /* likewise */
     WEB_CHECK_COUNT
 };
 

@@ -3,6 +3,7 @@
  * show whether the data groups can do without a member that an operator wants to remove. */
 #include "duties_state.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* Time between a drain and the removal of a member with replicas, in units of raft_members_look_us. */
@@ -82,6 +83,26 @@ void duty_reports_find_blocked(struct raft_actor *a)
     }
 }
 
+/* Returns a member that the leader hears, but this node does not; NULL: there is none. After this node has moved, a
+ * member may reject it until its DNS cache expires. Meanwhile the two could not form a quorum without the leader. */
+static const struct member *find_unheard(const struct raft_actor *a, const struct configuration *c)
+{
+    const struct vitals *leader = duty_sickness_vitals(a, a->seen.leader);
+    if (leader == NULL) {
+        /* The first ping is still under way, unless the leader is too old to send any. */
+        int at = configuration_find(c, a->seen.leader);
+        return at >= 0 && !raft_peers_is_before(&a->peers, a->seen.leader, FEATURE_LEVEL_0_4) ? &c->members[at] : NULL;
+    }
+    for (size_t i = 0; i < leader->link_count; i++) {
+        const struct link_figures *link = &leader->links[i];
+        int at = configuration_find(c, link->id);
+        if (at >= 0 && !link->silent && duty_sickness_vitals(a, link->id) == NULL) {
+            return &c->members[at];
+        }
+    }
+    return NULL;
+}
+
 void duty_reports_outlook(const struct raft_actor *a, struct outlook *out)
 {
     const struct configuration *c = raft_configuration(a->core);
@@ -93,6 +114,11 @@ void duty_reports_outlook(const struct raft_actor *a, struct outlook *out)
         connected[i] = connected[i] && !duty_sickness_is_silent(a, c->members[i].id);
     }
     outlook_make(c, raft_settled_configuration(a->core), connected, a->own.member_id, &groups, out);
+    const struct member *unheard = find_unheard(a, c);
+    if (unheard != NULL && out->joining[0] == '\0') {
+        (void)snprintf(out->joining, sizeof(out->joining), "%s is up, but does not talk to this node yet",
+                       unheard->name);
+    }
 }
 
 void duty_reports_take_space(struct raft_actor *a)

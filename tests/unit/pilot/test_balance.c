@@ -347,6 +347,40 @@ static void the_loss_of_each_zone_is_judged(void)
     CU_ASSERT_STRING_EQUAL(outlook.zones[2].needed_by, "");
 }
 
+static const char *joining(const char *absent)
+{
+    (void)unsettled(absent);
+    return outlook.joining;
+}
+
+static void a_node_joins_by_catching_up_and_filling_vacancies(void)
+{
+    members("----");
+    struct group_report *report = partition_on("abd");
+    CU_ASSERT_STRING_EQUAL(joining(""), "");
+    CU_ASSERT_STRING_EQUAL(joining("a"), "");
+    report->flags[2] = REPLICA_VOTES | REPLICA_VOTED;
+    CU_ASSERT_STRING_EQUAL(joining(""), "p0: this node has not caught up");
+    CU_ASSERT_STRING_EQUAL(outlook.lagging, "p0: this node votes, but has not caught up");
+    report->flags[2] = REPLICA_READY | REPLICA_VOTES;
+    CU_ASSERT_STRING_EQUAL(joining(""), "p0: it lacks a voter, and this node does not vote yet");
+    CU_ASSERT_STRING_EQUAL(outlook.lagging, "");
+    report->term = 0;
+    CU_ASSERT_STRING_EQUAL(joining(""), "p0: its leader has not reported yet");
+    outages.items[outages.count++] = (struct outage){.group = report->group, .cause = report->group};
+    CU_ASSERT_STRING_EQUAL(joining(""), "");
+
+    members("----");
+    report = partition_on("abc");
+    CU_ASSERT_STRING_EQUAL(joining("c"), "");
+    report->ids[2] = 99; /* a former member, perhaps this node before it lost its disk */
+    CU_ASSERT_STRING_EQUAL(joining(""), "p0: it lacks a voter, and this node does not vote yet");
+    cluster.members[2].voter_incoming = cluster.members[2].voter_outgoing = false;
+    CU_ASSERT_STRING_EQUAL(joining("bc"), "group 0: it lacks a voter, and this node does not vote yet");
+    cluster.members[3].draining = true;
+    CU_ASSERT_STRING_EQUAL(joining(""), "");
+}
+
 static void the_next_machine_waits_for_all_voters(void)
 {
     members("-----");
@@ -434,4 +468,5 @@ SUITE("balance", TEST(new_members_get_their_share_by_the_fewest_moves), TEST(lar
       TEST(a_returned_member_gets_a_replica_for_its_zone_but_not_for_the_load), TEST(a_long_plan_is_cut),
       TEST(the_loss_of_each_zone_is_judged), TEST(the_next_machine_waits_for_all_voters),
       TEST(the_next_machine_waits_for_the_end_of_a_change), TEST(a_lone_voter_is_too_few_for_three_members),
+      TEST(a_node_joins_by_catching_up_and_filling_vacancies),
       TEST(a_group_is_reached_through_a_majority_of_its_voters))

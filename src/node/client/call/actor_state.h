@@ -56,6 +56,8 @@ struct client_actor {
     uint64_t connections_opened;
     size_t surveys, forwarded_calls; /* under way */
 
+    bool has_joined; /* the check caught_up has passed once, for all groups (client_health.c) */
+
     bool records_history;
     struct recorder *recorder; /* of recorder.c; NULL: this actor does not record, or has not started */
 

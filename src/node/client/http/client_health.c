@@ -271,6 +271,11 @@ static bool check_reads(enum web_check check)
     return check == WEB_CHECK_SERIALIZABLE_READ || check == WEB_CHECK_LINEARIZABLE_READ;
 }
 
+static bool check_needs_status(enum web_check check)
+{
+    return check == WEB_CHECK_SETTLED || check == WEB_CHECK_CAUGHT_UP;
+}
+
 /* Make the checks from `at` on, until one needs a read or all are done. */
 static void checks_go_on(struct client_actor *a, struct client_call *call)
 {
@@ -285,7 +290,7 @@ static void checks_go_on(struct client_actor *a, struct client_call *call)
                            (int)sizeof carrier->checks.failure[0] - 1, not_serving_reason(a));
         } else if (check == WEB_CHECK_LINEARIZABLE_READ && is_cut_off(a)) {
             note_sickness(a, carrier, check);
-        } else if (check == WEB_CHECK_SETTLED) {
+        } else if (check_needs_status(check)) {
             call_status(a, call);
             return;
         } else if (check_reads(check)) {
@@ -320,11 +325,31 @@ static const char *unsettled_reason(const struct client_actor *a, const struct n
     return status->outlook.unsettled;
 }
 
+/*
+ * Why the cluster cannot count on this node yet; "": it can.
+ *
+ * After a start, every replica must catch up and take the vote that its group lacks. From then on only replicas that
+ * vote matter. Otherwise moving partitions or adding voters could make all nodes unready at once, although they serve.
+ */
+static const char *behind_reason(struct client_actor *a, const struct web_checks *checks, const struct outlook *outlook)
+{
+    if (outlook->lagging[0] != '\0' || a->has_joined) {
+        return outlook->lagging;
+    }
+    /* Without the read, the outlook may stem from old members and an old map. It omits partitions that are down. */
+    bool has_read =
+        checks->wanted[WEB_CHECK_LINEARIZABLE_READ] && checks->failure[WEB_CHECK_LINEARIZABLE_READ][0] == '\0';
+    a->has_joined = has_read && a->state.outages.count == 0 && outlook->joining[0] == '\0';
+    return outlook->joining;
+}
+
 static void checks_status(struct client_actor *a, struct client_call *call, const struct node_status *status)
 {
     struct checks_carrier *carrier = call->carrier;
-    text_copy(carrier->checks.failure[WEB_CHECK_SETTLED], sizeof carrier->checks.failure[0],
-              unsettled_reason(a, status));
+    ASSERT(check_needs_status((enum web_check)carrier->at));
+    const char *reason = carrier->at == WEB_CHECK_SETTLED ? unsettled_reason(a, status)
+                                                          : behind_reason(a, &carrier->checks, &status->outlook);
+    text_copy(carrier->checks.failure[carrier->at], sizeof carrier->checks.failure[0], reason);
     checks_reply(a, call, NULL);
 }
 
@@ -345,7 +370,7 @@ static void checks_fail(struct client_actor *a, struct client_call *call, struct
     struct buffer room = {0};
     for (; carrier->at < WEB_CHECK_COUNT; carrier->at++) {
         enum web_check check = (enum web_check)carrier->at;
-        if (check_reads(check) || (check == WEB_CHECK_SETTLED && carrier->checks.wanted[check])) {
+        if (check_reads(check) || (check_needs_status(check) && carrier->checks.wanted[check])) {
             (void)snprintf(carrier->checks.failure[check], sizeof carrier->checks.failure[0], "%s", error.text);
         } else {
             check_here(a, carrier, check);

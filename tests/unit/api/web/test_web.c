@@ -73,6 +73,9 @@ static void checks_are_chosen(void)
     CU_ASSERT_TRUE(parses_to("/readyz", "exclude=linearizable_read&verbose&exclude=non_learner", "1100"));
     CU_ASSERT_TRUE(parses_to("/livez/linearizable_read", "", NULL));
     CU_ASSERT_TRUE(parses_to("/readyz/not_degraded", "", "001001"));
+    CU_ASSERT_TRUE(parses_to("/readyz/caught_up", "", "0010001"));
+    CU_ASSERT_TRUE(parses_to("/readyz", "exclude=non_learner&include=caught_up&include=unknown", "1110001"));
+    CU_ASSERT_TRUE(parses_to("/livez", "include=caught_up", "0100"));
     CU_ASSERT_TRUE(parses_to("/readyz/", "", NULL));
     CU_ASSERT_TRUE(parses_to("/readyzx", "", NULL));
     CU_ASSERT_TRUE(parses_to("/kv/a", "", NULL));
