@@ -19,12 +19,16 @@ resources:
   requests: {cpu: 100m, memory: 1Gi}
   limits: {cpu: "2", memory: 1Gi}
 
+# true: generate no credentials, and let anyone who can reach the pods read and write all keys.
+insecure: false
+
 tls:
-  existingSecret: "" # with tls.crt, tls.key and ca.crt; enables TLS for clients and peers
-  clientCertificates: false # true: clients need a certificate from that CA (mTLS)
+  existingSecret: "" # with tls.crt, tls.key and ca.crt; default: a generated CA and certificate
+  extraHosts: [] # more DNS names or IP addresses for the generated certificate
+  clientCertificates: false # true: clients need a certificate from the CA (mTLS), and no root password is generated
 
 auth:
-  existingSecret: "" # with the root password; enables authentication
+  existingSecret: "" # with the root password; default: a generated one
   passwordKey: password
 
 backup:
@@ -61,13 +65,16 @@ prometheusRule:
   enabled: false
   labels: {}
 
+# Admission policies that keep rollouts from costing quorum. They are cluster-wide, and shared by all releases.
+installQuorumGuard: true
+
 podAntiAffinity: preferred # "required": never two pods on one Kubernetes node
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
-podSecurityContext:
+podSecurityContext: # on OpenShift, the IDs 999 are omitted
   runAsNonRoot: true
   runAsUser: 999
   runAsGroup: 999

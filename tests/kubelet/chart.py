@@ -2,6 +2,7 @@
 """chart.py: releases of the packaged Helm chart, and the examples of docs/helm.md."""
 from __future__ import annotations
 
+import base64
 import glob
 import json
 import os
@@ -14,6 +15,7 @@ import yaml  # type: ignore  # Debian has its types only in a large package
 
 import kube
 import document  # after kube, which makes it available
+from traffic import Traffic
 
 REPOSITORY, VERSION = kube.IMAGE.split(":")
 CHART, = glob.glob("/opt/release/holdfast-*.tgz")
@@ -41,8 +43,9 @@ class Release:
 
     def __init__(self, name: str = "holdfast") -> None:
         self.name = name
-        namespace = kube.kubectl("config", "view", "--minify", "-o", "jsonpath={..namespace}")
+        self.namespace = namespace = kube.kubectl("config", "view", "--minify", "-o", "jsonpath={..namespace}")
         self.host = f"{name}.{namespace}.svc.cluster.local"
+        self.ca_file = f"/tmp/{name}.{namespace}.crt"
         self.selector = f"app.kubernetes.io/instance={name},app.kubernetes.io/component=server"
 
     def install(self, values: Any = None, replicas: int = 3) -> Release:
@@ -56,8 +59,32 @@ class Release:
     def upgrade(self, *settings: str, check: bool = True) -> str:
         return kube.helm("upgrade", self.name, CHART, "--reuse-values", "--force-conflicts", "--set", ",".join(settings), check=check)
 
+    def generated(self, kind: str, key: str) -> str:
+        """A value of the generated Secret "ca", "tls" or "root"."""
+        return base64.b64decode(kube.get("secret", f"{self.name}-generated-{kind}")["data"][key]).decode()
+
+    def traffic(self) -> Traffic:
+        """Load with the generated credentials."""
+        pathlib.Path(self.ca_file).write_text(self.generated("tls", "ca.crt"))
+        return Traffic(self.host, self.ca_file, password=self.generated("root", "password"))
+
     def wait_for_rollout(self) -> None:
         kube.kubectl("rollout", "status", f"statefulset/{self.name}", "--timeout=10m", limit_s=2 * kube.LIMIT_S)
+
+    def wait_for_controller(self) -> None:
+        """Until the controller has acted on the StatefulSet's latest change."""
+        def observed() -> bool:
+            stateful_set = kube.get("statefulset", self.name)
+            return stateful_set["status"]["observedGeneration"] == stateful_set["metadata"]["generation"]
+
+        kube.wait_until(observed, "the controller has seen the change")
+
+    def evict(self, pod: int, check: bool = True) -> str:
+        """As `kubectl drain` does."""
+        name = f"{self.name}-{pod}"
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
+        path = f"/api/v1/namespaces/{self.namespace}/pods/{name}/eviction"
+        return kube.kubectl("create", "--raw", path, "-f", "-", stdin=json.dumps(eviction), check=check)
 
     def pods(self) -> list[Any]:
         return kube.get("pods", "-l", self.selector)["items"]
@@ -78,8 +105,8 @@ class Release:
         return json.loads(self.ctl("cluster", "status", "-o", "json", pod=pod))
 
     def cluster_id(self) -> int:
-        listing = kube.run("etcdctl", f"--endpoints={self.addresses()[0]}:2379", "member", "list", "-w", "json")
-        return json.loads(listing)["header"]["cluster_id"]
+        with self.traffic().client() as client:
+            return kube.wait_until(client.members, "the Service answers").header.cluster_id
 
     def log(self, pod: int) -> str:
         return kube.kubectl("logs", f"{self.name}-{pod}")

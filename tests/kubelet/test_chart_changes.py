@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The chart with its default values: installation, the console, a rolling upgrade and scaling, under load through the Service."""
+import pathlib
 import re
+import ssl
 import subprocess
+import tempfile
 import urllib.request
 
 import chart
 import kube
-from traffic import Traffic
 
 
 class Changes(kube.TestCase):
@@ -17,41 +19,104 @@ class Changes(kube.TestCase):
         release.wait_for_voters(3)
         self.assertRegex(release.ctl("doctor"), "^OK")
         self.assertEqual(kube.get("pdb", "holdfast")["status"]["disruptionsAllowed"], 1)
-        *commands, forward = re.findall(r"(?m)^  (kubectl .*)$", kube.helm("get", "notes", "holdfast"))
-        for command in commands:
-            kube.run(*command.split())
+        files = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        *commands, forward, get = re.findall(r"(?m)^  (\S.*)$", kube.helm("get", "notes", "holdfast"))
+        kube.run("sh", "-ec", "\n".join([f"cd {files}", *commands]))
+        password = (files / "root-password").read_text()
+        context = ssl.create_default_context(cafile=files / "ca.crt")
 
         with kube.e2e.start_process(forward.replace(" 2379", " :2379").split(), stdout=subprocess.PIPE, text=True) as tunnel:
             try:
-                origin = "http://localhost:" + re.search(r"127\.0\.0\.1:(\d+)", tunnel.stdout.readline()).group(1)
-                browser = {"Origin": origin, "Sec-Fetch-Site": "same-origin", "Sec-Fetch-Mode": "cors", "User-Agent": "Mozilla/5.0"}
+                origin = "https://localhost:" + re.search(r"127\.0\.0\.1:(\d+)", tunnel.stdout.readline()).group(1)
+                self.assertIn("hello", kube.run("sh", "-ec", f"cd {files}\n" + get.replace("https://localhost:2379", origin)))
+                browser = {"Origin": origin, "Sec-Fetch-Site": "same-origin", "Sec-Fetch-Mode": "cors", "User-Agent": "Mozilla/5.0",
+                           **release.traffic().headers}
                 for path, body, expected in (("/ui", None, "<!doctype html>"), ("/kv/greeting", None, "hello"),
                                              ("/v3/cluster/member/list", b"{}", "holdfast-2")):
-                    with urllib.request.urlopen(urllib.request.Request(origin + path, body, browser), timeout=30) as response:
+                    request = urllib.request.Request(origin + path, body, browser)
+                    with urllib.request.urlopen(request, timeout=30, context=context) as response:
                         self.assertIn(expected, response.read().decode().lower())
             finally:
                 tunnel.kill()
 
+        for scheme in "http", "https":
+            answer = kube.run("curl", "-sS", "--cacert", f"{files}/ca.crt", f"{scheme}://{release.host}:2379/kv/greeting", check=False)
+            self.assertNotIn("hello", answer)
+        self.assertIn("user name is empty", answer)
+        self.assertIn("etcd_server_has_leader 1", kube.e2e.http_get(f"{release.addresses()[0]}:2381", "/metrics")[1])
+
         kube.helm("uninstall", "holdfast", "--wait")
         kube.wait_until(lambda: not release.pods(), "the pods are gone")
         self.assertEqual(release.install().ctl("get", "greeting", "--value-only").strip(), "hello")
+        self.assertEqual((release.generated("root", "password"), release.generated("tls", "ca.crt")),
+                         (password, (files / "ca.crt").read_text()))
 
     def test_a_rolling_upgrade_fails_no_request(self):
         self.create_namespace("upgrade")
         release = chart.Release().install()
         loaded, = (name for name in kube.run("ctr", "images", "list", "-q").split() if name.endswith("/" + kube.IMAGE))
         kube.run("ctr", "images", "tag", "--force", loaded, loaded + "-next")
-        with Traffic(release.host) as traffic:
+        with release.traffic() as traffic:
             release.upgrade(f"image.tag={chart.VERSION}-next")
             release.wait_for_rollout()
         self.assertEqual([pod["spec"]["containers"][0]["image"] for pod in release.pods()], [kube.IMAGE + "-next"] * 3)
         self.assertEqual((traffic.failures, release.restarts()), ([], 0))
 
+    def test_no_rollout_or_drain_stops_a_pod_while_another_is_down(self):
+        self.create_namespace("guard")
+        release = chart.Release().install()
+        credentials = kube.get("secrets", "-l", "app.kubernetes.io/instance=holdfast")
+        with release.traffic() as traffic:
+            kube.kubectl("cordon", "node")
+            try:
+                release.delete_pods("holdfast-0")
+                others = kube.wait_until(lambda: len(release.uids()) == 3 and release.uids()[1:], "holdfast-0 is pending")
+                for change in (lambda: release.upgrade("config.compaction.keep_s=600"),
+                               lambda: kube.kubectl("rollout", "restart", "statefulset/holdfast"),
+                               lambda: kube.helm("rollback", "holdfast", "1", "--force-conflicts")):
+                    change()
+                    release.wait_for_controller()
+                    self.assertEqual([pod["metadata"]["uid"] for pod in release.pods() if kube.is_ready(pod)], others)
+                self.assertIn("could cost holdfast its quorum", kube.kubectl("events"))
+                self.assertIn("disruption budget", release.evict(2, check=False))
+                self.assertIn("holdfast-0 is not ready", release.upgrade("installQuorumGuard=false", "podLabels.a=b", check=False))
+            finally:
+                kube.kubectl("uncordon", "node")
+            release.wait_for_rollout()
+            self.assertFalse(set(others) & set(release.uids()))
+
+            # A drain is under way when a rollout begins, and each eviction follows as soon as the budget allows it.
+            kube.wait_until(lambda: kube.get("statefulset", "holdfast")["status"]["availableReplicas"] == 3, "all are available")
+            release.evict(0)
+            kube.kubectl("rollout", "restart", "statefulset/holdfast")
+            release.wait_for_controller()
+            self.assertTrue(all(kube.is_ready(pod) for pod in release.pods()[-2:]))
+            release.wait_for_rollout()
+            for pod in range(3):
+                kube.wait_until(lambda: release.evict(pod), f"holdfast-{pod} is evicted")
+            release.wait_for_voters(3)
+        self.assertEqual((traffic.failures, release.restarts()), ([], 0))
+        self.assertEqual(kube.get("secrets", "-l", "app.kubernetes.io/instance=holdfast"), credentials)
+
+    def test_a_rollback_replaces_a_broken_pod_but_does_not_scale_in_carelessly(self):
+        self.create_namespace("rollback")
+        release = chart.Release().install(replicas=1)
+        release.upgrade("replicas=3")
+        release.wait_for_rollout()
+        release.wait_for_voters(3)
+        with release.traffic() as traffic:
+            release.upgrade("image.tag=missing", "image.pullPolicy=Never")
+            kube.wait_until(lambda: "ErrImageNeverPull" in kube.kubectl("get", "pod", "holdfast-2"), "holdfast-2 is broken")
+            self.assertIn("keep at least 3", kube.helm("rollback", "holdfast", "1", check=False))
+            kube.helm("rollback", "holdfast", "2")
+            release.wait_for_voters(3)
+        self.assertEqual(traffic.failures, [])
+
     def test_three_replicas_become_five_and_three_again(self):
         self.create_namespace("scale")
         release = chart.Release().install()
         first_pods = release.uids()
-        with Traffic(release.host) as traffic:
+        with release.traffic() as traffic:
             release.upgrade("replicas=5")
             release.wait_for_voters(5)
             self.assertIn("survives 2 failures", release.ctl("status"))
@@ -59,8 +124,7 @@ class Changes(kube.TestCase):
                 self.assertNotRegex(release.log(pod), "peer unreachable .*Domain name not found")
             self.assertIn("could lose quorum", release.upgrade("replicas=1", check=False))
             self.assertIn("change replicas separately", release.upgrade("replicas=3", "config.log.level=debug", check=False))
-            leaver, = (m for m in release.status()["members"] if m["name"] == "holdfast-4")
-            kube.run("etcdctl", "--endpoints", ",".join(f"{address}:2379" for address in release.addresses()), "move-leader", leaver["id"])
+            release.ctl("cluster", "move-leader", "holdfast-4")
             release.upgrade("replicas=3")
             release.wait_for_voters(3)
             self.assertEqual(release.uids(), first_pods)
@@ -83,7 +147,7 @@ class Changes(kube.TestCase):
         finally:
             kube.kubectl("uncordon", "node")
         release.wait_for_voters(5)
-        with Traffic(release.host) as traffic:
+        with release.traffic() as traffic:
             release.upgrade("replicas=4")
             kube.wait_until(lambda: len(release.status()["members"]) == 4, "holdfast-4 is removed")
             kube.kubectl("scale", "statefulset", "holdfast", "--replicas=5")
@@ -92,10 +156,12 @@ class Changes(kube.TestCase):
             kube.wait_until(lambda: len(release.status()["members"]) == 6, "holdfast-5 has joined")
         self.assertEqual((traffic.failures, release.restarts()), ([], 0))
 
-    def test_one_replica_becomes_three(self):
+    def test_one_replica_becomes_three_under_the_ids_that_openshift_assigns(self):
         self.create_namespace("single")
-        release = chart.Release().install(replicas=1)
-        with Traffic(release.host):
+        ids = {"runAsUser": 1000680000, "runAsGroup": 0, "fsGroup": 1000680000}
+        release = chart.Release().install({"podSecurityContext": ids}, replicas=1)
+        kube.helm("test", "holdfast")
+        with release.traffic():
             release.upgrade("replicas=3")
             release.wait_for_rollout()
             release.wait_for_voters(3)

@@ -6,7 +6,6 @@ import time
 
 import chart
 import kube
-from traffic import Traffic
 
 MIB = 1 << 20
 
@@ -16,7 +15,7 @@ class Failures(kube.TestCase):
         self.create_namespace("volume")
         release = chart.Release().install()
         cluster_id, before = release.cluster_id(), release.status()
-        with Traffic(release.host) as traffic:
+        with release.traffic() as traffic:
             for pod in 2, 0:
                 release.lose_volume(pod)
                 release.wait_for_voters(3)
@@ -30,7 +29,7 @@ class Failures(kube.TestCase):
         self.create_namespace("founder")
         release = chart.Release().install()
         cluster_id = release.cluster_id()
-        with Traffic(release.host):
+        with release.traffic():
             kube.kubectl("scale", "statefulset", "holdfast", "--replicas=1")
             release.lose_volume(0)
             kube.wait_until(lambda: "named=1 expect=3" in release.log(0), "pod 0 finds only itself")
@@ -43,7 +42,7 @@ class Failures(kube.TestCase):
     def test_all_pods_return_at_other_addresses(self):
         self.create_namespace("addresses")
         release = chart.Release().install()
-        with Traffic(release.host) as traffic:
+        with release.traffic() as traffic:
             for stop in release.delete_pods, lambda: kill_pods(release):
                 before = release.addresses()
                 stop()
@@ -58,7 +57,7 @@ class Failures(kube.TestCase):
         release = chart.Release().install({"config": {"partitions": partitions, "raft": {
             "log_keep_bytes": 8 * MIB, "snapshot_bytes_per_second": 4 * MIB}}})
         probe = release.pods()[0]["spec"]["containers"][0]["livenessProbe"]
-        traffic = Traffic(release.host)
+        traffic = release.traffic()
         with traffic.client() as client:
             for i in range(512):
                 client.put(f"large/{i}", os.urandom(MIB), timeout_s=60)
@@ -66,8 +65,7 @@ class Failures(kube.TestCase):
             release.lose_volume(0)
             kube.wait_until(lambda: "phase=snapshot" in release.log(0), "the snapshot transfer has begun")
             began_s = time.monotonic()
-            kube.wait_until(lambda: kube.e2e.http_get(f"{release.addresses()[0]}:2381", "/readyz/settled")[0] == 200,
-                            "pod 0 has caught up", 2 * kube.LIMIT_S)
+            kube.wait_until(lambda: kube.is_ready(release.pods()[0]), "pod 0 has caught up", 2 * kube.LIMIT_S)
             took_s = time.monotonic() - began_s
         self.assertGreater(took_s, probe["periodSeconds"] * (probe["failureThreshold"] + 1))
         self.assertNotIn("Liveness probe failed", kube.kubectl("events"))

@@ -115,9 +115,66 @@ class Secrets(kube.TestCase):
         values["restore"]["from"] = values["backup"]["to"]
         self.assertEqual(restored.install(values).ctl("get", "a", "--value-only").strip(), "newer")
 
+    def test_generated_credentials_serve_backups_and_are_renewed(self):
+        self.begin("generated")
+        self.start_s3()
+        release = chart.Release().install(self.with_s3("backup"))
+        self.put_and_archive(release, "a", "1")
+        pods, ca, first = release.uids(), release.generated("ca", "tls.crt"), release.generated("tls", "tls.crt")
+        with release.traffic() as traffic:
+            self.ca_file = release.ca_file
+            release.upgrade("tls.extraHosts={store.example.org,192.0.2.1}")
+            second = release.generated("tls", "tls.crt")
+            self.assertRegex(kube.run("openssl", "x509", "-text", stdin=second), "DNS:store.example.org, .*IP Address:192.0.2.1")
+            kube.kubectl("annotate", "--overwrite", "secret", "holdfast-generated-tls", "holdfast/renew-from=2000-01-01")
+            release.upgrade("replicas=3")
+            kube.helm("rollback", "holdfast", "1")
+            third = release.generated("tls", "tls.crt")
+            self.assertEqual((len({first, second, third}), release.generated("tls", "ca.crt")), (3, ca))
+            served = [ssl.PEM_cert_to_DER_cert(third)] * 3
+            kube.wait_until(lambda: [self.served_certificate(a) for a in release.addresses()] == served, "all serve the new one")
+        self.assertEqual((traffic.failures, release.uids(), release.restarts()), ([], pods, 0))
+        self.assertIn("first upgrade with config.peer_tls.mode=accept", release.upgrade("insecure=true", check=False))
+        kube.kubectl("delete", "secret", "holdfast-generated-ca", "holdfast-generated-tls")
+        self.assertIn("holdfast-generated-ca is missing", release.upgrade("replicas=3", check=False))
+
+    def test_the_manual_secures_an_open_release(self):
+        self.begin("open")
+        release = chart.Release().install({"insecure": True})
+        self.assertIn("WARNING: Anyone", kube.helm("get", "notes", "holdfast"))
+        self.assertIn("Add `--set insecure=true`", release.upgrade("insecure=false", check=False))
+        self.assertEqual(kube.get("secrets", "-l", "app.kubernetes.io/instance=holdfast")["items"], [])
+        accept, peers, clients = chart.example("sh migrate").replace("\\\n", "").splitlines()
+        with Traffic(release.host) as plain:
+            kube.run("sh", "-ec", accept)
+            self.assertIn("until all pods accept both", kube.run("sh", "-ec", peers, check=False))
+            release.wait_for_rollout()
+            kube.run("sh", "-ec", peers)
+            release.wait_for_rollout()
+        kube.run("sh", "-ec", clients)
+        release.wait_for_rollout()
+        with release.traffic() as secured:
+            kube.helm("test", "holdfast")
+        self.ca_file = release.ca_file
+        self.assertIn("user name is empty", self.outside(release, "get", "a"))
+        self.assertEqual((plain.failures + secured.failures, release.restarts()), ([], 0))
+
+    def test_an_open_release_of_0_5_is_not_secured_by_surprise(self):
+        """Such a release differs from one with `insecure` by lacking the variable. Its pods need not run."""
+        self.begin("old")
+        settings = ["--set", "image.repository=missing,image.pullPolicy=Never"]
+        for name, had in (("plain", "replicas=3"), ("tls", "tls.existingSecret=a"), ("login", "auth.existingSecret=b")):
+            with self.subTest(had):
+                words = [f"holdfast-{name}", chart.CHART, *settings, "--set", had]
+                kube.helm("install", *words, "--set", "insecure=true")
+                kube.kubectl("set", "env", f"statefulset/holdfast-{name}", "HOLDFAST_INSECURE-")
+                self.assertIn("Add `--set insecure=true`", kube.helm("upgrade", *words, check=False))
+                self.assertEqual(kube.get("secrets", "-l", f"app.kubernetes.io/instance=holdfast-{name}")["items"], [])
+                kube.helm("upgrade", *words, "--set", "insecure=true")
+
     def test_a_running_release_gets_tls_client_certificates_authentication_and_backups(self):
         self.begin("migrate")
-        release = chart.Release().install()
+        release = chart.Release().install({"insecure": True})
         self.issue()
         with Traffic(release.host) as plain:
             release.upgrade("tls.existingSecret=holdfast-tls", "config.peer_tls.mode=accept", "config.client_tls.mode=accept")
@@ -126,7 +183,7 @@ class Secrets(kube.TestCase):
             release.upgrade("config.peer_tls.mode=require")
             release.wait_for_rollout()
         self.assertEqual(plain.failures + encrypted.failures, [])
-        release.upgrade("config.client_tls.mode=require", "tls.clientCertificates=true")
+        release.upgrade("config.client_tls.mode=require", "tls.clientCertificates=true", "insecure=false")
         release.wait_for_rollout()
         kube.helm("test", "holdfast")
         self.assertIn("certificate", self.outside(release, "put", "a", "1"))

@@ -11,10 +11,13 @@ import yaml
 import chart
 import kube
 
+SECRETS = {"insecure": False, "tls": {"existingSecret": "tls"}, "auth": {"existingSecret": "root"}}
 
-def template(values, name="holdfast", namespace="default", **options):
-    values = {"image": {"repository": chart.REPOSITORY}, **values}
-    return kube.helm("template", name, chart.CHART, "-n", namespace, "-f", "-", stdin=json.dumps(values), **options)
+
+def template(values, name="holdfast", namespace="default", flags=(), **options):
+    """Renders an open release, unless the values say otherwise."""
+    values = {"image": {"repository": chart.REPOSITORY}, "insecure": True, **values}
+    return kube.helm("template", name, chart.CHART, "-n", namespace, *flags, "-f", "-", stdin=json.dumps(values), **options)
 
 
 def rendered(values, **names):
@@ -26,7 +29,7 @@ def print_config(resources):
     with tempfile.NamedTemporaryFile("w") as file:
         file.write(resources["ConfigMap"]["data"]["holdfast.conf"])
         file.flush()
-        return kube.run("holdfastd", "-c", file.name, "--print-config")
+        return kube.run("env", "HOLDFAST_INSECURE=1", "holdfastd", "-c", file.name, "--print-config")
 
 
 class Values(kube.TestCase):
@@ -42,7 +45,13 @@ class Values(kube.TestCase):
                              ({"restore": {"at": "14:05"}}, "without restore.from"),
                              ({"backup": {"to": "s3://a/b", "existingSecret": "s3"}, "config": {"backup": {"identity_file": "/key"}}},
                               "would be unencrypted"),
-                             ({"tls": {"clientCertificates": True}}, "expected tls.existingSecret")):
+                             ({"tls": {"clientCertificates": True}}, "needs TLS for clients"),
+                             ({"insecure": False}, "a new CA and root password each time"),
+                             ({**SECRETS, "auth": {}}, "a new CA and root password each time"),
+                             ({**SECRETS, "config": {"peer_tls": {"mode": "accept"}}}, "peers need no verified TLS.*insecure=true"),
+                             ({**SECRETS, "config": {"peer_tls": {"verify": False}}}, "peers need no verified TLS"),
+                             ({**SECRETS, "config": {"auth": {"root_password_file": ""}}}, "clients need neither"),
+                             ({"config": {"peer_tls": {"mode": True}}}, "expected off, accept or require")):
             with self.subTest(said):
                 self.assertRegex(template(values, check=False), f"(?s)^Error: .*{said}")
 
@@ -54,6 +63,40 @@ class Values(kube.TestCase):
         for setting in ("log_keep_bytes = 10000000000", "heal_after_s = 0;", 'voters = "auto";', "console = false;",
                         bound.encode().hex()):
             self.assertIn(setting, printed)
+
+    def test_null_and_off(self):
+        """YAML reads an unquoted off as false."""
+        printed = print_config(rendered({"config": {
+            "peer_tls": {"mode": False}, "client_tls": {"client_certificates": False}, "log": None, "membership": {"voters": None},
+            "partitions": [{"name": "all", "to": None}, None]}}))
+        self.assertIn('voters = "auto";', printed)
+        print_config(rendered({"config": None}))
+
+    def test_only_an_open_release_says_insecure(self):
+        self.assertIn("HOLDFAST_INSECURE", template({}))
+        self.assertNotIn("insecure", rendered({})["ConfigMap"]["data"]["holdfast.conf"])
+        certificates = {**SECRETS, "auth": {}, "tls": {"existingSecret": "tls", "clientCertificates": True}}
+        for values in SECRETS, certificates, {**SECRETS, "auth": {}, "config": {"auth": {"required": True}}}:
+            self.assertNotRegex(template(values), "HOLDFAST_INSECURE|generated|kind: Secret")
+
+    def test_other_platforms(self):
+        def pod(values, *flags):
+            return rendered(values, flags=flags)["StatefulSet"]["spec"]["template"]["spec"]
+
+        openshift = "--api-versions=security.openshift.io/v1"
+        self.assertFalse({"runAsUser", "runAsGroup", "fsGroup"} & set(pod({}, openshift)["securityContext"]))
+        self.assertEqual(pod({"podSecurityContext": {"runAsUser": 1000680000}}, openshift)["securityContext"]["runAsUser"], 1000680000)
+        unguarded = {"installQuorumGuard": False}
+        self.assertNotIn("ValidatingAdmissionPolicy", template(unguarded))
+        self.assertEqual(pod(unguarded, "--kube-version=1.33.0")["containers"][0]["readinessProbe"]["initialDelaySeconds"], 30)
+
+    def test_a_user_without_cluster_wide_permissions_is_told_what_to_set(self):
+        self.create_namespace("tenant")
+        kube.kubectl("create", "rolebinding", "tenant", "--clusterrole=admin", "--user=tenant")
+        install = ["install", "holdfast", chart.CHART, "--kube-as-user=tenant", "--dry-run=server", "--set", "image.repository=holdfast"]
+        kube.wait_until(lambda: kube.helm(*install, "--set", "installQuorumGuard=false"), "the tenant may install")
+        self.assertIn("set installQuorumGuard=false", kube.helm(*install, check=False))
+        self.assertEqual(chart.run_example("guard").count("/holdfast-quorum-"), 6)
 
     def test_long_names_give_distinct_valid_clusters(self):
         printed = {print_config(rendered({}, name="r" * 53, namespace="n" * 62 + last)).split("cluster = ")[1].split(";")[0]
@@ -78,7 +121,8 @@ class Values(kube.TestCase):
         with tempfile.TemporaryDirectory() as directory:
             copy = shutil.copytree(os.path.join(kube.e2e.ROOT, "examples/helm"), f"{directory}/chart")
             pathlib.Path(copy, "files/alerts.yml").write_text("../../../etc/monitoring/alerts.yml")
-            said = kube.helm("template", copy, "--set", "image.repository=holdfast,prometheusRule.enabled=true", check=False)
+            said = kube.helm("template", copy, "--set", "image.repository=holdfast,insecure=true,prometheusRule.enabled=true",
+                             check=False)
         self.assertRegex(said, "(?s)^Error: .*files/alerts.yml has no rules")
 
     def test_an_empty_client_list_does_not_admit_everyone(self):

@@ -2,6 +2,7 @@
 """traffic.py: clients that write new keys through a Service, never retry, and remember what was acknowledged."""
 from __future__ import annotations
 
+import base64
 import http.client
 import pathlib
 import ssl
@@ -25,10 +26,12 @@ class Traffic:
 
     ca_file   for TLS; "": plaintext
     identity  the files of a client certificate and its key
+    password  root's; "": no login
     """
 
-    def __init__(self, host: str, ca_file: str = "", identity: Sequence[str] = ()) -> None:
-        self.host, self.ca_file, self.identity = host, ca_file, identity
+    def __init__(self, host: str, ca_file: str = "", identity: Sequence[str] = (), password: str = "") -> None:
+        self.host, self.ca_file, self.identity, self.password = host, ca_file, identity, password
+        self.headers = {"authorization": "Basic " + base64.b64encode(f"root:{password}".encode()).decode()} if password else {}
         self.acknowledged: dict[str, list[str]] = {}
         self.failures: list[str] = []
         self.stopping = threading.Event()
@@ -44,7 +47,9 @@ class Traffic:
         if not self.ca_file:
             return rpc.Client(f"{self.host}:{PORT}", TIMEOUT_S)
         ca_key_certificate = [pathlib.Path(path).read_bytes() for path in (self.ca_file, *reversed(self.identity))]
-        return rpc.Client(f"{self.host}:{PORT}", TIMEOUT_S, grpc.ssl_channel_credentials(*ca_key_certificate))
+        login = grpc.metadata_call_credentials(lambda _, answer: answer(tuple(self.headers.items()), None))
+        credentials = grpc.composite_channel_credentials(grpc.ssl_channel_credentials(*ca_key_certificate), login)
+        return rpc.Client(f"{self.host}:{PORT}", TIMEOUT_S, credentials)
 
     def grpc_writer(self) -> Callable[[str], object]:
         client = self.client()
@@ -61,7 +66,7 @@ class Traffic:
         def put(key: str) -> None:
             reusable = False
             try:
-                connection.request("PUT", f"/kv/{key}", key)
+                connection.request("PUT", f"/kv/{key}", key, self.headers)
                 response = connection.getresponse()
                 body = response.read()
                 assert response.status in (200, 201), f"{response.status} {body!r}"
@@ -75,6 +80,7 @@ class Traffic:
     def etcdctl_writer(self) -> Callable[[str], object]:
         scheme, options = ("https", ["--cacert", self.ca_file]) if self.ca_file else ("http", [])
         options += [f"{option}={path}" for option, path in zip(("--cert", "--key"), self.identity)]
+        options += [f"--user=root:{self.password}"] if self.password else []
         return lambda key: kube.run("etcdctl", f"--endpoints={scheme}://{self.host}:{PORT}", f"--command-timeout={TIMEOUT_S}s",
                                     *options, "put", key, key)
 

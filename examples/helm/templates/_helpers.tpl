@@ -16,7 +16,31 @@
 {{- end }}
 
 {{- define "holdfast.scheme" -}}
-{{ empty .Values.tls.existingSecret | ternary "http" "https" }}
+{{ eq (include "holdfast.tlsMode" (list . "client_tls")) "off" | ternary "http" "https" }}
+{{- end }}
+
+{{/* "true" or empty. With `--reuse-values`, a release of an older chart lacks the value. */}}
+{{- define "holdfast.installsGuard" -}}
+{{- if ne (toString .Values.installQuorumGuard) "false" }}true{{ end }}
+{{- end }}
+
+{{/* How many pods a scale-in may remove. A partition or a fixed voter count may have two of its three votes on them. */}}
+{{- define "holdfast.scaleInStep" -}}
+{{- $config := .Values.config | default dict }}
+{{- or $config.partitions ($config.membership | default dict).voters | empty | ternary 2 1 }}
+{{- end }}
+
+{{/* OpenShift assigns IDs from the namespace's range and rejects the image's, unless it has admitted them before. */}}
+{{- define "holdfast.podSecurityContext" -}}
+{{- $context := deepCopy (.Values.podSecurityContext | default dict) }}
+{{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "holdfast.fullname" .) }}
+{{- $admitted := and (dig "status" "replicas" 0 $running) (dig "spec" "template" "spec" "securityContext" "runAsUser" 0 $running) }}
+{{- range $id := list "runAsUser" "runAsGroup" "fsGroup" }}
+{{- if and (not $admitted) (eq (get $context $id | int) 999) }}{{ $_ := unset $context $id }}{{ end }}
+{{- end }}
+{{- end }}
+{{- toYaml $context }}
 {{- end }}
 
 {{- define "holdfast.releaseLabels" -}}
@@ -40,7 +64,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- define "holdfast.podSettings" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
-securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+securityContext: {{- include "holdfast.podSecurityContext" . | nindent 2 }}
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -64,30 +88,42 @@ securityContext:
 
 {{/* With these variables, holdfastctl logs in as root. */}}
 {{- define "holdfast.loginEnv" -}}
-{{- if .Values.auth.existingSecret -}}
+{{- if include "holdfast.authSecret" . -}}
 - {name: HOLDFASTCTL_USER, value: root}
 - {name: HOLDFASTCTL_PASSWORD_FILE, value: /secrets/auth/password}
 {{- end }}
 {{- end }}
 
-{{/* These two take a part of the values. Secrets are whole directories, because the kubelet never updates a subPath. */}}
+{{/* YAML that maps each directory in /secrets to the name of its Secret, or to "". */}}
+{{- define "holdfast.secrets" -}}
+tls: {{ include "holdfast.tlsSecret" . | quote }}
+auth: {{ include "holdfast.authSecret" . | quote }}
+backup: {{ .Values.backup.existingSecret | default "" | quote }}
+{{- end }}
+
+{{/*
+These two take the context, followed by the directories. Secrets are whole directories, because the kubelet never updates
+a subPath.
+*/}}
 {{- define "holdfast.secretMounts" -}}
-{{- range $name := list "tls" "auth" "backup" }}
-{{- if dig $name "existingSecret" "" $ }}
+{{- $secrets := include "holdfast.secrets" (first .) | fromYaml }}
+{{- range $name := rest . }}
+{{- if get $secrets $name }}
 - {name: {{ $name }}, mountPath: /secrets/{{ $name }}, readOnly: true}
 {{- end }}
 {{- end }}
 {{- end }}
 
 {{- define "holdfast.secretVolumes" -}}
-{{- range $name := list "tls" "auth" "backup" }}
-{{- with dig $name "existingSecret" "" $ }}
+{{- $secrets := include "holdfast.secrets" (first .) | fromYaml }}
+{{- range $name := rest . }}
+{{- with get $secrets $name }}
 - name: {{ $name }}
   secret:
     secretName: {{ . | quote }}
     defaultMode: 288 # 0440
     {{- if eq $name "auth" }}
-    items: [{key: {{ $.auth.passwordKey | quote }}, path: password}]
+    items: [{key: {{ include "holdfast.passwordKey" (first $) | quote }}, path: password}]
     {{- end }}
 {{- end }}
 {{- end }}

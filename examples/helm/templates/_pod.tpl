@@ -9,11 +9,15 @@ env:
   - name: HOLDFAST_HOST
     value: $(HOLDFAST_NODE).{{ include "holdfast.podDomain" . }}
   - {name: TMPDIR, value: /var/tmp}
+  {{- /* Not the setting `insecure`, which an image of 0.5 would reject. */}}
+  {{- if .Values.insecure }}
+  - {name: HOLDFAST_INSECURE, value: "1"}
+  {{- end }}
   {{- include "holdfast.loginEnv" . | nindent 2 }}
 volumeMounts:
   - {name: config, mountPath: /etc/holdfast, readOnly: true}
   - {name: scratch, mountPath: /var/tmp}
-  {{- include "holdfast.secretMounts" (pick .Values "tls" "auth" "backup") | indent 2 }}
+  {{- include "holdfast.secretMounts" (list . "tls" "auth" "backup") | indent 2 }}
 {{- end }}
 
 {{/* The StatefulSet's pod template. */}}
@@ -73,6 +77,10 @@ spec:
         failureThreshold: 6
       readinessProbe:
         httpGet: {port: metrics, path: "/readyz?exclude=non_learner&include=caught_up"}
+        {{- /* These versions ignore minReadySeconds in a `Parallel` rollout, and only the guard would enforce it. */}}
+        {{- if and (not (include "holdfast.installsGuard" .)) (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}
+        initialDelaySeconds: 30
+        {{- end }}
         periodSeconds: 2
         timeoutSeconds: 5
         failureThreshold: 3
@@ -90,5 +98,5 @@ spec:
       configMap: {name: {{ include "holdfast.fullname" . }}}
     - name: scratch
       emptyDir: {}
-    {{- include "holdfast.secretVolumes" (pick .Values "tls" "auth" "backup") | indent 4 }}
+    {{- include "holdfast.secretVolumes" (list . "tls" "auth" "backup") | indent 4 }}
 {{- end }}

@@ -18,7 +18,7 @@ spec:
       {{- include "holdfast.containerSettings" . | nindent 6 }}
       command: [holdfastctl, status, --endpoints, "{{ include "holdfast.scheme" . }}://{{ include "holdfast.clientHost" . }}:2379"]
       env:
-        {{- if .Values.tls.existingSecret }}
+        {{- if eq (include "holdfast.scheme" .) "https" }}
         - {name: HOLDFASTCTL_CACERT, value: /secrets/tls/ca.crt}
         {{- end }}
         {{- if .Values.tls.clientCertificates }}
@@ -26,8 +26,8 @@ spec:
         - {name: HOLDFASTCTL_KEY, value: /secrets/tls/tls.key}
         {{- end }}
         {{- include "holdfast.loginEnv" . | nindent 8 }}
-      volumeMounts: {{- include "holdfast.secretMounts" (pick .Values "tls" "auth") | indent 8 }}
+      volumeMounts: {{- include "holdfast.secretMounts" (list . "tls" "auth") | indent 8 }}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {cpu: 500m, memory: 128Mi}
-  volumes: {{- include "holdfast.secretVolumes" (pick .Values "tls" "auth") | indent 4 }}
+  volumes: {{- include "holdfast.secretVolumes" (list . "tls" "auth") | indent 4 }}
