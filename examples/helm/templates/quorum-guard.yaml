@@ -29,7 +29,9 @@ rollout:
     - expression: params.status.?availableReplicas.orValue(0) >= [params.spec.replicas, params.status.replicas].max()
       message: stopping this pod could cost holdfast its quorum; all pods must first be ready for minReadySeconds
 
-# A StatefulSet counts a terminating pod as available, for example during a drain.
+# A StatefulSet counts a pod that a drain has evicted as available until it exits. The controller then creates the
+# successor and deletes the next pod before it corrects the count. So this policy looks at the pods themselves, from the
+# eviction until the kubelet or the scheduler has reported on the successor.
 overlap:
   paramKind: {apiVersion: v1, kind: Pod}
   matchConstraints:
@@ -43,9 +45,9 @@ overlap:
       expression: {{ include "holdfast.guardIsController" . | quote }}
   validations:
     - expression: >-
-        !has(params.metadata.deletionTimestamp) ||
-        !params.status.?conditions.orValue([]).exists(c, c.type == 'Ready' && c.status == 'True')
-      message: stopping this pod could cost holdfast its quorum, because another one is terminating
+        !has(params.metadata.deletionTimestamp) &&
+        params.status.?conditions.orValue([]).exists(c, c.type == 'Ready' || (c.type == 'PodScheduled' && c.status == 'False'))
+      message: stopping this pod could cost holdfast its quorum, because another one is being replaced
 
 # The rules of holdfast.checkScaleIn, for `helm rollback` and for tools that only render the chart.
 scale-in:
