@@ -31,6 +31,7 @@ class Failures(kube.TestCase):
         cluster_id = release.cluster_id()
         with release.traffic():
             kube.kubectl("scale", "statefulset", "holdfast", "--replicas=1")
+            kube.wait_until(lambda: len(release.pods()) == 1, "the others are gone")
             release.lose_volume(0)
             kube.wait_until(lambda: "named=1 expect=3" in release.log(0), "pod 0 finds only itself")
             kube.wait_until(lambda: age_s(release.pods()[0]) > 20, "pod 0 has had the time to bootstrap")

@@ -86,9 +86,8 @@ class Values(kube.TestCase):
         openshift = "--api-versions=security.openshift.io/v1"
         self.assertFalse({"runAsUser", "runAsGroup", "fsGroup"} & set(pod({}, openshift)["securityContext"]))
         self.assertEqual(pod({"podSecurityContext": {"runAsUser": 1000680000}}, openshift)["securityContext"]["runAsUser"], 1000680000)
-        unguarded = {"installQuorumGuard": False}
-        self.assertNotIn("ValidatingAdmissionPolicy", template(unguarded))
-        self.assertEqual(pod(unguarded, "--kube-version=1.33.0")["containers"][0]["readinessProbe"]["initialDelaySeconds"], 30)
+        self.assertNotIn("ValidatingAdmissionPolicy", template({"installQuorumGuard": False}))
+        self.assertEqual(pod({}, "--kube-version=1.33.0")["containers"][0]["readinessProbe"]["initialDelaySeconds"], 30)
 
     def test_a_user_without_cluster_wide_permissions_is_told_what_to_set(self):
         self.create_namespace("tenant")

@@ -77,8 +77,8 @@ spec:
         failureThreshold: 6
       readinessProbe:
         httpGet: {port: metrics, path: "/readyz?exclude=non_learner&include=caught_up"}
-        {{- /* These versions ignore minReadySeconds in a `Parallel` rollout, and only the guard would enforce it. */}}
-        {{- if and (not (include "holdfast.installsGuard" .)) (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}
+        {{- /* These versions ignore minReadySeconds in a `Parallel` rollout. */}}
+        {{- if and (gt (int .Values.replicas) 1) (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}
         initialDelaySeconds: 30
         {{- end }}
         periodSeconds: 2

@@ -26,10 +26,11 @@ rollout:
         params.metadata.generation != params.status.?observedGeneration.orValue(0) ||
         oldObject.metadata.labels[?'controller-revision-hash'] != params.status.?updateRevision
   validations:
-    - expression: params.status.?availableReplicas.orValue(0) >= [params.spec.replicas, params.status.replicas].max()
-      message: stopping this pod could cost holdfast its quorum; all pods must first be ready for minReadySeconds
+    # Not availableReplicas: the controller's backoff can displace its timer for minReadySeconds, and stall the rollout.
+    - expression: params.status.?readyReplicas.orValue(0) >= [params.spec.replicas, params.status.replicas].max()
+      message: stopping this pod could cost holdfast its quorum; all pods must be ready first
 
-# A StatefulSet counts a pod that a drain has evicted as available until it exits. The controller then creates the
+# A StatefulSet counts a pod that a drain has evicted as ready until it exits. The controller then creates the
 # successor and deletes the next pod before it corrects the count. So this policy looks at the pods themselves, from the
 # eviction until the kubelet or the scheduler has reported on the successor.
 overlap:
