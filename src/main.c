@@ -718,6 +718,7 @@ static enum exit_code listen_on_all(const struct config *c, const sigset_t *stop
             struct listener_socket *item = &out->items[out->count++];
             *item = (struct listener_socket){.fd = fd, .use = (enum listener_use)use};
             item->plain = use == LISTEN_METRICS ? !address.https : address.plain;
+            item->stays = use != LISTEN_METRICS && exposure_needs_loopback(c, use == LISTEN_PEERS, &address);
             memcpy(item->address, address.text, sizeof(item->address));
         }
     }

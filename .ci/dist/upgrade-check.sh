@@ -65,24 +65,39 @@ check_upgrade() (
         echo "$config lets other machines use the node without credentials, so the new version would not start." >&2
         echo "To keep it open, run this and upgrade again. The old version ignores the variable, so a rollback still works:" >&2
         echo "    echo HOLDFAST_INSECURE=1 >>/etc/holdfast/environment" >&2
+        echo "If only 'auth enable' protects the client port, start the node and install holdfastctl, so that this check sees it." >&2
         echo "To secure the cluster instead, see \"Enabling TLS on a running cluster\" in security.md." >&2
         exit 1
     }
 
-    # A file that the installed version rejects too is no reason to stop the upgrade, unless it is open.
+    refuse_start() {
+        echo "The new version rejects this node: $*" >&2
+        exit 1
+    }
+
+    check_without_new_version() {
+        if [ -z "$settings" ] && systemctl --quiet is-active "$unit" 2>/dev/null && ! grep -qE '^[^#]*insecure *= *true' "$config"; then
+            echo "$config cannot be checked, because the installed version rejects it. Add new settings after the upgrade." >&2
+            exit 1
+        fi
+        if as_unit env | grep ^HOLDFAST_INSECURE= | grep -qvxE '.*=(|0|1|true|false)'; then
+            refuse_start "HOLDFAST_INSECURE is malformed; expected 1 or 0."
+        fi
+        if setting auth.token | grep -q ^HS && grep -qsE 'BEGIN .*(PUBLIC KEY|CERTIFICATE)' "$(setting auth.jwt_key)"; then
+            refuse_start "$config uses a public key as the secret of auth.jwt_key."
+        fi
+        ! is_open || refuse_open
+    }
+
+    # A stopped node that cannot start today either is no reason to stop the upgrade.
     check_node() {
         settings=$(as_unit "$installed" --print-config -c "$config" 2>/dev/null)
         if [ -z "$new" ] && [ -z "$(setting insecure)" ]; then
-            ! is_open || refuse_open
-            if setting auth.token | grep -q ^HS && grep -qsE 'BEGIN .*(PUBLIC KEY|CERTIFICATE)' "$(setting auth.jwt_key)"; then
-                echo "The new version would not start: $config uses a public key as the secret of auth.jwt_key." >&2
-                exit 1
-            fi
+            check_without_new_version
         elif ! answer=$(as_unit "${new:-$installed}" --check-config "$config" 2>&1); then
             case $answer in *HOLDFAST_INSECURE=1*) refuse_open ;; esac
-            if as_unit "$installed" --check-config "$config" >/dev/null 2>&1; then
-                echo "The new version would not start: $answer" >&2
-                exit 1
+            if systemctl --quiet is-active "$unit" 2>/dev/null || as_unit "$installed" --check-config "$config" >/dev/null 2>&1; then
+                refuse_start "$answer"
             fi
         fi
     }

@@ -27,6 +27,7 @@ static const size_t shared[] = {
     FIELD(compaction.keep_revisions),
     FIELD(request_bytes_max),
     FIELD(client_txn_ops_max),
+    FIELD(auth.required),
     FIELD(auth.token),
     FIELD(auth.token_ttl_s),
     FIELD(auth.metrics),

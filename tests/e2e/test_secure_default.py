@@ -112,6 +112,18 @@ class Startup(Base):
         public.start()
         self.assertEqual(public.wait(), e2e.EXIT_CONFIG)
 
+    @unittest.skipIf(netns.why_not(), netns.why_not())
+    def test_an_unprotected_port_does_not_follow_its_name_away_from_loopback(self):
+        site = self.begin(machines.Site(["a"]))
+        machine = site["a"]
+        machine.name_itself_as_debian_does()
+        pathlib.Path(machine.config_path).write_text('cluster = "prod"; members = ("a"); listen_metrics = "a:2381";')
+        machine.start()
+        e2e.wait_until(lambda: machine.must("holdfastctl", "put", "k", "v"), "the node serves on loopback")
+        (machine.root / "etc/hosts").write_text(f"{site.network.hosts['a']} a\n")
+        e2e.wait_until(lambda: site.desk.must("curl", "-fs", "http://a:2381/health"), "listen_metrics has followed the name", every_s=0.2)
+        self.assertEqual(sorted(re.findall(r"(\S+):23(?:79|80) ", machine.must("ss", "-Hltn"))), ["127.0.1.1"] * 2)
+
 
 class Required(Base):
     def test_permissions_hold_from_the_first_request(self):
@@ -130,12 +142,13 @@ class Required(Base):
         self.assertEqual(cluster.ctl("user", "list")[1].split(), ["n1", "n2", "n3", "root"])
         self.assertIn("auth.required keeps authentication enabled", cluster.ctl("auth", "disable")[2])
 
-        for words in ("role add less", "user grant-role n1 less", "user revoke-role n1 root", "user delete n2"):
-            self.assertEqual(cluster.ctl(*words.split())[0], 0)
-        e2e.wait_until(lambda: cluster.ctl("put", "z", "v", files=cluster.files(cluster["n2"]))[0] == 0, "n2 has its user again")
+        for words in ("user delete n1", "user delete n2", "user revoke-role n2 root"):
+            self.assertIn("would give this node's user the root role again", cluster.ctl(*words.split())[2])
+        for words in ("role add less", "user grant-role n1 less", "user revoke-role n1 root", "member remove n3", "user delete n3"):
+            self.assertEqual(cluster.ctl(*words.split())[0], 0, words)
         self.assertEqual(cluster["n1"].terminate(), 0)
         cluster["n1"].start()
-        cluster.wait_healthy()
+        cluster["n1"].wait_healthy()
         self.assertIn("permission denied", cluster.ctl("put", "z", "v", files=cluster.files(cluster["n1"]))[2])
 
     def test_a_certificate_that_only_the_client_port_uses_gets_no_user(self):
@@ -213,6 +226,28 @@ class Admission(Base):
         site.network.pool.append("d")
         site.network.names_follow()
         late.wait_healthy()
+
+    @unittest.skipIf(netns.why_not(), netns.why_not())
+    def test_an_srv_record_announces_a_host_and_not_a_name(self):
+        site = self.begin(machines.Site("abc", services="ab"))
+        first, second, stranger = site
+        for machine, name, finds in ((first, "a", "discovery_srv = \"_holdfast._tcp.hf.test\";"), (second, "b", 'join = "a:2380";'),
+                                     (stranger, "b", 'join = "a:2380";')):
+            member = f'node = "{name}"; members = ({{ name = "{name}"; peer = "{machine.name}"; }});'
+            pathlib.Path(machine.config_path).write_text(f'cluster = "prod"; insecure = true; {member}')
+            if machine is first:  # it creates the cluster, which it would not with discovery
+                first.start()
+                first.wait_healthy()
+                self.must(first, *ENABLE)
+                self.assertEqual(first.terminate(), 0)
+            append(machine, finds)
+        first.start()
+        first.wait_log("discovered")
+        stranger.start()
+        first.wait_log(NOT_ADMITTED)
+        self.assertEqual((stranger.terminate(), self.peers(first)), (0, {"a:2380"}))
+        second.start()
+        second.wait_healthy()
 
 
 @isolation.required

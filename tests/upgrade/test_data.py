@@ -95,7 +95,7 @@ class KeptData(unittest.TestCase):
         node = cluster["n1"]
         self.check_answers(node, expected, False)
         node.terminate()
-        node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
+        node.write_config(extra="membership = { finish_upgrade_after_s = 0; }; auth = { metrics = false; };")
         cluster.start()
         level = f"\nholdfast_feature_level {released.todays_level()[0]}\n"
         e2e.wait_until(lambda: level in e2e.http_get(node.client_address, "/metrics")[1], "the newest feature level")

@@ -67,6 +67,19 @@ class Check(unittest.TestCase):
         self.answer_as_systemd('[ "$3" != Environment ] || echo A=b HOLDFAST_INSECURE=1')
         self.assertEqual(self.verdicts(), [True, True], "a drop-in sets the variable")
 
+    def test_a_file_or_a_variable_that_only_the_new_version_reads(self):
+        node = self.cluster["n1"]
+        self.answer_as_systemd('[ "$*" = "--quiet is-active holdfastd.service" ]')
+        for extra, allowed in (("auth = { required = true; };", False), ("insecure = true;", True)):
+            node.write_config(extra=extra)
+            exposures.listen_everywhere(node)
+            shutil.copy(node.config_path, ETC / "holdfast.conf")
+            self.assertEqual(self.verdicts("holdfast.conf"), [allowed] * 2, extra)
+        node.write_config()
+        shutil.copy(node.config_path, ETC / "holdfast.conf")
+        (ETC / "environment").write_text("HOLDFAST_INSECURE=yes\n")
+        self.assertEqual(self.verdicts("HOLDFAST_INSECURE is malformed"), [False, False])
+
     def test_a_public_key_as_the_secret_of_tokens(self):
         node = self.cluster["n1"]
         os.chmod(self.cluster.ca.cert, 0o600)

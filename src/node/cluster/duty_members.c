@@ -88,7 +88,7 @@ static bool is_announced(struct raft_actor *a, const struct member_request *requ
     for (size_t i = 0; i < c->declared_count; i++) {
         found = found || strcmp(c->declared[i].peer, request->peer) == 0;
     }
-    return found || duty_peers_dns_names(&a->duties->peers, request->name, request->peer, now_us);
+    return found || duty_peers_dns_names(&a->duties->peers, request->peer, now_us);
 }
 
 /* A member reads all keys without a login. So while authentication is on, a new one needs a verified certificate or an

@@ -307,11 +307,14 @@ bool duty_peers_dns_omits(const struct duty_peers *p, const struct member *m)
            !peer_slots_seeds_name_node(&p->dns, m->name, m->peer) && raft_peers_hello(p->peers, m->id) == NULL;
 }
 
-bool duty_peers_dns_names(struct duty_peers *p, const char *name, const char *peer, uint64_t now_us)
+bool duty_peers_dns_names(struct duty_peers *p, const char *peer, uint64_t now_us)
 {
+    char host[MEMBER_ADDRESS_MAX + 1];
+    uint16_t port = 0;
     p->applicant_until_us = now_us + APPLICANT_US;
     want_discovery(p);
-    return peer_slots_seeds_name_node(&p->dns, name, peer);
+    /* The node chooses its name freely, so only its host counts. That may be a short form of an SRV target. */
+    return address_split(peer, host, sizeof(host), &port) == OK && peer_slots_seeds_name_node(&p->dns, host, peer);
 }
 
 void duty_peers_reload(struct duty_peers *p, const struct config *before, const struct config *config)

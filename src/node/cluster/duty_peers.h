@@ -53,8 +53,8 @@ void duty_peers_lost(struct duty_peers *p);
 void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds);
 /* Whether the member is disconnected, and DNS names this node but not the member. */
 bool duty_peers_dns_omits(const struct duty_peers *p, const struct member *m);
-/* Whether DNS names this node, which asks to join. If there is no such answer yet, it is fetched for the next call. */
-bool duty_peers_dns_names(struct duty_peers *p, const char *name, const char *peer, uint64_t now_us);
+/* Whether DNS names the address of a node that asks to join. If there is no such answer yet, it is fetched for the next call. */
+bool duty_peers_dns_names(struct duty_peers *p, const char *peer, uint64_t now_us);
 /* Follow a change of `join`, `discovery_dns` or `discovery_srv`. */
 void duty_peers_reload(struct duty_peers *p, const struct config *before, const struct config *config);
 /* Decide whether seeds are needed. Returns when to look again; UINT64_MAX: when something has changed. */

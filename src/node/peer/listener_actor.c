@@ -751,8 +751,10 @@ struct actor *listener_actor_create(const struct listener_actor_settings *settin
     l->port_count = settings->sockets.count;
     for (size_t i = 0; i < l->port_count; i++) {
         const struct listener_socket *s = &settings->sockets.items[i];
-        l->ports[i] =
-            (struct port){.fd = s->fd, .use = s->use, .plain = s->plain, .follower = name_follower_create(s->address)};
+        l->ports[i] = (struct port){.fd = s->fd,
+                                    .use = s->use,
+                                    .plain = s->plain,
+                                    .follower = s->stays ? NULL : name_follower_create(s->address)};
     }
     for (size_t i = 0; i < GREETINGS_MAX; i++) {
         l->greetings[i].fd = -1;

@@ -24,6 +24,7 @@ struct listener_sockets {
         int fd;
         enum listener_use use;
         bool plain; /* it speaks plain text, also with client_tls */
+        bool stays; /* only loopback protects it, so it must not follow a name to another address */
         /* As in the configuration. The port follows a name in it (name_follower.h). */
         char address[MEMBER_ADDRESS_MAX + 1];
     } items[LISTENER_SOCKETS_MAX];

@@ -12,8 +12,8 @@ static void print_refusal(const struct config *c, const char *path, bool clients
             path);
     if (clients_open) {
         fprintf(stderr,
-                "  Clients at %s could read and delete all keys. They need a certificate (client_tls) or a login "
-                "(auth.root_password_file).\n",
+                "  Clients at %s could read and delete all keys. They need a certificate (client_tls with "
+                "client_certificates \"require\") or a login (auth.root_password_file or auth.required).\n",
                 c->listen_client);
     }
     if (c->exposure.peers) {
@@ -25,9 +25,8 @@ static void print_refusal(const struct config *c, const char *path, bool clients
     fprintf(stderr,
             "To create a secure cluster, run: holdfastctl config new --cluster %s %s\n"
             "To run an open cluster, set insecure = true; in the file, or " CONFIG_INSECURE_VARIABLE "=1 in the "
-            "environment.\n"
-            "To upgrade an open cluster, add that variable to /etc/holdfast/environment, because 0.5.0 rejects the "
-            "setting. security.md shows how to secure the cluster afterwards.\n",
+            "environment. Only the variable allows a rollback to 0.5.0. The systemd units read it from "
+            "/etc/holdfast/environment, but a shell does not.\n",
             c->cluster, config_discovers(c) ? "--dns NAME" : "--nodes HOST,HOST,HOST");
 }
 
@@ -59,6 +58,14 @@ bool exposure_allows_start(struct config *config, const char *path)
         return false;
     }
     return true;
+}
+
+bool exposure_needs_loopback(const struct config *config, bool peers, const struct listen_address *address)
+{
+    if (peers) {
+        return !config->exposure.peers && !config_verifies_peers(config);
+    }
+    return !config->exposure.clients && (address->plain || !config_verifies_clients(config));
 }
 
 static void warn_of_ports(const struct config *c)

@@ -16,6 +16,9 @@
  */
 MUST_USE bool exposure_allows_start(struct config *config, const char *path);
 
+/* Whether exposure_allows_start has relied on this address of listen_peer or listen_client being local. */
+bool exposure_needs_loopback(const struct config *config, bool peers, const struct listen_address *address);
+
 enum exposure_moment {
     EXPOSURE_CHECK,    /* --check-config, which reads in the data directory whether authentication is on */
     EXPOSURE_START,    /* at the start: the warnings that do not depend on authentication */

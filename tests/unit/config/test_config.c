@@ -312,6 +312,7 @@ static void check_prints_back(const struct config *c)
     if (error == OK) {
         again.remove_after_given = c->remove_after_given; /* the printed form has every key */
         again.heal_after_given = c->heal_after_given;
+        again.auth.metrics_given = c->auth.metrics_given;
         again.memory.given = c->memory.given;
         CU_ASSERT_EQUAL(memcmp(c, &again, sizeof(again)), 0);
     } else {

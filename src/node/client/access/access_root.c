@@ -149,17 +149,22 @@ static bool advance_user(struct client_actor *a, const char *name)
 }
 
 /*
- * As advance_user, for the node's own certificate, which the backup service and a local holdfastctl present. That
- * grants nothing new, because the same certificate lets a peer read and write all data. A user with a password or a
- * role is the operator's, and stays as it is.
+ * Finds the user of the node's own certificate, which the backup service and a local holdfastctl present. Its role root
+ * grants nothing new, because the same certificate lets a peer read and write all data. False: there is no such user.
  */
-static bool advance_own_user(struct client_actor *a)
+static bool find_own_user(const struct client_actor *a, char name[AUTH_NAME_MAX + 1])
 {
     const struct config *c = &a->config;
+    return c->auth.required && config_verifies_peers(c) && c->client_tls.name_is_user &&
+           strcmp(c->client_tls.cert_file, c->peer_tls.cert_file) == 0 &&
+           tls_context_common_name(&a->shared.certificates.ports[TLS_CLIENT_PORT], name, AUTH_NAME_MAX + 1);
+}
+
+/* As advance_user, for that user. With a password or a role it is the operator's, and stays as it is. */
+static bool advance_own_user(struct client_actor *a)
+{
     char name[AUTH_NAME_MAX + 1];
-    if (!c->auth.required || !config_verifies_peers(c) || !c->client_tls.name_is_user ||
-        strcmp(c->client_tls.cert_file, c->peer_tls.cert_file) != 0 ||
-        !tls_context_common_name(&a->shared.certificates.ports[TLS_CLIENT_PORT], name, sizeof(name))) {
+    if (!find_own_user(a, name)) {
         return false;
     }
     const struct auth_user *user = auth_user(a->auth, name);
@@ -317,6 +322,22 @@ void access_root_free(struct client_actor *a)
     }
 }
 
+/* Whether a node would undo the change by advance_own_user. Other members are assumed to be set up like this one. */
+static bool strips_user_of_node(const struct client_actor *a, const struct auth_change *change)
+{
+    char own[AUTH_NAME_MAX + 1];
+    const struct auth_user *user = auth_user(a->auth, change->user);
+    if (user == NULL || !find_own_user(a, own)) {
+        return false;
+    }
+    bool is_named_like_member =
+        strcmp(own, a->config.node) == 0 && configuration_find_name(&a->state.configuration, change->user) >= 0;
+    bool loses_last_role = change->kind == AUTH_USER_REVOKE && user->hash[0] == '\0' && user->roles.count == 1 &&
+                           auth_has_role(user, change->role);
+    return (strcmp(change->user, own) == 0 || is_named_like_member) &&
+           (change->kind == AUTH_USER_DELETE || loses_last_role);
+}
+
 const char *access_root_objection(const struct client_actor *a, const struct auth_change *change)
 {
     if (change->kind == AUTH_DISABLE && has_file(a)) {
@@ -329,6 +350,10 @@ const char *access_root_objection(const struct client_actor *a, const struct aut
     if (change->kind == AUTH_DISABLE && access_needs_auth(a)) {
         return "holdfast: only authentication protects this node's client port; require client certificates on all "
                "nodes first, or set insecure";
+    }
+    if (strips_user_of_node(a, change)) {
+        return "holdfast: auth.required would give this node's user the root role again; remove the member first, or "
+               "grant the user another role before you revoke root";
     }
     if (change->kind == AUTH_USER_PASSWORD && has_file(a) && strcmp(change->user, AUTH_ROOT) == 0) {
         return "holdfast: root's password comes from auth.root_password_file; change that file instead";
