@@ -29,7 +29,7 @@ def cases(cluster: secured.Cluster) -> list[tuple[str, list[str]]]:
     keys = f'cert_file = "{files.cert}"; key_file = "{files.key}";'
     peer_tls, client_tls = files.group("peer_tls", "require"), files.group("client_tls", "require")
     start = f'cluster = "c"; node = "n1"; data_dir = "{cluster["n1"].data_dir}"; members = ({{ name = "n1"; peer = "127.0.0.1"; }});'
-    return [(f"{start}\n{text}\n", ports) for text, ports in (
+    rows: list[tuple[str, list[str]]] = [
         ("", []),
         ('listen_client = "localhost:2379, 127.0.0.2:2379, unix:///run/kv.sock"; listen_peer = "[::1]:2380";', []),
         ('listen_metrics = "0.0.0.0:2381";', []),
@@ -49,4 +49,5 @@ def cases(cluster: secured.Cluster) -> list[tuple[str, list[str]]]:
         (EVERYWHERE + peer_tls + files.group("client_tls", "accept"), [CLIENTS]),
         (EVERYWHERE + peer_tls + files.group("client_tls", "require", 'client_certificates = "accept";'), [CLIENTS]),
         ('listen_client = "0.0.0.0:2379, http://127.0.0.1:2381";' + client_tls, []),
-        ('listen_client = "0.0.0.0:2379, http://0.0.0.0:2381";' + client_tls, [CLIENTS]))]
+        ('listen_client = "0.0.0.0:2379, http://0.0.0.0:2381";' + client_tls, [CLIENTS])]
+    return [(f"{start}\n{text}\n", ports) for text, ports in rows]

@@ -59,7 +59,7 @@ class Readme(Shell):
         The first commands of a new user start a node, write a key, and read it in three ways. The last one reads kv.db, which
         gets the key a moment later: it is repeated until then.
         """
-        (_, lines), = document.shell_blocks(os.path.join(e2e.ROOT, "README.md"), "Install and try")
+        _, lines = document.shell_blocks(os.path.join(e2e.ROOT, "README.md"), "Install and try")[0]
         self.assertTrue(lines[-1].startswith("sqlite3 "))
         text = "\n".join(lines[:-1]) + f"\nuntil {lines[-1].partition('  #')[0]} | grep hello; do :; done"
         text = text.replace("/tmp/", f"{self.folder}/")

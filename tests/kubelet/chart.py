@@ -11,7 +11,7 @@ import shlex
 import tempfile
 from typing import Any
 
-import yaml  # type: ignore  # Debian has its types only in a large package
+import yaml
 
 import kube
 import document  # after kube, which makes it available

@@ -18,7 +18,7 @@ import time
 import urllib.request
 from typing import Any
 
-import yaml  # type: ignore  # Debian has its types only in a large package
+import yaml
 
 CLASS = "local"
 PROVISIONER = "holdfast.test/local"

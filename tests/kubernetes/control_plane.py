@@ -17,7 +17,7 @@ import subprocess
 import tempfile
 from typing import Any
 
-import yaml  # type: ignore  # Debian has its types only in a large package
+import yaml
 
 import cluster as e2e
 

@@ -17,6 +17,7 @@ import exposures  # noqa: E402
 import isolation  # noqa: E402
 import secured  # noqa: E402
 
+SCRIPT = f"{e2e.ROOT}/.ci/dist/upgrade-check.sh"
 ETC = pathlib.Path("/etc/holdfast")
 
 
@@ -39,7 +40,7 @@ class Check(unittest.TestCase):
         """Whether the upgrade may go on, as a package decides and as the tarball's installer does."""
         found = []
         for new in ("", e2e.HOLDFASTD):
-            code, _, err = e2e.run(["sh", "-euc", '. "$0"; check_upgrade "$@"', f"{e2e.ROOT}/.ci/dist/upgrade-check.sh", str(self.old), new],
+            code, _, err = e2e.run(["sh", "-euc", '. "$0"; check_upgrade "$@"', SCRIPT, str(self.old), new],
                                    env={"PATH": f"{self.cluster.directory}:{os.environ['PATH']}", "HOLDFAST_INSECURE": "1"})
             self.assertEqual(reason in err, code != 0, err)
             found.append(code == 0)

@@ -57,8 +57,8 @@ static void tell_listener(struct duty_peers *p)
     ACTOR_SEND(p->to->listener, names);
 }
 
-/* The discovery actor asks DNS while this node belongs to no cluster, while a member is not connected and may have moved,
- * and while a node needs DNS to vouch for it. */
+/* The discovery actor asks DNS while this node belongs to no cluster, while a member is not connected and may have
+ * moved, and while a node needs DNS to vouch for it. */
 static void want_discovery(struct duty_peers *p)
 {
     const struct configuration *c = &p->peers->configuration;

@@ -53,7 +53,7 @@ void duty_peers_lost(struct duty_peers *p);
 void duty_peers_seeds(struct duty_peers *p, const struct raft_seeds *seeds);
 /* Whether the member is disconnected, and DNS names this node but not the member. */
 bool duty_peers_dns_omits(const struct duty_peers *p, const struct member *m);
-/* Whether DNS names the address of a node that asks to join. If there is no such answer yet, it is fetched for the next call. */
+/* Whether DNS names the address of a node that asks to join. It also fetches a new answer for the next call. */
 bool duty_peers_dns_names(struct duty_peers *p, const char *peer, uint64_t now_us);
 /* Follow a change of `join`, `discovery_dns` or `discovery_srv`. */
 void duty_peers_reload(struct duty_peers *p, const struct config *before, const struct config *config);

@@ -176,7 +176,7 @@ static enum err refusal_of(struct client_actor *a, struct client_call *call, con
                            struct auth_leases *leases)
 {
     if (!a->auth->enabled) {
-        /* The port is closed while authentication is awaited, but a connection that is draining may still carry requests. */
+        /* The port is closed while authentication is awaited, but a draining connection may still carry requests. */
         return access_awaits_auth(a) ? ERR_USER_EMPTY : OK;
     }
     enum err error = access_identify(a, &access_of(call)->caller);
