@@ -2,7 +2,8 @@
 /*
  * config_shared.c: the keys that should have the same value on all nodes. Otherwise the behaviour of the cluster
  * depends on the node that leads, or on the node that a client asks. Sizes of caches and pools belong to the machine,
- * and are not among them.
+ * and are not among them. Nor are auth.metrics and auth.status, whose defaults differ from those of 0.5, so that every
+ * rolling upgrade would raise a warning.
  */
 #include "config_internal.h"
 
@@ -30,8 +31,6 @@ static const size_t shared[] = {
     FIELD(auth.required),
     FIELD(auth.token),
     FIELD(auth.token_ttl_s),
-    FIELD(auth.metrics),
-    FIELD(auth.status),
 };
 
 /* The word that is in force for a key that may be empty in the file. NULL: the key is not of that kind. */

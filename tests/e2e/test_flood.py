@@ -109,7 +109,9 @@ class Flood(Shared):
         self.assertEqual([row["name"] for row in rates if row["by"] == by and row["refused"] > 0], ["flood" if self.login else source])
 
     def refused(self):
-        lines = e2e.http_get(self.address, "/metrics", e2e.LIMIT_S)[1].splitlines()
+        answer = web.ask(self.address, "GET", "/metrics", headers={"Authorization": self.polite.token})
+        self.assertEqual(answer.status, 200, answer.text)
+        lines = answer.text.splitlines()
         return sum(float(line.split()[-1]) for line in lines if re.match("grpc_server_handled_total.*ResourceExhausted", line))
 
     def test_a_user_takes_all_requests(self):
