@@ -616,7 +616,7 @@ class Conditions(Examined):
         report_backup(n1, verification=True, report={"verified_ms": 1})
 
     def test_idle_backup_services(self) -> None:
-        n1, n2, n3 = self.prepare(archive.Archived(3, 'user = "saver"; password_file = "/none";', extra="auth = { bcrypt_cost = 4; };"))
+        n1, n2, n3 = self.prepare(archive.Archived(3, 'user = "saver"; password_file = "/none";', extra="auth = { bcrypt_cost = 4; metrics = false; };"))
         self.ignored = {"leader_changes_often", "peers_plaintext"}
         self.cluster.start()
         roots = {node: self.enterContext(users.User(node.client_address)) for node in self.cluster}
@@ -676,7 +676,7 @@ class Conditions(Examined):
 
     @isolation.required
     def test_ports_are_open_to_other_machines(self) -> None:
-        n1, _, _ = self.begin(extra="insecure = true; auth = { bcrypt_cost = 4; };")
+        n1, _, _ = self.begin(extra="insecure = true; auth = { bcrypt_cost = 4; metrics = false; };")
         exposures.listen_everywhere(n1, peers=False)
         restart(n1)
         self.see("clients_open", "can read and delete all keys", n1)
@@ -690,7 +690,7 @@ class Conditions(Examined):
         restart(n1)
 
     def test_a_user_without_rights(self) -> None:
-        self.begin(extra="auth = { bcrypt_cost = 4; };")
+        self.begin(extra="auth = { bcrypt_cost = 4; metrics = false; };")
         for name in ("root", "monitor"):
             self.ctl("user", "add", name, "--new-user-password", "secret")
         self.see("permissions_not_enforced", "authentication is off")
