@@ -616,7 +616,8 @@ class Conditions(Examined):
         report_backup(n1, verification=True, report={"verified_ms": 1})
 
     def test_idle_backup_services(self) -> None:
-        n1, n2, n3 = self.prepare(archive.Archived(3, 'user = "saver"; password_file = "/none";', extra="auth = { bcrypt_cost = 4; metrics = false; };"))
+        auth = "auth = { bcrypt_cost = 4; metrics = false; };"
+        n1, n2, n3 = self.prepare(archive.Archived(3, 'user = "saver"; password_file = "/none";', extra=auth))
         self.ignored = {"leader_changes_often", "peers_plaintext"}
         self.cluster.start()
         roots = {node: self.enterContext(users.User(node.client_address)) for node in self.cluster}

@@ -184,19 +184,19 @@ class Admission(Base):
         for name, seed in (("n4", leader), ("n5", follower), (gone.name, leader)):
             if name == gone.name:  # a listed name is no announcement
                 gone.kill9()
-            stranger = e2e.Node(cluster, name)
-            self.addCleanup(stranger.close)
-            stranger.data_dir, stranger.config_path = stranger.data_dir + "2", stranger.config_path + "2"
-            stranger.write_config([stranger], join=[seed])
-            stranger.start()
+            outsider = e2e.Node(cluster, name)
+            self.addCleanup(outsider.close)
+            outsider.data_dir, outsider.config_path = outsider.data_dir + "2", outsider.config_path + "2"
+            outsider.write_config([outsider], join=[seed])
+            outsider.start()
             e2e.wait_until(lambda: any(f"peer={name} " in line and NOT_ADMITTED in line for line in seed.log_text().splitlines()),
                            f"{seed.name} does not admit {name}")
             self.assertEqual(self.peers(leader), members)
-            self.assertEqual(e2e.run(["grep", "-rl", "s3cret", stranger.data_dir])[1], "")
+            self.assertEqual(e2e.run(["grep", "-rl", "s3cret", outsider.data_dir])[1], "")
             if name == "n4":
-                self.must(leader, f"--user root:secret member add n4 --learner --peer-urls=http://{stranger.peer_address}")
-                stranger.wait_healthy()
-                members.add(stranger.peer_address)
+                self.must(leader, f"--user root:secret member add n4 --learner --peer-urls=http://{outsider.peer_address}")
+                outsider.wait_healthy()
+                members.add(outsider.peer_address)
 
     def test_a_wiped_member_returns_at_its_address(self):
         cluster = self.begin(e2e.Cluster(3)).start()
@@ -230,9 +230,9 @@ class Admission(Base):
     @unittest.skipIf(netns.why_not(), netns.why_not())
     def test_an_srv_record_announces_a_host_and_not_a_name(self):
         site = self.begin(machines.Site("abc", services="ab"))
-        first, second, stranger = site
+        first, second, outsider = site
         for machine, name, finds in ((first, "a", "discovery_srv = \"_holdfast._tcp.hf.test\";"), (second, "b", 'join = "a:2380";'),
-                                     (stranger, "b", 'join = "a:2380";')):
+                                     (outsider, "b", 'join = "a:2380";')):
             member = f'node = "{name}"; members = ({{ name = "{name}"; peer = "{machine.name}"; }});'
             pathlib.Path(machine.config_path).write_text(f'cluster = "prod"; insecure = true; {member}')
             if machine is first:  # it creates the cluster, which it would not with discovery
@@ -243,9 +243,9 @@ class Admission(Base):
             append(machine, finds)
         first.start()
         first.wait_log("discovered")
-        stranger.start()
+        outsider.start()
         first.wait_log(NOT_ADMITTED)
-        self.assertEqual((stranger.terminate(), self.peers(first)), (0, {"a:2380"}))
+        self.assertEqual((outsider.terminate(), self.peers(first)), (0, {"a:2380"}))
         second.start()
         second.wait_healthy()
 
@@ -254,9 +254,9 @@ class Admission(Base):
 @unittest.skipIf(netns.why_not(), netns.why_not())
 class Manual(Base):
     def test_five_commands_and_a_fourth_machine_gets_nothing(self):
-        site = self.begin(machines.Site(["host1", "host2", "host3", "stranger"]))
-        stranger = site.nodes.pop("stranger")
-        self.addCleanup(stranger.close)
+        site = self.begin(machines.Site(["host1", "host2", "host3", "outsider"]))
+        outsider = site.nodes.pop("outsider")
+        self.addCleanup(outsider.close)
         credentials = document.listings(os.path.join(e2e.ROOT, "docs", "backups.md"), "ini")[0]
         server = s3_server.start_for(site, credentials)
         self.addCleanup(server.kill)
@@ -278,24 +278,24 @@ class Manual(Base):
         for machine in site:
             for url in (f"{scheme}://{machine.name}:{port}/{path}" for scheme in ("http", "https") for port in (2379, 2380)
                         for path in ("kv/db/password", "metrics")):
-                code, out, _ = stranger.run("curl", "-fsk", url)
+                code, out, _ = outsider.run("curl", "-fsk", url)
                 self.assertEqual((code != 0, out), (True, ""), url)
-        stranger.must("holdfastctl", "config", "new", "--cluster", "prod", "--nodes", "stranger", "own")
-        own_ca = secured.Files(f"{site.directory}/own/certs/nodes/stranger", "node")
+        outsider.must("holdfastctl", "config", "new", "--cluster", "prod", "--nodes", "outsider", "own")
+        own_ca = secured.Files(f"{site.directory}/own/certs/nodes/outsider", "node")
         for more, refusal in (("insecure = true;", "requires TLS"), (own_ca.group("peer_tls", "require") + "insecure = true;", "CA")):
-            pathlib.Path(stranger.config_path).write_text(f'cluster = "prod"; join = "host1:2380"; {more}')
-            stranger.start()
-            stranger.wait_log(refusal)
-            self.assertEqual(stranger.terminate(), 0)
+            pathlib.Path(outsider.config_path).write_text(f'cluster = "prod"; join = "host1:2380"; {more}')
+            outsider.start()
+            outsider.wait_log(refusal)
+            self.assertEqual(outsider.terminate(), 0)
         cluster_id = re.search(r"cluster_id=(\w+)", site["host1"].log_text())[1]
-        self.assertNotRegex(stranger.log_text(), f"host2|host3|{cluster_id}", "the peer port tells only the node's own name")
-        self.assertNotIn("stranger", site.desk.must("holdfastctl", "member", "list"))
-        self.assertEqual(e2e.run(["grep", "-rl", "s3cret", stranger.data_dir])[1], "")
+        self.assertNotRegex(outsider.log_text(), f"host2|host3|{cluster_id}", "the peer port tells only the node's own name")
+        self.assertNotIn("outsider", site.desk.must("holdfastctl", "member", "list"))
+        self.assertEqual(e2e.run(["grep", "-rl", "s3cret", outsider.data_dir])[1], "")
 
         site.desk.must("holdfastctl", "certs", "client", "nobody", "--dir", "prod/certs")
         nobody = secured.Files(f"{site.directory}/prod/certs/clients/nobody", "client")
-        for words in ("get db/password", "put k v", "snapshot save copy.db", "member add x --learner --peer-urls=https://stranger:2380"):
-            self.assertIn("permission denied", stranger.run("holdfastctl", "-e", "https://host1:2379", *nobody.options, *words.split())[2])
+        for words in ("get db/password", "put k v", "snapshot save copy.db", "member add x --learner --peer-urls=https://outsider:2380"):
+            self.assertIn("permission denied", outsider.run("holdfastctl", "-e", "https://host1:2379", *nobody.options, *words.split())[2])
 
 
 if __name__ == "__main__":
