@@ -61,7 +61,8 @@ class Base(unittest.TestCase):
         return {kv.key: kv.value for kv in self.client.prefix(prefix).kvs}
 
     def revision(self):
-        return self.client.range("none").header.revision
+        """It reads all partitions, because the revision of an idle one may still be catching up."""
+        return self.client.range(b"\0", b"\0", limit=1, keys_only=True).header.revision
 
     def refused(self, text, *words, code=ctl.REFUSED, input_text=None):
         before = self.revision()

@@ -546,7 +546,9 @@ static void a_connection_ends_if_the_member_turns_out_to_be_elsewhere(void)
     struct raw_peer raw = connect_out(&rig);
     make_member(&rig, "127.0.0.9");
     take_down(&rig, 22);
-    raw_expect_end(&raw);
+    struct peer_frame frame;
+    while (raw_next(&raw, &frame)) { /* frames sent before the end may still be unread; raw_wait fails without an end */
+    }
     raw_close(&raw);
     tear_down(&rig);
 }
