@@ -389,10 +389,6 @@ static void health_while_keys_switch(struct cluster *c)
 /* The new nodes get the log or a snapshot faster than they apply it. */
 static void nodes_join_with_users(struct cluster *c)
 {
-    for (size_t i = 0; i < NODES; i++) { /* with authentication on, only verified nodes join unannounced */
-        c->machines[i].config.peer_tls.mode = TLS_REQUIRE;
-        c->machines[i].config.peer_tls.verify = true;
-    }
     begin(c, 3);
     enable(c);
     only_local_reads(c);
