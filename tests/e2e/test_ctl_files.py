@@ -61,13 +61,16 @@ class Base(unittest.TestCase):
         return {kv.key: kv.value for kv in self.client.prefix(prefix).kvs}
 
     def revision(self):
-        """It reads all partitions, because the revision of an idle one may still be catching up."""
-        return self.client.range(b"\0", b"\0", limit=1, keys_only=True).header.revision
+        return self.client.range("none").header.revision
+
+    def version(self):
+        """Something that every write changes."""
+        return self.revision()
 
     def refused(self, text, *words, code=ctl.REFUSED, input_text=None):
-        before = self.revision()
+        before = self.version()
         self.assertIn(text, self.run_ctl(*words, code=code, text=input_text)[1])
-        self.assertEqual(self.revision(), before)
+        self.assertEqual(self.version(), before)
 
     def relay(self, method, action):
         """The address of a server that passes calls on to the node, and runs the action before each call of this method."""
@@ -510,6 +513,10 @@ class Tree(Base):
 class Partitions(Base):
     count = 3
     extra = 'partitions = ( { name = "near"; to = "p/5"; }, { name = "far"; from = "p/5"; nodes = ("n1"); } );\n'
+
+    def version(self):
+        """A transaction across partitions uses up revisions even if it fails, and the last one only after its response."""
+        return {kv.key: kv.mod_revision for kv in self.client.range(b"\0", b"\0", keys_only=True).kvs}
 
     def test_at_a_node_without_a_replica(self):
         for node in self.cluster:
