@@ -547,7 +547,9 @@ static void a_connection_ends_if_the_member_turns_out_to_be_elsewhere(void)
     make_member(&rig, "127.0.0.9");
     take_down(&rig, 22);
     struct peer_frame frame;
-    while (raw_next(&raw, &frame)) { /* frames sent before the end may still be unread; raw_wait fails without an end */
+    if (raw_next(&raw, &frame)) { /* the new cluster ID is announced if the actor gets it before the new address */
+        CU_ASSERT_EQUAL(frame.type, PEER_FRAME_HELLO_UPDATE);
+        raw_expect_end(&raw);
     }
     raw_close(&raw);
     tear_down(&rig);
