@@ -237,6 +237,16 @@ void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, si
     }
 }
 
+void cli_ask_member_lists(struct cli_asking *asking, struct cli_question questions[ENDPOINTS_MAX],
+                          const struct cli_arguments *arguments, uint32_t timeout_ms)
+{
+    ASSERT(arguments->endpoint_count <= ENDPOINTS_MAX);
+    for (size_t i = 0; i < arguments->endpoint_count; i++) {
+        questions[i] = (struct cli_question){.address = arguments->endpoints[i], .method = METHOD_MEMBER_LIST};
+    }
+    cli_ask_start(asking, questions, arguments->endpoint_count, arguments->credentials, timeout_ms);
+}
+
 const struct cli_question *cli_ask_found(const struct cli_asking *asking)
 {
     for (size_t i = 0; i < asking->count; i++) {

@@ -62,6 +62,9 @@ enum cli_ask_goal {
 /* Start all questions. They share the time limit timeout_ms. */
 void cli_ask_start(struct cli_asking *asking, struct cli_question *questions, size_t count,
                    struct credentials *credentials, uint32_t timeout_ms);
+/* Start asking each endpoint for its member list. The request is not linearizable, so it works without a leader. */
+void cli_ask_member_lists(struct cli_asking *asking, struct cli_question questions[ENDPOINTS_MAX],
+                          const struct cli_arguments *arguments, uint32_t timeout_ms);
 /*
  * Wait for the goal, or until all are done, or until wait_ms have passed (UINT32_MAX: no such limit). An answer counts
  * for ASK_FIRST and ASK_ANY if its status is OK. Return whether all questions are done.

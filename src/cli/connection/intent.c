@@ -155,10 +155,7 @@ static enum cli_exit check_endpoints(const struct cli_arguments *a, bool destroy
 {
     struct cli_question questions[ENDPOINTS_MAX] = {0};
     struct cli_asking asking;
-    for (size_t i = 0; i < a->endpoint_count; i++) {
-        questions[i] = (struct cli_question){.address = a->endpoints[i], .method = METHOD_MEMBER_LIST};
-    }
-    cli_ask_start(&asking, questions, a->endpoint_count, a->credentials, a->timeout_ms);
+    cli_ask_member_lists(&asking, questions, a, a->timeout_ms);
     (void)cli_ask_wait(&asking, destroys ? DESTROY_PATIENCE_MS : CHANGE_PATIENCE_MS, ASK_ALL);
     enum cli_exit code = destroys ? check_failover(a, &asking) : CLI_OK;
     for (size_t i = 0; code == CLI_OK && i < a->endpoint_count; i++) {

@@ -37,11 +37,7 @@ enum cli_exit cli_fetch_members(const struct cli_arguments *arguments, Etcdserve
 {
     struct cli_question questions[ENDPOINTS_MAX] = {0};
     struct cli_asking asking;
-    for (size_t i = 0; i < arguments->endpoint_count; i++) {
-        /* An empty request, so that it is not linearizable: operators need the list most when there is no leader. */
-        questions[i] = (struct cli_question){.address = arguments->endpoints[i], .method = METHOD_MEMBER_LIST};
-    }
-    cli_ask_start(&asking, questions, arguments->endpoint_count, arguments->credentials, arguments->timeout_ms);
+    cli_ask_member_lists(&asking, questions, arguments, arguments->timeout_ms);
     if (!cli_ask_wait(&asking, FIRST_PATIENCE_MS, ASK_FIRST)) {
         (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ANY);
     }

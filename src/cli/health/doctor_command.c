@@ -136,11 +136,7 @@ static void compare_endpoints(const struct cli_arguments *a, const struct each_m
     if (a->endpoint_count < 2 || now_ms >= end_ms || all->list->header == NULL) {
         return;
     }
-    for (size_t i = 0; i < a->endpoint_count; i++) {
-        questions[i] = (struct cli_question){.address = a->endpoints[i], .method = METHOD_MEMBER_LIST};
-    }
-    cli_ask_start(&asking, questions, a->endpoint_count, a->credentials,
-                  (uint32_t)MIN(end_ms - now_ms, COMPARE_MS_MAX));
+    cli_ask_member_lists(&asking, questions, a, (uint32_t)MIN(end_ms - now_ms, COMPARE_MS_MAX));
     (void)cli_ask_wait(&asking, UINT32_MAX, ASK_ALL);
     for (size_t i = 0; i < a->endpoint_count; i++) {
         Etcdserverpb__MemberListResponse *list = cli_ask_response(&questions[i]);
