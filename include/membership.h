@@ -122,6 +122,8 @@ int configuration_find_name(const struct configuration *c, const char *name);
 int configuration_find_joined(const struct configuration *c, uint64_t id);
 /* Index of the id in declared, or -1. */
 int configuration_find_declared(const struct configuration *c, uint64_t id);
+/* Index of the peer address in declared, or -1. */
+int configuration_find_declared_peer(const struct configuration *c, const char *peer);
 /* How many members the configuration may have at its feature level. */
 size_t configuration_members_max(const struct configuration *c);
 /* Removes the member at this index. */

@@ -60,6 +60,16 @@ int configuration_find_declared(const struct configuration *c, uint64_t id)
     return -1;
 }
 
+int configuration_find_declared_peer(const struct configuration *c, const char *peer)
+{
+    for (size_t i = 0; i < c->declared_count; i++) {
+        if (strcmp(c->declared[i].peer, peer) == 0) {
+            return (int)i;
+        }
+    }
+    return -1;
+}
+
 size_t configuration_members_max(const struct configuration *c)
 {
     return c->feature_level >= FEATURE_LEVEL_0_3 ? MEMBERS_MAX : MEMBERS_MAX_0_2;

@@ -12,22 +12,12 @@
 
 /* Each of the following functions returns whether its key differs, and then fills `text`. */
 
-static bool is_declared(const struct configuration *cluster, const char *peer)
-{
-    for (size_t i = 0; i < cluster->declared_count; i++) {
-        if (strcmp(cluster->declared[i].peer, peer) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool members_differ(const struct config *file, const struct configuration *cluster, char *text)
 {
     for (size_t i = 0; !file->unlisted && i < file->member_count; i++) {
         const struct config_member *listed = &file->members[i];
         int at = configuration_find_name(cluster, listed->name);
-        if (at < 0 && !is_declared(cluster, listed->peer)) {
+        if (at < 0 && configuration_find_declared_peer(cluster, listed->peer) < 0) {
             (void)snprintf(text, TEXT_SIZE, "the file lists %s, which is not a member", listed->name);
             return true;
         }

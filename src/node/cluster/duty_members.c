@@ -65,12 +65,7 @@ static bool is_declared(const struct raft_actor *a, const struct member_request 
         }
     }
     const struct configuration *c = raft_configuration(a->core);
-    for (size_t i = 0; i < c->declared_count; i++) {
-        if (strcmp(c->declared[i].peer, request->peer) == 0) {
-            return true;
-        }
-    }
-    return configuration_find_name(c, request->name) >= 0;
+    return configuration_find_declared_peer(c, request->peer) >= 0 || configuration_find_name(c, request->name) >= 0;
 }
 
 /* Whether the operator has named the node's peer address, which is where its copy of the data would go. */
@@ -78,15 +73,12 @@ static bool is_announced(struct raft_actor *a, const struct member_request *requ
 {
     const struct config *file = config_declared(&a->config);
     const struct configuration *c = raft_configuration(a->core);
-    bool found = false;
+    bool found = configuration_find_declared_peer(c, request->peer) >= 0;
     for (size_t i = 0; i < file->member_count; i++) {
         found = found || strcmp(file->members[i].peer, request->peer) == 0;
     }
     for (size_t i = 0; i < c->count; i++) {
         found = found || strcmp(c->members[i].peer, request->peer) == 0;
-    }
-    for (size_t i = 0; i < c->declared_count; i++) {
-        found = found || strcmp(c->declared[i].peer, request->peer) == 0;
     }
     return found || duty_peers_dns_names(&a->duties->peers, request->peer, now_us);
 }
