@@ -390,6 +390,12 @@ static inline bool config_verifies_clients(const struct config *c)
     return c->client_tls.mode == TLS_REQUIRE && c->client_tls.client_certificates == TLS_REQUIRE;
 }
 
+/* Likewise for one address of listen_client. */
+static inline bool config_verifies_clients_at(const struct config *c, const struct listen_address *address)
+{
+    return config_verifies_clients(c) && !address->plain;
+}
+
 /* Whether the node enables authentication itself, and serves no client before that. */
 static inline bool config_enables_auth(const struct config *c)
 {

@@ -337,7 +337,7 @@ struct config_exposure config_exposure(const struct config *c)
     struct config_exposure found = {0};
     struct listen_address address;
     for (const char *list = c->listen_client; config_listen_next(&list, &address);) {
-        if ((address.plain || !config_verifies_clients(c)) && !is_local_listener(address.text)) {
+        if (!config_verifies_clients_at(c, &address) && !is_local_listener(address.text)) {
             found.clients = true;
             found.plaintext = found.plaintext || address.plain || c->client_tls.mode != TLS_REQUIRE;
         }

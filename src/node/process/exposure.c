@@ -65,7 +65,7 @@ bool exposure_needs_loopback(const struct config *config, bool peers, const stru
     if (peers) {
         return !config->exposure.peers && !config_verifies_peers(config);
     }
-    return !config->exposure.clients && (address->plain || !config_verifies_clients(config));
+    return !config->exposure.clients && !config_verifies_clients_at(config, address);
 }
 
 static void warn_of_ports(const struct config *c)
@@ -95,14 +95,23 @@ static bool expects_users(const struct config *c)
     return c->auth.jwt_key[0] != '\0' || c->auth.audit_log[0] != '\0' || config_enables_auth(c);
 }
 
-static void warn_of_clients(const struct config *c)
+static void warn_of_clients(const struct config *c, enum exposure_moment moment)
 {
-    if (c->exposure.clients && !c->insecure) {
+    bool awaits_auth = c->exposure.clients && !c->insecure;
+    bool is_open = c->exposure.clients || (c->client_tls.mode != TLS_OFF && !config_verifies_clients(c));
+    if (!is_open || config_enables_auth(c)) {
+        return;
+    }
+    /* A node that awaits authentication passes the check only if its files say that it may be on. */
+    if (moment == EXPOSURE_CHECK && (awaits_auth || inspect_auth_may_be_on(c->data_dir))) {
+        return;
+    }
+    if (awaits_auth) {
         log_event(LOG_WARNING, "serving no clients while authentication is off",
                   "client=%s next=\"if the cluster has disabled it, restart this node with auth.root_password_file, "
                   "with required client certificates, or with insecure = true\"",
                   c->listen_client);
-    } else if (c->exposure.clients || (c->client_tls.mode != TLS_OFF && !config_verifies_clients(c))) {
+    } else {
         log_event(LOG_WARNING, "clients without a certificate can read and write all keys while authentication is off",
                   "client=%s next=\"run holdfastctl auth enable, or require client certificates and point probes at "
                   "listen_metrics\"",
@@ -126,8 +135,7 @@ void exposure_warn(const struct config *config, enum exposure_moment moment)
                   "peer=%s next=\"set up peer_tls, or restrict the port to members with a firewall\"",
                   config->listen_peer);
     }
-    if (!config_enables_auth(config) &&
-        (checks ? !inspect_auth_may_be_on(config->data_dir) : moment == EXPOSURE_AUTH_OFF)) {
-        warn_of_clients(config);
+    if (checks || moment == EXPOSURE_AUTH_OFF) {
+        warn_of_clients(config, moment);
     }
 }
