@@ -277,6 +277,8 @@ static void build(struct daemon *d)
     d->actors.answer_bytes = d->bytes;
     if (d->memory.bytes != 0) {
         d->actors.spare = (struct spare_memory){.credits = credits_create(d->memory.bytes),
+                                                .for_connections = credits_create(d->memory.bytes),
+                                                .connections = d->connections,
                                                 .reserve_bytes = d->memory.bytes / 100 * SPARE_RESERVE_PERCENT};
     }
     for (size_t i = 0; i < ARRAY_COUNT(d->actors.scan_turns); i++) {
@@ -458,6 +460,7 @@ static void destroy(struct daemon *d)
     credits_destroy(d->streams);
     credits_destroy(d->bytes);
     credits_destroy(a->spare.credits);
+    credits_destroy(a->spare.for_connections);
     for (size_t i = 0; i < ARRAY_COUNT(a->scan_turns); i++) {
         credits_destroy(a->scan_turns[i]);
     }

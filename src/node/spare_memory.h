@@ -6,6 +6,9 @@
  * sets a credit counter to what is left below a ceiling. Client actors take an estimate from it before they accept a
  * connection, a watcher, a large request or a large event. They return nothing, because the next measurement shows what
  * is still in use. The end of the counter is a reserve for tenants that hold little (pool_share.h).
+ *
+ * Writes at other nodes fill this node's replicas without asking for credits, and open connections cannot be taken back
+ * then. So a connection also takes its estimate from a second counter, which leaves room for all replicas to be busy.
  */
 #ifndef HOLDFAST_NODE_SPARE_MEMORY_H
 #define HOLDFAST_NODE_SPARE_MEMORY_H
@@ -16,9 +19,14 @@
 /* Of the machine's memory. Above the ceiling is room for the kernel, and for work that has been accepted. */
 #define SPARE_CEILING_PERCENT 80
 #define SPARE_RESERVE_PERCENT 10
-/* An idle replica releases its buffers, and takes them back at the next writes without asking for credits. So each
- * replica after the first lowers the ceiling by this much, in all by at most the size of the reserve. */
+/* Each replica copies the work that it has accepted. So each one after the first lowers the ceiling by this much, in
+ * all by at most the size of the reserve. */
 #define SPARE_REPLICA_BYTES (UINT64_C(4) << 20)
+/* Even the smallest log cache, overlay, event ring and batches each hold one or two of the largest values. Connections
+ * leave this much to each replica, in all at most this part of the memory. */
+#define SPARE_BUSY_REPLICA_BYTES (UINT64_C(12) << 20)
+#define SPARE_BUSY_PERCENT_MAX   40
+_Static_assert(SPARE_BUSY_PERCENT_MAX + SPARE_RESERVE_PERCENT < SPARE_CEILING_PERCENT, "connections need room");
 
 /* A node whose own data fills its memory must still serve. */
 #define SPARE_BYTES_ALWAYS_ALLOWED       (UINT64_C(8) << 20) /* of all requests and responses in flight */
@@ -33,7 +41,9 @@
 #define SPARE_WATCHER_BYTES    UINT64_C(512)
 
 struct spare_memory {
-    struct credits *credits; /* NULL: no limit */
+    struct credits *credits;           /* NULL: no limit */
+    struct credits *for_connections;   /* the second counter */
+    const struct credits *connections; /* the open ones have taken one each */
     uint64_t reserve_bytes;
 };
 
@@ -47,6 +57,14 @@ MUST_USE static inline bool spare_memory_take(const struct spare_memory *s, uint
 {
     return s->credits == NULL ||
            (pool_allows(credits_left(s->credits), s->reserve_bytes, held, more) && credits_take(s->credits, more));
+}
+
+/* Likewise for a new connection from an address that has so many. */
+MUST_USE static inline bool spare_memory_take_connection(const struct spare_memory *s, uint64_t count)
+{
+    const struct spare_memory second = {.credits = s->for_connections, .reserve_bytes = s->reserve_bytes};
+    return spare_memory_take(&second, count * SPARE_CONNECTION_BYTES, SPARE_CONNECTION_BYTES) &&
+           spare_memory_take(s, count * SPARE_CONNECTION_BYTES, SPARE_CONNECTION_BYTES);
 }
 
 /* Likewise for a request or response, whose bytes are copied once. in_flight: counts those of all clients. */

@@ -19,6 +19,7 @@ from flood import DATA, END_HEADERS, END_STREAM, FIRST_WINDOW, HEADERS, PREFACE,
 MEMORY_MIB, MIB = 256, 1 << 20
 KEYS = 64
 RANGE = {"key": b"bench/", "range_end": b"bench0"}
+PARTITIONS = groups.listed([f"bench/{KEYS * i // 8:010d}" for i in range(1, 8)])
 
 
 def requests(path, message, count, flags):
@@ -50,8 +51,8 @@ class Small(unittest.TestCase):
             with contextlib.suppress(OSError):
                 stack.enter_context(secured.connect(self.node.client_address, self.context)).sendall(first_bytes)
 
-    def puts(self, value_bytes, keys, streams, *more):
-        words = ["-e", self.cluster.endpoints, *self.cluster.root.options, "-o", "json", "--timeout", "50s", "bench", "put",
+    def puts(self, value_bytes, keys, streams, *more, endpoints=None):
+        words = ["-e", endpoints or self.cluster.endpoints, *self.cluster.root.options, "-o", "json", "--timeout", "50s", "bench", "put",
                  "--value-size", value_bytes, "--key-count", keys, "--connections", 6, "--streams", streams, *more]
         return e2e.start_process([e2e.HOLDFASTCTL, *map(str, words)], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
 
@@ -59,6 +60,7 @@ class Small(unittest.TestCase):
         self.assertEqual([node.name for node in self.cluster if not node.alive()], [], f"killed by {after}")
         peaks = [int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{node.pid}/status").read_text())[1]) >> 10 for node in self.cluster]
         e2e.say(f"peak MiB after {after}: {peaks}")
+        return peaks
 
     def survive(self):
         types = rpc.proto("rpc")
@@ -90,9 +92,23 @@ class Small(unittest.TestCase):
         self.survive()
 
     def test_floods_with_partitions(self):
-        self.prepare(3, groups.listed([f"bench/{KEYS * i // 8:010d}" for i in range(1, 8)]))
+        self.prepare(3, PARTITIONS)
         self.cluster.start()
         self.survive()
+
+    def test_connections_leave_room_for_idle_replicas(self):
+        """The node cannot reject writes that come through other nodes."""
+        self.prepare(3, PARTITIONS)
+        self.cluster.start()
+        for node in self.cluster:
+            groups.at_rest(node)
+        watch = requests(b"/etcdserverpb.Watch/Watch", rpc.proto("rpc").WatchRequest(create_request=RANGE), 1, 0)
+        others = ",".join(node.client_address for node in self.cluster if node is not self.node)
+        with contextlib.ExitStack() as stack:
+            self.connect(stack, 4000, watch)
+            self.node.wait_log("connections are refused")
+            self.assertEqual(json.loads(self.puts(MIB, KEYS, 4, "--requests", 4 * KEYS, endpoints=others).communicate()[0])["failed"], 0)
+            self.assertLess(self.check_alive("puts beside all the connections that fit")[0], MEMORY_MIB * 0.9)
 
     def test_settings_win_and_get_a_warning(self):
         self.prepare(1, f"kv = {{ cache_bytes_max = {1024 * MIB}; }};")

@@ -79,6 +79,16 @@ static void look(struct space_actor *a, uint64_t now_us)
     a->look_at_us = now_us + (a->seen.low ? SPACE_LOW_LOOK_US : SPACE_LOOK_US);
 }
 
+/* Connections hold no more than the whole process does, and no more than their estimate. */
+static uint64_t left_for_connections(const struct space_actor *a, uint64_t used)
+{
+    uint64_t percent_bytes = a->memory.bytes / 100;
+    uint64_t busy_bytes = MIN(a->groups.count * SPARE_BUSY_REPLICA_BYTES, percent_bytes * SPARE_BUSY_PERCENT_MAX);
+    uint64_t room = percent_bytes * SPARE_CEILING_PERCENT - busy_bytes;
+    uint64_t held = MIN(used, credits_taken(a->links->spare.connections) * SPARE_CONNECTION_BYTES);
+    return room - MIN(held, room);
+}
+
 /* Returns when to measure again. */
 static uint64_t measure_memory(struct space_actor *a, uint64_t now_us)
 {
@@ -87,8 +97,8 @@ static uint64_t measure_memory(struct space_actor *a, uint64_t now_us)
         return UINT64_MAX;
     }
     ASSERT(a->groups.count > 0);
-    uint64_t refill_bytes = MIN((a->groups.count - 1) * SPARE_REPLICA_BYTES, spare->reserve_bytes);
-    uint64_t ceiling = a->memory.bytes / 100 * SPARE_CEILING_PERCENT - refill_bytes;
+    uint64_t copies_bytes = MIN((a->groups.count - 1) * SPARE_REPLICA_BYTES, spare->reserve_bytes);
+    uint64_t ceiling = a->memory.bytes / 100 * SPARE_CEILING_PERCENT - copies_bytes;
     uint64_t used = machine_memory_used(&a->memory);
     if (used + 2 * spare->reserve_bytes > ceiling && now_us >= a->trim_at_us) {
         a->trim_at_us = now_us + MEMORY_TRIM_US;
@@ -98,6 +108,7 @@ static uint64_t measure_memory(struct space_actor *a, uint64_t now_us)
     /* Requests in flight may not have arrived completely, and their copies and responses are still to come. */
     uint64_t left = ceiling - MIN(used + credits_taken(a->links->answer_bytes), ceiling);
     credits_set(spare->credits, left);
+    credits_set(spare->for_connections, left_for_connections(a, used));
     if (spare_memory_is_low(spare) && now_us >= a->warn_at_us) {
         a->warn_at_us = now_us + MEMORY_WARN_US;
         log_event(LOG_WARNING, "memory is low",

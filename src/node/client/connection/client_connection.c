@@ -675,7 +675,7 @@ void connections_flush(struct connection_shared *shared, uint64_t now_us)
 bool connection_fits_memory(const struct client_connection *c)
 {
     struct connection_shared *shared = c->shared;
-    if (spare_memory_take(&shared->spare, c->address->connections * SPARE_CONNECTION_BYTES, SPARE_CONNECTION_BYTES)) {
+    if (spare_memory_take_connection(&shared->spare, c->address->connections)) {
         shared->count_with_memory = shared->count;
         return true;
     }
