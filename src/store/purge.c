@@ -31,6 +31,14 @@ void purge_free(struct purge *p)
     *p = (struct purge){0};
 }
 
+/* ERR_BUSY_FILE: a reader needs an older state. */
+static enum err copy_whole_wal(struct db *db)
+{
+    enum err error = db_checkpoint(db);
+    bool is_copied = db->checkpoint_frames >= 0 && db->checkpoint_copied == db->checkpoint_frames;
+    return error == OK && !is_copied ? ERR_BUSY_FILE : error;
+}
+
 /* ---- step 1 ---------------------------------------------------------------------------------------- */
 
 static enum err begin(struct purge *p, struct db *db)
@@ -48,16 +56,17 @@ static enum err begin(struct purge *p, struct db *db)
 static enum err vacuum(struct purge *p, struct db *db)
 {
     int64_t free_count = 0;
-    enum err error = db_vacuum_slice(db);
+    enum err error = copy_whole_wal(db); /* so that the WAL does not collect all pages that move */
+    if (error != OK) {
+        return error;
+    }
+    error = db_vacuum_slice(db);
     if (error != OK) {
         return error;
     }
     error = db_number(db, "PRAGMA freelist_count", &free_count);
-    if (error != OK) {
-        return error;
-    }
-    p->stage = free_count == 0 ? PURGE_WIPES : PURGE_VACUUMS;
-    return db_checkpoint(db); /* so that it needs hardly any disk space */
+    p->stage = error == OK && free_count == 0 ? PURGE_WIPES : PURGE_VACUUMS;
+    return error;
 }
 
 /* ---- step 2 ---------------------------------------------------------------------------------------- */
@@ -128,7 +137,8 @@ static enum err wipe_pages(struct purge *p, struct db *db, uint64_t page_count)
         error = wipe_page(db, &wipe, i < count ? first + i + 1 : p->written[i - count], &changed);
     }
     page_wipe_free(&wipe);
-    if (changed && !db->failed) {
+    /* The last slice always syncs, because a process that crashed may have left zeros in the page cache only. */
+    if ((changed || first + count == page_count) && !db->failed) {
         errno = 0;
         enum err synced = db_error(db, file->pMethods->xSync(file, SQLITE_SYNC_NORMAL), "purge");
         error = synced != OK ? synced : error;
@@ -146,12 +156,9 @@ static enum err wipe_pages(struct purge *p, struct db *db, uint64_t page_count)
 static enum err wipe_slice(struct purge *p, struct db *db, bool *is_at_end)
 {
     int64_t page_count = 0;
-    enum err error = db_checkpoint(db);
+    enum err error = copy_whole_wal(db);
     if (error != OK) {
         return error;
-    }
-    if (db->checkpoint_frames < 0 || db->checkpoint_copied < db->checkpoint_frames) {
-        return ERR_BUSY_FILE;
     }
     error = db_begin(db);
     if (error != OK) {
@@ -171,8 +178,13 @@ static enum err wipe_slice(struct purge *p, struct db *db, bool *is_at_end)
 
 static enum err finish(struct purge *p, struct db *db)
 {
+    sqlite3_file *wal = db->shim->wal;
+    sqlite3_int64 wal_bytes = 0;
     enum err error = db_checkpoint_all(db);
-    if (error != OK || db->wal_frames > 0) {
+    if (error == OK) {
+        error = db_error(db, wal->pMethods->xFileSize(wal, &wal_bytes), "purge");
+    }
+    if (error != OK || wal_bytes > 0) {
         return error != OK ? error : ERR_BUSY_FILE;
     }
     purge_free(p);

@@ -8,6 +8,9 @@ $(OUT)/tests/unit/sim/test_disk: $(OUT)/tests/unit/sim/test_disk.o $(OUT)/tests/
 		$(OUT)/tests/sim/disk_cache.o $(OUT)/tests/sim/disk_vfs.o $(OUT)/libbase.a
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit
 
+# The store on the simulated disk.
+$(OUT)/tests/unit/sim/test_purge_crash: $(patsubst %,$(OUT)/tests/sim/%.o,disk disk_cache disk_person disk_vfs)
+
 $(OUT)/tests/unit/sim/test_linearizable: $(OUT)/tests/unit/sim/test_linearizable.o $(OUT)/tests/lib/suite.o \
 		$(OUT)/tests/sim/linearizable.o $(OUT)/libbase.a
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $^ $(PKG_LIBS) -lcunit

@@ -204,19 +204,48 @@ static void a_purge_covers_rows_that_die_during_it(void)
     fixture_end(&f);
 }
 
+static enum err purge_until_error(struct fixture *f)
+{
+    enum err error = OK;
+    for (bool done = false; error == OK && !done;) {
+        error = kv_writer_purge_slice(f->writer, &done);
+    }
+    return error;
+}
+
 static void a_purge_waits_for_a_reader_of_an_old_state(void)
 {
     struct fixture f;
     struct test_person person;
-    bool done = false;
-    enum err error = OK;
+    struct db_figures before, after;
     start_with_remains(&f);
     pin_wal(&f, &person);
-    while (error == OK && !done) {
-        error = kv_writer_purge_slice(f.writer, &done);
-    }
-    CU_ASSERT_EQUAL(error, ERR_BUSY_FILE);
+    kv_writer_figures(f.writer, &before);
+    CU_ASSERT_EQUAL(purge_until_error(&f), ERR_BUSY_FILE);
+    kv_writer_figures(f.writer, &after);
+    CU_ASSERT_EQUAL(after.wal_bytes, before.wal_bytes); /* or the moved pages could fill the disk */
     CU_ASSERT_TRUE(test_person_say(&person, "SELECT sum(length(value || '')) FROM history; COMMIT;"));
+    CU_ASSERT_TRUE(test_person_quit(&person));
+    purge(&f, 0);
+    fixture_end(&f);
+}
+
+/* The writer has committed nothing since its start, and the reader has the newest state. */
+static void and_for_one_that_keeps_the_wal_of_an_earlier_run(void)
+{
+    struct fixture f;
+    struct test_person person;
+    fixture_start(&f);
+    fixture_put(&f, "k", DEAD);
+    fixture_flush(&f);
+    fixture_put(&f, "k", LIVE);
+    fixture_put(&f, "last", LIVE);
+    compact(&f);
+    test_person_start(&person, "-bail", path_of(&f, "group-0/kv-0.db"));
+    CU_ASSERT_TRUE(test_person_say(&person, "BEGIN; SELECT count(*) FROM current;"));
+    fixture_close(&f);
+    fixture_open(&f);
+    CU_ASSERT_EQUAL(purge_until_error(&f), ERR_BUSY_FILE);
     CU_ASSERT_TRUE(test_person_quit(&person));
     purge(&f, 0);
     fixture_end(&f);
@@ -239,4 +268,5 @@ static void a_purge_drops_the_saved_pages_of_a_scrub(void)
 
 SUITE("store: remains of deleted rows", TEST(a_wiped_snapshot_has_no_remains), TEST(also_if_a_reader_pins_the_wal),
       TEST(a_purge_leaves_no_remains), TEST(a_purge_covers_rows_that_die_during_it),
-      TEST(a_purge_waits_for_a_reader_of_an_old_state), TEST(a_purge_drops_the_saved_pages_of_a_scrub))
+      TEST(a_purge_waits_for_a_reader_of_an_old_state), TEST(and_for_one_that_keeps_the_wal_of_an_earlier_run),
+      TEST(a_purge_drops_the_saved_pages_of_a_scrub))
