@@ -980,7 +980,9 @@ struct snapshot_request {
     uint64_t member;       /* the copy is for this member, or the hash for raft; 0: for a client */
     bool is_page_sum;      /* the digest of the copy (stream_digest.h) */
     int64_t hash_revision; /* 0: the newest */
-    bool at_watermark;     /* from multi: hash only this group, at a revision up to its watermark */
+    /* A purge waits for this compaction, even if the replica has not applied it yet. */
+    int64_t compact_revision;
+    bool at_watermark; /* from multi: hash only this group, at a revision up to its watermark */
     enum kv_hash_form hash_form;
     uint64_t bytes_per_second; /* limits an export's reads of kv.db; 0: no limit */
     int64_t revision;          /* set by apply: the newest revision when the request came */

@@ -8,7 +8,7 @@ import unittest
 
 import cluster as e2e
 import groups
-from users import User
+from users import User, refusal
 
 SIZES = (30, 500, 2100, 4300, 7000, 8500, 30000)
 
@@ -106,6 +106,30 @@ class PurgeInPartitions(Purge):
 
 class PurgeWithoutAllReplicas(Purge):
     extra = 'partitions = ({ name = "p0"; to = "m"; }, { name = "p1"; from = "m"; nodes = ["n2"]; });'
+
+
+class PurgeOfALaggingReplica(unittest.TestCase):
+    def test_it_waits_for_the_compaction_that_group_0_has(self):
+        """p1 has no quorum, so n2 learns of the compaction there only after n3 is back."""
+        cluster = e2e.Cluster(3, extra=PurgeWithoutAllReplicas.extra.replace('"n2"', '"n2", "n3"'))
+        self.addCleanup(cluster.close)
+        node = cluster.start()["n2"]
+        groups.at_rest(node, 1)
+        client = self.enterContext(User(node.client_address))
+        client.put("z", "SECRET")
+        client.put("z", "new")
+        revision = client.put("a", "new").header.revision
+        cluster["n3"].terminate()
+        cluster.leader()
+        compaction = client.rpc.CompactionRequest(revision=revision)
+        self.assertIsNotNone(refusal(client.call, "/etcdserverpb.KV/Compact", compaction, client.rpc.CompactionResponse))
+        defrag = client.begin("/etcdserverpb.Maintenance/Defragment", client.rpc.DefragmentRequest(),
+                              client.rpc.DefragmentResponse)
+        node.wait_log("kv.db defragmented")
+        cluster["n3"].start()
+        defrag.result()
+        files = pathlib.Path(node.data_dir).glob("group-*/kv-*")
+        self.assertEqual([path for path in files if b"SECRET" in path.read_bytes()], [])
 
 
 if __name__ == "__main__":

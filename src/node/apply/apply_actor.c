@@ -489,7 +489,7 @@ static bool is_ready(const struct apply_actor *a, const struct waiting_snapshot 
     const struct snapshot_request *r = s->request;
     int64_t needed = 0;
     if (r->purges) {
-        needed = s->compact_revision;
+        needed = MAX(s->compact_revision, r->compact_revision);
     } else if (r->snapshot && r->member == 0 && r->fill_id == 0 && !snapshot_request_is_export(r)) {
         needed = MIN(s->compact_revision, a->held_revision);
     }

@@ -12,11 +12,13 @@
 
 /*
  * Defragment purges the kv.db of each replica on this node, in the order of the groups. It first catches up with the
- * leader, if there is one, so that a compaction at another node counts. Only the client's deadline ends the call, and
- * a purge that has begun runs to its end even then.
+ * leader of group 0, if there is one, so that a compaction at another node counts. The other groups follow that
+ * compaction, so each replica waits for it. Only the client's deadline ends the call, and a purge that has begun runs
+ * to its end even then.
  */
 struct defragment {
-    uint32_t group; /* that is being purged; at first 0 */
+    uint32_t group;           /* that is being purged; at first 0 */
+    int64_t compact_revision; /* of group 0 */
 };
 
 static const struct rpc_error defragment_needs_auto_vacuum = {
@@ -52,6 +54,7 @@ static void defragment_next(struct client_actor *a, struct client_call *call)
     m->group = d->group = replica->group;
     m->number = call_stream_number(a, call);
     m->purges = true;
+    m->compact_revision = d->compact_revision;
     ACTOR_SEND(replica->apply, m);
 }
 
@@ -68,7 +71,8 @@ static void defragment_message(struct client_actor *a, struct client_call *call,
 
 static void defragment_caught_up(struct client_actor *a, struct client_call *call, const struct result *result)
 {
-    UNUSED(result);
+    struct defragment *d = call->state;
+    d->compact_revision = result->compact_revision;
     defragment_next(a, call);
 }
 
