@@ -6,38 +6,29 @@
 #include "proto.h"
 #include "shared_lease.h"
 
-static enum err take_key(ProtobufCBinaryData key, int64_t ttl_s, struct rest_request *out)
+static enum err check_key(struct view key, int64_t ttl_s)
 {
-    buffer_append(&out->key, key.data, key.len);
-    out->ttl_s = ttl_s;
-    if (key.len == 0) {
+    if (key.size == 0) {
         return ERR_KEY_EMPTY;
     }
     return ttl_s >= 0 && ttl_s <= SHARED_LEASE_TTL_MAX_S ? OK : ERR_INVALID;
 }
 
-enum err rpc_share_lease_decode(struct view in, struct rest_request *out)
+enum err rpc_share_lease_decode(struct view in, struct view *key, int64_t *ttl_s)
 {
-    Holdfast__V1__ShareLeaseRequest *request = holdfast__v1__share_lease_request__unpack(NULL, in.size, in.data);
-    if (request == NULL) {
-        return ERR_MALFORMED;
-    }
-    enum err error = take_key(request->key, request->ttl_s, out);
-    holdfast__v1__share_lease_request__free_unpacked(request, NULL);
-    return error == OK && out->ttl_s == 0 ? ERR_INVALID : error;
-}
-
-struct view rpc_share_lease_key(struct view in)
-{
-    enum { SHARE_KEY = 1 };
-    struct view key = {0};
+    enum { SHARE_KEY = 1, SHARE_TTL_S = 2 };
     struct proto_reader r = proto_reader_of(in);
+    *key = (struct view){0};
+    *ttl_s = 0;
     while (proto_next(&r)) {
         if (r.field == SHARE_KEY) {
-            key = proto_bytes(&r);
+            *key = proto_bytes(&r);
+        } else if (r.field == SHARE_TTL_S) {
+            *ttl_s = (int64_t)proto_number(&r);
         }
     }
-    return key;
+    enum err error = r.failed ? ERR_MALFORMED : check_key(*key, *ttl_s);
+    return error == OK && *ttl_s == 0 ? ERR_INVALID : error;
 }
 
 enum err rpc_add_decode(struct view in, struct rest_request *out)
@@ -46,7 +37,9 @@ enum err rpc_add_decode(struct view in, struct rest_request *out)
     if (request == NULL) {
         return ERR_MALFORMED;
     }
-    enum err error = take_key(request->key, request->ttl_s, out);
+    enum err error = check_key(view_of(request->key.data, request->key.len), request->ttl_s);
+    buffer_append(&out->key, request->key.data, request->key.len);
+    out->ttl_s = request->ttl_s;
     out->verb = REST_ADD;
     out->addend = request->number;
     buffer_append(&out->idempotency_key, request->idempotency_key.data, request->idempotency_key.len);

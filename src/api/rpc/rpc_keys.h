@@ -6,11 +6,10 @@
 #include "api/web/web_rest.h"
 #include "rpc_answer.h"
 
-/* out: zeroed; free it with rest_request_free after any result. ERR_MALFORMED, ERR_KEY_EMPTY; ERR_INVALID: the TTL. */
-MUST_USE enum err rpc_share_lease_decode(struct view in, struct rest_request *out);
+/* *key is borrowed from `in`. ERR_MALFORMED, ERR_KEY_EMPTY; ERR_INVALID: the TTL. */
+MUST_USE enum err rpc_share_lease_decode(struct view in, struct view *key, int64_t *ttl_s);
+/* out: zeroed; free it with rest_request_free after any result. Errors as above. */
 MUST_USE enum err rpc_add_decode(struct view in, struct rest_request *out);
-/* The key of a ShareLease request, borrowed from it; empty if it has none. */
-struct view rpc_share_lease_key(struct view in);
 
 /* The caller frees the message. left_s: -1 if the key does not expire. */
 uint8_t *rpc_share_lease_encode(const struct response_header *header, int64_t lease, size_t *size);

@@ -49,6 +49,7 @@ void access_begin(struct client_actor *a, struct client_call *call, const struct
 /* False: the message needs no check. */
 static bool need_of(const struct client_actor *a, const struct client_call *call, struct view message, struct need *out)
 {
+    int64_t ttl_s = 0;
     struct watch_call request;
     bool with_leader = call->ops->needs_leader;
     switch (rule_of(a, call)) {
@@ -72,7 +73,10 @@ static bool need_of(const struct client_actor *a, const struct client_call *call
         *out = (struct need){.kind = rpc_alarm_changes(message) ? NEED_ROOT : NEED_USER, .with_leader = with_leader};
         return out->kind == NEED_ROOT || status_needs_user(a);
     case RULE_KEY: /* each partition has its own shared leases, so their ids would reveal the bounds */
-        *out = (struct need){.kind = NEED_WRITE, .key = rpc_share_lease_key(message), .with_leader = true};
+        *out = (struct need){.kind = NEED_WRITE, .with_leader = true};
+        if (rpc_share_lease_decode(message, &out->key, &ttl_s) != OK) {
+            out->kind = NEED_USER; /* the ops refuse the message */
+        }
         return true;
     case RULE_RENEW:
         *out = (struct need){.kind = NEED_LEASE, .with_leader = true};

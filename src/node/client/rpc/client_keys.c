@@ -20,14 +20,14 @@ static void refuse_request(struct client_actor *a, struct client_call *call, enu
 
 static void share_lease_message(struct client_actor *a, struct client_call *call, struct view message)
 {
-    struct rest_request request = {0};
-    enum err error = rpc_share_lease_decode(message, &request);
-    const struct command grant = key_write_grant(a, view_of(request.key.data, request.key.size), request.ttl_s);
-    rest_request_free(&request);
+    struct view key = {0};
+    int64_t ttl_s = 0;
+    enum err error = rpc_share_lease_decode(message, &key, &ttl_s);
     if (error != OK) {
         refuse_request(a, call, error);
         return;
     }
+    const struct command grant = key_write_grant(a, key, ttl_s);
     call_propose(a, call, &grant);
 }
 

@@ -3,6 +3,7 @@
  * test_rpc_lease.c: the codec of the Lease service against bytes written by hand, and against protobuf-c with random
  * messages; and the limits of a TTL.
  */
+#include "api/rpc/rpc_keys.h"
 #include "base.h"
 #include "suite.h"
 
@@ -211,6 +212,25 @@ static void a_list_keeps_its_order(void)
     result_free(&r);
 }
 
+static void share_lease_request(void)
+{
+    static const struct {
+        const char *bytes;
+        enum err error;
+    } cases[] = {{"\x0a\x01x\x10\x05\x0a\x01k", OK}, /* the last key counts */
+                 {"\x10\x05", ERR_KEY_EMPTY},
+                 {"\x0a\x01k", ERR_INVALID},
+                 {"\x0a\x01k\x10\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", ERR_INVALID},
+                 {"\x10\x05\x0a\x02k", ERR_MALFORMED},
+                 {"\x10\x05\x08\x01", ERR_MALFORMED}};
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
+        struct view key;
+        int64_t ttl_s = 0;
+        CU_ASSERT_EQUAL(rpc_share_lease_decode(view_of_text(cases[i].bytes), &key, &ttl_s), cases[i].error);
+        CU_ASSERT_TRUE(cases[i].error != OK || (view_equal(key, view_of_text("k")) && ttl_s == 5));
+    }
+}
+
 SUITE("api: Lease", TEST(least_ttl), TEST(grant_is_clamped), TEST(the_other_requests), TEST(errors_as_etcd_says_them),
       TEST(grants_and_keepalives_are_read_by_protobuf_c), TEST(a_revoke_is_a_header), TEST(a_time_to_live_has_keys),
-      TEST(a_list_keeps_its_order))
+      TEST(a_list_keeps_its_order), TEST(share_lease_request))
