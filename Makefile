@@ -165,7 +165,7 @@ $(OUT)/holdfastd: $(OUT)/src/main.o $(OUT)/gen/commit.o $(LIBRARY_FILES) $(if $(
 	$(Q)$(CC) $(LDFLAGS_NODE) -o $@ $(filter %.o %.a,$^) $(PKG_LIBS)
 	@$(if $(QUICK_LINK),,rm -f $(LINKED_QUICKLY))
 
-CTL_LIBS := $(filter-out $(patsubst %,$(OUT)/lib%.a,node pilot kv actor),$(LIBRARY_FILES))
+CTL_LIBS := $(filter-out $(patsubst %,$(OUT)/lib%.a,node pilot actor),$(LIBRARY_FILES))
 $(OUT)/holdfastctl: $(call folder_objects,cli) $(OUT)/gen/commit.o $(CTL_LIBS) $(call folders_of,src/cli)
 	$(call say,LD,$@)
 	$(Q)$(CC) $(LDFLAGS_ALL) -o $@ $(filter %.o %.a,$^) $(PKG_LIBS) $(CTL_PKG_LIBS)

@@ -98,6 +98,9 @@ MUST_USE enum err recover_force(struct recover *r, const struct config_member *o
  *              restore may have served since this one jumped, so the jump is repeated with the present time
  * revision     out: the new one; 0: it stays, as after a migration from etcd
  *
+ * If the node accepts JWTs, it also raises the revision of the users, which empties the log (auth_jump.h). Only an
+ * external issuer's tokens need that. It is done here, because the next start repeats it after a crash.
+ *
  * now_ms and seed are as for recover_look. Errors are those of recover_look and recover_force.
  */
 MUST_USE enum err recover_jump(const struct config *config, bool lost_writes, int64_t now_ms, uint64_t seed,

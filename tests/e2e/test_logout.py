@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tokens that must end before they expire: after a logout, and when a restore or a recovery has lost their user."""
+import glob
 import os
+import shutil
 import time
 import unittest
 
@@ -92,8 +94,8 @@ class Simple(unittest.TestCase):
     def lost_tokens(self):
         return [self.token()]
 
-    def check_new_user(self, tokens):
-        self.node.start()
+    def check_new_user(self, tokens, args=()):
+        self.node.start(args=args)
         self.node.wait_healthy()
         self.root.log_in("root").add("ann")
         self.assertTrue(self.works(self.token()))
@@ -112,16 +114,64 @@ class Simple(unittest.TestCase):
             self.must("snapshot", "restore", backup, "-f", self.node.config_path, *more)
             self.check_new_user(tokens)
 
+    def remove(self, pattern):
+        for path in glob.glob(os.path.join(self.node.data_dir, pattern)):
+            os.remove(path)
+
     def test_a_new_user_does_not_inherit_the_token_of_one_that_a_recovery_lost(self):
+        """n1 has to apply its whole log again, in which writes follow a revoked permission. The others then join it."""
         self.start(3)
+        self.root.add("bob")
+        self.root.revoke("bob", "bob/")
+        self.root.put("kept", "v")
         self.node.terminate()
-        with User(self.cluster["n2"].client_address) as root:
-            e2e.wait_until(lambda: root.log_in("root").put("k", "v"), "the others have a leader")
-            root.add("ann")
-            token = root.log_in("ann").token
+        self.remove("group-0/kv*")
+        self.node = self.cluster["n2"]
+        self.root = self.enterContext(User(self.node.client_address))
+        e2e.wait_until(lambda: self.root.log_in("root").put("k", "v"), "the others have a leader")
+        self.root.add("ann")
+        tokens = self.lost_tokens()
         self.stop()
+        self.node = self.cluster["n1"]
+        self.root = self.enterContext(User(self.node.client_address))
         self.must("recover", "-f", self.node.config_path, "--force")
-        self.check_new_user([token])
+        self.check_new_user(tokens)
+        for name in ("n2", "n3"):
+            self.cluster[name].wipe()
+            self.cluster[name].start()
+        self.cluster.wait_healthy()
+        for node in self.cluster:
+            with User(node.client_address) as root:
+                self.assertEqual(len(root.log_in("root").range("kept").kvs), 1)
+                self.assertEqual(root.auth("AuthStatus").authRevision, self.root.auth("AuthStatus").authRevision)
+            self.assertFalse(any(self.works(token, node) for token in tokens))
+        self.must("--user", "root:" + password("root"), "check")
+
+    def test_nor_of_one_that_a_sole_member_lost_with_its_log(self):
+        self.start(1)
+        self.stop()
+        older = shutil.copytree(self.node.group_dir, os.path.join(self.cluster.directory, "older"), symlinks=True)
+        self.cluster.start()
+        self.root.log_in("root").add("ann")
+        tokens = self.lost_tokens()
+        self.stop()
+        self.remove("raft.db*")
+        shutil.rmtree(self.node.group_dir)
+        os.rename(older, self.node.group_dir)
+        self.check_new_user(tokens, ["--accept-damaged-log"])
+
+    def test_nor_of_one_that_a_salvage_lost(self):
+        self.start(1)
+        self.stop()
+        backup = os.path.join(self.cluster.directory, "backup.db")
+        self.must("snapshot", "salvage", backup, "-f", self.node.config_path, "--force")
+        self.cluster.start()
+        self.root.log_in("root").add("ann")
+        tokens = self.lost_tokens()
+        self.stop()
+        self.node.wipe()
+        self.must("snapshot", "restore", backup, "-f", self.node.config_path)
+        self.check_new_user(tokens)
 
 
 class Jwt(Simple):

@@ -6,6 +6,7 @@
  */
 #include "recover.h"
 
+#include "auth_jump.h"
 #include "command.h"
 #include "former_members.h"
 #include "kv_check.h"
@@ -470,6 +471,15 @@ enum err recover_jump(const struct config *config, bool lost_writes, int64_t now
         goto out;
     }
     ASSERT(r->found.configuration.count == 1);
+    bool went_back = lost_writes || (r->ends_with_jump && r->past.revision >= REVISION_JUMP_MIN);
+    if (went_back && config->auth.jwt_key[0] != '\0') {
+        kv_writer_close(&r->writer);
+        error = auth_jump_in_place(config->data_dir, r->found.kv.generation, r->log, r->found.last_index,
+                                   (uint64_t)MAX(now_ms, 0), problem);
+    }
+    if (error != OK) {
+        goto out;
+    }
     if (!lost_writes) {
         r->found.new_revision = r->ends_with_jump ? revision_jump_again(r->past.revision, now_ms) : 0;
     }

@@ -15,7 +15,7 @@
  */
 #include "restore.h"
 
-#include "auth.h"
+#include "auth_jump.h"
 #include "shared_lease.h"
 #include "feature.h"
 #include "files/backup/backup.h"
@@ -31,7 +31,6 @@
 
 #define RESTORE_GROUP      0
 #define RESTORE_ROOM_BYTES (UINT64_C(64) << 20) /* to stay free: for raft.db, and for what the node needs to start */
-#define AUTH_REVISION_SKIP UINT64_C(1000000)    /* at least, in case the clock is behind */
 
 /* ---- the table ----------------------------------------------------------------------------------- */
 
@@ -140,43 +139,6 @@ static enum err remove_old_rows(struct kv_reader *reader, struct kv_batch *batch
     return error;
 }
 
-static void add_auth_row(void *batch, struct view name, struct view value)
-{
-    kv_batch_add_system(batch, name, value, false);
-}
-
-/*
- * Raises the revision of the users and roles above any that the old cluster has reached. Otherwise:
- *  1. After the backup, the user ann is added at revision 8, and gets a JWT with that revision.
- *  2. The restore goes back to revision 7, and loses ann.
- *  3. Another ann is added at revision 8. The JWT does not seem to predate her.
- * The clock keeps the order if the same backup is restored again. Tokens of restored users stay valid.
- */
-static enum err raise_auth_revision(struct kv_reader *reader, uint64_t now_ms, struct kv_batch *batch)
-{
-    struct auth *auth = auth_create();
-    struct buffer rows = {0};
-    enum err error = kv_reader_system(reader, &rows);
-    struct reader in = {.data = rows.data, .size = rows.size};
-    while (error == OK && in.size > 0 && !in.failed) {
-        struct view name = reader_view(&in);
-        struct view value = reader_view(&in);
-        if (view_equal(name, view_of_text(AUTH_ROW_PREFIX))) {
-            error = auth_rows_load(auth, name, value);
-        }
-    }
-    uint64_t revision = MAX(auth->revision + AUTH_REVISION_SKIP, now_ms);
-    if (error == OK && revision > INT64_MAX) {
-        error = ERR_CORRUPT;
-    }
-    if (error == OK) {
-        auth_rows_raise_revision(auth, revision, &(struct auth_writer){.write = add_auth_row, .context = batch});
-    }
-    buffer_free(&rows);
-    auth_free(&auth);
-    return error;
-}
-
 /*
  * Starts each lease again at the cluster time of the backup, and removes the rows about the old cluster.
  *
@@ -194,8 +156,8 @@ static enum err renew_rows(const struct restore_settings *s, struct kv_meta *kv,
         goto out;
     }
     error = remove_old_rows(reader, batch);
-    if (error == OK && s->now_ms != 0 && kv->configuration.feature_level >= FEATURE_LEVEL_PARTITIONS) {
-        error = raise_auth_revision(reader, s->now_ms, batch);
+    if (error == OK && s->now_ms != 0) {
+        error = auth_jump_add(reader, kv, s->now_ms, batch);
     }
     if (error != OK) {
         goto out;

@@ -7,6 +7,22 @@
 #include "recover.h"
 #include "../../store/store_test.h"
 
+#include "fault_vfs.h"
+#include "feature.h"
+#include "kv.h"
+#include "long_run.h"
+
+static struct entries *puts_up_to(uint64_t last)
+{
+    struct bytes put = command_bytes(&(struct command){.op = COMMAND_PUT, .key = view_of_text("k")});
+    struct entries *block = entries_create(last - 1, (last - 1) * put.size);
+    for (uint64_t i = 2; i <= last; i++) {
+        entries_add(block, &(struct entry){.index = i, .term = 5, .type = ENTRY_COMMAND, .data = bytes_view(&put)});
+    }
+    bytes_free(&put);
+    return block;
+}
+
 /* A member of three, or of the members that the test gives, with entries 2..last after the configuration. */
 static uint64_t make_member(const char *folder, bool joined, bool member, uint64_t last)
 {
@@ -18,7 +34,8 @@ static uint64_t make_member(const char *folder, bool joined, bool member, uint64
     CU_ASSERT_EQUAL_FATAL(log_db_recover(db, 0, &kv_empty, &found), OK);
     log_recovered_free(&found);
     if (joined) {
-        struct configuration c = {.cluster_id = 99, .count = 3, .removed_count = 1};
+        struct configuration c = {
+            .cluster_id = 99, .count = 3, .removed_count = 1, .feature_level = FEATURE_LEVEL_NEWEST};
         struct buffer text = {0};
         c.removed[0] = 7;
         for (uint64_t i = 0; i < 3; i++) {
@@ -37,7 +54,7 @@ static uint64_t make_member(const char *folder, bool joined, bool member, uint64
         CU_ASSERT_EQUAL(log_db_commit(db), OK);
         CU_ASSERT_EQUAL(test_persist(db, 1, 1, 12, 0, block), OK);
         log_db_observe(db, 0, 11, last - 2);
-        CU_ASSERT_EQUAL(test_persist(db, 2, 5, 11, 0, test_entries(2, last, 5, 20)), OK);
+        CU_ASSERT_EQUAL(test_persist(db, 2, 5, 11, 0, puts_up_to(last)), OK);
     }
     log_db_close(&db);
     return identity.member_id;
@@ -162,6 +179,56 @@ static void a_damaged_survivor(void)
     test_folder_remove(folder);
 }
 
+/* If the revision is raised, no member may be able to replay the log, which would give it the old one. */
+static uint64_t auth_revision_in(const char *folder)
+{
+    struct problem problem = {""};
+    struct recover *r = NULL;
+    struct kv_reader *reader = NULL;
+    CU_ASSERT_EQUAL_FATAL(look(folder, &r, &problem), OK);
+    const struct recover_found *f = recover_found(r);
+    CU_ASSERT_FALSE(f->damaged);
+    CU_ASSERT_EQUAL_FATAL(kv_reader_open(folder, 0, 0, &reader, &problem), OK);
+    struct kv *kv = kv_create(&reader, &f->kv, &(struct kv_limits){0});
+    uint64_t revision = kv_auth(kv)->revision;
+    CU_ASSERT_TRUE(revision == AUTH_FIRST_REVISION || f->first_index > 42);
+    kv_destroy(&kv);
+    recover_close(&r);
+    return revision;
+}
+
+static void a_start_raises_the_auth_revision_despite_a_crash(void)
+{
+    const int64_t now_ms = INT64_C(1900000000000);
+    struct config *config = mem_zalloc(sizeof(*config));
+    *config = (struct config){.cluster = "demo", .node = "n1", .auth.jwt_key = "issuer.pem"};
+    fault_vfs_install();
+    bool struck = true;
+    for (uint64_t step = 1; struck; step += short_or_long(5, 1)) {
+        struct problem problem = {""};
+        struct recover *r = NULL;
+        struct configuration alone;
+        int64_t revision = 0;
+        test_folder_make(config->data_dir);
+        (void)make_member(config->data_dir, true, true, 40);
+        CU_ASSERT_EQUAL_FATAL(recover_look(config->data_dir, "demo", "n1", 0, now_ms, 43, &r, &problem), OK);
+        CU_ASSERT_EQUAL_FATAL(force(r, &(struct config_member){.peer = "new:2380"}, &alone), OK);
+        recover_close(&r);
+
+        fault_vfs_arm(FAULT_CHANGE, "", step, SQLITE_IOERR, FAULT_DIE);
+        enum err error = recover_jump(config, false, now_ms + 1000, 44, &revision, &problem);
+        struck = fault_vfs_struck();
+        fault_vfs_disarm();
+        CU_ASSERT_TRUE(error == OK || (struck && problem.text[0] != '\0'));
+        (void)auth_revision_in(config->data_dir);
+        CU_ASSERT_EQUAL(recover_jump(config, false, now_ms + 2000, 45, &revision, &problem), OK);
+        CU_ASSERT_EQUAL(auth_revision_in(config->data_dir), (uint64_t)now_ms + 2000);
+        test_folder_remove(config->data_dir);
+    }
+    fault_vfs_remove();
+    mem_free(config);
+}
+
 static void nothing_to_recover(void)
 {
     static const struct {
@@ -201,5 +268,5 @@ static void one_process_per_directory(void)
     test_folder_remove(folder);
 }
 
-SUITE("files: recover", TEST(alone_with_all_it_had), TEST(a_damaged_survivor), TEST(nothing_to_recover),
-      TEST(one_process_per_directory))
+SUITE("files: recover", TEST(alone_with_all_it_had), TEST(a_damaged_survivor),
+      TEST(a_start_raises_the_auth_revision_despite_a_crash), TEST(nothing_to_recover), TEST(one_process_per_directory))
