@@ -12,6 +12,7 @@ import chart
 import kube
 
 SECRETS = {"insecure": False, "tls": {"existingSecret": "tls"}, "auth": {"existingSecret": "root"}}
+CERTIFICATES = {**SECRETS, "auth": {}, "tls": {"existingSecret": "tls", "clientCertificates": True}}
 
 
 def template(values, name="holdfast", namespace="default", flags=(), **options):
@@ -51,6 +52,11 @@ class Values(kube.TestCase):
                              ({**SECRETS, "config": {"peer_tls": {"mode": "accept"}}}, "peers need no verified TLS.*insecure=true"),
                              ({**SECRETS, "config": {"peer_tls": {"verify": False}}}, "peers need no verified TLS"),
                              ({**SECRETS, "config": {"auth": {"root_password_file": ""}}}, "clients need neither"),
+                             ({**SECRETS, "auth": {}, "config": {"auth": {"required": True}}}, "a new CA and root password each time"),
+                             ({"config": {"auth": {"required": True}}}, "would lock out root"),
+                             ({**CERTIFICATES, "config": {"auth": {"required": True}, "client_tls": {"name_is_user": False}}},
+                              "would lock out root"),
+                             ({**CERTIFICATES, "config": {"listen_client": "[::]:2379,http://[::]:2390"}}, "clients need neither"),
                              ({"config": {"peer_tls": {"mode": True}}}, "expected off, accept or require")):
             with self.subTest(said):
                 self.assertRegex(template(values, check=False), f"(?s)^Error: .*{said}")
@@ -75,8 +81,7 @@ class Values(kube.TestCase):
     def test_only_an_open_release_says_insecure(self):
         self.assertIn("HOLDFAST_INSECURE", template({}))
         self.assertNotIn("insecure", rendered({})["ConfigMap"]["data"]["holdfast.conf"])
-        certificates = {**SECRETS, "auth": {}, "tls": {"existingSecret": "tls", "clientCertificates": True}}
-        for values in SECRETS, certificates, {**SECRETS, "auth": {}, "config": {"auth": {"required": True}}}:
+        for values in SECRETS, CERTIFICATES, {**CERTIFICATES, "config": {"auth": {"required": True}}}:
             self.assertNotRegex(template(values), "HOLDFAST_INSECURE|generated|kind: Secret")
 
     def test_other_platforms(self):

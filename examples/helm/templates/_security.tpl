@@ -49,7 +49,7 @@ because authentication stays enabled and the pods must log in.
 {{- .Values.auth.existingSecret }}
 {{- else if .Values.insecure }}
 {{- if contains (quote $generated) (include "holdfast.runningVolumes" .) }}{{ $generated }}{{ end }}
-{{- else if or (not (or $certificates $auth.required $auth.root_password_file)) (lookup "v1" "Secret" .Release.Namespace $generated) }}
+{{- else if or (not (or $certificates $auth.root_password_file)) (lookup "v1" "Secret" .Release.Namespace $generated) }}
 {{- $generated }}
 {{- end }}
 {{- end }}
@@ -60,7 +60,7 @@ because authentication stays enabled and the pods must log in.
 
 {{/*
 Takes a holdfast.conf that any version of this chart has rendered. Returns YAML: `peers` is the mode of peer TLS, and
-`open` says what holdfastd would refuse to expose without HOLDFAST_INSECURE.
+`open` says what holdfastd would refuse to expose without HOLDFAST_INSECURE. With `locksOutRoot` it would never start.
 */}}
 {{- define "holdfast.exposure" -}}
 {{- $groups := dict }}
@@ -72,16 +72,19 @@ Takes a holdfast.conf that any version of this chart has rendered. Returns YAML:
 {{- $default := regexMatch " cert_file = \"[^\"]" $text | ternary "require" "off" }}
 {{- $_ := set $modes $name (regexFind " mode = \"[a-z]+" $text | trimPrefix " mode = \"" | default $default) }}
 {{- end }}
-{{- $login := regexMatch " (root_password_file = \"[^\"]|required = true)" $groups.auth }}
-{{- $certificate := and (eq $modes.client_tls "require") (contains " client_certificates = \"require\"" $groups.client_tls) }}
+{{- $password := regexMatch " root_password_file = \"[^\"]" $groups.auth }}
+{{- $required := contains " required = true" $groups.auth }}
+{{- $plaintext := or (ne $modes.client_tls "require") (regexMatch "(?m)^listen_client = .*http://(\\[::\\]|0\\.0\\.0\\.0)" $) }}
+{{- $certificate := and (not $plaintext) (contains " client_certificates = \"require\"" $groups.client_tls) }}
+{{- $anonymous := or (eq $modes.client_tls "off") (regexMatch " (client_certificates = \"off\"|name_is_user = false)" $groups.client_tls) }}
 {{- $open := list }}
-{{- if not (or $login $certificate) }}
+{{- if not (or $password $required $certificate) }}
 {{- $open = append $open "clients need neither a login nor a certificate" }}
 {{- end }}
 {{- if or (ne $modes.peer_tls "require") (contains " verify = false" $groups.peer_tls) }}
 {{- $open = append $open "peers need no verified TLS" }}
 {{- end }}
-{{- dict "peers" $modes.peer_tls "open" (join " and " $open) | toYaml }}
+{{- dict "peers" $modes.peer_tls "open" (join " and " $open) "locksOutRoot" (and $required $anonymous (not $password)) | toYaml }}
 {{- end }}
 
 {{/* Rejects a release that would not start, and an upgrade that would lock out its clients or split its peers. */}}
@@ -89,6 +92,9 @@ Takes a holdfast.conf that any version of this chart has rendered. Returns YAML:
 {{- $name := include "holdfast.fullname" . }}
 {{- $next := include "holdfast.exposure" (include "holdfast.config" .) | fromYaml }}
 {{- $guide := "see \"Securing an open release\" in docs/helm.md" }}
+{{- if $next.locksOutRoot }}
+{{- fail "config.auth.required would lock out root, so the nodes would refuse to start; expected auth.existingSecret with root's password, or client certificates that name users" }}
+{{- end }}
 {{- if and $next.open (not .Values.insecure) }}
 {{- fail (printf "with these values, %s, so the nodes would refuse to start. Either remove the settings under `config` that weaken TLS or authentication, or add `--set insecure=true` to run an open cluster; to migrate, %s" $next.open $guide) }}
 {{- end }}
