@@ -61,7 +61,9 @@ class Rollouts(kube.TestCase):
         with release.traffic() as traffic:
             release.upgrade("image.tag=missing", "image.pullPolicy=Never")
             kube.wait_until(lambda: "ErrImageNeverPull" in kube.kubectl("get", "pod", "holdfast-2"), "holdfast-2 is broken")
+            configuration = kube.get("configmap", "holdfast")["data"]
             self.assertIn("keep at least 3", kube.helm("rollback", "holdfast", "1", check=False))
+            self.assertEqual(kube.get("configmap", "holdfast")["data"], configuration)
             kube.helm("rollback", "holdfast", "2")
             release.wait_for_voters(3)
         self.assertEqual(traffic.failures, [])

@@ -100,7 +100,7 @@ class Values(kube.TestCase):
         install = ["install", "holdfast", chart.CHART, "--kube-as-user=tenant", "--dry-run=server", "--set", "image.repository=holdfast"]
         kube.wait_until(lambda: kube.helm(*install, "--set", "installQuorumGuard=false"), "the tenant may install")
         self.assertIn("set installQuorumGuard=false", kube.helm(*install, check=False))
-        self.assertEqual(chart.run_example("guard").count("/holdfast-quorum-"), 6)
+        self.assertEqual(chart.run_example("guard").count("/holdfast-quorum-"), 8)
 
     def test_long_names_give_distinct_valid_clusters(self):
         printed = {print_config(rendered({}, name="r" * 53, namespace="n" * 62 + last)).split("cluster = ")[1].split(";")[0]

@@ -68,6 +68,30 @@ scale-in:
         object.spec.template == oldObject.spec.template &&
         oldObject.status.?updatedReplicas.orValue(0) == oldObject.status.replicas
       message: this scale-in could cost holdfast its quorum, because the other pods restart too; change replicas separately
+
+# Helm writes the ConfigMap even if the StatefulSet is rejected. The running pods might not restart with that file, and
+# with the file for one replica, an empty pod 0 would create a second cluster. The file ends with `expect`, unless it is 1.
+scale-in-config:
+  paramKind: {apiVersion: apps/v1, kind: StatefulSet}
+  matchConstraints:
+    resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [configmaps]}]
+  matchConditions:
+    - name: same-release
+      expression: object.metadata.name == params.metadata.name
+    - name: has-quorum
+      expression: params.status.?readyReplicas.orValue(0) > 0
+  variables:
+    - name: files
+      expression: >-
+        [oldObject, object].map(o, o.?data[?'holdfast.conf'].orValue('').split('\nexpect = '))
+    - name: replicas
+      expression: >-
+        variables.files.map(parts, size(parts) == 1 ? 1 : int(parts[1].find('[0-9]+')))
+  validations:
+    - expression: >-
+        variables.replicas[1] >= variables.replicas[0] || variables.replicas[1] >= params.spec.replicas ||
+        variables.files[0][0] == variables.files[1][0]
+      message: this scale-in could cost holdfast its quorum, because the configuration changes too
 {{- end }}
 
 {{- /*
