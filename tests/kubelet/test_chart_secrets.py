@@ -116,6 +116,19 @@ class Secrets(WithSecrets):
         values["restore"]["from"] = values["backup"]["to"]
         self.assertEqual(restored.install(values).ctl("get", "a", "--value-only").strip(), "newer")
 
+    def test_an_upgrade_keeps_a_ca_that_the_running_pods_trust(self):
+        self.begin("authority")
+        self.issue()
+        release = chart.Release().install({"tls": {"existingSecret": "holdfast-tls"}}, replicas=1)
+        self.assertIn("no CA in common", release.upgrade("tls.existingSecret=", check=False))
+        kube.run(*NEW_KEY, "-keyout", f"{self.files}/other.key", "-out", f"{self.files}/other.crt", "-subj", "/CN=other")
+        other = (self.files / "other.crt").read_text()
+        self.write_secret("other", f"--from-literal=ca.crt={other}")
+        self.assertIn("no CA in common", release.upgrade("tls.existingSecret=other", check=False))
+        self.write_secret("both", f"--from-literal=ca.crt={other}{(self.files / 'ca.crt').read_text()}")
+        for secret in "both", "not-issued-yet":
+            kube.helm("upgrade", "holdfast", chart.CHART, "--reuse-values", "--dry-run=server", "--set", f"tls.existingSecret={secret}")
+
     def test_generated_credentials_serve_backups_and_are_renewed(self):
         self.begin("generated")
         self.start_s3()

@@ -87,6 +87,31 @@ Takes a holdfast.conf that any version of this chart has rendered. Returns YAML:
 {{- dict "peers" $modes.peer_tls "open" (join " and " $open) "locksOutRoot" (and $required $anonymous (not $password)) | toYaml }}
 {{- end }}
 
+{{/* Takes the context and the name of a Secret. Returns the certificates in its ca.crt, each as one word. */}}
+{{- define "holdfast.authorities" -}}
+{{- $file := lookup "v1" "Secret" (first .).Release.Namespace (last .) | dig "data" "ca.crt" "" | b64dec | nospace }}
+{{- regexFindAll "BEGINCERTIFICATE-+[^-]+" $file -1 | join " " }}
+{{- end }}
+
+{{/*
+Rejects a change to a TLS Secret that has no CA in common with the pods' present one, as when an upgrade omits
+tls.existingSecret. A missing Secret of the user's passes, because cert-manager may be about to create it.
+*/}}
+{{- define "holdfast.checkAuthority" -}}
+{{- $next := include "holdfast.tlsSecret" . }}
+{{- range include "holdfast.runningVolumes" . | fromJsonArray }}
+{{- if and (eq .name "tls") (ne (dig "secret" "secretName" $next .) $next) }}
+{{- $old := include "holdfast.authorities" (list $ .secret.secretName) }}
+{{- $new := include "holdfast.authorities" (list $ $next) }}
+{{- $shared := false }}
+{{- range splitList " " $old }}{{ $shared = or $shared (has . (splitList " " $new)) }}{{ end }}
+{{- if and $old (not $shared) (or $new (not $.Values.tls.existingSecret)) }}
+{{- fail (printf "the Secret %s would replace %s, but they have no CA in common, so restarted pods could not reach the others; keep tls.existingSecret as it was, or see \"Your own Secrets\" in docs/helm.md" $next .secret.secretName) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* Rejects a release that would not start, and an upgrade that would lock out its clients or split its peers. */}}
 {{- define "holdfast.checkSecurity" -}}
 {{- $name := include "holdfast.fullname" . }}
@@ -112,6 +137,9 @@ Takes a holdfast.conf that any version of this chart has rendered. Returns YAML:
 {{- end }}
 {{- if $splits }}
 {{- fail (printf "peer TLS would change from %s to %s, and restarted pods could not reach the others; first upgrade with config.peer_tls.mode=accept" $now.peers $next.peers) }}
+{{- end }}
+{{- if and (not (has "off" $modes)) (dig "status" "readyReplicas" 0 $running) }}
+{{- include "holdfast.checkAuthority" . }}
 {{- end }}
 {{- /* Going back to "accept" is safe at any time, because it reaches peers in both other modes. */}}
 {{- $restarted := eq (dig "status" "updatedReplicas" 0 $running | int) (int $running.spec.replicas) }}
