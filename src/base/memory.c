@@ -19,9 +19,10 @@
 #define EXHAUSTED_LINE_MAX 96
 /* Up to this size mem_alloc takes blocks from a cache of the thread, without a lock. calloc does not. */
 #define THREAD_CACHE_BYTES_MAX 1024
-#define HEAP_BLOCK_BYTES_MAX   (16 << 20) /* a larger block is mapped on its own */
-#define HEAP_KEPT_BYTES_MAX    (32 << 20) /* free at the end of a thread's heap */
-#define HEAP_SHRINKING_BYTES   (64 << 10) /* glibc looks at the end of a heap when it frees a block of this size */
+#define HEAP_BLOCK_BYTES_MAX   (16 << 20)  /* a larger block is mapped on its own */
+#define HEAP_BLOCK_BYTES_MIN   (256 << 10) /* that limit on the smallest machines */
+#define HEAP_KEPT_BYTES_MAX    (32 << 20)  /* free at the end of a thread's heap */
+#define HEAP_SHRINKING_BYTES   (64 << 10)  /* glibc looks at the end of a heap when it frees a block of this size */
 
 static const struct mem_pool plain = {.take = malloc, .give = free};
 static _Thread_local const struct mem_pool *thread_pool = &plain;
@@ -96,7 +97,10 @@ static int kept_bytes = HEAP_KEPT_BYTES_MAX; /* set before threads start */
 void mem_keep_freed(uint32_t cut_permille)
 {
     kept_bytes = (int)mem_cut(HEAP_KEPT_BYTES_MAX, cut_permille);
-    (void)mallopt(M_MMAP_THRESHOLD, (int)mem_cut(HEAP_BLOCK_BYTES_MAX, cut_permille));
+    /* Each thread's heap keeps gaps of the size of its largest blocks. The smallest machines cannot afford those for
+     * large values, so this limit falls faster than the others. */
+    uint64_t block_bytes = mem_cut(mem_cut(HEAP_BLOCK_BYTES_MAX, cut_permille), cut_permille);
+    (void)mallopt(M_MMAP_THRESHOLD, (int)MAX(block_bytes, HEAP_BLOCK_BYTES_MIN));
     (void)mallopt(M_TRIM_THRESHOLD, kept_bytes);
 }
 
