@@ -5,10 +5,16 @@
 #define REQUEST_TIMEOUT_PARTS 8 /* a transaction over several groups may wait at several gates */
 #define APPLY_LAG_TIMES       2 /* the lagging member's clients would otherwise wait even longer */
 
+/* Of each group. Thousands of small writes a second pass, but few large ones are copied at a time. */
+#define LOW_MEMORY_BYTES_PER_SECOND (UINT64_C(4) << 20)
+
 /* UINT64_MAX: no limit. */
 static uint64_t bytes_per_second(const struct raft_actor *a)
 {
     uint64_t limit = raft_apply_lag_limit(a);
+    if (spare_memory_is_low(&a->links->spare)) {
+        limit = MIN(limit, LOW_MEMORY_BYTES_PER_SECOND);
+    }
     return a->catch_up.limit != 0 ? MIN(limit, a->catch_up.limit) : limit;
 }
 
@@ -32,13 +38,15 @@ void raft_throttle_forward(struct raft_actor *a, struct raft_message *message, u
     message->entries = NULL;
 }
 
-/* Time in which nothing was written counts for as long as the gate may stay closed, so a short burst passes. */
+/* Time in which nothing was written counts for as long as the gate may stay closed, so a short burst passes,
+ * unless memory is low. */
 static void close_gate(struct raft_actor *a, uint64_t now_us)
 {
     struct raft_throttle *t = &a->throttle;
     uint64_t longest_us =
         UINT64_C(1000) * MIN(a->config.raft.election_timeout_ms, a->config.request_timeout_ms / REQUEST_TIMEOUT_PARTS);
-    uint64_t from_us = MAX(t->opens_at_us, now_us - MIN(now_us, longest_us));
+    uint64_t burst_us = spare_memory_is_low(&a->links->spare) ? 0 : longest_us;
+    uint64_t from_us = MAX(t->opens_at_us, now_us - MIN(now_us, burst_us));
     longest_us *= raft_apply_lag_limit(a) != UINT64_MAX ? APPLY_LAG_TIMES : 1;
     t->opens_at_us = MIN(from_us + t->unpaid_bytes * 1000000 / bytes_per_second(a), now_us + longest_us);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * raft_throttle.h: a leader limits the rate of writes while a member catches up (raft_catch_up.h) or applies
- * the log too slowly (raft_apply_lag.h).
+ * the log too slowly (raft_apply_lag.h), and while its own node is low on memory (spare_memory.h), because
+ * forwarded writes have taken no credits here.
  *
  * The throttle is a gate. While it is closed, this node's proposals stay in their queue, and those of other nodes wait
  * here as if the network had delayed them. When it opens, all are appended, and it closes for as long as their bytes
