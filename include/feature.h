@@ -30,10 +30,11 @@ enum feature_level {
     FEATURE_LEVEL_0_2 = 1,
     FEATURE_LEVEL_PARTITIONS = 2, /* also of 0.2: system rows, and with them partitions (partition.h) */
     FEATURE_LEVEL_0_3 = 3,
-    FEATURE_LEVEL_0_4 = 4,
+    FEATURE_LEVEL_0_4 = 4, /* also of 0.5 */
+    FEATURE_LEVEL_0_6 = 5,
 };
 /* A node announces this level. */
-#define FEATURE_LEVEL_NEWEST FEATURE_LEVEL_0_4
+#define FEATURE_LEVEL_NEWEST FEATURE_LEVEL_0_6
 
 #define RELEASE_TEXT_MAX 31 /* of a version such as "0.2.0", as a node announces it */
 

@@ -65,7 +65,7 @@ class From0_1(rolling.Rolling):
         self.exchange(n3, e2e.HOLDFASTD)
         self.lead(n2)
         upgrade = self.status(n2)["upgrade"]
-        self.assertEqual((upgrade["release"], upgrade["possible_release"], upgrade["waits_for"]), ("0.1", "0.4", ""))
+        self.assertEqual((upgrade["release"], upgrade["possible_release"], upgrade["waits_for"]), ("0.1", "0.6", ""))
         self.assertGreater(upgrade["raises_in_s"], 3000)
         self.progress(load, "all upgraded")
         for node in (n1, n2, n3):
@@ -74,7 +74,7 @@ class From0_1(rolling.Rolling):
         for node in (n1, n2, n3):
             self.exchange(node, e2e.HOLDFASTD)
 
-        e2e.wait_until(lambda: self.status()["upgrade"]["possible_release"] == "0.4", "all understand the new version")
+        e2e.wait_until(lambda: self.status()["upgrade"]["possible_release"] == "0.6", "all understand the new version")
         self.drain("n3", 0)
         self.assertEqual(self.status(n1)["upgrade"]["release"], "0.2")
         self.progress(load, "something new is in use")

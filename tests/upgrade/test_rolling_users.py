@@ -144,10 +144,10 @@ class From0_2(unittest.TestCase):
             node.write_config(extra="membership = { finish_upgrade_after_s = 0; };")
             self.exchange(node, e2e.HOLDFASTD)
             client.goes_on(f"{node.name} is upgraded")
-        e2e.wait_until(lambda: all(self.level(node) == 4 for node in self.cluster), "feature level 4")
+        e2e.wait_until(lambda: all(self.level(node) == 5 for node in self.cluster), "feature level 5")
         self.log_ins_count_everywhere()
         self.exchange(n1, e2e.HOLDFASTD)  # it forgets the tokens that it has seen
-        client.goes_on("feature level 4")
+        client.goes_on("feature level 5")
 
     def test_a_client_goes_on_with_its_token(self) -> None:
         ann = self.enterContext(User(self.cluster["n2"].client_address)).log_in("ann")

@@ -211,6 +211,14 @@ struct rpc_error rpc_error_of(enum err error)
     case ERR_RECEIPTS_FULL:
         return (struct rpc_error){CODE_EXHAUSTED,
                                   "holdfast: too many writes with an Idempotency-Key in five minutes: try again later"};
+    case ERR_TOO_COSTLY:
+        return (struct rpc_error){CODE_INVALID,
+                                  "holdfast: the compares and ranges of a transaction that writes may cover at most "
+                                  "100,000 keys, so nothing was changed: narrow them, or read in a separate request"};
+    /* Clients do not retry this code, and it does not tell them that the write had no effect. */
+    case ERR_ANSWER_DROPPED:
+        return (struct rpc_error){CODE_UNKNOWN, "holdfast: the write was applied, but its response did not fit into "
+                                                "the memory of this node: do not retry it, and read the keys instead"};
     case ERR_RIGHTS_CHANGED:
         return (struct rpc_error){CODE_UNAVAILABLE, "holdfast: users or roles have changed: try again"};
     case ERR_CORRUPT:

@@ -307,6 +307,9 @@ _Static_assert(STAMP_ERA_MS == INT64_C(10000000000000), "KV_MARK_MS contains thi
     " coalesce(rtrim(substr(p.value, " KV_AFTER_KEY " + length(',\"range_end\":')), '}'), 'null') AS range_end" \
     KV_FROM_PERMISSIONS
 
+/* From format 6 to 7, with feature level 5: the tables stay as they are. */
+#define KV_UPGRADE_6 ""
+
 #define KV_SCHEMA                                                                                \
     "CREATE TABLE meta("                                                                         \
     " one INTEGER PRIMARY KEY CHECK(one = 1),"                                                   \

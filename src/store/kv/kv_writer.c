@@ -180,7 +180,7 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     }
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Woverlength-strings" /* gcc and clang have no limit of 4095 characters */
-    static const char *const upgrades[] = {KV_UPGRADE_2, KV_UPGRADE_3, KV_UPGRADE_4, KV_UPGRADE_5};
+    static const char *const upgrades[] = {KV_UPGRADE_2, KV_UPGRADE_3, KV_UPGRADE_4, KV_UPGRADE_5, KV_UPGRADE_6};
 #pragma GCC diagnostic pop
     _Static_assert(KV_DB_FORMAT - DB_FORMAT_0_1 <= ARRAY_COUNT(upgrades), "there is an upgrade to every format");
     const struct db_settings settings = {

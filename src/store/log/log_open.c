@@ -329,7 +329,7 @@ static enum err open_all(struct log_db *db, const char *data_dir, uint64_t seed,
     }
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Woverlength-strings" /* gcc and clang have no limit of 4095 characters */
-    static const char *const upgrades[] = {LOG_UPGRADE_2, LOG_UPGRADE_3, LOG_UPGRADE_4, LOG_UPGRADE_5};
+    static const char *const upgrades[] = {LOG_UPGRADE_2, LOG_UPGRADE_3, LOG_UPGRADE_4, LOG_UPGRADE_5, LOG_UPGRADE_6};
 #pragma GCC diagnostic pop
     _Static_assert(LOG_DB_FORMAT - DB_FORMAT_0_1 <= ARRAY_COUNT(upgrades), "there is an upgrade to every format");
     const struct db_settings settings = {

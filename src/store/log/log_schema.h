@@ -297,6 +297,9 @@ static inline uint64_t log_row_index(uint64_t id)
 /* From format 5 to 6, with feature level 4: the tables stay as they are. */
 #define LOG_UPGRADE_5 ""
 
+/* From format 6 to 7, with feature level 5: the tables stay as they are. */
+#define LOG_UPGRADE_6 ""
+
 #define LOG_TABLE_NODE \
     "CREATE TABLE node(" \
     " one INTEGER PRIMARY KEY CHECK(one = 1)," \
