@@ -273,7 +273,7 @@ struct result {
         uint64_t digest;         /* QUERY_BACKUP_STATE */
         uint64_t newest_receipt; /* steps of a transfer: the number of the group's newest receipt; 0: it has none */
     };
-    bool more;
+    bool more;    /* of a range. A part of a txn over several groups: its responses were dropped */
     bool partial; /* range in parts (kv.h): another part follows */
     union {
         int64_t earlier_revision; /* QUERY_REVISION: kv_revision_ago of the query's lookback_ms */
@@ -294,6 +294,10 @@ struct result {
     struct key_value *kvs;
     struct result_chunk *chunks; /* the bytes of the views; a chunk never moves */
     size_t bytes;                /* payload bytes held, including those of responses, for memory limits */
+    size_t inner_kv_count;       /* txn: the pairs of all responses, nested ones too */
+    /* Of a write: the most that result_memory may become. Beyond it, pairs are left out and `error` is
+     * ERR_ANSWER_DROPPED. 0: only the size of a gRPC message limits it. It does not travel between nodes. */
+    size_t room;
     struct result *next;         /* used only by result.c */
 };
 
@@ -307,5 +311,11 @@ void result_set_message(struct result *r, struct view message);
 struct view result_message(const struct result *r);
 void result_add_lease(struct result *r, const struct lease_info *lease);
 void result_free(struct result **r);
+
+/* The memory that the pairs take, also those of responses. */
+static inline size_t result_memory(const struct result *r)
+{
+    return r->bytes + (r->kv_count + r->inner_kv_count) * sizeof(r->kvs[0]);
+}
 
 #endif

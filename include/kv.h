@@ -86,6 +86,10 @@ const char *kv_file_path(const struct kv *kv);
 MUST_USE enum err kv_apply(struct kv *kv, const struct entry *e, uint64_t now_us, bool want_result,
                            struct result **out);
 
+/* The results of the next entries may take this much memory each (result_memory). A write whose result needs more is
+ * applied all the same, and its error is ERR_ANSWER_DROPPED. */
+void kv_set_answer_room(struct kv *kv, uint64_t bytes);
+
 /*
  * A deletion of very many keys takes effect at once, but its keys are collected in slices, between the following
  * entries. No batch is sealed meanwhile.
@@ -143,8 +147,11 @@ int64_t kv_held_revision(const struct kv *kv);
 enum err kv_read_error(const struct kv_read *read);
 /* The query of a read that is done, to run it again; kv_read_finish must follow. */
 struct query *kv_read_take_query(struct kv_read *read);
-/* Bytes of keys and values that the read holds so far. */
+/* The memory that the read holds so far: its result, and the pairs that it sorts. */
 uint64_t kv_read_bytes(const struct kv_read *read);
+/* Whether the read is a transaction or a range whose pairs all come in one result, and holds more memory than
+ * whole_bytes_max or its query allows. Call it after a step. */
+bool kv_read_is_too_large(const struct kv_read *read, uint64_t whole_bytes_max);
 /* Takes the result of a finished or abandoned read, and frees the read. */
 struct result *kv_read_finish(struct kv_read **read);
 
@@ -282,6 +289,8 @@ int64_t kv_compact_revision(const struct kv *kv);
  * does. */
 int64_t kv_events_from(const struct kv *kv);
 uint64_t kv_applied_index(const struct kv *kv);
+/* The most rows that one entry, or one slice of a read or deletion, has read since kv_create. */
+uint64_t kv_step_rows_max(const struct kv *kv);
 uint64_t kv_applied_term(const struct kv *kv);
 /* The digests of the applied entries (digests.h), borrowed. All are 0 below FEATURE_LEVEL_0_3. */
 const struct digests *kv_digests(const struct kv *kv);

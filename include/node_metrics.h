@@ -139,6 +139,7 @@ struct node_metrics {
     uint64_t slow_applies; /* entries that took longer than APPLY_SLOW_US */
     bool disk_hangs;       /* in any group */
     bool installing;       /* a received snapshot is replacing the table */
+    uint64_t step_rows_max;
     uint64_t overlay_bytes, key_cache_bytes;
     uint64_t open_reads; /* read transactions of kv.db */
 

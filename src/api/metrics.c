@@ -528,6 +528,8 @@ static void write_own(const struct node_metrics *f, struct buffer *out)
     head(out, "holdfast_disk_oldest_write_seconds", "gauge", "Age of the oldest log write that is not yet durable.");
     buffer_printf(out, "holdfast_disk_oldest_write_seconds %" PRIu64 ".%06" PRIu64 "\n", f->raft.disk_age_us / 1000000,
                   f->raft.disk_age_us % 1000000);
+    gauge(out, "holdfast_apply_step_rows_max",
+          "Most rows that one entry or one slice of a read has read since startup.", f->step_rows_max);
     gauge(out, "holdfast_overlay_bytes", "Size of cached values and of changes not yet flushed to kv.db.",
           f->overlay_bytes);
     gauge(out, "holdfast_key_cache_bytes", "Size of the key cache, limited per group by kv.key_cache_bytes_max.",

@@ -45,6 +45,7 @@ static enum err row_look_up(struct kv *kv, struct view key, uint64_t change, str
 {
     struct kv_history found = {0};
     const struct overlay_row *row = overlay_row_find(&kv->overlay, change);
+    kv->step_rows++;
     if (row != NULL) {
         row_from_overlay(row, &found);
     } else if (!large_delete_row(kv, change, &found)) {

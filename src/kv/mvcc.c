@@ -60,6 +60,7 @@ struct kv *kv_create(struct kv_reader **reader, const struct kv_meta *meta, cons
         digests_add(&kv->digests, meta->applied_index, meta->digest);
     }
     kv->next_number = 1;
+    kv->answer_room = RESULT_BYTES_MAX;
     kv->auth = auth_create();
     kv->load_error = system_load(kv);
     if (kv->load_error == OK) {
@@ -132,6 +133,7 @@ void kv_destroy(struct kv **kv)
 enum err newest_of(struct kv *kv, struct view key, struct newest *out)
 {
     ASSERT(!kv->scanning);
+    kv->step_rows++;
     struct newest found = {.node = overlay_find(&kv->overlay, key)};
     if (found.node != NULL) {
         found.current = overlay_current(found.node);
@@ -377,6 +379,12 @@ bool kv_cache_is_full(const struct kv *kv)
     return overlay_is_full(&kv->overlay);
 }
 
+void kv_set_answer_room(struct kv *kv, uint64_t bytes)
+{
+    ASSERT(bytes > 0);
+    kv->answer_room = (size_t)MIN(bytes, (uint64_t)RESULT_BYTES_MAX);
+}
+
 enum err kv_apply(struct kv *kv, const struct entry *e, uint64_t now_us, bool want_result, struct result **out)
 {
     struct result *result = want_result ? result_create() : NULL;
@@ -395,6 +403,10 @@ enum err kv_apply(struct kv *kv, const struct entry *e, uint64_t now_us, bool wa
     }
     kv->present = kv->revision;
     kv->at = false;
+    step_begin(kv);
+    if (result != NULL) {
+        result->room = kv->answer_room;
+    }
     kv->from_client = e->request_id != 0;
     if (e->term != kv->applied_term) {
         lease_begin_term(kv);
@@ -459,6 +471,11 @@ int64_t kv_events_from(const struct kv *kv)
     return kv_system_get(kv, view_of_text(KV_EVENTS_FROM_ROW), &row) && system_number(row, &revision)
                ? (int64_t)revision
                : 0;
+}
+
+uint64_t kv_step_rows_max(const struct kv *kv)
+{
+    return MAX(kv->step_rows, kv->step_rows_max);
 }
 
 uint64_t kv_applied_index(const struct kv *kv)

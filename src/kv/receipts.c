@@ -196,6 +196,7 @@ enum err receipts_apply(struct kv *kv, const struct command *c, struct result *r
     }
     struct result *unwanted = result == NULL ? result_create() : NULL; /* every replica needs the answer */
     struct result *answer = result != NULL ? result : unwanted;
+    answer->room = 0; /* the receipt must not depend on the memory of this node */
     enum err error = txn_apply(kv, c->body, answer, refusal);
     if (error == OK && (*refusal == ERR_NOT_A_NUMBER || *refusal == ERR_NUMBER_OVERFLOW)) {
         enum outcome outcome = *refusal == ERR_NOT_A_NUMBER ? OUTCOME_NOT_A_NUMBER : OUTCOME_OVERFLOW;

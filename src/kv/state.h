@@ -67,6 +67,7 @@ struct kv {
     int64_t present;
     bool at;          /* the entry being applied has its revision from the sequencer (COMMAND_AT) */
     bool from_client; /* the entry that is being applied has a request id */
+    size_t answer_room; /* for results; not part of the replicated state */
     int64_t compact_revision;
     uint64_t cluster_time_us; /* greatest time stamp of an applied entry */
     uint64_t applied_index, applied_term;
@@ -121,10 +122,18 @@ struct kv {
 
     struct buffer scan_key;             /* for stored_rows.c: the keys of the rows that were read ahead */
     struct history_step *history_steps; /* a cache of history.c; NULL: empty */
+    uint64_t step_rows, step_rows_max;  /* read in the present step, and in the longest one before it; for metrics */
     uint64_t history_disk_reads;        /* history rows read from disk, for metrics and tests */
 
     struct backups backups;
 };
+
+/* A step is the work between two chances to yield: an entry, or a slice of a read or deletion. */
+static inline void step_begin(struct kv *kv)
+{
+    kv->step_rows_max = MAX(kv->step_rows, kv->step_rows_max);
+    kv->step_rows = 0;
+}
 
 /* Records the change for watchers, if there are any. Call it while the row's views are valid; they may belong to the
  * overlay. */

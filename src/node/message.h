@@ -1110,10 +1110,6 @@ struct client_reply {
     uint64_t charged;
 };
 
-/* When client.bytes_in_flight_max is used up, an answer that takes more than this fraction of it is refused as too
- * large; smaller ones are refused because of overload. */
-#define ANSWER_SHARE_MAX 4
-
 /* CLIENT_STATUS carries struct node_status. */
 
 /* client -> each client actor, or as LOGGER_SURVEY -> logger; then back to `reply_to`. Each receiver adds its

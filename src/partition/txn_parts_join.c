@@ -62,9 +62,6 @@ static struct item *gather(const struct query *q, struct result *const *parts, s
     for (size_t i = 0; i < part_count; i++) {
         out->count += parts[i]->count;
         out->more = out->more || parts[i]->more;
-        if (out->error == OK) {
-            out->error = parts[i]->error;
-        }
         for (size_t k = 0; k < parts[i]->kv_count; k++) {
             items[*count] = (struct item){.pair = &parts[i]->kvs[k],
                                           .place = *count,
@@ -157,7 +154,7 @@ static bool join_next(struct join *j)
     l->out->responses[l->out->response_count++] = (struct result_response){.kind = op->kind, .result = out};
     for (size_t i = 0; i < j->part_count; i++) {
         parts[i] = l->parts[i]->responses[l->at].result;
-        fits = fits && l->parts[i]->responses[l->at].kind == op->kind && parts[i] != NULL;
+        fits = fits && l->parts[i]->responses[l->at].kind == op->kind && parts[i] != NULL && parts[i]->error == OK;
     }
     l->at++;
     if (fits && op->kind == TXN_TXN) {
@@ -170,9 +167,7 @@ static bool join_next(struct join *j)
     }
     out->revision = j->changed ? j->revision : j->revision - 1;
     j->root->bytes += out->bytes;
-    if (out->error != OK) {
-        j->root->error = ERR_TOO_LARGE;
-    }
+    j->root->inner_kv_count += out->kv_count;
     mem_free(parts);
     return fits;
 }

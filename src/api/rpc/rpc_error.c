@@ -67,8 +67,8 @@ struct rpc_error rpc_error_of(enum err error)
      * parts. */
     case ERR_ANSWER_TOO_LARGE:
         return (struct rpc_error){
-            CODE_EXHAUSTED, "holdfast: the answer is too large for the memory of this node: read fewer keys at a time "
-                            "(limit), or raise client.bytes_in_flight_max"};
+            CODE_INVALID, "holdfast: the answer is too large for the memory of this node: read fewer keys at a time "
+                          "(limit), or raise client.bytes_in_flight_max"};
     /* etcd documents code 8 but sometimes answers 2. Code 8 tells the client that trying later helps. */
     case ERR_OVERLOAD:
         return (struct rpc_error){CODE_EXHAUSTED, "etcdserver: too many requests"};

@@ -6,6 +6,7 @@
  */
 #include "rpc_txn.h"
 
+#include "txn_cost.h"
 #include "rpc_kv_fields.h"
 
 /* ---- requests ------------------------------------------------------------------------------------- */
@@ -281,6 +282,7 @@ enum err rpc_txn_decode(struct view in, size_t ops_max, size_t request_bytes_max
         .first_key = txn_body_first_key(body),
         .read_only = txn_body_is_read_only(body),
         .has_ranges = txn_body_any_keys(body, is_range, NULL),
+        .pairs_max = txn_pairs_max(body),
         .serializable = txn_body_is_serializable(body),
     };
     struct command command = {.op = COMMAND_TXN, .key = request.first_key, .body = bytes_view(&request.body)};

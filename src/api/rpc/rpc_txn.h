@@ -17,6 +17,7 @@
 struct txn_request {
     struct bytes body;     /* owned; as in COMMAND_TXN and QUERY_TXN */
     struct view first_key; /* points into the request */
+    size_t pairs_max;      /* txn_pairs_max */
     bool read_only;        /* send it as a query, not as a log entry */
     bool has_ranges;       /* a compare or operation has a range_end */
     bool serializable;     /* read-only and answered without the leader */

@@ -175,11 +175,11 @@ static enum err prepare(struct kv *kv, struct view second, struct result *result
     }
     enum err error = body == NULL ? group_lease_count_keys(kv, prepare.part.body, &checks.changes)
                                   : txn_examine(kv, body, exact_above(&prepare.part, TWO_PHASE_CHANGES_MAX), &compares,
-                                                &ops, &checks.changes);
+                                                &ops, &checks.changes, refusal);
     if (error == OK && body == NULL) {
         group_lease_examine(kv, prepare.part.body, &ops);
     }
-    if (error == OK) {
+    if (error == OK && *refusal == OK) {
         *refusal = two_phase_prepare_group(kv->two_phase, (uint64_t)number_of(kv), &prepare);
     }
     if (error == OK && *refusal == OK) {
@@ -203,8 +203,8 @@ static enum err choose(struct kv *kv, const struct two_phase_decide *d, const st
     struct buffer ops = {0};
     uint64_t changes = 0;
     uint64_t changes_max = TWO_PHASE_CHANGES_MAX - d->first_sub;
-    enum err error = txn_examine(kv, here, exact_above(&d->part, changes_max), &compares, &ops, &changes);
-    if (error == OK) {
+    enum err error = txn_examine(kv, here, exact_above(&d->part, changes_max), &compares, &ops, &changes, refusal);
+    if (error == OK && *refusal == OK) {
         two_phase_checks_join(&compares, &ops, &d->checks);
         *refusal = txn_body_decode(d->part.body, &whole);
     }

@@ -35,6 +35,7 @@ enum err merge_begin_cached(struct merge *m, struct kv *kv, struct key_range ran
 
 enum err merge_next(struct merge *m, struct newest *out)
 {
+    m->stored.kv->step_rows++;
     /* Skip the row that was returned last only now, because its key was in scan_key until this call. */
     if (m->disk_passed) {
         m->disk_passed = false;

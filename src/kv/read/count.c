@@ -8,10 +8,6 @@
 #include "kv/memory/merge.h"
 #include "kv/write/write.h"
 
-/* A count that the index serves looks only at the parts in which its range begins and ends. A longer one leaves a
- * bookmark. */
-#define CHEAP_ROWS_MAX (UINT64_C(2) * KEY_COUNTS_PART_MAX)
-
 /* The keys that a scan has seen since the index last learned from it. */
 struct lesson {
     struct buffer from;
@@ -181,7 +177,7 @@ static void finish(struct count_run *c, struct kv *kv)
         ASSERT(c->live >= c->passed);
         c->live -= c->passed;
     }
-    if (c->has_bookmark || c->rows > CHEAP_ROWS_MAX) {
+    if (c->has_bookmark || c->rows > COUNT_CHEAP_ROWS_MAX) {
         bookmarks_leave(kv, c->range, c->revision, bytes_view(&c->from), c->live);
     }
 }

@@ -14,6 +14,10 @@
 
 #include "kv/state.h"
 
+/* A count that the index serves looks only at the parts in which its range begins and ends. A longer one leaves a
+ * bookmark. */
+#define COUNT_CHEAP_ROWS_MAX (UINT64_C(2) * KEY_COUNTS_PART_MAX)
+
 struct count_run {
     struct key_range range; /* not a single key */
     int64_t revision;

@@ -8,7 +8,8 @@
  * limit + 1 pairs are sorted, and the last one is cut.
  *
  * Pairs are sorted before their values are read, unless they are sorted by value. Values are then read only for the
- * pairs that remain.
+ * pairs that remain. With a limit, the pairs are trimmed whenever their memory has doubled, so such a range holds little
+ * more than its answer.
  */
 #include "range.h"
 
@@ -18,15 +19,20 @@
 /* In a background read, each row of a pair counts so many times. Values lie in the order of their revisions, so each
  * one may take a read from the disk. */
 #define BACKGROUND_ROW_COST 128
+#ifndef HOLDFAST_SMALL_BOUNDS
+#define TRIM_BYTES_MIN 4096
+#else
+#define TRIM_BYTES_MIN 1
+#endif
 
 void range_answer_add(struct result *r, const struct key_value *kv, bool keys_only)
 {
-    size_t added = kv->key.size + (keys_only ? 0 : kv->value.size);
+    size_t added = sizeof(*kv) + kv->key.size + (keys_only ? 0 : kv->value.size);
     if (r->error != OK) {
         return;
     }
-    if (r->bytes + added > RESULT_BYTES_MAX) {
-        r->error = ERR_TOO_LARGE;
+    if (result_memory(r) + added > (r->room != 0 ? r->room : RESULT_BYTES_MAX)) {
+        r->error = r->room != 0 ? ERR_ANSWER_DROPPED : ERR_ANSWER_TOO_LARGE;
         return;
     }
     result_add(r, kv, keys_only);
@@ -67,7 +73,7 @@ static bool sorts_without_values(const struct query *q)
 /* The first part of a sorted range contains the count. A reader that does not measure does not expect that. */
 static bool comes_in_parts(const struct query *q, const struct kv_parts *parts)
 {
-    return !needs_sort(q) || (sorts_without_values(q) && parts->pair_bytes != NULL);
+    return !needs_sort(q) || parts->pair_bytes != NULL;
 }
 
 void range_begin(struct range_run *run, const struct query *q, int64_t now, struct result *result,
@@ -104,6 +110,19 @@ void range_free(struct range_run *run)
     result_free(&run->order);
 }
 
+size_t range_memory(const struct range_run *run)
+{
+    size_t spare = run->sort.count * sizeof(struct key_value);
+    return spare + (run->order != NULL ? result_memory(run->order) : 0);
+}
+
+uint64_t range_keys_read(const struct range_run *run)
+{
+    /* A count of the newest state teaches the index of counts. The next one reads only the parts at its two ends. */
+    uint64_t counted = run->rest.rows;
+    return run->scan.keys_read + (run->query->revision > 0 ? counted : MIN(counted, COUNT_CHEAP_ROWS_MAX));
+}
+
 /* ---- scan ----------------------------------------------------------------------------------------- */
 
 /* Whether the scan reads values. It does not if the client does not want them, or if they are read after the sort. */
@@ -118,23 +137,22 @@ static bool part_is_full(const struct range_run *run)
 {
     const struct kv_parts *parts = run->parts;
     const struct result *result = run->result;
-    return parts != NULL && (result->bytes + result->kv_count * sizeof(result->kvs[0]) >= parts->bytes_max ||
+    return parts != NULL && (result_memory(result) >= parts->bytes_max ||
                              (run->handed_out == 0 && result->kv_count >= parts->first_pairs_max));
 }
 
-/* Locks and elections ask for one pair of a sorted queue. That needs no sort of the whole queue: the result keeps only
- * its first pair and the best of the others. False: this pair is not needed. */
-static bool may_be_first(struct range_run *run, const struct key_value *pair)
+/* A trim keeps one pair more than the limit, which tells that there are more. */
+static bool is_trim_due(const struct range_run *run)
 {
-    if (!run->all || run->query->limit != 1 || run->result->kv_count < 2) {
-        return true;
-    }
-    ASSERT(run->result->kv_count == 2);
-    if (!range_sort_is_before(run->query, pair, &run->result->kvs[1])) {
-        return false;
-    }
-    run->replaced_bytes += run->result->kvs[--run->result->kv_count].key.size;
-    return true;
+    int64_t limit = run->query->limit;
+    return run->all && limit > 0 && run->result->kv_count - 1 > (uint64_t)limit &&
+           result_memory(run->result) >= 2 * run->kept_memory + TRIM_BYTES_MIN;
+}
+
+/* False: the pairs that the last trim has kept are all before this one. */
+static bool may_be_kept(const struct range_run *run, const struct key_value *pair)
+{
+    return run->kept_memory == 0 || range_sort_is_before(run->query, pair, &run->result->kvs[run->query->limit]);
 }
 
 /* Counts one key, and adds it to the answer if it belongs there. */
@@ -165,12 +183,12 @@ static enum err visit(void *context, struct kv *kv, struct scan_row *row, bool *
     if (run->parts != NULL && run->parts->background) {
         row->rows_read *= BACKGROUND_ROW_COST;
     }
-    if (wanted || may_be_first(run, &row->pair)) {
+    if (may_be_kept(run, &row->pair)) {
         range_answer_add(result, &row->pair, !wanted);
     }
     scan_keep(kv, row, wanted);
     run->pairs++;
-    *go_on = result->error == OK && run->pairs < run->pairs_max;
+    *go_on = result->error == OK && run->pairs < run->pairs_max && (row->single || !is_trim_due(run));
     return OK;
 }
 
@@ -236,26 +254,22 @@ static void drop_values(struct result *result)
     }
 }
 
-/* Takes the sorted pairs as the list to read values for. The result is empty again. */
-static void fetch_begin(struct range_run *run)
+/* Moves the pairs into a new result, which the caller owns. The run's result is empty again. */
+static struct result *take_pairs(struct range_run *run)
 {
     struct result *result = run->result;
-    range_sort_free(&run->sort);
-    run->order = result_create();
-    struct result empty = *run->order;
-    *run->order = *result;
-    empty.revision = result->revision;
-    empty.count = result->count;
-    empty.more = result->more;
-    *result = empty;
-    run->phase = RANGE_FETCH;
+    struct result *pairs = result_create();
+    *pairs = *result;
+    *result =
+        (struct result){.revision = pairs->revision, .count = pairs->count, .more = pairs->more, .room = pairs->room};
+    return pairs;
 }
 
 static void cut(struct range_run *run)
 {
     const struct query *q = run->query;
     struct result *result = run->result;
-    result->bytes -= run->replaced_bytes;
+    range_sort_free(&run->sort);
     if (q->keys_only && wants_values(q)) {
         drop_values(result);
     }
@@ -267,25 +281,39 @@ static void cut(struct range_run *run)
         }
     }
     run->phase = RANGE_DONE;
-    if (sorts_without_values(q) && result->kv_count > 0) {
-        fetch_begin(run);
+    if (result->kv_count > 0 && (sorts_without_values(q) || (needs_sort(q) && part_is_full(run)))) {
+        run->order = take_pairs(run);
+        run->phase = RANGE_FETCH;
     }
 }
 
-static void sort_slice(struct range_run *run, uint64_t *budget)
+/* True: the pairs are in order. */
+static bool sort_slice(struct range_run *run, uint64_t *budget)
 {
     const struct query *q = run->query;
     struct result *result = run->result;
     if (!needs_sort(q) || result->kv_count < 2) {
-        cut(run);
-        return;
+        return true;
     }
     if (run->sort.pairs == NULL) {
         range_sort_begin(&run->sort, result->kvs, result->kv_count, q->sort_target, q->sort_order == SORT_DESCEND);
     }
-    if (range_sort_step(&run->sort, budget)) {
-        cut(run);
+    return range_sort_step(&run->sort, budget);
+}
+
+/* The sort is stable, and later pairs have greater keys. So equal pairs stay in key order over all trims. */
+static void trim(struct range_run *run)
+{
+    struct result *sorted = take_pairs(run);
+    range_sort_free(&run->sort);
+    ASSERT(sorted->kv_count > (uint64_t)run->query->limit);
+    for (size_t i = 0; i <= (uint64_t)run->query->limit; i++) {
+        result_add(run->result, &sorted->kvs[i], false);
     }
+    result_free(&sorted);
+    run->kept_memory = result_memory(run->result);
+    scan_go_on(&run->scan);
+    run->phase = RANGE_SCAN;
 }
 
 /* ---- values of sorted pairs --------------------------------------------------------------------------- */
@@ -299,19 +327,21 @@ static enum err fetch_step(struct range_run *run, struct kv *kv, uint64_t *budge
 {
     const struct result *order = run->order;
     while (*budget > 0 && run->fetched < order->kv_count && run->result->error == OK) {
-        struct scan_row row;
+        struct scan_row row = {.pair = order->kvs[run->fetched], .rows_read = 1};
         if (run->result->kv_count > 0 && part_is_full(run)) {
             run->sized = run->fetched;
             run->phase = run->parts->pair_bytes != NULL && run->handed_out == 0 ? RANGE_SIZES : RANGE_PART;
             run->result->partial = true;
             return OK;
         }
-        enum err error = scan_key(kv, order->kvs[run->fetched].key, run->scan.at_most, &row);
-        if (error == OK) {
-            error = scan_value(kv, &row);
-        }
-        if (error != OK) {
-            return error;
+        if (sorts_without_values(run->query)) {
+            enum err error = scan_key(kv, order->kvs[run->fetched].key, run->scan.at_most, &row);
+            if (error == OK) {
+                error = scan_value(kv, &row);
+            }
+            if (error != OK) {
+                return error;
+            }
         }
         spend(budget, row.rows_read);
         range_answer_add(run->result, &row.pair, false);
@@ -327,16 +357,18 @@ static enum err sizes_step(struct range_run *run, struct kv *kv, uint64_t *budge
 {
     const struct result *order = run->order;
     for (; *budget > 0 && run->sized < order->kv_count; run->sized++) {
-        struct scan_row row;
-        enum err error = scan_key(kv, order->kvs[run->sized].key, run->scan.at_most, &row);
-        if (error == OK) {
-            error = scan_value_size(kv, &row, &run->value_size);
-        }
-        if (error != OK) {
-            return error;
+        struct scan_row row = {.pair = order->kvs[run->sized], .rows_read = 1};
+        if (sorts_without_values(run->query)) {
+            enum err error = scan_key(kv, order->kvs[run->sized].key, run->scan.at_most, &row);
+            if (error == OK) {
+                error = scan_value_size(kv, &row, &run->value_size);
+            }
+            if (error != OK) {
+                return error;
+            }
+            row.pair.value = view_of(NULL, run->value_size);
         }
         spend(budget, row.rows_read);
-        row.pair.value = view_of(NULL, run->value_size);
         add_size(run, &row.pair);
     }
     if (run->sized == order->kv_count) {
@@ -436,6 +468,8 @@ static enum err scan_step(struct range_run *run, struct kv *kv, uint64_t *budget
     } else if (!run->scan.stopped) {
         tell_totals(run);
         return range_queue_fits(run->query) ? range_queue_build(kv, run->scan.range, (uint64_t)run->count) : OK;
+    } else if (run->all) {
+        run->phase = RANGE_TRIM;
     } else if (run->pairs == run->pairs_max) {
         count_rest(run, &run->scan);
     } else if (is_worth_preloading(run)) {
@@ -510,6 +544,9 @@ enum err range_step(struct kv *kv, struct range_run *run, uint64_t *budget)
     if (error == OK && run->phase == RANGE_SCAN) {
         error = scan_step(run, kv, budget);
     }
+    if (error == OK && run->phase == RANGE_TRIM && sort_slice(run, budget)) {
+        trim(run);
+    }
     if (error == OK && run->phase == RANGE_PRELOAD) {
         error = preload_step(run, kv, budget);
     }
@@ -519,8 +556,9 @@ enum err range_step(struct kv *kv, struct range_run *run, uint64_t *budget)
     if (error == OK && run->phase == RANGE_COUNT) {
         error = count_step(run, kv, budget);
     }
-    if (error == OK && run->phase == RANGE_SORT && (*budget > 0 || !needs_sort(run->query))) {
-        sort_slice(run, budget);
+    if (error == OK && run->phase == RANGE_SORT && (*budget > 0 || !needs_sort(run->query)) &&
+        sort_slice(run, budget)) {
+        cut(run);
     }
     if (error == OK && run->phase == RANGE_FETCH) {
         error = fetch_step(run, kv, budget);

@@ -14,6 +14,7 @@
 enum range_phase {
     RANGE_QUEUE,   /* the request of a lock's waiter: tries memory/wait_queues.h */
     RANGE_SCAN,    /* collects pairs */
+    RANGE_TRIM,    /* a sorted range with a limit: sorts the pairs so far, and keeps only the first ones */
     RANGE_PRELOAD, /* the first part is full, and came mostly from kv.db: caches the remaining values */
     RANGE_MEASURE, /* the part is full: adds up the sizes of the remaining pairs */
     RANGE_COUNT,   /* enough pairs: counts the remaining keys */
@@ -26,7 +27,7 @@ enum range_phase {
 
 struct range_run {
     const struct query *query;    /* borrowed */
-    struct result *result;        /* borrowed; gets pairs, count and more, and ERR_TOO_LARGE */
+    struct result *result;        /* borrowed; gets pairs, count and more, and the errors of range_answer_add */
     const struct kv_parts *parts; /* borrowed; NULL: the answer is one result */
     enum range_phase phase;
     int64_t revision; /* the revision that is read */
@@ -45,8 +46,8 @@ struct range_run {
     int64_t count;       /* keys seen */
     bool counted;        /* count and `more` were returned */
     struct range_sort sort;
-    size_t replaced_bytes; /* keys that have left the result, but still take its memory */
-    struct result *order;  /* sorted pairs whose values are read afterwards; NULL: none. Owned. */
+    size_t kept_memory;   /* of the result after the last trim; 0: there was none */
+    struct result *order; /* sorted pairs that are handed out afterwards, often without values; NULL: none. Owned. */
     size_t fetched, sized;
 };
 
@@ -69,8 +70,13 @@ MUST_USE enum err range_step(struct kv *kv, struct range_run *run, uint64_t *bud
 void range_next_part(struct range_run *run, struct result *result);
 void range_free(struct range_run *run);
 
-/* Adds a pair. If the result would become larger than one gRPC message, its error becomes ERR_TOO_LARGE instead, and
- * its pairs must not be used. */
+/* The memory that the run holds besides its result. */
+size_t range_memory(const struct range_run *run);
+/* As keys_read of struct scan, for the whole run. */
+uint64_t range_keys_read(const struct range_run *run);
+
+/* Adds a pair. If the result would outgrow its room or one gRPC message, its error becomes ERR_ANSWER_DROPPED or
+ * ERR_ANSWER_TOO_LARGE instead, and its pairs must not be used. */
 void range_answer_add(struct result *r, const struct key_value *kv, bool keys_only);
 
 #endif

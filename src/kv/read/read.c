@@ -121,7 +121,19 @@ struct kv_read *kv_read_start(struct kv *kv, struct query **query)
 
 uint64_t kv_read_bytes(const struct kv_read *read)
 {
-    return read->result->bytes + (read->txn != NULL ? txn_read_bytes(read->txn) : 0);
+    bool is_range = read->running && read->query->kind == QUERY_RANGE;
+    return result_memory(read->result) + (is_range ? range_memory(&read->range) : 0) +
+           (read->txn != NULL ? txn_read_bytes(read->txn) : 0);
+}
+
+bool kv_read_is_too_large(const struct kv_read *read, uint64_t whole_bytes_max)
+{
+    const struct query *q = read->query;
+    bool is_whole = q->kind == QUERY_TXN || (q->kind == QUERY_RANGE && read->range.parts == NULL);
+    if (q->kind == QUERY_TXN && q->answer_bytes_max != 0) {
+        whole_bytes_max = MIN(q->answer_bytes_max, whole_bytes_max);
+    }
+    return is_whole && kv_read_bytes(read) > whole_bytes_max;
 }
 
 static void run_free(struct kv_read *read)
@@ -344,6 +356,7 @@ enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bo
     if (error != OK) {
         return error;
     }
+    step_begin(kv);
     /* The check of a renewal must not wait. If it finds a key, it asks again linearizably. */
     bool for_renewal = read->query->serializable && read->query->body.size > 0;
     if (!read->begun && read->query->kind == QUERY_LEASE_TTL && read->query->want_keys && !for_renewal &&

@@ -130,6 +130,7 @@ static enum err look(struct scan *s, struct kv *kv, struct scan_row *row, struct
             return error;
         }
         *alive = was.change != 0 && !was.deleted;
+        row->rows_read += was.value.size / SCAN_ROW_BYTES;
         row->pair.value = was.value;
         row->pair.create_revision = was.create_revision;
         row->pair.mod_revision = change_revision(was.change);
@@ -152,7 +153,14 @@ enum err scan_key(struct kv *kv, struct view key, uint64_t at_most, struct scan_
     return error;
 }
 
-static enum err single(struct scan *s, struct kv *kv, scan_visit_fn *visit, void *context)
+/* The row of a key and that of its value count as one key. */
+static void spend(struct scan *s, const struct scan_row *row, uint64_t *budget)
+{
+    s->keys_read += MAX(row->rows_read, UINT64_C(2)) - 1;
+    *budget -= MIN(row->rows_read, *budget);
+}
+
+static enum err single(struct scan *s, struct kv *kv, uint64_t *budget, scan_visit_fn *visit, void *context)
 {
     struct scan_row row = {.single = true};
     bool alive = false;
@@ -163,6 +171,9 @@ static enum err single(struct scan *s, struct kv *kv, scan_visit_fn *visit, void
     }
     if (error == OK && alive) {
         error = visit(context, kv, &row, &go_on);
+    }
+    if (error == OK) {
+        spend(s, &row, budget);
     }
     s->stopped = !go_on;
     s->done = error != ERR_COLD;
@@ -188,7 +199,7 @@ enum err scan_slice(struct scan *s, struct kv *kv, uint64_t *budget, scan_visit_
         return OK;
     }
     if (s->range.single) {
-        return single(s, kv, visit, context);
+        return single(s, kv, budget, visit, context);
     }
     enum err error = merge_begin_cached(&m, kv, s->range, scan_position(s));
     while (error == OK && go_on && *budget > 0) {
@@ -198,7 +209,7 @@ enum err scan_slice(struct scan *s, struct kv *kv, uint64_t *budget, scan_visit_
             break;
         }
         bool alive = false;
-        row.rows_read = 1;
+        row.rows_read = 1 + row.newest.current.key.size / SCAN_ROW_BYTES;
         error = look(s, kv, &row, row.newest.current.key, &alive);
         if (error == OK && alive) {
             error = visit(context, kv, &row, &go_on);
@@ -210,7 +221,7 @@ enum err scan_slice(struct scan *s, struct kv *kv, uint64_t *budget, scan_visit_
             note_position(s, &row);
             break;
         }
-        *budget -= MIN(row.rows_read, *budget);
+        spend(s, &row, budget);
         if (!go_on || *budget == 0 || merge_may_read(&m)) {
             note_position(s, &row);
         }

@@ -21,6 +21,7 @@ struct scan {
     struct key_range range;
     uint64_t at_most;     /* later changes are ignored */
     struct buffer resume; /* where the next slice begins, after the last key seen; empty: at the range's start */
+    uint64_t keys_read;   /* live and deleted ones. Older revisions and each SCAN_ROW_BYTES of a value count as keys. */
     bool done;
     bool stopped;    /* by the visitor */
     bool skips_cold; /* for look_ahead.h: goes on after a key whose rows are not cached */

@@ -12,6 +12,7 @@
  *     ranges. All checks use the store as it was before the transaction.
  *  4. All changes are one revision. Their sub numbers continue over all operations.
  *  5. An inner header has the revision as of its operation: the new one once anything was changed.
+ *  6. The limits of txn_cost.h refuse a transaction with ERR_TOO_COSTLY. etcd has none.
  *
  * Every node decides refusals alike, even if no client waits for the answer and ranges are not read.
  */
@@ -19,9 +20,15 @@
 
 #include "counter.h"
 #include "two_phase.h"
+#include "txn_cost.h"
 #include "kv/lease/lease.h"
 #include "write.h"
 #include "kv/group/group_lease.h"
+
+/* After the first range of a write, all others together may read this many keys. Then the response is dropped. The dry
+ * run has allowed far fewer, so the keys must have changed since. */
+#define APPLIED_RANGE_KEYS_MAX (UINT64_C(4) * TXN_READ_KEYS_MAX)
+#define APPLIED_RANGE_ROWS     4096 /* between two checks of that limit */
 
 /* ---- the cursor ----------------------------------------------------------------------------------- */
 
@@ -114,6 +121,11 @@ static bool compare_holds(const struct txn_compare *c, const struct key_value *p
     return false;
 }
 
+static bool is_too_costly(const struct txn_evaluation *d)
+{
+    return d->live_keys_read > d->live_keys_max;
+}
+
 static enum err compare_visit(void *context, struct kv *kv, struct scan_row *row, bool *go_on)
 {
     struct txn_evaluation *d = context;
@@ -127,12 +139,13 @@ static enum err compare_visit(void *context, struct kv *kv, struct scan_row *row
         }
     }
     d->holds = compare_holds(c, &row->pair);
-    *go_on = d->holds;
+    d->live_keys_read += 1 + (row->pair.key.size + (value ? row->pair.value.size : 0)) / SCAN_ROW_BYTES;
+    *go_on = d->holds && !is_too_costly(d);
     scan_keep(kv, row, value);
     return OK;
 }
 
-/* Evaluates the compares of the current transaction until all are done or the budget is used up. */
+/* Evaluates the compares of the current transaction until all are done, the budget is used up, or is_too_costly. */
 static enum err evaluate_one(struct txn_evaluation *d, struct kv *kv, uint64_t *budget, bool *through)
 {
     const struct txn_body *body = d->body;
@@ -151,7 +164,7 @@ static enum err evaluate_one(struct txn_evaluation *d, struct kv *kv, uint64_t *
             return OK;
         }
         enum err error = scan_slice(&d->scan, kv, budget, compare_visit, d);
-        if (error != OK) {
+        if (error != OK || is_too_costly(d)) {
             return error;
         }
         if (!d->scan.done) {
@@ -161,6 +174,7 @@ static enum err evaluate_one(struct txn_evaluation *d, struct kv *kv, uint64_t *
             const struct key_value absent = {.version = 0};
             d->holds = c->target != TXN_VALUE && compare_holds(c, &absent);
         }
+        d->keys_read += d->scan.keys_read;
         scan_free(&d->scan);
         d->scanning = false;
         d->compare_at++;
@@ -180,8 +194,18 @@ static void evaluation_begin(struct txn_evaluation *d, const struct txn_body *ro
 {
     d->cursor.depth = 0;
     d->scanning = false;
+    d->live_keys_max = UINT64_MAX;
     d->at_most = change_id(revision, (uint32_t)CHANGE_SUB_MAX);
     evaluation_take(d, root);
+}
+
+/* For the compares of an entry. They see the newest state, so each replica counts the same keys. */
+static void evaluation_begin_write(struct txn_evaluation *d, const struct kv *kv, const struct txn_body *root)
+{
+    evaluation_begin(d, root, kv->present);
+    if (kv->feature_level >= FEATURE_LEVEL_0_6) {
+        d->live_keys_max = TXN_READ_KEYS_MAX;
+    }
 }
 
 static void evaluation_free(struct txn_evaluation *d)
@@ -237,6 +261,8 @@ struct txn {
     struct txn_body *body;
     struct txn_path path;
     struct txn_cursor cursor;
+    bool has_read_range; /* with a range_end */
+    uint64_t keys_read;  /* by the other ranges */
 };
 
 static struct put put_of(const struct txn_op *op)
@@ -270,6 +296,26 @@ static enum err refuse_put(struct kv *kv, const struct txn_op *op, struct view e
         return OK;
     }
     return (p.flags & COMMAND_ADD) != 0 ? counter_check(kv, &p, refusal) : OK;
+}
+
+/* Adds the size of the value that a put with ignore_value writes again to *copied_bytes, and checks their limit. */
+static enum err refuse_copy(struct kv *kv, const struct txn_op *op, uint64_t *copied_bytes, enum err *refusal)
+{
+    struct newest newest = {0};
+    struct view value = {0};
+    if (op->kind != TXN_PUT || (op->flags & COMMAND_IGNORE_VALUE) == 0 || op->key.size == 0 ||
+        kv->feature_level < FEATURE_LEVEL_0_6) {
+        return OK;
+    }
+    enum err error = newest_of(kv, op->key, &newest);
+    if (error == OK && is_alive(&newest.current)) {
+        error = newest_value(kv, &newest, op->key, &value);
+    }
+    *copied_bytes += value.size;
+    if (*copied_bytes > TXN_COPIED_BYTES_MAX) {
+        *refusal = ERR_TOO_COSTLY;
+    }
+    return error;
 }
 
 /* Counts the changes that the chosen puts and deletes make. exact: false gives an upper bound cheaply: keys matched by
@@ -316,6 +362,7 @@ static enum err refuse_writes(struct txn *t, enum err *refusal)
 {
     const struct txn_op *op = NULL;
     struct view erased_from = {0};
+    uint64_t copied_bytes = 0;
     cursor_begin(&t->cursor, t->body, &t->path, NULL);
     while (*refusal == OK && (op = cursor_next_leaf(&t->cursor, &t->path)) != NULL) {
         enum err error = OK;
@@ -328,6 +375,9 @@ static enum err refuse_writes(struct txn *t, enum err *refusal)
             if (range.unbounded && (erased_from.size == 0 || view_compare(op->key, erased_from) < 0)) {
                 erased_from = op->key;
             }
+        }
+        if (error == OK && *refusal == OK) {
+            error = refuse_copy(t->kv, op, &copied_bytes, refusal);
         }
         if (error != OK) {
             return error;
@@ -357,19 +407,23 @@ static bool is_elsewhere(const struct txn_op *op)
     return op->kind != TXN_TXN && (op->kind == TXN_RANGE ? op->range.key : op->key).size == 0;
 }
 
-static enum err examine_compare(struct kv *kv, const struct txn_compare *compare, uint8_t *check)
+/* live_keys_read: by the compares so far. */
+static enum err examine_compare(struct kv *kv, const struct txn_compare *compare, uint64_t *live_keys_read,
+                                uint8_t *check, enum err *refusal)
 {
     struct txn_compare copy = *compare;
     const struct txn_body alone = {.compares = &copy, .compare_count = 1};
-    struct txn_evaluation evaluation = {0};
+    struct txn_evaluation evaluation = {.live_keys_read = *live_keys_read};
     uint64_t budget = UINT64_MAX;
     bool through = false;
     if (compare->key.size == 0) {
         *check = TWO_PHASE_NOT_HERE;
         return OK;
     }
-    evaluation_begin(&evaluation, &alone, kv->present);
+    evaluation_begin_write(&evaluation, kv, &alone);
     enum err error = evaluate_one(&evaluation, kv, &budget, &through);
+    *live_keys_read = evaluation.live_keys_read;
+    *refusal = is_too_costly(&evaluation) ? ERR_TOO_COSTLY : OK;
     if (evaluation.found) {
         *check = evaluation.holds ? TWO_PHASE_HOLDS : TWO_PHASE_FAILS;
     } else {
@@ -419,7 +473,7 @@ static enum err examine_ops(struct kv *kv, const struct txn_op *all, size_t coun
 }
 
 enum err txn_examine(struct kv *kv, const struct txn_body *body, uint64_t changes_max, struct buffer *compares,
-                     struct buffer *ops, uint64_t *changes)
+                     struct buffer *ops, uint64_t *changes, enum err *refusal)
 {
     size_t compare_count = 0;
     size_t op_count = 0;
@@ -427,12 +481,19 @@ enum err txn_examine(struct kv *kv, const struct txn_body *body, uint64_t change
     txn_body_totals(body, &compare_count, &op_count);
     uint8_t *compare_checks = buffer_extend(compares, compare_count);
     uint8_t *op_checks = buffer_extend(ops, op_count);
-    for (size_t i = 0; error == OK && i < compare_count; i++) {
-        error = examine_compare(kv, &body->compares[i], &compare_checks[i]);
+    uint64_t live_keys_read = 0;
+    uint64_t copied_bytes = 0;
+    *refusal = OK;
+    for (size_t i = 0; error == OK && *refusal == OK && i < compare_count; i++) {
+        error = examine_compare(kv, &body->compares[i], &live_keys_read, &compare_checks[i], refusal);
     }
-    if (error == OK) {
-        error = examine_ops(kv, body->success, op_count, false, op_checks, changes);
+    for (size_t i = 0; error == OK && *refusal == OK && i < op_count; i++) {
+        error = refuse_copy(kv, &body->success[i], &copied_bytes, refusal);
     }
+    if (error != OK || *refusal != OK) {
+        return error;
+    }
+    error = examine_ops(kv, body->success, op_count, false, op_checks, changes);
     if (error == OK && *changes > changes_max) {
         error = examine_ops(kv, body->success, op_count, true, op_checks, changes);
     }
@@ -463,6 +524,11 @@ static struct result *answer_add(struct txn_cursor *c, const struct txn_op *op)
     struct result_response *response = &result->responses[result->response_count++];
     response->kind = op->kind;
     response->result = result_create();
+    const struct result *root = c->branches[0].result;
+    if (root->room != 0) {
+        ASSERT(result_memory(root) <= root->room);
+        response->result->room = MAX(root->room - result_memory(root), (size_t)1);
+    }
     return response->result;
 }
 
@@ -473,23 +539,32 @@ static void answer_end(struct result *root, struct result *answer)
         return;
     }
     root->bytes += answer->bytes;
-    if (answer->error != OK || root->bytes > RESULT_BYTES_MAX) {
-        root->error = ERR_TOO_LARGE;
+    root->inner_kv_count += answer->kv_count;
+    root->error = answer->error;
+    if (root->error == OK && result_memory(root) > (root->room != 0 ? root->room : RESULT_BYTES_MAX)) {
+        root->error = root->room != 0 ? ERR_ANSWER_DROPPED : ERR_ANSWER_TOO_LARGE;
     }
 }
 
 /* ---- applied ------------------------------------------------------------------------------------------- */
 
-static enum err run_range(struct kv *kv, const struct txn_op *op, int64_t revision, struct result *answer)
+static enum err run_range(struct txn *t, const struct txn_op *op, int64_t revision, struct result *answer)
 {
     struct range_run run;
     enum err error = OK;
+    /* The only range of a light transaction has had no dry run. A lock must work behind any number of deleted keys. */
+    bool is_free = !t->has_read_range && op->range.range_end.size > 0;
+    t->has_read_range |= is_free;
     answer->revision = revision;
     range_begin(&run, &op->range, revision, answer, NULL);
-    while (error == OK && run.phase != RANGE_DONE) {
-        uint64_t budget = UINT64_MAX;
-        error = range_step(kv, &run, &budget);
+    while (error == OK && run.phase != RANGE_DONE && answer->error == OK) {
+        uint64_t budget = APPLIED_RANGE_ROWS;
+        error = range_step(t->kv, &run, &budget);
+        if (!is_free && answer->room != 0 && t->keys_read + range_keys_read(&run) > APPLIED_RANGE_KEYS_MAX) {
+            answer->error = ERR_ANSWER_DROPPED;
+        }
     }
+    t->keys_read += is_free ? 0 : range_keys_read(&run);
     range_free(&run);
     return error;
 }
@@ -502,7 +577,7 @@ static enum err run_op(struct txn *t, struct write *w, const struct txn_op *op, 
     }
     switch (op->kind) {
     case TXN_RANGE:
-        return answer == NULL ? OK : run_range(t->kv, op, w->count > 0 ? w->revision : t->kv->present, answer);
+        return answer == NULL ? OK : run_range(t, op, w->count > 0 ? w->revision : t->kv->present, answer);
     case TXN_PUT: {
         const struct put p = put_of(op);
         if ((p.flags & COMMAND_ADD) != 0) {
@@ -568,6 +643,11 @@ enum err txn_run_part(struct kv *kv, struct txn_body *body, struct view path, ui
         path_push(&t.path, i < path.size && path.data[i] == 1);
     }
     enum err error = run(&t, first_sub, result);
+    if (result != NULL && result->error != OK) {
+        struct result *dropped = mem_dup(result, sizeof(*result));
+        result_free(&dropped);
+        *result = (struct result){.more = true};
+    }
     mem_free(t.path.succeeded);
     return error;
 }
@@ -587,10 +667,11 @@ enum err txn_apply(struct kv *kv, struct view body, struct result *result, enum 
     if (*refusal != OK) {
         return OK;
     }
-    evaluation_begin(&evaluation, t.body, kv->present);
+    evaluation_begin_write(&evaluation, kv, t.body);
     enum err error = evaluation_step(&evaluation, kv, &budget, &t.path, &evaluated);
-    ASSERT(evaluated || error != OK);
-    if (error == OK) {
+    *refusal = is_too_costly(&evaluation) ? ERR_TOO_COSTLY : OK;
+    ASSERT(evaluated || error != OK || *refusal != OK);
+    if (error == OK && *refusal == OK) {
         error = refuse_writes(&t, refusal);
     }
     if (error == OK && *refusal == OK) {
@@ -622,6 +703,7 @@ enum err txn_read_begin(const struct query *q, struct result *result, struct txn
     r->body = body;
     r->result = result;
     r->oldest_revision = result->revision;
+    r->keys_max = q->keys_max != 0 ? q->keys_max : UINT64_MAX;
     evaluation_begin(&r->evaluation, body, result->revision);
     *out = r;
     return OK;
@@ -629,7 +711,7 @@ enum err txn_read_begin(const struct query *q, struct result *result, struct txn
 
 uint64_t txn_read_bytes(const struct txn_read *r)
 {
-    return r->running ? r->range.result->bytes : 0;
+    return r->running ? result_memory(r->range.result) + range_memory(&r->range) : 0;
 }
 
 void txn_read_free(struct txn_read **r)
@@ -694,6 +776,13 @@ static bool read_next(struct txn_read *r)
     return true;
 }
 
+static uint64_t keys_read_so_far(const struct txn_read *r)
+{
+    const struct txn_evaluation *d = &r->evaluation;
+    return d->keys_read + (d->scanning ? d->scan.keys_read : 0) + r->keys_read +
+           (r->running ? range_keys_read(&r->range) : 0);
+}
+
 enum err txn_read_step(struct kv *kv, struct txn_read *r, uint64_t *budget, bool *done)
 {
     *done = false;
@@ -708,7 +797,7 @@ enum err txn_read_step(struct kv *kv, struct txn_read *r, uint64_t *budget, bool
             --*budget;
             if (!read_next(r)) {
                 *done = true;
-                return OK;
+                break;
             }
             continue;
         }
@@ -718,10 +807,14 @@ enum err txn_read_step(struct kv *kv, struct txn_read *r, uint64_t *budget, bool
         }
         if (r->range.phase == RANGE_DONE) {
             answer_end(r->result, r->range.result);
+            r->keys_read += range_keys_read(&r->range);
             range_free(&r->range);
             r->running = false;
         }
     }
-    *done = r->result->error != OK;
+    if (r->result->error == OK && keys_read_so_far(r) > r->keys_max) {
+        r->result->error = ERR_TOO_COSTLY;
+    }
+    *done = *done || r->result->error != OK;
     return OK;
 }

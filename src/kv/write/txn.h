@@ -24,11 +24,13 @@ MUST_USE enum err txn_would_succeed(struct kv *kv, const struct txn_body *body, 
  */
 
 /* Says what two_phase_checks have: appends a byte for each compare and each operation of the tree. The tree comes from
- * txn_body_decode. changes: an upper bound; exact if it is above changes_max. */
+ * txn_body_decode. changes: an upper bound; exact if it is above changes_max. refusal: ERR_TOO_COSTLY, counted over all
+ * branches; the other results are then undefined. */
 MUST_USE enum err txn_examine(struct kv *kv, const struct txn_body *body, uint64_t changes_max, struct buffer *compares,
-                              struct buffer *ops, uint64_t *changes);
+                              struct buffer *ops, uint64_t *changes, enum err *refusal);
 /* Runs the branches that a path names, with a byte for each transaction that runs. The first change has the sub number
- * first_sub. */
+ * first_sub. The part is committed, so its result never has an error. If its responses were dropped, it has none, and
+ * `more` is set. */
 MUST_USE enum err txn_run_part(struct kv *kv, struct txn_body *body, struct view path, uint64_t first_sub,
                                struct result *result);
 
@@ -59,6 +61,8 @@ struct txn_evaluation {
     bool holds;
     struct scan scan;
     uint64_t at_most;
+    uint64_t keys_read;                     /* by the compares before compare_at, as in struct scan */
+    uint64_t live_keys_read, live_keys_max; /* the evaluation stops for good above the maximum */
 };
 
 /* A read-only transaction that is being answered as a query. */
@@ -71,6 +75,7 @@ struct txn_read {
     bool evaluated;
     bool running; /* `range` must be freed */
     struct range_run range;
+    uint64_t keys_read, keys_max; /* by the ranges before this one; keys_max of the query */
     int64_t oldest_revision; /* the oldest revision that the selected ranges read, as far as they are known */
 };
 

@@ -117,7 +117,7 @@ enum err write_put(struct write *w, const struct put *p, struct newest *newest, 
     }
     if (want_previous) {
         struct key_value previous = pair_of(p->key, &newest->current, old_value);
-        result_add(answer, &previous, false);
+        range_answer_add(answer, &previous, false);
     }
     struct kv_history row = {
         .key = p->key,

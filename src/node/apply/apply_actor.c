@@ -261,7 +261,7 @@ static void answer_deletions(struct apply_actor *a)
     uint64_t request_id = 0;
     struct result *result = NULL;
     while ((result = kv_take_answer(a->kv, &request_id)) != NULL) {
-        answer_result(a->links, request_id, &result, 0);
+        answer_write(a->links, request_id, &result);
     }
 }
 
@@ -391,6 +391,13 @@ static bool must_pause(struct apply_actor *a, uint64_t index, uint64_t now_us)
     return true;
 }
 
+/* The memory that the result of the next write may take. */
+static uint64_t answer_room(const struct apply_actor *a)
+{
+    uint64_t left = a->links->answer_bytes != NULL ? credits_left(a->links->answer_bytes) : UINT64_MAX;
+    return MAX(MIN(left, a->reads.answer_bytes_max * WRITE_ANSWER_FACTOR), ANSWER_CHARGE_BYTES);
+}
+
 /* Apply entries until none is left, one must pause, or the turn is over. */
 static void apply_waiting(struct apply_actor *a, uint64_t now_us)
 {
@@ -422,7 +429,12 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             uint64_t expired_before = kv_leases_expired_together(a->kv);
             uint64_t renewed_before = kv_leases_renewed(a->kv);
             uint64_t auth_before = kv_auth(a->kv)->changes;
+            if (ours) {
+                kv_set_answer_room(a->kv, answer_room(a));
+            }
             enum err error = kv_apply(a->kv, e, now_us, ours, &result);
+            /* A held reply is not charged yet. */
+            bool is_large = result != NULL && result_memory(result) > ANSWER_CHARGE_BYTES;
             if (error != OK) {
                 apply_fail(a->kv, a->links, error, "apply");
             }
@@ -451,7 +463,7 @@ static void apply_waiting(struct apply_actor *a, uint64_t now_us)
             if (apply_pace_count(&a->pace, e->data.size)) {
                 keep_pace(a, now_us);
             }
-            if (a->watchers.held_count >= APPLY_REPLIES_HELD_MAX) {
+            if (is_large || a->watchers.held_count >= APPLY_REPLIES_HELD_MAX) {
                 watch_sender_flush(&a->watchers, a->kv);
             }
         }
@@ -710,6 +722,7 @@ static void add_metrics(struct apply_actor *a, struct node_metrics *metrics, uin
     metrics->leases_expired += a->leases_expired;
     metrics->leases_renewed += a->leases_renewed;
     metrics->slow_applies += a->slow_applies;
+    metrics->step_rows_max = MAX(metrics->step_rows_max, kv_step_rows_max(a->kv));
     metrics->installing = metrics->installing || a->installing;
     metrics->open_reads += kv_is_reading(a->kv) ? 1 : 0;
     node_metrics_pass_on(&metrics);
@@ -1051,6 +1064,7 @@ struct actor *apply_actor_create(struct kv *kv, uint64_t origin, const struct co
     uint64_t timeout_us = config != NULL ? UINT64_C(1000) * config->raft.election_timeout_ms : 0;
     watch_sender_init(&a->watchers, kv, actors, COMPACTION_GRACE_TIMEOUTS * timeout_us);
     a->reads.bytes_max = config != NULL ? config->client_bytes_in_flight_max : UINT64_MAX;
+    a->reads.answer_bytes_max = config != NULL ? answer_bytes_max(config) : INT32_MAX;
     a->reads.bytes_reserve = config != NULL ? config->client_bytes_in_flight_max / POOL_RESERVE_ANSWERS : 0;
     a->reads.hold_max_us = config != NULL ? (uint64_t)config->kv.read_hold_s * 1000000 : UINT64_MAX;
     return group_actor_create(actors, GROUP_APPLY, &apply_actor_ops, a, "apply");

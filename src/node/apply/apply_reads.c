@@ -13,7 +13,6 @@
 #define APPLY_READS_ACTIVE_MAX 64              /* large reads that advance together, besides cold ones; others queue */
 #define APPLY_MISSES_AHEAD     32              /* all cold reads together look this far ahead ... */
 #define APPLY_MISSES_AHEAD_MIN 2               /* ... but each at least this far */
-#define APPLY_CHARGE_BYTES     65536           /* an answer is charged in steps of at least this size */
 #define APPLY_READS_QUEUED_MAX 65536           /* in all queues; reads of clients that have disconnected count too */
 #define APPLY_ROUND_US         UINT64_C(500)   /* then large reads yield to new messages */
 #define APPLY_REST_US_MAX      UINT64_C(20000) /* the longest rest of a background read */
@@ -49,22 +48,24 @@ static void refuse_read(struct apply_reads *r, struct read_request *request, enu
 }
 
 /* Charge the answer for what it has grown. Answers that are being read and answers that wait to be sent share the same
- * credit. Small answers are not charged. False: no credit is left. */
-static bool charge(struct apply_reads *r, struct pending_read *pending)
+ * credit. Small answers are not charged. ERR_ANSWER_TOO_LARGE, ERR_OVERLOAD: the read may not have this memory. */
+static enum err charge(struct apply_reads *r, struct pending_read *pending)
 {
+    struct credits *pool = r->links->answer_bytes;
     uint64_t bytes = kv_read_bytes(pending->read);
-    if (r->links->answer_bytes == NULL || bytes < pending->charged + APPLY_CHARGE_BYTES) {
-        return true;
+    if (kv_read_is_too_large(pending->read, r->answer_bytes_max)) {
+        return ERR_ANSWER_TOO_LARGE;
+    }
+    if (pool == NULL || bytes < pending->charged + ANSWER_CHARGE_BYTES) {
+        return OK;
     }
     uint64_t more = bytes - pending->charged;
-    if (!spare_memory_take_message(&r->links->spare, r->links->answer_bytes, pending->charged, more)) {
-        return false;
-    }
-    if (credits_left(r->links->answer_bytes) < more + r->bytes_reserve || !credits_take(r->links->answer_bytes, more)) {
-        return false;
+    if (!spare_memory_take_message(&r->links->spare, pool, pending->charged, more) ||
+        credits_left(pool) < more + r->bytes_reserve || !credits_take(pool, more)) {
+        return answer_no_room(bytes, pool, r->bytes_max);
     }
     pending->charged = bytes;
-    return true;
+    return OK;
 }
 
 /* The read wants a revision that this node does not have. The node may only lag, and then it must not refuse the
@@ -80,6 +81,7 @@ static bool ask_cluster(struct apply_reads *r, struct pending_read *pending)
     request->query = kv_read_take_query(pending->read);
     struct result *refusal = kv_read_finish(&pending->read);
     result_free(&refusal);
+    give_back(r->links, pending->charged);
     request->behind = true;
     request->max_staleness_us = 0;
     request->base.kind = RAFT_READ;
@@ -115,14 +117,16 @@ static void hand_out_part(struct apply_reads *r, struct pending_read *pending)
 {
     struct read_request *request = pending->request;
     struct result *part = kv_read_part(pending->read);
+    uint64_t kept = MIN(kv_read_bytes(pending->read), pending->charged);
     ARRAY_RESERVE(r->parked, r->parked_capacity, r->parked_count + 1);
     r->parked[r->parked_count++] = (struct parked_read){
         .read_id = request->read_id != 0 ? request->read_id : request->request_id,
         .read = pending->read,
         .held_since_us = pending->held_since_us,
+        .charged = kept,
         .pace = pending->pace,
     };
-    answer_result(r->links, request->request_id, &part, pending->charged);
+    answer_result(r->links, request->request_id, &part, pending->charged - kept);
     MSG_FREE(request);
 }
 
@@ -205,13 +209,13 @@ static bool read_work(struct apply_reads *r, struct kv *kv, struct pending_read 
         apply_fail(kv, r->links, error, "read");
     }
     /* Later parts of an answer are not charged: the client actor has reserved the memory for them. */
-    if (pending->request->read_id == 0 && !charge(r, pending)) {
+    enum err refusal = pending->request->read_id == 0 ? charge(r, pending) : OK;
+    if (refusal != OK) {
         struct result *partial = kv_read_finish(&pending->read);
         result_free(&partial);
         mem_free(missing.items);
         give_back(r->links, pending->charged);
-        bool too_large = pending->charged > r->bytes_max / ANSWER_SHARE_MAX;
-        refuse_read(r, pending->request, too_large ? ERR_ANSWER_TOO_LARGE : ERR_OVERLOAD);
+        refuse_read(r, pending->request, refusal);
         return true;
     }
     if (error == ERR_COLD) {
@@ -357,8 +361,10 @@ static struct parked_read unpark(struct apply_reads *r, size_t at)
     return parked;
 }
 
-static void parked_end(struct parked_read *parked, enum err error)
+static void parked_end(const struct apply_reads *r, struct parked_read *parked, enum err error)
 {
+    give_back(r->links, parked->charged);
+    parked->charged = 0;
     if (parked->read != NULL) {
         struct result *result = kv_read_finish(&parked->read);
         result_free(&result);
@@ -384,7 +390,7 @@ static void forget(struct apply_reads *r, uint64_t read_id)
     for (size_t i = 0; i < r->parked_count; i++) {
         if (r->parked[i].read_id == read_id) {
             struct parked_read parked = unpark(r, i);
-            parked_end(&parked, OK);
+            parked_end(r, &parked, OK);
             return;
         }
     }
@@ -420,7 +426,8 @@ void reads_take_on(struct apply_reads *r, const struct kv *kv, struct read_reque
             MSG_FREE(request);
             return;
         }
-        struct pending_read pending = {.request = request, .read = parked.read, .held_since_us = parked.held_since_us};
+        struct pending_read pending = {
+            .request = request, .read = parked.read, .charged = parked.charged, .held_since_us = parked.held_since_us};
         pending.pace = next_pace(parked.pace, kv, now_us);
         reads_push(&r->active, pending);
         return;
@@ -443,7 +450,7 @@ static void bound_hold(struct apply_reads *r, const struct kv *kv, uint64_t now_
                       "reason=\"compaction has waited for its reader\" revision=%" PRId64 " waited_s=%" PRIu64
                       " next=\"make the client read faster or paginate, or raise kv.read_hold_s\"",
                       kv_read_revision(parked->read), (now_us - parked->held_since_us) / 1000000);
-            parked_end(parked, ERR_COMPACTED);
+            parked_end(r, parked, ERR_COMPACTED);
         }
     }
 }
@@ -613,7 +620,7 @@ void reads_hold(struct apply_reads *r, enum err error)
     refuse_all(r, &r->active, error);
     refuse_all(r, &r->cold, error);
     for (size_t i = 0; i < r->parked_count; i++) {
-        parked_end(&r->parked[i], error);
+        parked_end(r, &r->parked[i], error);
     }
 }
 
@@ -646,7 +653,7 @@ void reads_free(struct apply_reads *r)
     drop_reads(r, &r->active);
     drop_reads(r, &r->cold);
     for (size_t i = 0; i < r->parked_count; i++) {
-        parked_end(&r->parked[i], OK);
+        parked_end(r, &r->parked[i], OK);
     }
     mem_free(r->parked);
 }

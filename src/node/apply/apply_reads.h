@@ -10,7 +10,7 @@
  *     credit for answers until the answer is sent. Without credit it is refused.
  *  3. A read is dropped once its client has timed out.
  *  4. A large answer comes in parts, one at a time. The next part is read when the client has received the last one. So
- *     a client that reads slowly costs no more than a position in the table. kv.db keeps the rows of its revision
+ *     a client that reads slowly costs no more than a position in the table, and the charged pairs of a sort. kv.db keeps the rows of its revision
  *     (kv_held_revision) until the read ends, or until compaction has waited for kv.read_hold_s.
  *  5. A read that misses the page cache is set aside until the fetch actor has loaded its pages. It holds up nothing.
  */
@@ -34,7 +34,7 @@ struct pending_read {
     struct kv_read *read;   /* NULL: not begun */
     uint32_t slices;        /* done so far, up to APPLY_LONG_SLICES */
     bool fetch_has_failed;  /* its last fetch_job has, so the next slice reads the disk itself and sees the error */
-    uint64_t charged;       /* bytes of its result taken from answer_bytes */
+    uint64_t charged;       /* of kv_read_bytes, taken from answer_bytes */
     uint64_t held_since_us; /* as in struct parked_read */
     uint64_t job_number;    /* of its last fetch_job */
     uint64_t extents;       /* in all its jobs */
@@ -47,6 +47,7 @@ struct parked_read {
     uint64_t read_id;       /* of the request that began it */
     struct kv_read *read;   /* NULL: it was ended because of `error` */
     uint64_t held_since_us; /* since when compaction waits for it; 0: it does not */
+    uint64_t charged;       /* for the sorted pairs that it keeps */
     enum err error;
     struct read_pace pace;
 };
@@ -69,7 +70,8 @@ struct apply_reads {
     size_t gathered_count;
     struct parked_read *parked; /* at most one for each call of a client */
     size_t parked_count, parked_capacity;
-    uint64_t bytes_max;     /* all credits for answers together */
+    uint64_t bytes_max; /* all credits for answers together */
+    uint64_t answer_bytes_max;
     uint64_t bytes_reserve; /* so much of that credit stays unused by answers */
     uint64_t hold_max_us;   /* how long compaction waits for a read in parts */
     bool held;              /* the table is being replaced: all reads wait */

@@ -157,7 +157,7 @@ void watch_sender_flush(struct watch_sender *s, struct kv *kv)
 {
     watch_sender_update(s, kv);
     for (size_t i = 0; i < s->held_count; i++) {
-        answer_result(s->links, s->held[i].request_id, &s->held[i].result, 0);
+        answer_write(s->links, s->held[i].request_id, &s->held[i].result);
     }
     s->held_count = 0;
 }
@@ -165,7 +165,7 @@ void watch_sender_flush(struct watch_sender *s, struct kv *kv)
 void watch_sender_reply(struct watch_sender *s, uint64_t request_id, struct result **result)
 {
     if (s->epoch == 0) {
-        answer_result(s->links, request_id, result, 0);
+        answer_write(s->links, request_id, result);
         return;
     }
     ARRAY_RESERVE(s->held, s->held_capacity, s->held_count + 1);

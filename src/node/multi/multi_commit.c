@@ -130,7 +130,7 @@ static struct result *delete_answer(struct result **txn)
     return inner;
 }
 
-static struct result *join(const struct multi_commit *c)
+static struct result *join(const struct multi_actor *a, const struct multi_commit *c)
 {
     if (c->body == NULL) {
         struct result *decision = result_create();
@@ -139,11 +139,20 @@ static struct result *join(const struct multi_commit *c)
     }
     struct result *parts[TWO_PHASE_GROUPS_MAX];
     size_t count = 0;
+    uint64_t memory = 0;
+    bool is_dropped = false;
     for (size_t i = 0; i < c->part_count; i++) {
         struct result *part = coordinator_result(c->coordinator, c->key_order[i]);
         if (part != NULL) {
             parts[count++] = part;
+            memory += result_memory(part);
+            is_dropped = is_dropped || part->more;
         }
+    }
+    if (is_dropped || memory > answer_bytes_max(&a->config) * WRITE_ANSWER_FACTOR) {
+        struct result *dropped = result_create();
+        dropped->error = ERR_ANSWER_DROPPED;
+        return dropped;
     }
     struct result *joined = txn_parts_join(c->body, coordinator_revision(c->coordinator), parts, count);
     if (joined != NULL && receipt_is_wanted(&c->receipt)) {
@@ -168,11 +177,11 @@ static void answer(struct multi_actor *a, struct multi_commit *c)
         result->error = error;
         answer_result(a->links, c->request->request_id, &result, 0);
     } else {
-        result = join(c);
+        result = join(a, c);
         if (result == NULL) { /* the answers do not fit together, which a changed map may cause */
             answer_error(a->links, c->request->request_id, ERR_TIMEOUT);
         } else {
-            answer_result(a->links, c->request->request_id, &result, 0);
+            answer_write(a->links, c->request->request_id, &result);
         }
     }
     deadlines_clear(&a->deadlines, &c->until);

@@ -246,7 +246,7 @@ static void note_totals(struct multi_range *r, const struct result *result)
     size_t (*pair_bytes)(const struct key_value *pair) = r->read.request->parts.pair_bytes;
     r->count += result->count;
     r->more = r->more || result->more;
-    r->held_bytes += result->bytes + result->kv_count * sizeof(result->kvs[0]);
+    r->held_bytes += result_memory(result);
     r->pairs += result->partial ? result->whole_pairs : result->kv_count;
     r->whole_bytes += result->partial ? result->whole_bytes : 0;
     r->pair_bytes = MAX(result->pair_bytes, r->pair_bytes);
@@ -274,7 +274,10 @@ static void take_first_part(struct multi_actor *a, struct multi_range *r)
         note_totals(r, result);
     }
     r->at++;
-    if (r->at < r->read.gather.count) {
+    bool is_whole = is_collected(q) || r->read.request->parts.bytes_max == 0;
+    if (is_whole && multi_read_is_too_large(a, &r->read, r->at)) {
+        multi_read_refuse(a, &r->read, ERR_ANSWER_TOO_LARGE, 0);
+    } else if (r->at < r->read.gather.count) {
         read_piece(r);
     } else if (is_collected(q)) {
         answer_collected(a, r);
@@ -342,6 +345,7 @@ void multi_range_take(struct multi_actor *a, struct read_request *request)
     partition_map_span(a->routes.map, q->key, q->range_end, &first, &last);
     size_t count = last - first + 1;
     struct multi_range *r = multi_read_create(a, sizeof(*r) + count * sizeof(r->pieces[0]), &ops, request, count);
+    r->read.one_by_one = true;
     for (size_t i = 0; i < count; i++) {
         size_t at = backwards ? last - i : first + i;
         const struct partition *partition = &a->routes.map->items[at];

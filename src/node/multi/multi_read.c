@@ -34,6 +34,16 @@ void multi_read_refuse(struct multi_actor *a, struct multi_read *r, enum err err
     multi_read_end(a, r);
 }
 
+bool multi_read_is_too_large(const struct multi_actor *a, const struct multi_read *r, size_t count)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct result *result = r->gather.parts[i].reply.result;
+        bytes += result != NULL ? result_memory(result) : 0;
+    }
+    return bytes > answer_bytes_max(&a->config);
+}
+
 static void ask_watermarks(struct multi_read *r)
 {
     r->asks_watermarks = true;
@@ -52,6 +62,10 @@ static void take_replies(void *self, struct gather *gather, const struct client_
         r->ops->begin(a, r);
     } else if (failed == NULL) {
         r->ops->replied(a, r);
+    } else if (failed->error == ERR_ANSWER_TOO_LARGE && !r->one_by_one) {
+        r->one_by_one = true;
+        gather_cancel(gather);
+        r->ops->begin(a, r);
     } else if (failed->error != OK) {
         fail(a, r, failed->error);
     } else if (failed->result->error == ERR_COMPACTED && r->ops->may_repeat(r, failed->result) &&

@@ -44,6 +44,7 @@ struct multi_read {
     bool asks_watermarks;
     bool unconfirmed; /* step 1 was left out */
     bool is_long;
+    bool one_by_one; /* each group may use all the memory for an answer, so only one is read at a time */
 };
 
 /* A zeroed struct of `size` bytes, whose gather has room for part_count reads of groups. The request moves. */
@@ -55,6 +56,8 @@ void multi_read_start(struct multi_actor *a, struct multi_read *r);
 /* Sets the read's deadline to that of its request. The read then ends without an answer, because the client has already
  * been told of a timeout. */
 void multi_read_arm(struct multi_actor *a, struct multi_read *r);
+/* Whether the results of the first `count` groups are too large for one answer. */
+bool multi_read_is_too_large(const struct multi_actor *a, const struct multi_read *r, size_t count);
 /* Answers with a refusal of the state machine, and ends the read. */
 void multi_read_refuse(struct multi_actor *a, struct multi_read *r, enum err error, int64_t compact_revision);
 /* Stops the reads in the groups, and frees the struct. */

@@ -6,7 +6,8 @@
  *   1. multi_read.h finds the revision.
  *   2. Ask each group which compares hold for its keys, if there are any. Choose the branches.
  *   3. Read each group. It gets the transaction with its own keys only, and with compares that lead to the chosen
- *      branches. So the answers have the same form, and are joined.
+ *      branches. So the answers have the same form, and are joined. Each group gets an equal share of the memory for an
+ *      answer. If that is too little for one, they are read again one after the other, until the sum is too large.
  */
 #include "multi_read.h"
 
@@ -19,6 +20,7 @@ struct multi_txn {
     size_t compare_count, op_count; /* of the whole tree, whose compares and operations each form one array */
     struct buffer path;             /* a byte for each transaction that runs: whether its compares hold */
     bool compares;                  /* the groups are asked for step 2 */
+    size_t asked;                   /* groups, in step 3 */
     size_t partitions[];            /* for each part of the gather: its place in the map */
 };
 
@@ -195,20 +197,21 @@ static void part_encode(const struct multi_txn *t, size_t partition, struct buff
 
 /* ---- steps ------------------------------------------------------------------------------------------------------- */
 
-/* Sends each group its read. `encode` appends the transaction for one partition. */
-static void read_all(struct multi_txn *t,
+/* Sends one group its read. `encode` appends the transaction for one partition. */
+static void read_one(const struct multi_actor *a, struct multi_txn *t, size_t part,
                      void (*encode)(const struct multi_txn *t, size_t partition, struct buffer *out))
 {
-    for (size_t i = 0; i < t->read.gather.count; i++) {
-        struct buffer body = {0};
-        encode(t, t->partitions[i], &body);
-        const struct query q = {.kind = QUERY_TXN,
-                                .serializable = true,
-                                .body = view_of(body.data, body.size),
-                                .at_revision = t->read.unconfirmed ? 0 : t->read.revision};
-        gather_read(&t->read.gather, i, &(struct read_order){.query = &q, .deadline_us = t->read.request->deadline_us});
-        buffer_free(&body);
-    }
+    struct buffer body = {0};
+    encode(t, t->partitions[part], &body);
+    const struct query q = {.kind = QUERY_TXN,
+                            .serializable = true,
+                            .keys_max = t->read.request->query->keys_max,
+                            .answer_bytes_max =
+                                t->read.one_by_one ? 0 : answer_bytes_max(&a->config) / t->read.gather.count,
+                            .body = view_of(body.data, body.size),
+                            .at_revision = t->read.unconfirmed ? 0 : t->read.revision};
+    gather_read(&t->read.gather, part, &(struct read_order){.query = &q, .deadline_us = t->read.request->deadline_us});
+    buffer_free(&body);
 }
 
 static void read_branches(struct multi_actor *a, struct multi_txn *t)
@@ -217,8 +220,11 @@ static void read_branches(struct multi_actor *a, struct multi_txn *t)
     t->compares = false;
     if (error != OK) {
         multi_read_refuse(a, &t->read, error, 0);
-    } else {
-        read_all(t, part_encode);
+        return;
+    }
+    size_t together = t->read.one_by_one ? 1 : t->read.gather.count;
+    for (t->asked = 0; t->asked < together; t->asked++) {
+        read_one(a, t, t->asked, part_encode);
     }
 }
 
@@ -226,10 +232,12 @@ static void begin(struct multi_actor *a, struct multi_read *read)
 {
     struct multi_txn *t = txn_of(read);
     t->compares = t->compare_count > 0;
-    if (t->compares) {
-        read_all(t, compares_encode);
-    } else {
+    if (!t->compares) {
         read_branches(a, t);
+        return;
+    }
+    for (size_t i = 0; i < t->read.gather.count; i++) {
+        read_one(a, t, i, compares_encode);
     }
 }
 
@@ -259,10 +267,15 @@ static void answer(struct multi_actor *a, struct multi_txn *t)
 
 static void replied(struct multi_actor *a, struct multi_read *read)
 {
-    if (txn_of(read)->compares) {
-        read_branches(a, txn_of(read));
+    struct multi_txn *t = txn_of(read);
+    if (t->compares) {
+        read_branches(a, t);
+    } else if (multi_read_is_too_large(a, read, t->asked)) {
+        multi_read_refuse(a, read, ERR_ANSWER_TOO_LARGE, 0);
+    } else if (t->asked < read->gather.count) {
+        read_one(a, t, t->asked++, part_encode);
     } else {
-        answer(a, txn_of(read));
+        answer(a, t);
     }
 }
 

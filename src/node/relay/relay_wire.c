@@ -309,6 +309,9 @@ static void code_reply(struct codec *c, struct msg *base)
             *r = result_create();
         }
         code_result(c, *r);
+        if (c->out == NULL && *r != m->result) {
+            m->result->inner_kv_count += (*r)->kv_count;
+        }
         for (size_t i = 0; i < (*r)->response_count; i++) {
             ARRAY_RESERVE(open, capacity, count + 1);
             open[count++].place = &(*r)->responses[i].result;

@@ -22,6 +22,14 @@ void answer_result(const struct node_actors *links, uint64_t id, struct result *
     answer_send(links, id, &m->base);
 }
 
+void answer_write(const struct node_actors *links, uint64_t id, struct result **result)
+{
+    uint64_t bytes = result_memory(*result);
+    bool is_charged =
+        bytes > ANSWER_CHARGE_BYTES && links->answer_bytes != NULL && credits_take(links->answer_bytes, bytes);
+    answer_result(links, id, result, is_charged ? bytes : 0);
+}
+
 void answer_error(const struct node_actors *links, uint64_t id, enum err error)
 {
     struct client_reply *m = MSG_NEW(struct client_reply, CLIENT_REPLY, release_client_reply);

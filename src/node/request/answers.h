@@ -6,6 +6,7 @@
 #ifndef HOLDFAST_NODE_ANSWERS_H
 #define HOLDFAST_NODE_ANSWERS_H
 
+#include "answer_limits.h"
 #include "node/node_actors.h"
 
 /* id: of the request, or the number of a call. The message moves. */
@@ -13,6 +14,8 @@ void answer_send(const struct node_actors *links, uint64_t id, struct msg *m);
 /* The result moves. charged: its bytes that were taken from links->answer_bytes; freeing the answer returns them. */
 void answer_result(const struct node_actors *links, uint64_t id, struct result **result, uint64_t charged);
 /* CLIENT_REPLY without a result. Only the answer to SNAPSHOT_FILL may have the error OK. */
+/* As answer_result, for a write. A large result is charged if there are credits, and sent in any case. */
+void answer_write(const struct node_actors *links, uint64_t id, struct result **result);
 void answer_error(const struct node_actors *links, uint64_t id, enum err error);
 /* Sends CLIENT_READ_IS_LONG: the read takes long, and has no timeout any more. */
 void answer_is_long(const struct node_actors *links, uint64_t id);

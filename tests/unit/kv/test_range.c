@@ -452,20 +452,20 @@ static void point_reads_are_cached(void)
     fixture_end(&f);
 }
 
-/* An answer that does not fit into one message becomes ERR_TOO_LARGE and stops growing. */
+/* An answer that does not fit into one message becomes ERR_ANSWER_TOO_LARGE and stops growing. */
 static void too_large_answers_are_refused(void)
 {
     struct result *result = result_create();
     struct key_value pair = {.key = view_of_text("key"), .value = view_of_text("value")};
-    result->bytes = RESULT_BYTES_MAX - 8;
+    result->bytes = RESULT_BYTES_MAX - 8 - sizeof pair;
     range_answer_add(result, &pair, false);
     CU_ASSERT_EQUAL(result->error, OK);
     CU_ASSERT_EQUAL(result->kv_count, 1);
-    result->bytes = RESULT_BYTES_MAX - 7;
+    result->bytes = RESULT_BYTES_MAX - 7 - 2 * sizeof pair;
     range_answer_add(result, &pair, true);
     CU_ASSERT_EQUAL(result->error, OK);
     range_answer_add(result, &pair, false);
-    CU_ASSERT_EQUAL(result->error, ERR_TOO_LARGE);
+    CU_ASSERT_EQUAL(result->error, ERR_ANSWER_TOO_LARGE);
     result->bytes = 0;
     range_answer_add(result, &pair, false);
     CU_ASSERT_EQUAL(result->kv_count, 2);

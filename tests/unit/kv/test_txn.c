@@ -8,6 +8,7 @@
 
 #include "kv/lease/lease.h"
 #include "long_run.h"
+#include "txn_cost.h"
 
 static struct view v(const char *text)
 {
@@ -687,7 +688,128 @@ static void random_trees_against_the_model(void)
     fixture_end(&f);
 }
 
+/* ---- limits ------------------------------------------------------------------------------------------- */
+
+#define COSTLY_KEYS 1000
+
+static void put_many(struct fixture *f, const char *prefix)
+{
+    for (int i = 0; i < COSTLY_KEYS; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "%s%04d", prefix, i);
+        fixture_put(f, key, "x");
+    }
+}
+
+/* Puts "flag" if `count` compares hold for all keys from "a" to "c". */
+static enum err compare_all(struct fixture *f, size_t count)
+{
+    struct txn_compare *compares = mem_alloc(count * sizeof(*compares));
+    struct txn_op flag = put("flag", "1");
+    for (size_t i = 0; i < count; i++) {
+        compares[i] =
+            (struct txn_compare){.key = v("a"), .range_end = v("c"), .target = TXN_VERSION, .result = TXN_GREATER};
+    }
+    const struct txn_body body = {.compares = compares, .compare_count = count, .success = &flag, .success_count = 1};
+    enum err error = error_of(apply(f, &body));
+    mem_free(compares);
+    return error;
+}
+
+/* Deleted keys do not count, because replicas remove them at different times. 0.5.0 has no limit, so neither has an
+ * entry below level 5. */
+static void compares_of_a_write_are_limited_by_live_keys_and_level(void)
+{
+    const size_t most = TXN_READ_KEYS_MAX / COSTLY_KEYS;
+    struct fixture f;
+    fixture_start(&f);
+    put_many(&f, "a");
+    put_many(&f, "b");
+    CU_ASSERT_EQUAL(fixture_delete(&f, "b", "c"), COSTLY_KEYS);
+    fixture_agree_on(&f, FEATURE_LEVEL_0_4);
+    CU_ASSERT_EQUAL(compare_all(&f, most + 1), OK);
+    fixture_agree_on(&f, FEATURE_LEVEL_0_6);
+    for (int flushed = 0; flushed < 2; flushed++) {
+        CU_ASSERT_EQUAL(compare_all(&f, most), OK);
+        int64_t revision = kv_revision(f.kv);
+        CU_ASSERT_EQUAL(compare_all(&f, most + 1), ERR_TOO_COSTLY);
+        CU_ASSERT_EQUAL(compare_all(&f, most * 50), ERR_TOO_COSTLY);
+        CU_ASSERT_EQUAL(kv_revision(f.kv), revision);
+        fixture_flush(&f);
+    }
+    CU_ASSERT_TRUE(kv_step_rows_max(f.kv) < UINT64_C(3) * TXN_READ_KEYS_MAX);
+    fixture_end(&f);
+}
+
+static void values_that_a_write_copies_are_limited(void)
+{
+    enum { MOST = 16, VALUE_BYTES = TXN_COPIED_BYTES_MAX / MOST };
+    struct fixture f;
+    struct txn_op ops[MOST + 1];
+    char keys[MOST + 1][2] = {{0}};
+    char *value = mem_zalloc(VALUE_BYTES + 1);
+    memset(value, 'x', VALUE_BYTES);
+    fixture_start(&f);
+    fixture_agree_on(&f, FEATURE_LEVEL_0_6);
+    for (int i = 0; i <= MOST; i++) {
+        keys[i][0] = (char)('a' + i);
+        fixture_put(&f, keys[i], value);
+        ops[i] = (struct txn_op){.kind = TXN_PUT, .key = v(keys[i]), .flags = COMMAND_IGNORE_VALUE};
+    }
+    int64_t revision = kv_revision(f.kv);
+    CU_ASSERT_EQUAL(error_of(then(&f, ops, MOST + 1)), ERR_TOO_COSTLY);
+    CU_ASSERT_EQUAL(kv_revision(f.kv), revision);
+    CU_ASSERT_EQUAL(error_of(then(&f, ops, MOST)), OK);
+    mem_free(value);
+    fixture_end(&f);
+}
+
+static void check_dropped(struct fixture *f, struct result *r, int64_t revision, size_t room)
+{
+    CU_ASSERT_EQUAL(r->error, ERR_ANSWER_DROPPED);
+    CU_ASSERT_TRUE(result_memory(r) <= room);
+    CU_ASSERT_EQUAL(kv_revision(f->kv), revision);
+    result_free(&r);
+}
+
+static void a_write_is_applied_even_if_its_response_has_no_room(void)
+{
+    enum { ROOM = 1000 };
+    struct fixture f;
+    struct txn_op erase_with_previous = erase("a", "b");
+    erase_with_previous.flags = COMMAND_PREV_KV;
+    fixture_start(&f);
+    put_many(&f, "a");
+    int64_t revision = kv_revision(f.kv);
+    kv_set_answer_room(f.kv, ROOM);
+    check_dropped(&f, THEN(&f, get("a", "b"), put("flag", "1"), get("a", "b")), revision + 1, ROOM);
+    check_dropped(&f, THEN(&f, erase_with_previous, put("flag", "2")), revision + 2, ROOM);
+    CU_ASSERT_EQUAL(fixture_delete(&f, "a", "b"), 0);
+    fixture_end(&f);
+}
+
+/* The keys have changed since the dry run. The first range is free, so that a lock works behind many deleted keys. */
+static void ranges_of_a_write_stop_behind_many_deleted_keys(void)
+{
+    const size_t count = 50 * TXN_READ_KEYS_MAX / COSTLY_KEYS;
+    struct fixture f;
+    struct txn_op *ops = mem_alloc(count * sizeof(*ops));
+    fixture_start(&f);
+    put_many(&f, "a");
+    CU_ASSERT_EQUAL(fixture_delete(&f, "a", "b"), COSTLY_KEYS);
+    for (size_t i = 0; i < count; i++) {
+        ops[i] = i + 1 < count ? get("a", "b") : put("flag", "1");
+    }
+    int64_t revision = kv_revision(f.kv);
+    check_dropped(&f, then(&f, ops, count), revision + 1, 0);
+    CU_ASSERT_TRUE(kv_step_rows_max(f.kv) < UINT64_C(5) * TXN_READ_KEYS_MAX);
+    mem_free(ops);
+    fixture_end(&f);
+}
+
 SUITE("kv txn", TEST(one_revision_and_what_each_operation_sees), TEST(put_and_deleted_in_one_revision),
       TEST(every_target_and_result), TEST(which_branch_is_settled_before_anything_runs),
       TEST(one_refused_operation_refuses_all), TEST(leases_follow_their_keys),
-      TEST(more_changes_than_a_revision_has_room_for), TEST(random_trees_against_the_model))
+      TEST(more_changes_than_a_revision_has_room_for), TEST(random_trees_against_the_model),
+      TEST(compares_of_a_write_are_limited_by_live_keys_and_level), TEST(values_that_a_write_copies_are_limited),
+      TEST(a_write_is_applied_even_if_its_response_has_no_room), TEST(ranges_of_a_write_stop_behind_many_deleted_keys))

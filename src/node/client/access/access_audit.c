@@ -135,6 +135,7 @@ void access_audit_write(struct client_actor *a, struct client_call *call, enum e
         }
         struct buffer line = line_begin(a, &call->access->caller, call->access->caller.login.user);
         add_subjects(&line, &command);
+        error = error == ERR_ANSWER_DROPPED ? OK : error; /* the write has happened */
         line_send(a, &line, error == ERR_TIMEOUT ? AUDIT_UNKNOWN : err_text(error));
     }
 }

@@ -189,6 +189,7 @@ struct client_call {
     enum { CREDIT_NONE, CREDIT_TAKEN, CREDIT_FREE } credit; /* of `requests` or `streams` (call_admission.c) */
     bool overloaded;                                        /* it was refused because the node is too busy */
     uint64_t bytes_held;
+    uint64_t bytes_paid; /* of them, in advance for the answer */
     uint64_t watchers;
     struct party *party; /* NULL: internal */
     uint64_t origin;     /* the checksum of its client's address */

@@ -4,8 +4,8 @@
  *
  * With its header a request takes one credit of `requests`, or of `streams` if it is long-lived. Before a
  * byte of its message is kept, it takes as many credits of `bytes` as the message has. Without credits the client gets
- * "too many requests". A long answer takes credits too. Without them the answer to a read is replaced by an error, but
- * the answer to a write is sent anyway, because the write has happened. The last credits of each kind are a reserve
+ * "too many requests". A long answer takes credits too. Without them the answer to a read is replaced by an error. The
+ * answer to a write may take the whole pool, because the write has happened. Otherwise the last credits of each kind are a reserve
  * for users and addresses that hold few (node/pool_share.h). Calls without a proven user get only a share of the
  * credits (load/strangers.h).
  *
@@ -15,6 +15,7 @@
 #include "call_parts.h"
 
 #include "node/pool_share.h"
+#include "node/request/answer_limits.h"
 
 /* ---- parties --------------------------------------------------------------------------------- */
 
@@ -145,7 +146,36 @@ bool call_charge(struct client_actor *a, struct client_call *call, uint64_t byte
 
 bool call_charge_answer(struct client_actor *a, struct client_call *call, uint64_t bytes)
 {
-    return bytes <= ANSWER_BYTES_UNCHARGED || call_charge(a, call, bytes);
+    uint64_t paid = MIN(bytes, call->bytes_paid);
+    if (bytes > ANSWER_BYTES_UNCHARGED && !call_charge(a, call, bytes - paid)) {
+        return false;
+    }
+    call->bytes_paid -= paid;
+    return true;
+}
+
+bool call_charge_in_advance(struct client_actor *a, struct client_call *call, uint64_t bytes)
+{
+    ASSERT(call->bytes_paid == 0);
+    if (!call_charge(a, call, bytes)) {
+        return false;
+    }
+    call->bytes_paid = bytes;
+    return true;
+}
+
+bool call_charge_answer_of_write(struct client_actor *a, struct client_call *call, uint64_t bytes)
+{
+    if (call_charge_answer(a, call, bytes) || bytes <= ANSWER_CHARGE_BYTES) {
+        return true;
+    }
+    uint64_t more = bytes - call->bytes_paid;
+    if (!connection_charge_beyond_share(call->connection, more)) {
+        return false;
+    }
+    call->bytes_paid = 0;
+    set_bytes_held(a, call, call->bytes_held + more);
+    return true;
 }
 
 uint64_t call_queued_bytes(const struct client_call *call)
@@ -155,7 +185,7 @@ uint64_t call_queued_bytes(const struct client_call *call)
 
 enum err call_no_room(const struct client_actor *a, uint64_t bytes)
 {
-    return bytes > a->config.client_bytes_in_flight_max / ANSWER_SHARE_MAX ? ERR_ANSWER_TOO_LARGE : ERR_OVERLOAD;
+    return answer_no_room(bytes, a->shared.bytes, a->config.client_bytes_in_flight_max);
 }
 
 void call_transfer_charge(struct client_call *call, uint64_t waiting)

@@ -54,6 +54,16 @@ uint8_t *call_reserve_or_fail(struct client_actor *a, struct client_call *call, 
     return reserve(a, call, size);
 }
 
+uint8_t *call_reserve_or_drop(struct client_actor *a, struct client_call *call, size_t size)
+{
+    ASSERT(pays_for_each_message(call));
+    if (!call_charge_answer_of_write(a, call, size)) {
+        call_fail_with(a, call, ERR_ANSWER_DROPPED);
+        return NULL;
+    }
+    return reserve(a, call, size);
+}
+
 void call_begin_message(struct client_actor *a, struct client_call *call, uint64_t size)
 {
     ASSERT(call_is_in_parts(call));

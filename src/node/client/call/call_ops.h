@@ -96,6 +96,9 @@ uint8_t *call_reserve(struct client_actor *a, struct client_call *call, size_t s
 /* As call_reserve, for the answer to a read, which may be refused. NULL: there were no credits, and the call has
  * failed. */
 uint8_t *call_reserve_or_fail(struct client_actor *a, struct client_call *call, size_t size);
+/* As call_reserve, for the answer to a write that returns pairs. NULL: the node has no credits at all, and the call has
+ * failed with ERR_ANSWER_DROPPED. */
+uint8_t *call_reserve_or_drop(struct client_actor *a, struct client_call *call, size_t size);
 void call_commit(struct client_actor *a, struct client_call *call);
 /* Start one message of `size` bytes that is sent in pieces: from now on each call_reserve and call_commit sends some of
  * its fields. For an answer in parts; call_finish completes it. */
@@ -172,6 +175,10 @@ void call_forget_step(struct client_actor *a, struct client_call *call);
 bool call_charge(struct client_actor *a, struct client_call *call, uint64_t bytes);
 /* As call_charge, for an answer. Small answers are covered by what the request was charged. */
 bool call_charge_answer(struct client_actor *a, struct client_call *call, uint64_t bytes);
+/* As call_charge, for an answer that has not been made yet. call_charge_answer uses these credits first. */
+bool call_charge_in_advance(struct client_actor *a, struct client_call *call, uint64_t bytes);
+/* As call_charge_answer, but it ignores the shares of others. False: the answer is large, and the pool is empty. */
+bool call_charge_answer_of_write(struct client_actor *a, struct client_call *call, uint64_t bytes);
 /* The error for an answer of this size for which there were no credits: a very large one will not get them later
  * either. */
 enum err call_no_room(const struct client_actor *a, uint64_t bytes);

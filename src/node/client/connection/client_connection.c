@@ -254,14 +254,19 @@ static bool has_memory(const struct client_connection *c, uint64_t bytes, bool v
            spare_memory_take_message(&shared->spare, shared->bytes, c->party->bytes, bytes);
 }
 
-bool connection_charge(struct client_connection *c, uint64_t bytes, bool vital)
+bool connection_charge_beyond_share(struct client_connection *c, uint64_t bytes)
 {
-    if (!may_charge(c, bytes, vital) || !has_memory(c, bytes, vital) || !credits_take(c->shared->bytes, bytes)) {
+    if (!credits_take(c->shared->bytes, bytes)) {
         return false;
     }
     c->charged_bytes += bytes;
     c->party->bytes += bytes;
     return true;
+}
+
+bool connection_charge(struct client_connection *c, uint64_t bytes, bool vital)
+{
+    return may_charge(c, bytes, vital) && has_memory(c, bytes, vital) && connection_charge_beyond_share(c, bytes);
 }
 
 void connection_discharge(struct client_connection *c, uint64_t bytes)

@@ -179,6 +179,8 @@ void connection_touch(struct client_connection *c);
 bool connection_charge(struct client_connection *c, uint64_t bytes, bool vital);
 /* Sets the connection's party to the proven user of its latest call. NULL: that call has no user. */
 void connection_set_user(struct client_connection *c, const char *user);
+/* As connection_charge, but it fails only if the pool has too little left. */
+bool connection_charge_beyond_share(struct client_connection *c, uint64_t bytes);
 void connection_discharge(struct client_connection *c, uint64_t bytes);
 /* The connection takes over the charge for this many bytes, until the socket has taken what is in `out` now. */
 void connection_hold(struct client_connection *c, uint64_t bytes);

@@ -3,13 +3,15 @@
  * client_kv.c: the methods of etcd's KV service except Range (client_range.c). A request becomes one step, and its
  * result the answer. The calls need no state, and answers are written directly into their frame.
  *
- * The answer to a write is sent even without credits, because the write has happened. A long answer to a read is
- * refused without them.
+ * A write whose answer may be large has a dry run first (dry_run.h), because it must not be rejected once it has
+ * happened. A long answer to a read is rejected if there are no credits for it.
  */
 #include "client_methods.h"
 
 #include "api/rpc/rpc_kv.h"
 #include "api/rpc/rpc_txn.h"
+#include "dry_run.h"
+#include "node/request/answer_limits.h"
 
 /* ---- Put ------------------------------------------------------------------------------------------ */
 
@@ -27,10 +29,12 @@ static void put_message(struct client_actor *a, struct client_call *call, struct
 static void put_reply(struct client_actor *a, struct client_call *call, const struct result *result)
 {
     struct response_header header = call_header(a, result->revision);
-    uint8_t *room = call_reserve(a, call, rpc_put_size(&header, result));
-    rpc_put_write(&header, result, room);
-    call_commit(a, call);
-    call_finish(a, call);
+    uint8_t *room = call_reserve_or_drop(a, call, rpc_put_size(&header, result));
+    if (room != NULL) {
+        rpc_put_write(&header, result, room);
+        call_commit(a, call);
+        call_finish(a, call);
+    }
 }
 
 const struct call_ops client_put_ops = {.message = put_message, .reply = put_reply};
@@ -43,18 +47,22 @@ static void delete_range_message(struct client_actor *a, struct client_call *cal
     enum err error = rpc_delete_range_decode(message, a->config.request_bytes_max, &command);
     if (error != OK) {
         call_fail_with(a, call, error);
-        return;
+    } else if ((command.flags & COMMAND_PREV_KV) != 0 && command.range_end.size > 0) {
+        dry_run_then_propose(a, call, &command);
+    } else {
+        call_propose(a, call, &command);
     }
-    call_propose(a, call, &command);
 }
 
 static void delete_range_reply(struct client_actor *a, struct client_call *call, const struct result *result)
 {
     struct response_header header = call_header(a, result->revision);
-    uint8_t *room = call_reserve(a, call, rpc_delete_range_size(&header, result));
-    rpc_delete_range_write(&header, result, room);
-    call_commit(a, call);
-    call_finish(a, call);
+    uint8_t *room = call_reserve_or_drop(a, call, rpc_delete_range_size(&header, result));
+    if (room != NULL) {
+        rpc_delete_range_write(&header, result, room);
+        call_commit(a, call);
+        call_finish(a, call);
+    }
 }
 
 const struct call_ops client_delete_range_ops = {.message = delete_range_message, .reply = delete_range_reply};
@@ -66,7 +74,7 @@ static void txn_answer(struct client_actor *a, struct client_call *call, const s
     struct response_header header = call_header(a, result->revision);
     struct txn_sizes sizes = {0};
     size_t size = rpc_txn_size(&header, result, &sizes);
-    uint8_t *room = may_refuse ? call_reserve_or_fail(a, call, size) : call_reserve(a, call, size);
+    uint8_t *room = may_refuse ? call_reserve_or_fail(a, call, size) : call_reserve_or_drop(a, call, size);
     if (room == NULL) {
         rpc_txn_sizes_free(&sizes);
         return;
@@ -104,7 +112,11 @@ static void txn_message(struct client_actor *a, struct client_call *call, struct
         call_query(a, call, &query);
     } else {
         struct command command = {.op = COMMAND_TXN, .key = request.first_key, .body = bytes_view(&request.body)};
-        call_propose(a, call, &command);
+        if (request.pairs_max <= answer_light_pairs_max(&a->config)) {
+            call_propose(a, call, &command);
+        } else {
+            dry_run_then_propose(a, call, &command);
+        }
     }
     bytes_free(&request.body);
 }

@@ -183,7 +183,8 @@ static void large_answers_need_credit(void)
 {
     struct fixture f;
     set_up(&f);
-    struct credits *credits = credits_create(120 * 1000);
+    const uint64_t limit = (108 + 12 * sizeof(struct key_value)) * 1000 + 12000; /* one answer, with its structs */
+    struct credits *credits = credits_create(limit);
     f.actors.answer_bytes = credits;
     harness_started(f.apply, SECOND_US); /* copies the links again */
     apply_puts(&f, 1, 12000);            /* 108 kB of keys */
@@ -205,18 +206,18 @@ static void large_answers_need_credit(void)
         if (answer->error == OK) {
             CU_ASSERT_EQUAL(answer->result->kv_count, 12000);
             CU_ASSERT_TRUE(answer->charged >= 65536);
-            CU_ASSERT_TRUE(credits_left(credits) <= 120 * 1000 - answer->charged);
+            CU_ASSERT_TRUE(credits_left(credits) <= limit - answer->charged);
         }
         msg_free_base(&m);
     }
     CU_ASSERT_EQUAL(sent, 1);
     CU_ASSERT_EQUAL(refused, 2);
-    CU_ASSERT_EQUAL(credits_left(credits), 120 * 1000);
+    CU_ASSERT_EQUAL(credits_left(credits), limit);
 
     ask(&f, 4, 0, 100 * SECOND_US); /* begun, and dropped with the actor */
     harness_round(f.apply, 3 * SECOND_US);
     tear_down(&f);
-    CU_ASSERT_EQUAL(credits_left(credits), 120 * 1000);
+    CU_ASSERT_EQUAL(credits_left(credits), limit);
     credits_destroy(credits);
 }
 

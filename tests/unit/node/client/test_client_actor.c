@@ -520,7 +520,7 @@ static void bytes_are_admitted_by_credit(void)
     struct result *r = result_create();
     result_add(r, &kv, false);
     reply_result(&f, take_read_id(&f.raft, RAFT_READ), r);
-    expect_error(&l, id, "8", rpc_error_of(ERR_ANSWER_TOO_LARGE).text);
+    expect_error(&l, id, "3", rpc_error_of(ERR_ANSWER_TOO_LARGE).text);
 
     id = link_unary(&l, PATH_PUT, VIEW("\x0a\1k\x20\1"));
     r = result_create();

@@ -331,7 +331,7 @@ static void json_refused_for_room_counts_as_refused(void)
     answer_read(&p, 1300000);
     char answer[200] = "";
     CU_ASSERT_TRUE_FATAL(recv(c.fd, answer, sizeof(answer) - 1, 0) > 0);
-    CU_ASSERT_PTR_NOT_NULL(strstr(answer, "HTTP/1.1 429"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(answer, "HTTP/1.1 400"));
     struct node_metrics *m = MSG_NEW(struct node_metrics, CLIENT_METRICS, NULL);
     m->stop_count = 1;
     m->stops[0] = (struct metrics_stop){.actor = end, .kind = CLIENT_METRICS};
@@ -340,7 +340,7 @@ static void json_refused_for_room_counts_as_refused(void)
     m = (struct node_metrics *)harness_find(end, CLIENT_METRICS);
     CU_ASSERT_PTR_NOT_NULL_FATAL(m);
     CU_ASSERT_EQUAL(m->clients.handled[METHOD_RANGE][GRPC_OK], 0);
-    CU_ASSERT_EQUAL(m->clients.handled[METHOD_RANGE][GRPC_RESOURCE_EXHAUSTED], 1);
+    CU_ASSERT_EQUAL(m->clients.handled[METHOD_RANGE][GRPC_INVALID_ARGUMENT], 1);
     MSG_FREE(m);
     caller_close(&c);
     port_end(&p);

@@ -188,6 +188,12 @@ static void a_write_with_a_range_costs_as_much_as_a_list(void)
     port_start(&p);
     greedy = caller_open(&p);
     (void)ask(&greedy, 100, "/etcdserverpb.KV/Txn", LIST_AND_PUT);
+    CU_ASSERT_EQUAL(take(RAFT_PROPOSE), 0);
+    for (size_t dry_runs; (dry_runs = take(APPLY_READ)) > 0;) {
+        for (size_t i = 0; i < dry_runs; i++) {
+            port_reply(&p, sent[i], result_create());
+        }
+    }
     CU_ASSERT_EQUAL(take(RAFT_PROPOSE), FIRST_LISTS / 2);
     (void)ask(&greedy, 100, PUT, KEY);
     CU_ASSERT_EQUAL(take(RAFT_PROPOSE), 100);

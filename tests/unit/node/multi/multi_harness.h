@@ -116,6 +116,8 @@ static inline void harness_open(struct multi_harness *h, uint64_t seed)
     h->now_us = SECOND_US;
     h->revision = 1;
     h->config.request_timeout_ms = 7000;
+    h->config.request_bytes_max = 1 << 20;
+    h->config.client_bytes_in_flight_max = 64 << 20;
     h->config.raft.election_timeout_ms = 1000;
     h->config.raft.heartbeat_ms = 100;
     static const struct partition_map listed;
