@@ -27,6 +27,7 @@ ETCD names the etcd binary to compare with (default: Debian's). BENCH passes opt
   capacity    throughput by number of machines; needs root
   replace     replacing a node of a large store under load; needs root
   cold        reads, restarts and maintenance in a store ten times larger than RAM; needs root
+  costs       memory and other clients' latency during the most expensive requests; needs root
   snapshot    put latency, memory and CPU time while a node joins
   scan        puts while all nodes scrub their files
   backup      full backups, verification, restore and undo
@@ -34,8 +35,8 @@ ETCD names the etcd binary to compare with (default: Debian's). BENCH passes opt
   all         all that are stored in docs/benchmarks.json, which they update; about six hours
 endef
 BENCH_BESIDE_ETCD := requests rented sustained overload tail start growth curves scale sick timeline pages tls replace
-BENCH_ON_PAGE     := capacity partitions backup requests rented sustained sizing overload tail start growth scale sick timeline http replace cold
-BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files cold sizing
+BENCH_ON_PAGE     := capacity partitions backup requests rented sustained sizing overload tail start growth scale sick timeline http replace cold costs
+BENCH_NAMES       := $(BENCH_BESIDE_ETCD) reads http rights partitions capacity snapshot scan backup etcd-files cold sizing costs
 # Some systems have NAME in their environment, so only the command line counts.
 BENCH_NAME   := $(if $(filter command line,$(origin NAME)),$(NAME),requests)
 BENCH_SCRIPT := tests/bench/$(subst -,_,$(patsubst http,plain_http,$(patsubst requests,targets,$(BENCH_NAME)))).py
