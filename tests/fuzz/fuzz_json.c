@@ -28,7 +28,11 @@ static void read_object(const ProtobufCMessageDescriptor *type, struct view text
         ASSERT(error == OK);
         error = json_to_proto(type, view_of(json.data, json.size), &second, problem);
         ASSERT(error == OK);
-        ASSERT(view_equal(view_of(first.data, first.size), view_of(second.data, second.size)));
+        ASSERT(first.size == second.size); /* only the order of the fields may differ */
+        first.size = 0;
+        error = json_from_proto(type, view_of(second.data, second.size), &first);
+        ASSERT(error == OK);
+        ASSERT(view_equal(view_of(first.data, first.size), view_of(json.data, json.size)));
     } else {
         ASSERT(problem[0] != 0);
         ASSERT(first.size == 0);

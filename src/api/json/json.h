@@ -28,12 +28,12 @@
 
 #define JSON_PROBLEM_MAX 160
 #define JSON_FIELDS_MAX  40 /* of one message; json_knows checks it */
-#define JSON_NAME_MAX    63 /* of a field */
 
 /*
  * Append the protobuf encoding of a message that is given as a JSON object.
  *
- *   text     one object, nested at most JSON_DEPTH_MAX deep (json_stream checks that)
+ *   text     one object, nested at most JSON_DEPTH_MAX deep
+ *   out      gets the fields in the order of the text; they take less than four times its size
  *   problem  out on failure: what is wrong, one line
  *
  * ERR_MALFORMED.

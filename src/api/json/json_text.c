@@ -128,7 +128,7 @@ enum json_read json_stream_next(struct json_stream *s, struct view *in, struct v
 {
     if (s->complete) {
         s->complete = false;
-        s->object.size = 0;
+        buffer_free(&s->object);
     }
     while (s->depth == 0 && in->size > 0 && (is_blank(in->data[0]) || take_mark(s, in->data[0]))) {
         in->data++;
@@ -161,9 +161,14 @@ enum json_read json_stream_next(struct json_stream *s, struct view *in, struct v
     if (s->object.size + used > s->size_max) {
         return JSON_READ_TOO_LARGE;
     }
-    buffer_append(&s->object, in->data, used);
+    struct view piece = view_of(in->data, used);
     in->data += used;
     in->size -= used;
+    if (ended && s->object.size == 0) { /* the whole object is in this piece, so nothing is copied */
+        *object = piece;
+        return JSON_READ_OBJECT;
+    }
+    buffer_append(&s->object, piece.data, piece.size);
     if (!ended) {
         return JSON_READ_MORE;
     }

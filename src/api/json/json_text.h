@@ -47,8 +47,8 @@ struct json_stream {
     uint8_t mark_bytes; /* bytes of a byte-order mark read so far; JSON_MARK_BYTES: a mark may not come any more */
 };
 
-/* Read bytes from *in, which advances, up to the end of an object. *object is borrowed until the next call. Blanks
- * between objects are ignored. */
+/* Read bytes from *in, which advances, up to the end of an object. *object is borrowed until the next call, and may
+ * point into the input. Blanks between objects are ignored. */
 enum json_read json_stream_next(struct json_stream *s, struct view *in, struct view *object);
 /* An object has begun and is incomplete. */
 bool json_stream_is_partial(const struct json_stream *s);

@@ -110,7 +110,10 @@ static void json_commit(struct client_actor *a, struct client_call *call)
     ASSERT(error == OK);
     if (is_stream(call)) {
         json_write_raw(&carrier->text, "}\n");
-        web_write(call, view_of(carrier->text.data, carrier->text.size));
+        write_text(call);
+        /* Nothing is charged for these buffers, and the stream may stay idle for days. */
+        buffer_free(&carrier->message);
+        buffer_free(&carrier->text);
     }
 }
 
@@ -292,10 +295,9 @@ static void unary_data(struct client_actor *a, struct client_call *call, struct 
     }
 }
 
-static void unary_ended(struct client_actor *a, struct client_call *call)
+static void dispatch_body(struct client_actor *a, struct client_call *call, struct view rest)
 {
     struct json_carrier *carrier = call->carrier;
-    struct view rest = view_of(carrier->body.data, carrier->body.size);
     struct view object;
     enum json_read got = json_stream_next(&carrier->stream, &rest, &object);
     if (!fail_read(a, call, got)) {
@@ -321,6 +323,16 @@ static void unary_ended(struct client_actor *a, struct client_call *call)
     (void)dispatch(a, call, object);
 }
 
+/* The call's charge for the body then covers the copy of the request that its step keeps. */
+static void unary_ended(struct client_actor *a, struct client_call *call)
+{
+    struct json_carrier *carrier = call->carrier;
+    struct buffer body = carrier->body;
+    carrier->body = (struct buffer){0};
+    dispatch_body(a, call, view_of(body.data, body.size));
+    buffer_free(&body);
+}
+
 static void stream_data(struct client_actor *a, struct client_call *call, struct view piece)
 {
     struct json_carrier *carrier = call->carrier;
@@ -344,10 +356,9 @@ static void stream_data(struct client_actor *a, struct client_call *call, struct
             return;
         }
     }
-    if (!json_stream_is_partial(&carrier->stream)) { /* no part of a request is kept */
-        call_refund(a, call, carrier->charged);
-        carrier->charged = 0;
-    }
+    uint64_t kept = carrier->stream.object.size; /* the beginning of the next request */
+    call_refund(a, call, carrier->charged - kept);
+    carrier->charged = kept;
 }
 
 static void stream_ended(struct client_actor *a, struct client_call *call)

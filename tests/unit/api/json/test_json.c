@@ -493,7 +493,70 @@ static void characters_that_only_look_right_are_named(void)
     }
 }
 
-SUITE("api json", TEST(names_go_in_both_ways), TEST(integers_are_exact), TEST(enums_and_booleans),
-      TEST(oneofs_are_flattened), TEST(bytes_are_base64), TEST(strings_are_escaped), TEST(utf8_is_told_from_the_rest),
-      TEST(refuses_bad_json), TEST(malformed_bytes_are_refused), TEST(every_message_goes_both_ways),
-      TEST(flipped_bytes_are_survived), TEST(packed_fields_are_read), TEST(characters_that_only_look_right_are_named))
+static void syntax_errors_name_their_place(void)
+{
+    char problem[JSON_PROBLEM_MAX] = "";
+    struct buffer out = {0};
+    CU_ASSERT_EQUAL(json_to_proto(RANGE, view_of_text("{\"limit\": 1,\n \"x\": [1 2]}"), &out, problem), ERR_MALFORMED);
+    CU_ASSERT_STRING_EQUAL(problem, "line 2, column 10: ',' or ']' is expected");
+    buffer_free(&out);
+}
+
+/* jansson is the reference for which texts are JSON, and for what their strings contain. */
+static void syntax_agrees_with_jansson(void)
+{
+    static const char *const tokens[] = {"{",  "}",  "[",    "]",    ",",     ":",      " ",  "\"a\"",
+                                         "\"", "\\", "null", "true", "false", "-",      "0",  "1",
+                                         ".",  "e-", "\n",   "[]",   "{}",    "\"a\":", "tru"};
+    static const char *const characters[] = {"a",       "\\n",     "\\/",      "\\\"",           "\\\\",
+                                             "\\x",     "\\u",     "\\u0000",  "\\u007F",        "\\u07ff",
+                                             "\\uFFFF", "\\ud83d", "\\ude00",  "\\udbff\\udfff", "\\u00g0",
+                                             "\t",      "\xc3",    "\xc3\xa9", "\xed\xa0\x80"};
+    uint64_t seed = 96;
+    size_t valid = 0;
+    for (size_t round = 0; round < 100000; round++) {
+        bool is_string = round % 2 == 0;
+        struct buffer text = {0};
+        struct buffer out = {0};
+        char problem[JSON_PROBLEM_MAX];
+        json_write_raw(&text, is_string ? "{\"peerURLs\":[\"" : "{\"unknown\":[");
+        for (uint64_t left = random_below(&seed, 7); left > 0; left--) {
+            json_write_raw(&text, is_string ? characters[random_below(&seed, ARRAY_COUNT(characters))]
+                                            : tokens[random_below(&seed, ARRAY_COUNT(tokens))]);
+        }
+        json_write_raw(&text, is_string ? "\"]}" : "]}");
+        json_t *tree = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
+        CU_ASSERT_EQUAL_FATAL(json_to_proto(MEMBERS, view_of(text.data, text.size), &out, problem) == OK, tree != NULL);
+        if (tree != NULL && is_string) {
+            const json_t *url = json_array_get(json_object_get(tree, "peerURLs"), 0);
+            struct proto_reader r = proto_reader_of(view_of(out.data, out.size));
+            CU_ASSERT_TRUE(proto_next(&r));
+            CU_ASSERT_TRUE(view_equal(r.bytes, view_of(json_string_value(url), json_string_length(url))));
+        }
+        valid += tree != NULL;
+        json_decref(tree);
+        buffer_free(&out);
+        buffer_free(&text);
+    }
+    CU_ASSERT_TRUE(valid > 10000);
+}
+
+static void nesting_is_limited_in_unknown_fields(void)
+{
+    for (size_t depth = JSON_DEPTH_MAX; depth <= JSON_DEPTH_MAX + 1; depth++) {
+        struct buffer text = {0};
+        json_write_raw(&text, "{\"unknown\":");
+        memset(buffer_extend(&text, depth - 1), '[', depth - 1);
+        memset(buffer_extend(&text, depth - 1), ']', depth - 1);
+        buffer_append(&text, "}", 2);
+        CU_ASSERT_EQUAL(refused(RANGE, (const char *)text.data), depth > JSON_DEPTH_MAX);
+        buffer_free(&text);
+    }
+}
+
+SUITE("api json", TEST(syntax_errors_name_their_place), TEST(syntax_agrees_with_jansson),
+      TEST(nesting_is_limited_in_unknown_fields), TEST(names_go_in_both_ways), TEST(integers_are_exact),
+      TEST(enums_and_booleans), TEST(oneofs_are_flattened), TEST(bytes_are_base64), TEST(strings_are_escaped),
+      TEST(utf8_is_told_from_the_rest), TEST(refuses_bad_json), TEST(malformed_bytes_are_refused),
+      TEST(every_message_goes_both_ways), TEST(flipped_bytes_are_survived), TEST(packed_fields_are_read),
+      TEST(characters_that_only_look_right_are_named))
