@@ -34,17 +34,24 @@ static const char *path_of(char out[PATH_MAX], const char *directory, const char
 }
 
 /* Each ancestor's limit applies, too. A container may have its own group mounted at the top, although its path is that
- * of the host. The walk ends there in any case. */
+ * of the host. The walk ends there in any case. With cgroup v1, memory.stat has the limits of hidden ancestors. */
 static void apply_groups(const char *mount, const char *group, struct machine_memory *out)
 {
-    static const char *const limits[] = {"/memory.max", "/memory.high", "/memory.limit_in_bytes"};
+    static const struct {
+        const char *file, *label;
+    } limits[] = {
+        {"/memory.max", ""},
+        {"/memory.high", ""},
+        {"/memory.limit_in_bytes", ""},
+        {"/memory.stat", "hierarchical_memory_limit "},
+    };
     char directory[PATH_MAX], path[PATH_MAX];
     (void)path_of(directory, mount, group);
     for (char *end = directory + strlen(directory); end != NULL && end >= directory + strlen(mount);
          end = strrchr(directory, '/')) {
         *end = '\0';
         for (size_t i = 0; i < ARRAY_COUNT(limits); i++) {
-            uint64_t bytes = read_number(path_of(path, directory, limits[i]), "");
+            uint64_t bytes = read_number(path_of(path, directory, limits[i].file), limits[i].label);
             if (bytes != 0 && (out->bytes == 0 || bytes < out->bytes)) {
                 out->bytes = bytes;
                 (void)path_of(out->stat_path, directory, "/memory.stat");

@@ -81,5 +81,15 @@ static void v1_in_a_container_that_sees_the_path_of_the_host(void)
     end();
 }
 
-SUITE("machine memory", TEST(v2_takes_the_lowest_limit_of_all_ancestors), TEST(v2_in_a_container),
-      TEST(v1_in_a_container_that_sees_the_path_of_the_host))
+/* As in a task of Amazon ECS. */
+static void v1_with_the_limit_on_a_hidden_parent(void)
+{
+    begin("4:memory:/ecs/task/container\n");
+    put("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+    put("sys/fs/cgroup/memory/memory.stat", "rss 1\nhierarchical_memory_limit 1000\nhierarchical_memsw_limit 2000\n");
+    CU_ASSERT_EQUAL(limit(), 1000);
+    end();
+}
+
+SUITE("machine memory", TEST(v1_with_the_limit_on_a_hidden_parent), TEST(v2_takes_the_lowest_limit_of_all_ancestors),
+      TEST(v2_in_a_container), TEST(v1_in_a_container_that_sees_the_path_of_the_host))
