@@ -45,20 +45,23 @@ static void memory_free(void *context, void *memory)
 }
 
 /* Decompress all of z's input, one piece of output at a time. */
-static enum err inflate_all(z_stream *z, size_t size_max, struct buffer *out)
+static enum err inflate_all(z_stream *z, size_t size_max, grpc_inflate_charge_fn *charge, void *context,
+                            struct buffer *out)
 {
     size_t start = out->size;
     for (;;) {
-        size_t used = out->size - start;
-        size_t room = MIN(size_max - used, INFLATE_STEP_BYTES);
-        /* one byte more than allowed shows whether the message is longer */
-        z->next_out = buffer_extend(out, room + 1);
-        z->avail_out = (unsigned)(room + 1);
+        uint8_t piece[INFLATE_STEP_BYTES];
+        z->next_out = piece;
+        z->avail_out = sizeof piece;
         int got = inflate(z, Z_NO_FLUSH);
-        out->size -= z->avail_out;
-        if (out->size - start > size_max) {
+        size_t size = sizeof piece - z->avail_out;
+        if (out->size - start + size > size_max) {
             return ERR_TOO_LARGE;
         }
+        if (charge != NULL && !charge(context, size)) {
+            return ERR_OVERLOAD;
+        }
+        buffer_append(out, piece, size);
         if (got == Z_STREAM_END && z->avail_in == 0) {
             return OK;
         }
@@ -71,7 +74,8 @@ static enum err inflate_all(z_stream *z, size_t size_max, struct buffer *out)
     }
 }
 
-enum err grpc_inflate(enum grpc_encoding encoding, struct view in, size_t size_max, struct buffer *out)
+enum err grpc_inflate(enum grpc_encoding encoding, struct view in, size_t size_max, grpc_inflate_charge_fn *charge,
+                      void *context, struct buffer *out)
 {
     ASSERT(encoding == GRPC_ENCODING_GZIP || encoding == GRPC_ENCODING_DEFLATE);
     ASSERT(in.size <= UINT32_MAX);
@@ -79,7 +83,7 @@ enum err grpc_inflate(enum grpc_encoding encoding, struct view in, size_t size_m
     z_stream z = {.next_in = in.data, .avail_in = (unsigned)in.size, .zalloc = memory_alloc, .zfree = memory_free};
     int begun = inflateInit2(&z, encoding == GRPC_ENCODING_GZIP ? WINDOW_GZIP : MAX_WBITS);
     ASSERT(begun == Z_OK); /* fails only for lack of memory or a wrong version of zlib */
-    enum err error = inflate_all(&z, size_max, out);
+    enum err error = inflate_all(&z, size_max, charge, context, out);
     (void)inflateEnd(&z);
     if (error != OK) {
         out->size = start;

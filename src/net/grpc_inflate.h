@@ -23,13 +23,17 @@ enum grpc_encoding {
 /* name: the value of `grpc-encoding`; empty: the header has none. */
 enum grpc_encoding grpc_encoding_of(const char *name);
 
+/* Called before the output grows by this many bytes. False: it must not. */
+typedef bool grpc_inflate_charge_fn(void *context, size_t bytes);
+
 /*
- * Append the message to `out`. A small compressed message can expand to gigabytes, so the output is bounded while it
- * grows.
+ * Append the message to `out`. A small compressed message can expand to gigabytes, so the output is bounded and charged
+ * while it grows. `charge` may be NULL.
  *
- * ERR_TOO_LARGE: the message has more than size_max bytes. ERR_MALFORMED: the input is damaged or incomplete. After an
- * error `out` is unchanged.
+ * ERR_TOO_LARGE: the message has more than size_max bytes. ERR_MALFORMED: the input is damaged or incomplete.
+ * ERR_OVERLOAD: `charge` has refused. After an error `out` is unchanged.
  */
-MUST_USE enum err grpc_inflate(enum grpc_encoding encoding, struct view in, size_t size_max, struct buffer *out);
+MUST_USE enum err grpc_inflate(enum grpc_encoding encoding, struct view in, size_t size_max,
+                               grpc_inflate_charge_fn *charge, void *context, struct buffer *out);
 
 #endif

@@ -67,7 +67,7 @@ static void inflate_body(struct view in)
 {
     struct buffer out = {0};
     for (int encoding = GRPC_ENCODING_GZIP; encoding <= GRPC_ENCODING_DEFLATE; encoding++) {
-        if (grpc_inflate((enum grpc_encoding)encoding, in, MESSAGE_MAX, &out) != OK) {
+        if (grpc_inflate((enum grpc_encoding)encoding, in, MESSAGE_MAX, NULL, NULL, &out) != OK) {
             ASSERT(out.size == 0);
         }
         ASSERT(out.size <= MESSAGE_MAX);

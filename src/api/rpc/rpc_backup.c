@@ -11,9 +11,11 @@
 
 enum err rpc_get_times_decode(struct view in, struct query *out)
 {
-    Holdfast__V1__GetTimesRequest *request = holdfast__v1__get_times_request__unpack(NULL, in.size, in.data);
+    enum err error = OK;
+    Holdfast__V1__GetTimesRequest *request =
+        rpc_unpack(&holdfast__v1__get_times_request__descriptor, in, RPC_UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
     *out = (struct query){
         .kind = QUERY_TIMES,
@@ -21,31 +23,34 @@ enum err rpc_get_times_decode(struct view in, struct query *out)
         .limit = request->limit == 0 || request->limit > RPC_TIME_MARKS_MAX ? RPC_TIME_MARKS_MAX : request->limit,
         .at_ms = request->at_ms,
     };
-    holdfast__v1__get_times_request__free_unpacked(request, NULL);
+    rpc_unpacked_free(request);
     return OK;
 }
 
 enum err rpc_get_backup_state_decode(struct view in, struct query *out)
 {
+    enum err error = OK;
     Holdfast__V1__GetBackupStateRequest *request =
-        holdfast__v1__get_backup_state_request__unpack(NULL, in.size, in.data);
+        rpc_unpack(&holdfast__v1__get_backup_state_request__descriptor, in, RPC_UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
     *out = (struct query){.kind = QUERY_BACKUP_STATE, .known_digest = request->known_digest};
-    holdfast__v1__get_backup_state_request__free_unpacked(request, NULL);
+    rpc_unpacked_free(request);
     return OK;
 }
 
 enum err rpc_export_keys_decode(struct view in, int64_t *revision, uint64_t *bytes_per_second)
 {
-    Holdfast__V1__ExportKeysRequest *request = holdfast__v1__export_keys_request__unpack(NULL, in.size, in.data);
+    enum err error = OK;
+    Holdfast__V1__ExportKeysRequest *request =
+        rpc_unpack(&holdfast__v1__export_keys_request__descriptor, in, RPC_UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
     *revision = request->revision;
     *bytes_per_second = request->bytes_per_second;
-    holdfast__v1__export_keys_request__free_unpacked(request, NULL);
+    rpc_unpacked_free(request);
     return *revision > 0 ? OK : ERR_INVALID;
 }
 
@@ -77,9 +82,11 @@ static bool copy_report(const Holdfast__V1__BackupReport *in, struct backup_repo
 
 enum err rpc_report_backup_decode(struct view in, struct report_request *out)
 {
-    Holdfast__V1__ReportBackupRequest *request = holdfast__v1__report_backup_request__unpack(NULL, in.size, in.data);
+    enum err error = OK;
+    Holdfast__V1__ReportBackupRequest *request =
+        rpc_unpack(&holdfast__v1__report_backup_request__descriptor, in, RPC_UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
     *out = (struct report_request){.service_id = request->verification ? BACKUP_NO_SERVICE : request->service_id,
                                    .cluster_id = request->cluster_id,
@@ -89,7 +96,7 @@ enum err rpc_report_backup_decode(struct view in, struct report_request *out)
     bool has_caller = request->verification || request->service_id != BACKUP_NO_SERVICE;
     bool valid =
         has_caller != request->idle && (request->report == NULL || copy_report(request->report, &out->call.report));
-    holdfast__v1__report_backup_request__free_unpacked(request, NULL);
+    rpc_unpacked_free(request);
     return valid ? OK : ERR_INVALID;
 }
 

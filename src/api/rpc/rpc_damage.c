@@ -8,12 +8,14 @@ _Static_assert((int)HOLDFAST__V1__CONDITION__CONDITION_STUCK == (int)CONDITION_S
 
 enum err rpc_check_decode(struct view in, bool *start)
 {
-    Holdfast__V1__CheckRequest *request = holdfast__v1__check_request__unpack(NULL, in.size, in.data);
+    enum err error = OK;
+    Holdfast__V1__CheckRequest *request =
+        rpc_unpack(&holdfast__v1__check_request__descriptor, in, RPC_UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
     *start = request->start;
-    holdfast__v1__check_request__free_unpacked(request, NULL);
+    rpc_unpacked_free(request);
     return OK;
 }
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #define PINNED_BYTES_MIN   (64 << 20)
-#define UNPACKED_BYTES_MAX ((size_t)16 << 20) /* two bytes of a request can unpack to a struct of two hundred */
+#define UNPACK_EXTRA_BYTES ((size_t)16 << 20) /* a request has the state of every member and partition */
 
 static uint64_t ago_s(const struct node_metrics *m, uint64_t at_us)
 {
@@ -185,28 +185,15 @@ uint8_t *rpc_examine_encode(struct view cluster, const struct node_metrics *metr
     return message;
 }
 
-static void *limited_alloc(void *context, size_t size)
-{
-    size_t *used_bytes = context;
-    *used_bytes += size;
-    return *used_bytes <= UNPACKED_BYTES_MAX ? mem_alloc(size) : NULL;
-}
-
-static void limited_free(void *context, void *pointer)
-{
-    UNUSED(context);
-    mem_free(pointer);
-}
-
 enum err rpc_diagnose(struct view in, const struct response_header *header, uint8_t **out, size_t *size)
 {
-    size_t used_bytes = 0;
-    ProtobufCAllocator allocator = {.alloc = limited_alloc, .free = limited_free, .allocator_data = &used_bytes};
-    Holdfast__V1__DiagnoseRequest *request = holdfast__v1__diagnose_request__unpack(&allocator, in.size, in.data);
+    enum err error = OK;
+    Holdfast__V1__DiagnoseRequest *request =
+        rpc_unpack(&holdfast__v1__diagnose_request__descriptor, in, UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return used_bytes > UNPACKED_BYTES_MAX ? ERR_TOO_LARGE : ERR_MALFORMED;
+        return error;
     }
-    enum err error = request->n_members > DOCTOR_MEMBERS_MAX ? ERR_TOO_LARGE : OK;
+    error = request->n_members > DOCTOR_MEMBERS_MAX ? ERR_TOO_LARGE : OK;
     if (error == OK) {
         struct diagnosis diagnosis;
         Holdfast__V1__Header head = rpc_holdfast_header(header);
@@ -218,6 +205,6 @@ enum err rpc_diagnose(struct view in, const struct response_header *header, uint
         *out = rpc_pack(&response.base, 0, size);
         doctor_free(&diagnosis);
     }
-    holdfast__v1__diagnose_request__free_unpacked(request, &allocator);
+    rpc_unpacked_free(request);
     return error;
 }

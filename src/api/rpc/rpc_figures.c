@@ -9,11 +9,13 @@
 
 enum err rpc_figures_decode(struct view in)
 {
-    Holdfast__V1__WatchStatusRequest *request = holdfast__v1__watch_status_request__unpack(NULL, in.size, in.data);
+    enum err error = OK;
+    Holdfast__V1__WatchStatusRequest *request =
+        rpc_unpack(&holdfast__v1__watch_status_request__descriptor, in, RPC_UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
-    holdfast__v1__watch_status_request__free_unpacked(request, NULL);
+    rpc_unpacked_free(request);
     return OK;
 }
 

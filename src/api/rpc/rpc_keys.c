@@ -33,17 +33,19 @@ enum err rpc_share_lease_decode(struct view in, struct view *key, int64_t *ttl_s
 
 enum err rpc_add_decode(struct view in, struct rest_request *out)
 {
-    Holdfast__V1__AddRequest *request = holdfast__v1__add_request__unpack(NULL, in.size, in.data);
+    enum err error = OK;
+    Holdfast__V1__AddRequest *request =
+        rpc_unpack(&holdfast__v1__add_request__descriptor, in, RPC_UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
-    enum err error = check_key(view_of(request->key.data, request->key.len), request->ttl_s);
+    error = check_key(view_of(request->key.data, request->key.len), request->ttl_s);
     buffer_append(&out->key, request->key.data, request->key.len);
     out->ttl_s = request->ttl_s;
     out->verb = REST_ADD;
     out->addend = request->number;
     buffer_append(&out->idempotency_key, request->idempotency_key.data, request->idempotency_key.len);
-    holdfast__v1__add_request__free_unpacked(request, NULL);
+    rpc_unpacked_free(request);
     return error;
 }
 

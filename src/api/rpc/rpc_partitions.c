@@ -8,11 +8,13 @@
 
 enum err rpc_get_partitions_decode(struct view in)
 {
-    Holdfast__V1__GetPartitionsRequest *request = holdfast__v1__get_partitions_request__unpack(NULL, in.size, in.data);
+    enum err error = OK;
+    Holdfast__V1__GetPartitionsRequest *request =
+        rpc_unpack(&holdfast__v1__get_partitions_request__descriptor, in, RPC_UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
-    holdfast__v1__get_partitions_request__free_unpacked(request, NULL);
+    rpc_unpacked_free(request);
     return OK;
 }
 
@@ -189,12 +191,14 @@ static const char *read_request(const Holdfast__V1__ChangePartitionsRequest *m, 
 
 enum err rpc_change_partitions_decode(struct view in, struct partition_request *out, const char **problem)
 {
-    Holdfast__V1__ChangePartitionsRequest *m = holdfast__v1__change_partitions_request__unpack(NULL, in.size, in.data);
+    enum err error = OK;
+    Holdfast__V1__ChangePartitionsRequest *m =
+        rpc_unpack(&holdfast__v1__change_partitions_request__descriptor, in, RPC_UNPACK_EXTRA_BYTES, &error);
     if (m == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
     *problem = read_request(m, out);
-    holdfast__v1__change_partitions_request__free_unpacked(m, NULL);
+    rpc_unpacked_free(m);
     return *problem == NULL ? OK : ERR_INVALID;
 }
 

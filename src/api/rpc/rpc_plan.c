@@ -8,8 +8,9 @@
 #include "proto.h"
 #include "rpc_partitions.h"
 
-#define REQUEST_BYTES_MAX ((size_t)256 << 10)
-#define TEXT_BYTES_MAX    ((size_t)128 << 10)
+#define REQUEST_BYTES_MAX  ((size_t)256 << 10)
+#define UNPACK_EXTRA_BYTES ((size_t)1 << 20) /* a request lists all members */
+#define TEXT_BYTES_MAX     ((size_t)128 << 10)
 /* The time that libconfig needs grows with the square of the number of settings, and the node's clients wait
  * meanwhile. */
 #define SETTINGS_MAX 4096
@@ -174,17 +175,19 @@ enum err rpc_plan(struct view in, const struct response_header *header, const st
     if (in.size > REQUEST_BYTES_MAX) {
         return ERR_TOO_LARGE;
     }
-    Holdfast__V1__PlanRequest *request = holdfast__v1__plan_request__unpack(NULL, in.size, in.data);
+    enum err error = OK;
+    Holdfast__V1__PlanRequest *request =
+        rpc_unpack(&holdfast__v1__plan_request__descriptor, in, UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
     struct buffer response = {0};
     Holdfast__V1__Header head = rpc_holdfast_header(header);
     uint8_t *packed = rpc_pack(&head.base, 0, size);
     proto_append(&response, RESPONSE_HEADER, view_of(packed, *size));
     mem_free(packed);
-    enum err error = plan(request, map, &response, problem);
-    holdfast__v1__plan_request__free_unpacked(request, NULL);
+    error = plan(request, map, &response, problem);
+    rpc_unpacked_free(request);
     if (error != OK) {
         buffer_free(&response);
     }

@@ -6,9 +6,11 @@
 
 enum err rpc_get_sizes_decode(struct view in, struct query **out)
 {
-    Holdfast__V1__GetSizesRequest *request = holdfast__v1__get_sizes_request__unpack(NULL, in.size, in.data);
+    enum err error = OK;
+    Holdfast__V1__GetSizesRequest *request =
+        rpc_unpack(&holdfast__v1__get_sizes_request__descriptor, in, RPC_UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
     struct view prefix = view_of(request->prefix.data, request->prefix.len);
     struct view separator = view_of(request->separator.data, request->separator.len);
@@ -31,7 +33,7 @@ enum err rpc_get_sizes_decode(struct view in, struct query **out)
         buffer_free(&key);
         buffer_free(&end);
     }
-    holdfast__v1__get_sizes_request__free_unpacked(request, NULL);
+    rpc_unpacked_free(request);
     return resume.failed ? ERR_INVALID : OK;
 }
 

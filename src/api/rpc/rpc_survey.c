@@ -18,9 +18,10 @@ static uint32_t at_most(uint32_t wanted, uint32_t most)
 
 enum err rpc_survey_decode(enum method_kind method, struct view in, struct survey *out)
 {
-    void *request = protobuf_c_message_unpack(method_of_kind(method)->request, NULL, in.size, in.data);
+    enum err error = OK;
+    void *request = rpc_unpack(method_of_kind(method)->request, in, RPC_UNPACK_EXTRA_BYTES, &error);
     if (request == NULL) {
-        return ERR_MALFORMED;
+        return error;
     }
     out->method = method;
     if (method == METHOD_GET_LOAD) {
@@ -34,7 +35,7 @@ enum err rpc_survey_decode(enum method_kind method, struct view in, struct surve
     } else if (method == METHOD_CLOSE_CLIENT) {
         out->close_id = ((const Holdfast__V1__CloseClientRequest *)request)->id;
     }
-    protobuf_c_message_free_unpacked(request, NULL);
+    rpc_unpacked_free(request);
     return method == METHOD_CLOSE_CLIENT && out->close_id == 0 ? ERR_NOT_FOUND : OK;
 }
 

@@ -263,7 +263,7 @@ static bool is_range(void *context, struct view key, struct view range_end)
 
 enum err rpc_txn_decode(struct view in, size_t ops_max, size_t request_bytes_max, struct txn_request *out)
 {
-    struct builder b = {.total_left = RPC_TXN_TOTAL_FACTOR * ops_max};
+    struct builder b = {.total_left = MIN(RPC_TXN_TOTAL_FACTOR * ops_max, RPC_TXN_TOTAL_MAX)};
     struct buffer encoded = {0};
     struct txn_body *body = add_body(&b, in, ops_max);
     enum err error = OK;

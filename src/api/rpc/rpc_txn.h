@@ -13,6 +13,8 @@
 /* Limit for the comparisons and operations of a whole tree, as a multiple of ops_max. etcd limits only each list, and
  * the whole tree by the size of the message. */
 #define RPC_TXN_TOTAL_FACTOR 128
+/* The same limit if ops_max is large. Each decoded operation takes a few hundred bytes, however small it was. */
+#define RPC_TXN_TOTAL_MAX ((size_t)65536)
 
 struct txn_request {
     struct bytes body;     /* owned; as in COMMAND_TXN and QUERY_TXN */

@@ -27,6 +27,10 @@
 
 #define STREAM_QUEUED_BYTES_MAX (256 * 1024) /* queued answers; above this the stream's requests wait */
 
+/* How much a compressed message of a watch or keepalive stream may grow. Its charge ends at once, so nothing else would
+ * limit the work that one window of such messages causes. */
+#define STREAM_INFLATION_MAX ((size_t)64)
+
 static const struct http2_header status_200 = {
     .name = ":status", .value = {(const uint8_t *)"200", 3}, .no_copy = true};
 
@@ -376,21 +380,45 @@ static void refuse_message(struct client_actor *a, struct client_call *call, enu
     call_fail(a, call, error);
 }
 
+struct inflating {
+    struct client_actor *actor;
+    struct client_call *call;
+};
+
+static bool charge_inflated(void *context, size_t bytes)
+{
+    const struct inflating *inflating = context;
+    return call_charge(inflating->actor, inflating->call, bytes);
+}
+
+static size_t inflated_size_max(const struct client_actor *a, const struct client_call *call, size_t compressed_size)
+{
+    if (call_is_stranger(call)) {
+        return STRANGER_INFLATED_BYTES_MAX;
+    }
+    if (call->method->client_streams) {
+        return MIN(STRANGER_INFLATED_BYTES_MAX + STREAM_INFLATION_MAX * compressed_size, a->message_max);
+    }
+    return a->message_max;
+}
+
 /* The message is charged twice: with its compressed size, and with its decompressed size. */
 static void dispatch_compressed(struct client_actor *a, struct client_call *call, struct view compressed)
 {
     struct buffer message = {0};
-    size_t size_max = call_is_stranger(call) ? STRANGER_INFLATED_BYTES_MAX : a->message_max;
-    enum err error = grpc_inflate(grpc_encoding_of(call->stream->grpc_encoding), compressed, size_max, &message);
+    struct inflating inflating = {.actor = a, .call = call};
+    size_t size_max = inflated_size_max(a, call, compressed.size);
+    enum err error = grpc_inflate(grpc_encoding_of(call->stream->grpc_encoding), compressed, size_max, charge_inflated,
+                                  &inflating, &message);
     if (error == ERR_TOO_LARGE) {
         char text[96];
         (void)snprintf(text, sizeof text, "grpc: received message after decompression larger than max %zu", size_max);
         call_fail(a, call, (struct rpc_error){GRPC_RESOURCE_EXHAUSTED, text});
+    } else if (error == ERR_OVERLOAD) {
+        call_fail_with(a, call, error);
     } else if (error != OK) {
         call_fail(a, call,
                   (struct rpc_error){GRPC_INTERNAL, "grpc: failed to decompress the received message: it is damaged"});
-    } else if (!call_charge(a, call, message.size)) {
-        call_fail_with(a, call, ERR_OVERLOAD);
     } else {
         size_t charged = message.size;
         dispatch(a, call, view_of(message.data, message.size));

@@ -44,10 +44,10 @@ static void gives_back_what_was_compressed(void)
             buffer_append(&out, "before", 6);
             compress_with(kinds[k].window_bits, view_of(plain.data, plain.size), &small);
             struct view in = view_of(small.data, small.size);
-            CU_ASSERT_EQUAL(grpc_inflate(kinds[k].encoding, in, plain.size, &out), OK);
+            CU_ASSERT_EQUAL(grpc_inflate(kinds[k].encoding, in, plain.size, NULL, NULL, &out), OK);
             CU_ASSERT_TRUE(view_equal(view_of(out.data + 6, out.size - 6), view_of(plain.data, plain.size)));
             if (plain.size > 0) {
-                CU_ASSERT_EQUAL(grpc_inflate(kinds[k].encoding, in, plain.size - 1, &out), ERR_TOO_LARGE);
+                CU_ASSERT_EQUAL(grpc_inflate(kinds[k].encoding, in, plain.size - 1, NULL, NULL, &out), ERR_TOO_LARGE);
                 CU_ASSERT_EQUAL(out.size, 6 + plain.size);
             }
             buffer_free(&out);
@@ -68,7 +68,8 @@ static void stops_at_the_bound(void)
     compress_with(MAX_WBITS + 16, view_of(plain.data, plain.size), &small);
     buffer_free(&plain);
     CU_ASSERT_TRUE(small.size < 70000);
-    CU_ASSERT_EQUAL(grpc_inflate(GRPC_ENCODING_GZIP, view_of(small.data, small.size), 100000, &out), ERR_TOO_LARGE);
+    CU_ASSERT_EQUAL(grpc_inflate(GRPC_ENCODING_GZIP, view_of(small.data, small.size), 100000, NULL, NULL, &out),
+                    ERR_TOO_LARGE);
     CU_ASSERT_EQUAL(out.size, 0);
     CU_ASSERT_TRUE(out.capacity < 300000);
     buffer_free(&out);
@@ -84,15 +85,18 @@ static void refuses_damage(void)
         struct buffer out = {0};
         compress_with(kinds[k].window_bits, text, &small);
         for (size_t size = 0; size < small.size; size++) {
-            CU_ASSERT_EQUAL(grpc_inflate(kinds[k].encoding, view_of(small.data, size), 1000, &out), ERR_MALFORMED);
+            CU_ASSERT_EQUAL(grpc_inflate(kinds[k].encoding, view_of(small.data, size), 1000, NULL, NULL, &out),
+                            ERR_MALFORMED);
         }
-        CU_ASSERT_EQUAL(grpc_inflate(kinds[1 - k].encoding, view_of(small.data, small.size), 1000, &out),
+        CU_ASSERT_EQUAL(grpc_inflate(kinds[1 - k].encoding, view_of(small.data, small.size), 1000, NULL, NULL, &out),
                         ERR_MALFORMED);
         small.data[small.size - 5] ^= 1; /* in the checksum */
-        CU_ASSERT_EQUAL(grpc_inflate(kinds[k].encoding, view_of(small.data, small.size), 1000, &out), ERR_MALFORMED);
+        CU_ASSERT_EQUAL(grpc_inflate(kinds[k].encoding, view_of(small.data, small.size), 1000, NULL, NULL, &out),
+                        ERR_MALFORMED);
         small.data[small.size - 5] ^= 1;
         buffer_append(&small, "more", 4);
-        CU_ASSERT_EQUAL(grpc_inflate(kinds[k].encoding, view_of(small.data, small.size), 1000, &out), ERR_MALFORMED);
+        CU_ASSERT_EQUAL(grpc_inflate(kinds[k].encoding, view_of(small.data, small.size), 1000, NULL, NULL, &out),
+                        ERR_MALFORMED);
         CU_ASSERT_EQUAL(out.size, 0);
         buffer_free(&out);
         buffer_free(&small);
@@ -106,9 +110,10 @@ static void joins_parts(void)
     struct buffer out = {0};
     compress_with(MAX_WBITS + 16, view_of_text("ab"), &small);
     compress_with(MAX_WBITS + 16, view_of_text("cd"), &small);
-    CU_ASSERT_EQUAL(grpc_inflate(GRPC_ENCODING_GZIP, view_of(small.data, small.size), 4, &out), OK);
+    CU_ASSERT_EQUAL(grpc_inflate(GRPC_ENCODING_GZIP, view_of(small.data, small.size), 4, NULL, NULL, &out), OK);
     CU_ASSERT_TRUE(view_equal(view_of(out.data, out.size), view_of_text("abcd")));
-    CU_ASSERT_EQUAL(grpc_inflate(GRPC_ENCODING_GZIP, view_of(small.data, small.size), 3, &out), ERR_TOO_LARGE);
+    CU_ASSERT_EQUAL(grpc_inflate(GRPC_ENCODING_GZIP, view_of(small.data, small.size), 3, NULL, NULL, &out),
+                    ERR_TOO_LARGE);
     buffer_free(&out);
     buffer_free(&small);
 }

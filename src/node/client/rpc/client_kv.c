@@ -104,6 +104,12 @@ static void txn_message(struct client_actor *a, struct client_call *call, struct
         call_fail_with(a, call, error);
         return;
     }
+    /* The body of many small operations is up to ten times as large as their message, which is charged already. */
+    if (!call_charge_answer(a, call, request.body.size - MIN(message.size, request.body.size))) {
+        bytes_free(&request.body);
+        call_fail_with(a, call, ERR_OVERLOAD);
+        return;
+    }
     call->has_ranges = request.has_ranges;
     if (request.read_only) {
         struct query query = {
