@@ -168,6 +168,9 @@ void auth_rows_raise_revision(struct auth *auth, uint64_t revision, const struct
 /* Whether the user's roles together allow this access to every key of the range. */
 bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key,
                  struct view range_end);
+/* The same for all keys of a result. */
+bool auth_allows_result(const struct auth *auth, const struct auth_user *user, enum auth_access access,
+                        const struct result *result);
 
 /* Whether the user has the role root or AUTH_BACKUP. */
 bool auth_allows_backup(const struct auth_user *user);

@@ -8,6 +8,35 @@
 
 #include <string.h>
 
+/* Sorting a user's permissions costs about as much as this many walks through them. */
+#define WALKS_MAX 32
+
+/* The union of a user's permissions for one kind of access. */
+struct allowed_keys {
+    struct buffer encoded; /* empty: not computed yet */
+    struct key_spans spans;
+};
+
+/*
+ * The check of one request. Most requests need only a walk or two through the user's permissions. After WALKS_MAX
+ * walks, the permissions are sorted and merged, so that each further range costs a binary search.
+ */
+struct check {
+    const struct auth *auth;
+    const struct auth_user *user;
+    struct auth_leases *leases; /* NULL for a read */
+    unsigned walks;
+    struct allowed_keys readable, writable;
+};
+
+static void check_free(struct check *c)
+{
+    mem_free(c->readable.spans.items);
+    mem_free(c->writable.spans.items);
+    buffer_free(&c->readable.encoded);
+    buffer_free(&c->writable.encoded);
+}
+
 /* ---- ranges --------------------------------------------------------------------------------------- */
 
 /* A place in the order of keys: a key, or the next possible key after it, which has one more zero byte. */
@@ -62,21 +91,44 @@ static bool advance(const struct auth_role *role, enum auth_access access, struc
     return moved;
 }
 
+static bool covers_by_search(struct check *c, enum auth_access access, struct view key, struct place end)
+{
+    struct allowed_keys *allowed = access == AUTH_READ ? &c->readable : &c->writable;
+    if (allowed->encoded.size == 0) {
+        auth_spans(c->auth, c->user, access, &allowed->encoded);
+        allowed->spans = key_spans_decode(view_of(allowed->encoded.data, allowed->encoded.size));
+    }
+    const struct key_span *span = key_spans_find(&allowed->spans, key.size > 0 ? key : view_of("", 1));
+    return span != NULL && !is_before((struct place){.key = span->to, .last = span->to.size == 0}, end);
+}
+
 /* Whether the user's roles together allow the whole range. access: AUTH_READ or AUTH_WRITE, not both. An empty range
  * needs the right for its first key. */
-static bool covers(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key,
-                   struct view range_end)
+static bool covers(struct check *c, enum auth_access access, struct view key, struct view range_end)
 {
     struct place at = {.key = key, .next = key.size == 0}; /* no key is empty */
     struct place end = end_of(key, range_end);
-    bool moved = false;
-    do { /* each round uses up at least one permission */
-        moved = false;
-        for (size_t i = 0; i < user->roles.count; i++) {
-            moved = advance(auth_role(auth, user->roles.items[i]), access, &at) || moved;
+    while (c->walks < WALKS_MAX) {
+        bool moved = false;
+        c->walks++;
+        for (size_t i = 0; i < c->user->roles.count; i++) {
+            moved = advance(auth_role(c->auth, c->user->roles.items[i]), access, &at) || moved;
         }
-    } while (moved && is_before(at, end));
-    return moved;
+        if (!moved || !is_before(at, end)) {
+            return moved;
+        }
+    }
+    return covers_by_search(c, access, key, end);
+}
+
+static bool allows(struct check *c, enum auth_access access, struct view key, struct view range_end)
+{
+    if (auth_has_role(c->user, AUTH_ROOT)) {
+        return true;
+    }
+    bool reads =
+        (access & AUTH_READ) == 0 || auth_has_role(c->user, AUTH_BACKUP) || covers(c, AUTH_READ, key, range_end);
+    return reads && ((access & AUTH_WRITE) == 0 || covers(c, AUTH_WRITE, key, range_end));
 }
 
 bool auth_allows_backup(const struct auth_user *user)
@@ -87,10 +139,22 @@ bool auth_allows_backup(const struct auth_user *user)
 bool auth_allows(const struct auth *auth, const struct auth_user *user, enum auth_access access, struct view key,
                  struct view range_end)
 {
-    return auth_has_role(user, AUTH_ROOT) ||
-           (((access & AUTH_READ) == 0 || covers(auth, user, AUTH_READ, key, range_end) ||
-             auth_has_role(user, AUTH_BACKUP)) &&
-            ((access & AUTH_WRITE) == 0 || covers(auth, user, AUTH_WRITE, key, range_end)));
+    struct check c = {.auth = auth, .user = user};
+    bool allowed = allows(&c, access, key, range_end);
+    check_free(&c);
+    return allowed;
+}
+
+bool auth_allows_result(const struct auth *auth, const struct auth_user *user, enum auth_access access,
+                        const struct result *result)
+{
+    struct check c = {.auth = auth, .user = user};
+    bool allowed = true;
+    for (size_t i = 0; allowed && i < result->kv_count; i++) {
+        allowed = allows(&c, access, result->kvs[i].key, view_of(NULL, 0));
+    }
+    check_free(&c);
+    return allowed;
 }
 
 bool auth_allows_all(const struct auth *auth, const struct auth_user *user, enum auth_access access)
@@ -134,15 +198,10 @@ void auth_spans(const struct auth *auth, const struct auth_user *user, enum auth
 
 /* ---- requests ------------------------------------------------------------------------------------- */
 
-struct check {
-    const struct auth *auth;
-    const struct auth_user *user;
-    struct auth_leases *leases; /* NULL for a read */
-};
-
-void auth_leases_add(const struct auth *auth, const struct auth_user *user, int64_t id, struct auth_leases *leases)
+static void add_lease(struct check *c, int64_t id)
 {
-    if (id == 0 || leases == NULL || auth_allows_all(auth, user, AUTH_WRITE)) {
+    struct auth_leases *leases = c->leases;
+    if (id == 0 || leases == NULL || allows(c, AUTH_WRITE, view_of("", 1), view_of("", 1))) {
         return;
     }
     for (size_t i = 0; i < leases->count; i++) {
@@ -154,28 +213,35 @@ void auth_leases_add(const struct auth *auth, const struct auth_user *user, int6
     leases->ids[leases->count++] = id;
 }
 
-static bool may_read(const struct check *c, struct view key, struct view range_end)
+void auth_leases_add(const struct auth *auth, const struct auth_user *user, int64_t id, struct auth_leases *leases)
 {
-    return auth_allows(c->auth, c->user, AUTH_READ, key, range_end);
+    struct check c = {.auth = auth, .user = user, .leases = leases};
+    add_lease(&c, id);
+    check_free(&c);
 }
 
-static bool may_write(const struct check *c, uint16_t flags, struct view key, struct view range_end)
+static bool may_read(struct check *c, struct view key, struct view range_end)
+{
+    return allows(c, AUTH_READ, key, range_end);
+}
+
+static bool may_write(struct check *c, uint16_t flags, struct view key, struct view range_end)
 {
     bool reads = (flags & (COMMAND_PREV_KV | COMMAND_ADD)) != 0;
-    return auth_allows(c->auth, c->user, reads ? AUTH_READ_WRITE : AUTH_WRITE, key, range_end);
+    return allows(c, reads ? AUTH_READ_WRITE : AUTH_WRITE, key, range_end);
 }
 
 /* A put with a lease also needs the right for the other keys of that lease. Otherwise a user could add a key to the
  * lease of another user, who could then no longer revoke it. No user can revoke a shared lease. */
-static bool may_put(const struct check *c, uint16_t flags, struct view key, int64_t lease)
+static bool may_put(struct check *c, uint16_t flags, struct view key, int64_t lease)
 {
     if (!shared_lease_has_id(lease)) {
-        auth_leases_add(c->auth, c->user, lease, c->leases);
+        add_lease(c, lease);
     }
     return may_write(c, flags, key, view_of(NULL, 0));
 }
 
-static bool may_compare(const struct check *c, const struct txn_body *body)
+static bool may_compare(struct check *c, const struct txn_body *body)
 {
     for (size_t i = 0; i < body->compare_count; i++) {
         if (!may_read(c, body->compares[i].key, body->compares[i].range_end)) {
@@ -185,7 +251,7 @@ static bool may_compare(const struct check *c, const struct txn_body *body)
     return true;
 }
 
-static bool may_run_op(const struct check *c, const struct txn_op *op)
+static bool may_run_op(struct check *c, const struct txn_op *op)
 {
     switch (op->kind) {
     case TXN_RANGE:
@@ -202,7 +268,7 @@ static bool may_run_op(const struct check *c, const struct txn_op *op)
     return false;
 }
 
-static bool may_run_txn(const struct check *c, struct view encoded)
+static bool may_run_txn(struct check *c, struct view encoded)
 {
     struct txn_body *body = NULL;
     struct txn_walk walk;
@@ -219,44 +285,35 @@ static bool may_run_txn(const struct check *c, struct view encoded)
     return allowed && !walk.too_deep;
 }
 
-bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command,
-                         struct auth_leases *leases)
+static bool may_run_command(struct check *c, const struct command *command)
 {
-    const struct check c = {.auth = auth, .user = user, .leases = leases};
-    if (auth_has_role(user, AUTH_ROOT)) {
-        return true;
-    }
     switch (command->op) {
     case COMMAND_PUT:
-        return may_put(&c, command->flags, command->key, command->lease);
+        return may_put(c, command->flags, command->key, command->lease);
     case COMMAND_DELETE_RANGE:
-        return may_write(&c, command->flags, command->key, command->range_end);
+        return may_write(c, command->flags, command->key, command->range_end);
     case COMMAND_TXN:
-        return may_run_txn(&c, command->body);
+        return may_run_txn(c, command->body);
     case COMMAND_LEASE_REVOKE:
-        auth_leases_add(auth, user, command->lease_id, leases);
+        add_lease(c, command->lease_id);
         return true;
     case COMMAND_LEASE_GRANT:
         return true;
     case COMMAND_BACKUP:
-        return auth_allows_backup(user);
+        return auth_allows_backup(c->user);
     default: /* all other operations, and each new one, need the role root */
         return false;
     }
 }
 
-bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query)
+static bool may_run_query(struct check *c, const struct query *query)
 {
-    const struct check c = {.auth = auth, .user = user};
-    if (auth_has_role(user, AUTH_ROOT)) {
-        return true;
-    }
     switch (query->kind) {
     case QUERY_RANGE:
     case QUERY_SIZES:
-        return may_read(&c, query->key, query->range_end);
+        return may_read(c, query->key, query->range_end);
     case QUERY_TXN:
-        return may_run_txn(&c, query->body);
+        return may_run_txn(c, query->body);
     case QUERY_LEASE_TTL:
     case QUERY_LEASE_SHARED:
     case QUERY_LEASES:
@@ -264,8 +321,25 @@ bool auth_allows_query(const struct auth *auth, const struct auth_user *user, co
     case QUERY_TIMES:
         return true;
     case QUERY_BACKUP_STATE:
-        return auth_allows_backup(user);
+        return auth_allows_backup(c->user);
     default: /* all other queries, and each new one, need the role root */
         return false;
     }
+}
+
+bool auth_allows_command(const struct auth *auth, const struct auth_user *user, const struct command *command,
+                         struct auth_leases *leases)
+{
+    struct check c = {.auth = auth, .user = user, .leases = leases};
+    bool allowed = auth_has_role(user, AUTH_ROOT) || may_run_command(&c, command);
+    check_free(&c);
+    return allowed;
+}
+
+bool auth_allows_query(const struct auth *auth, const struct auth_user *user, const struct query *query)
+{
+    struct check c = {.auth = auth, .user = user};
+    bool allowed = auth_has_role(user, AUTH_ROOT) || may_run_query(&c, query);
+    check_free(&c);
+    return allowed;
 }

@@ -57,11 +57,7 @@ static enum err refusal_of_keys(const struct client_actor *a, const struct clien
         return OK;
     }
     const struct auth_user *user = access_user(a, call);
-    bool allowed = user != NULL;
-    for (size_t i = 0; allowed && i < result->kv_count; i++) {
-        allowed = auth_allows(a->auth, user, access, result->kvs[i].key, view_of(NULL, 0));
-    }
-    return allowed ? OK : ERR_PERMISSION_DENIED;
+    return user != NULL && auth_allows_result(a->auth, user, access, result) ? OK : ERR_PERMISSION_DENIED;
 }
 
 static void lease_read(struct client_actor *a, struct client_call *helper, const struct result *result)
