@@ -23,6 +23,7 @@ struct http2_shared {
     nghttp2_option *option;
     LIST_HEAD(http2_stream_list, http2_stream) pool;
     size_t pool_count;
+    struct http_fields *spare_fields; /* empty, for the next stream; may be NULL */
 };
 
 struct http2 {
@@ -95,6 +96,27 @@ void http2_chunk_free(struct http2_chunk **chunk)
 
 /* ---- streams ------------------------------------------------------------------------------------- */
 
+static void free_spare_fields(struct http2_shared *shared)
+{
+    if (shared->spare_fields != NULL) {
+        http_fields_free(shared->spare_fields);
+        mem_free(shared->spare_fields);
+        shared->spare_fields = NULL;
+    }
+}
+
+/* The next stream reuses the list, so a gRPC request allocates none. */
+static void stream_drop_fields(struct http2_stream *s)
+{
+    struct http2_shared *shared = s->connection->shared;
+    if (s->fields != NULL) {
+        free_spare_fields(shared);
+        http_fields_clear(s->fields);
+        shared->spare_fields = s->fields;
+        s->fields = NULL;
+    }
+}
+
 static struct http2_stream *stream_create(struct http2 *h, int32_t id)
 {
     struct http2_shared *shared = h->shared;
@@ -113,7 +135,9 @@ static struct http2_stream *stream_create(struct http2 *h, int32_t id)
         false;
     s->method[0] = s->path[0] = s->content_type[0] = s->grpc_timeout[0] = s->grpc_encoding[0] = 0;
     s->authority[0] = s->max_staleness_ms[0] = s->client_api_version[0] = 0;
-    s->fields = NULL;
+    s->fields = shared->spare_fields != NULL ? shared->spare_fields : mem_zalloc(sizeof *s->fields);
+    shared->spare_fields = NULL;
+    s->keeps_fields = false;
     s->path_size = s->header_bytes = s->queued_bytes = 0;
     s->first = s->last = NULL;
     s->deferred = s->with_trailers = s->drain_wanted = s->drain_listed = false;
@@ -174,10 +198,7 @@ static void stream_destroy(struct http2_stream *s)
     }
     stream_drop_output(s);
     mem_free(s->trailer_message);
-    if (s->fields != NULL) {
-        http_fields_free(s->fields);
-        mem_free(s->fields);
-    }
+    stream_drop_fields(s);
     if (h->reading == s) {
         h->reading = NULL;
     }
@@ -261,6 +282,9 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
         if (s != NULL && s->id == frame->hd.stream_id) {
             s->ended = end;
             callbacks->request(h->context, s);
+            if (!s->keeps_fields) {
+                stream_drop_fields(s);
+            }
         } else {
             s = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
         }
@@ -732,6 +756,7 @@ void http2_shared_release_idle(struct http2_shared *shared)
         LIST_REMOVE(s, link);
         mem_free(s);
     }
+    free_spare_fields(shared);
 }
 
 void http2_shared_destroy(struct http2_shared **shared)

@@ -74,9 +74,10 @@ struct http2_stream {
     char max_staleness_ms[16];          /* holdfast's own metadata */
     char client_api_version[16];        /* version of etcd's client library; omitted if longer */
     char authority[HTTP2_PATH_MAX + 1]; /* cut without setting `cut` */
-    /* Other fields, which browsers and plain HTTP clients send (http2_header.c has the list); and a path that is too
-     * long for `path`, as ":path". NULL: none of them came, as usual with gRPC. */
+    /* All ordinary fields; and a path that is too long for `path`, as ":path". They are kept after the callback
+     * `request` only if it sets `keeps_fields`; otherwise this becomes NULL. */
     struct http_fields *fields;
+    bool keeps_fields;
 
     /* for the engine only */
     uint64_t opened_us;

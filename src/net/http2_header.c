@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * http2_header.c: see http2_header.h. The few fields that every gRPC call has are stored at fixed places. Fields that
- * only browsers and plain HTTP clients send go into a list, which is created with the first of them.
+ * http2_header.c: see http2_header.h. All fields go into a list, as with HTTP/1.1. The few that a gRPC call needs are
+ * also stored at fixed places, so that it need not search the list or keep it.
  */
 #include "http2_header.h"
 
 #include <string.h>
-#include <strings.h>
 
 static void keep(struct http2_stream *s, char *place, size_t place_size, const uint8_t *value, size_t size)
 {
@@ -18,61 +17,15 @@ static void keep(struct http2_stream *s, char *place, size_t place_size, const u
     place[size] = 0;
 }
 
-/* Store the field in the list. The caller has limited the size of the header. */
-static void keep_field(struct http2_stream *s, struct view name, struct view value)
-{
-    if (s->fields == NULL) {
-        s->fields = mem_zalloc(sizeof *s->fields);
-    }
-    if (!http_fields_add(s->fields, name, value)) {
-        s->too_large = true; /* the lost field may be a condition */
-    }
-}
-
-/* Is the field used by a handler of plain HTTP? Not asked for fields with a fixed place. */
-static bool is_wanted(const uint8_t *name, size_t size)
-{
-    static const char *const wanted[] = {"host",
-                                         "origin",
-                                         "authorization",
-                                         "if-match",
-                                         "if-none-match",
-                                         "if-unmodified-since",
-                                         "content-encoding",
-                                         "content-length",
-                                         "content-range",
-                                         "transfer-encoding",
-                                         "expect",
-                                         "grpc-metadata-hasleader",
-                                         "idempotency-key",
-                                         "last-event-id",
-                                         "cache-control",
-                                         "accept-language",
-                                         "x-forwarded-proto",
-                                         "access-control-request-method",
-                                         "access-control-request-headers"};
-    for (size_t i = 0; i < ARRAY_COUNT(wanted); i++) {
-        if (strlen(wanted[i]) == size && strncasecmp(wanted[i], (const char *)name, size) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 #define NAME_IS(text) (memcmp(name.data, text, sizeof(text) - 1) == 0)
 
-void http2_stream_keep(struct http2_stream *s, struct view name, struct view value)
+static void keep_at_fixed_place(struct http2_stream *s, struct view name, struct view value)
 {
     switch (name.size) {
     case 5:
         if (NAME_IS(":path")) {
             keep(s, s->path, sizeof s->path, value.data, value.size);
             s->path_size = strlen(s->path);
-            if (value.size > HTTP2_PATH_MAX) {
-                keep_field(s, name, value);
-            }
-        } else if (NAME_IS("token")) {
-            keep_field(s, name, value);
         }
         break;
     case 7:
@@ -85,19 +38,6 @@ void http2_stream_keep(struct http2_stream *s, struct view name, struct view val
             size_t size = MIN(value.size, HTTP2_PATH_MAX);
             memcpy(s->authority, value.data, size);
             s->authority[size] = 0;
-        }
-        break;
-    case 4:
-    case 6:
-    case 8:
-    case 14:
-    case 17:
-    case 19:
-    case 23:
-    case 29:
-    case 30:
-        if (is_wanted(name.data, name.size)) {
-            keep_field(s, name, value);
         }
         break;
     case 9:
@@ -115,22 +55,16 @@ void http2_stream_keep(struct http2_stream *s, struct view name, struct view val
     case 13:
         if (NAME_IS("grpc-encoding")) {
             keep(s, s->grpc_encoding, sizeof s->grpc_encoding, value.data, value.size);
-        } else if (is_wanted(name.data, name.size)) {
-            keep_field(s, name, value);
         }
         break;
     case 15:
         if (NAME_IS("background-read")) {
             s->background = view_equal(value, view_of_text("true"));
-        } else if (is_wanted(name.data, name.size)) {
-            keep_field(s, name, value);
         }
         break;
     case 16:
         if (NAME_IS("max-staleness-ms")) {
             keep(s, s->max_staleness_ms, sizeof s->max_staleness_ms, value.data, value.size);
-        } else if (is_wanted(name.data, name.size)) {
-            keep_field(s, name, value);
         }
         break;
     case 18:
@@ -140,5 +74,23 @@ void http2_stream_keep(struct http2_stream *s, struct view name, struct view val
         break;
     default:
         break;
+    }
+}
+
+/* The list must not fill up with fields that it would not have with HTTP/1.1. Those are the pseudo-header fields, and
+ * cookies, which a browser sends one per field (RFC 9113 §8.2.3) and which a node never reads. */
+static bool belongs_in_list(struct view name, struct view value)
+{
+    if (name.size > 0 && name.data[0] == ':') {
+        return value.size > HTTP2_PATH_MAX && view_equal(name, view_of_text(":path"));
+    }
+    return !view_equal(name, view_of_text("cookie"));
+}
+
+void http2_stream_keep(struct http2_stream *s, struct view name, struct view value)
+{
+    keep_at_fixed_place(s, name, value);
+    if (belongs_in_list(name, value) && !http_fields_add(s->fields, name, value)) {
+        s->too_large = true; /* the lost field may be a condition */
     }
 }

@@ -307,7 +307,7 @@ static void on_request(void *context, struct http2_stream *s)
         web_http2_request(c, s);
         return;
     }
-    if (s->fields != NULL && !web_http2_origin_allowed(c, s)) {
+    if (!web_http2_origin_allowed(c, s)) {
         refuse_now(c, s, content_type,
                    (struct rpc_error){GRPC_PERMISSION_DENIED, "holdfast: requests from this web page are not allowed"});
         return;

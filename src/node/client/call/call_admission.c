@@ -252,10 +252,10 @@ static bool is_probe(const struct call_request *request)
 }
 
 /* False: the call is refused with *error. */
-static bool find_room(struct client_actor *a, struct client_call *call, bool is_stranger, uint64_t timeout_us,
-                      struct rpc_error *error)
+static bool find_room(struct client_actor *a, struct client_call *call, bool is_stranger,
+                      const struct call_request *request, struct rpc_error *error)
 {
-    if (call_header_is_rejected(a, call, timeout_us)) {
+    if (call_header_is_rejected(a, call, request->timeout_us)) {
         *error = rpc_error_of(ERR_OVERLOAD);
         return false;
     }
@@ -263,7 +263,8 @@ static bool find_room(struct client_actor *a, struct client_call *call, bool is_
         *error = call->long_lived ? rpc_error_too_many_streams : rpc_error_of(ERR_OVERLOAD);
         return false;
     }
-    call->bytes_held = connection_charge(call->connection, CALL_BYTES, call->vital) ? CALL_BYTES : 0;
+    uint64_t bytes = CALL_BYTES + request->header_bytes;
+    call->bytes_held = connection_charge(call->connection, bytes, call->vital) ? bytes : 0;
     if (call->bytes_held == 0 || (is_stranger && !admit_stranger(a, call))) {
         *error = rpc_error_of(ERR_OVERLOAD);
         return false;
@@ -318,7 +319,7 @@ static struct client_call *admit(struct client_actor *a, struct client_connectio
     bool is_stranger = access_is_stranger(a, call);
     connection_set_user(c, a->auth->enabled && !is_stranger ? access_user_name(call) : NULL);
     join_party(call);
-    if (!(is_probe(request) && take_free_place(call)) && !find_room(a, call, is_stranger, request->timeout_us, error)) {
+    if (!(is_probe(request) && take_free_place(call)) && !find_room(a, call, is_stranger, request, error)) {
         /* The transport and the ops have not seen the call, so they are not told of its end. */
         call->transport = &no_transport;
         call->life = CALL_ENDED;

@@ -64,6 +64,7 @@ struct call_request {
     bool has_leader, background;
     uint64_t max_staleness_us;        /* for its reads; 0: they are linearizable */
     const struct http_fields *fields; /* with its credentials; may be NULL */
+    size_t header_bytes;              /* of the fields, if they are kept for this call */
     const char *http_method;          /* if it is no RPC */
     const struct method *counted_as;  /* if it is no RPC: its equivalent in the metrics; NULL: it has none */
 };

@@ -398,8 +398,7 @@ static void refuse_method(const struct web_request *request)
 static bool find_timeout(const struct web_request *request, uint64_t *timeout_us)
 {
     char text[16];
-    struct view value = request->stream != NULL ? view_of_text(request->stream->grpc_timeout)
-                                                : http_fields_get(request->fields, "grpc-timeout");
+    struct view value = http_fields_get(request->fields, "grpc-timeout");
     if (value.size == 0) {
         return true;
     }

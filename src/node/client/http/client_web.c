@@ -174,7 +174,7 @@ void web_http2_request(struct client_connection *c, struct http2_stream *s)
         .method = s->method,
         .target = web_target_split(stream_path(s)),
         .fields = s->fields,
-        .content_type = view_of_text(s->content_type),
+        .content_type = http_fields_get(s->fields, "content-type"),
         .body_size = s->ended ? 0 : HTTP1_LENGTH_UNKNOWN,
     };
     if (request.target.path.size + request.target.query.size >= HTTP1_TARGET_MAX) {

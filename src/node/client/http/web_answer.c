@@ -273,6 +273,7 @@ struct client_call *web_admit(struct client_actor *a, const struct web_request *
     struct client_connection *c = request->connection;
     struct call_request whole = *what;
     whole.fields = request->fields;
+    whole.header_bytes = request->stream != NULL ? request->fields->text.size : 0;
     whole.http_method = request->method;
     struct client_call *call = call_admit(a, c, &whole, error);
     if (call == NULL) {
@@ -283,6 +284,7 @@ struct client_call *web_admit(struct client_actor *a, const struct web_request *
     call->stream = request->stream;
     if (request->stream != NULL) {
         request->stream->owner = call;
+        request->stream->keeps_fields = true;
     } else {
         ASSERT(c->web_call == NULL);
         c->web_call = call;
