@@ -4,6 +4,8 @@
  */
 #include "rpc_error.h"
 
+#include <string.h>
+
 enum {
     CODE_UNKNOWN = 2,
     CODE_INVALID = 3,
@@ -25,6 +27,7 @@ const struct rpc_error rpc_error_unmarshal = {CODE_INTERNAL, "grpc: error unmars
 const struct rpc_error rpc_error_no_message = {CODE_UNKNOWN, "EOF"};
 const struct rpc_error rpc_error_cut_message = {CODE_UNKNOWN, "unexpected EOF"};
 const struct rpc_error rpc_error_too_many_streams = {CODE_EXHAUSTED, "holdfast: too many streams"};
+const struct rpc_error rpc_error_busy = {CODE_UNAVAILABLE, "holdfast: too many requests at this node: try another one"};
 const struct rpc_error rpc_error_large_header = {
     CODE_EXHAUSTED, "holdfast: the request's header is larger than client.header_bytes_max"};
 const struct rpc_error rpc_error_large_answer = {
@@ -39,6 +42,46 @@ static const char far_behind[] = "etcdserver: too far behind the leader";
 bool rpc_error_names_leader(struct rpc_error error)
 {
     return error.text == far_behind;
+}
+
+/* Whether a request changes nothing that a retry could repeat, and any node gives the same response. */
+static bool any_node_serves(enum method_kind method)
+{
+    static const enum method_kind methods[] = {
+        METHOD_RANGE,
+        METHOD_RANGE_STREAM,
+        METHOD_WATCH,
+        METHOD_LEASE_KEEPALIVE,
+        METHOD_LEASE_TIME_TO_LIVE,
+        METHOD_LEASE_LEASES,
+        METHOD_MEMBER_LIST,
+        METHOD_AUTHENTICATE,
+        METHOD_AUTH_STATUS,
+        METHOD_AUTH_USER_GET,
+        METHOD_AUTH_USER_LIST,
+        METHOD_AUTH_ROLE_GET,
+        METHOD_AUTH_ROLE_LIST,
+        METHOD_LEADER,
+        METHOD_OBSERVE,
+        METHOD_GET_SIZES,
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(methods); i++) {
+        if (method == methods[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct rpc_error rpc_error_for_method(const struct method *method, struct rpc_error error)
+{
+    if (error.code != CODE_EXHAUSTED || method == NULL || !any_node_serves(method->kind)) {
+        return error;
+    }
+    if (strcmp(error.text, rpc_error_too_many_streams.text) == 0) {
+        return (struct rpc_error){CODE_UNAVAILABLE, error.text};
+    }
+    return strcmp(error.text, rpc_error_of(ERR_OVERLOAD).text) == 0 ? rpc_error_busy : error;
 }
 
 struct rpc_error rpc_error_of(enum err error)

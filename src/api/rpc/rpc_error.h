@@ -7,6 +7,7 @@
 #define HOLDFAST_API_RPC_ERROR_H
 
 #include "base.h"
+#include "api/method.h"
 
 struct rpc_error {
     uint8_t code; /* gRPC's; net/grpc.h names them */
@@ -15,6 +16,14 @@ struct rpc_error {
 
 /* The answer for an error; {0, ""} for OK. An error that etcd has no text for becomes UNKNOWN with holdfast's text. */
 struct rpc_error rpc_error_of(enum err error);
+
+/*
+ * If the error says that this node is full, and another node could serve the method, the result is UNAVAILABLE. That is
+ * the only code after which etcd's Go client retries a read or resumes its watches. Other errors are returned unchanged.
+ *
+ *   method  NULL: the request is no RPC
+ */
+struct rpc_error rpc_error_for_method(const struct method *method, struct rpc_error error);
 
 /* Should the answer say which node to ask instead? Its metadata RPC_LEADER_FIELD then has the leader's client
  * address. */
@@ -31,6 +40,9 @@ extern const struct rpc_error rpc_error_no_message;
 extern const struct rpc_error rpc_error_cut_message;
 /* The limit client.streams_max is reached. */
 extern const struct rpc_error rpc_error_too_many_streams;
+/* ERR_OVERLOAD for a request that another node could serve. It needs its own text, because the Go client derives the
+ * code from any text that it knows. */
+extern const struct rpc_error rpc_error_busy;
 /* The answer is larger than a gRPC message can be. */
 extern const struct rpc_error rpc_error_large_answer;
 /* RangeStream does not support a sort order or limits for revisions. */

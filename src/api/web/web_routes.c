@@ -41,7 +41,14 @@ int web_status_of_error(struct rpc_error error)
             return 401;
         }
     }
-    return web_status_of_code(error.code);
+    return web_status_of_gateway_error(error);
+}
+
+int web_status_of_gateway_error(struct rpc_error error)
+{
+    bool is_too_large = strcmp(error.text, rpc_error_of(ERR_ANSWER_TOO_LARGE).text) == 0 ||
+                        strcmp(error.text, rpc_error_large_answer.text) == 0;
+    return is_too_large ? 413 : web_status_of_code(error.code);
 }
 
 int web_status_of_code(uint8_t code)

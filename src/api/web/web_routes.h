@@ -18,7 +18,10 @@ bool web_route_take_version(struct view *path);
 
 /* The HTTP status for a gRPC code. */
 int web_status_of_code(uint8_t code);
-/* The HTTP status for an error of plain HTTP. It is that of the gRPC code, except for missing or wrong credentials:
+/* The HTTP status for an error of the gateway. It is that of the gRPC code, except for a response that is too large:
+ * 429 would invite a retry. */
+int web_status_of_gateway_error(struct rpc_error error);
+/* The HTTP status for an error of plain HTTP. It is that of the gateway, except for missing or wrong credentials:
  * they get 401, where etcd's gateway answers 400. */
 int web_status_of_error(struct rpc_error error);
 

@@ -186,7 +186,7 @@ static bool certainly_not_done(const struct cli_answer *answer)
             return true;
         }
     }
-    return false;
+    return strcmp(answer->message, rpc_error_busy.text) == 0;
 }
 
 /* Statuses that a gRPC library or a proxy may also return for an interrupted call, so the call may have had an effect.
@@ -227,8 +227,8 @@ static bool makes_another_round(const struct cli_session *session, struct cli_po
     if (!policy.waits_for_leader) {
         return false;
     }
-    bool may_pass = session->answer.status == GRPC_UNAVAILABLE ||
-                    (policy.waits_for_room && cli_session_refused_with(session, ERR_OVERLOAD));
+    bool may_pass =
+        cli_session_lacks_room(session) ? policy.waits_for_room : session->answer.status == GRPC_UNAVAILABLE;
     return code == CLI_UNREACHABLE || (code == CLI_FAILED && may_pass);
 }
 
@@ -345,6 +345,11 @@ enum err cli_session_error(const struct cli_session *session, struct problem *pr
     ASSERT(session->result != CLI_OK);
     problem_set(problem, "%s", session->problem);
     return ERR_CLOSED;
+}
+
+bool cli_session_lacks_room(const struct cli_session *session)
+{
+    return cli_session_refused_with(session, ERR_OVERLOAD) || strcmp(session->answer.message, rpc_error_busy.text) == 0;
 }
 
 bool cli_session_refused_with(const struct cli_session *session, enum err error)

@@ -105,6 +105,8 @@ enum cli_exit cli_call(struct cli_session *session, enum method_kind method, con
 MUST_USE enum err cli_session_error(const struct cli_session *session, struct problem *problem);
 /* Whether the last answer has the text with which a node of holdfast reports this error. */
 bool cli_session_refused_with(const struct cli_session *session, enum err error);
+/* Whether the last call was rejected because the node was overloaded or full. */
+bool cli_session_lacks_room(const struct cli_session *session);
 const char *cli_session_endpoint(const struct cli_session *session);
 /*
  * Whether an endpoint belongs to the pinned cluster. The first one sets the pin. False has been explained on stderr.

@@ -260,13 +260,14 @@ static bool find_room(struct client_actor *a, struct client_call *call, bool is_
         return false;
     }
     if (!take_credits(a, call) && !take_free_place(call)) {
-        *error = call->long_lived ? rpc_error_too_many_streams : rpc_error_of(ERR_OVERLOAD);
+        *error = rpc_error_for_method(call->method,
+                                      call->long_lived ? rpc_error_too_many_streams : rpc_error_of(ERR_OVERLOAD));
         return false;
     }
     uint64_t bytes = CALL_BYTES + request->header_bytes;
     call->bytes_held = connection_charge(call->connection, bytes, call->vital) ? bytes : 0;
     if (call->bytes_held == 0 || (is_stranger && !admit_stranger(a, call))) {
-        *error = rpc_error_of(ERR_OVERLOAD);
+        *error = rpc_error_for_method(call->method, rpc_error_of(ERR_OVERLOAD));
         return false;
     }
     return true;

@@ -115,10 +115,20 @@ void call_finish(struct client_actor *a, struct client_call *call)
     call->transport->finish(a, call);
 }
 
+/* An overloaded lane rejects only the tenants that cause the overload. Their clients spread requests over all nodes, so
+ * retries elsewhere would only add to it (docs/decisions/0173-admission-control.md). */
+static bool meets_overloaded_lane(const struct client_actor *a, const struct client_call *call)
+{
+    return !call->long_lived && !call->vital && a->turns.lanes[call->turn.usual].meter.is_overloaded;
+}
+
 void call_fail(struct client_actor *a, struct client_call *call, struct rpc_error error)
 {
-    access_ended(a, call, error.text);
     call->overloaded = strcmp(error.text, rpc_error_of(ERR_OVERLOAD).text) == 0;
+    if (call->overloaded && !meets_overloaded_lane(a, call)) {
+        error = rpc_error_for_method(call->method, error);
+    }
+    access_ended(a, call, error.text);
     call_end_failed(a, call, error);
     call->transport->fail(a, call, error);
 }

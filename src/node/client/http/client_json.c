@@ -170,7 +170,7 @@ static void json_fail(struct client_actor *a, struct client_call *call, struct r
         web_finish(a, call);
         return;
     }
-    struct web_answer answer = json_answer(web_status_of_code(error.code));
+    struct web_answer answer = json_answer(web_status_of_gateway_error(error));
     answer.body = view_of(carrier->text.data, carrier->text.size);
     struct view leader;
     if (call_leader_hint(a, error, &leader)) {
@@ -376,7 +376,7 @@ static void stream_ended(struct client_actor *a, struct client_call *call)
 static void refuse(const struct web_request *request, bool of_stream, struct rpc_error error)
 {
     struct buffer body = {0};
-    struct web_answer answer = json_answer(web_status_of_code(error.code));
+    struct web_answer answer = json_answer(web_status_of_gateway_error(error));
     write_error(of_stream, error, &body);
     answer.body = view_of(body.data, body.size);
     web_answer_request(request, &answer);

@@ -57,7 +57,7 @@ void rest_fail(struct client_actor *a, struct client_call *call, struct rpc_erro
 /* HTTP has more exact codes for some errors than the mapping of gRPC's codes. */
 static int status_of(enum err error)
 {
-    if (error == ERR_TOO_LARGE || error == ERR_ANSWER_TOO_LARGE) {
+    if (error == ERR_TOO_LARGE) {
         return 413;
     }
     if (error == ERR_NOT_A_NUMBER || error == ERR_NUMBER_OVERFLOW) {

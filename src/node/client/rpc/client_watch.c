@@ -26,8 +26,9 @@
 
 #include <string.h>
 
-#define FRAMES_BYTES       64        /* the most bytes that framing adds to one response */
-#define ENCODED_BYTES_KEPT (4 << 20) /* memory for encoded events that is kept while unused */
+#define FRAMES_BYTES        64        /* the most bytes that framing adds to one response */
+#define ENCODED_BYTES_KEPT  (4 << 20) /* memory for encoded events that is kept while unused */
+#define MOVING_WATCHERS_MAX 100       /* of a stream that a full node sends to another one */
 
 /* Where the encoding of an event of the current batch is. */
 struct encoded {
@@ -498,9 +499,30 @@ static void send_response(struct client_actor *a, struct client_call *call, cons
     call_watch_sent(a, call, w, response, sent);
 }
 
+/*
+ * A client gives up a refused watcher for good, but after the end of a stream it creates all of its watchers again at
+ * its next endpoint. That helps if other clients have filled this node. A client that holds many watchers itself would
+ * meet the same limit there, and go round in circles.
+ */
+static bool should_try_other_node(const struct client_actor *a, const struct client_call *call,
+                                  const struct watch_response *response)
+{
+    if (response->kind != WATCH_RESPONSE_REFUSED || response->cancel_reason == NULL) {
+        return false;
+    }
+    bool node_is_full = strcmp(response->cancel_reason, WATCH_REASON_TOO_MANY) == 0 ||
+                        strcmp(response->cancel_reason, WATCH_REASON_NO_MEMORY) == 0;
+    bool holds_few = call->watchers < MOVING_WATCHERS_MAX && 2 * call->connection->watchers < a->config.watchers_max;
+    return node_is_full && holds_few && a->state.configuration.count > 1;
+}
+
 static void watch_response(struct client_actor *a, struct client_call *call, const struct client_watch *m,
                            const struct watch_response *response)
 {
+    if (should_try_other_node(a, call, response)) {
+        call_fail(a, call, (struct rpc_error){GRPC_UNAVAILABLE, response->cancel_reason});
+        return;
+    }
     send_response(a, call, m, response);
     if (call->paused && state_of(a, call)->watches.requests <= WATCH_REQUESTS_MAX / 2) {
         call_resume(a, call);
