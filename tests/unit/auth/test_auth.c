@@ -4,6 +4,9 @@
 
 #include "auth.h"
 #include "key_spans.h"
+#include "txn_body.h"
+
+#include <time.h>
 
 #define CHANGE(auth, ...) auth_change_apply(auth, &(struct auth_change){.kind = __VA_ARGS__}, NULL)
 
@@ -130,6 +133,72 @@ static void a_range_is_allowed_exactly_if_each_of_its_keys_is(void)
     }
 }
 
+static bool allows_compares(const struct auth *a, struct txn_compare *compares, size_t count)
+{
+    struct buffer body = {0};
+    txn_body_encode(&(struct txn_body){.compares = compares, .compare_count = count}, &body);
+    const struct query query = {.kind = QUERY_TXN, .body = view_of(body.data, body.size)};
+    bool allowed = auth_allows_query(a, auth_user(a, "u"), &query);
+    buffer_free(&body);
+    return allowed;
+}
+
+/* The later ranges of a long transaction are checked by another method than a single range. */
+static void a_long_transaction_needs_the_same_permissions(void)
+{
+    for (uint64_t seed = 0; seed < 100; seed++) {
+        uint64_t random = seed;
+        struct auth *a = auth_create();
+        struct auth *loaded = fill(a, &random);
+        struct txn_compare compares[50] = {0};
+        struct txn_compare *last = &compares[ARRAY_COUNT(compares) - 1];
+        uint64_t readable = 1;
+        while (readable < ALL_KEYS && (access_to(a, key_of(readable)) & AUTH_READ) == 0) {
+            readable++;
+        }
+        for (uint64_t i = 0; readable < ALL_KEYS && i < SHORT_KEYS * SHORT_KEYS; i++) {
+            for (struct txn_compare *c = compares; c < last; c++) {
+                c->key = key_of(readable);
+            }
+            *last = (struct txn_compare){.key = key_of(i / SHORT_KEYS), .range_end = key_of(i % SHORT_KEYS)};
+            CU_ASSERT_EQUAL_FATAL(allows_compares(a, compares, ARRAY_COUNT(compares)), allows_compares(a, last, 1));
+        }
+        auth_free(&a);
+        auth_free(&loaded);
+    }
+}
+
+static uint64_t cpu_us_of_check(const struct auth *a, struct txn_compare *compares, size_t count)
+{
+    clock_t start = clock();
+    CU_ASSERT_TRUE(allows_compares(a, compares, count));
+    return (uint64_t)(clock() - start);
+}
+
+/* With one walk through the permissions for each key, the ratio of the CPU times would be 100. */
+static void permissions_and_operations_do_not_multiply(void)
+{
+    enum { COUNT = 10000 };
+    struct auth *a = auth_create();
+    char key[16];
+    struct auth_change grant = {.kind = AUTH_ROLE_GRANT, .role = "r", .access = AUTH_READ, .form_0_3 = true};
+    CU_ASSERT_EQUAL(CHANGE(a, AUTH_ROLE_ADD, .role = "r"), OK);
+    CU_ASSERT_EQUAL(CHANGE(a, AUTH_USER_ADD, .user = "u"), OK);
+    CU_ASSERT_EQUAL(CHANGE(a, AUTH_USER_GRANT, .user = "u", .role = "r"), OK);
+    for (unsigned i = 0; i < COUNT / 4; i++) {
+        (void)snprintf(key, sizeof(key), "%05u", i);
+        grant.key = view_of_text(key);
+        CU_ASSERT_EQUAL(auth_change_apply(a, &grant, NULL), OK);
+    }
+    struct txn_compare *compares = mem_zalloc(COUNT * sizeof(*compares));
+    for (size_t i = 0; i < COUNT; i++) {
+        compares[i].key = grant.key;
+    }
+    CU_ASSERT_TRUE(cpu_us_of_check(a, compares, COUNT) < 25 * cpu_us_of_check(a, compares, COUNT / 100));
+    mem_free(compares);
+    auth_free(&a);
+}
+
 static void spans_have_exactly_the_allowed_keys(void)
 {
     for (uint64_t seed = 0; seed < 300; seed++) {
@@ -232,4 +301,5 @@ static void roles_have_a_limit_each_and_together(void)
 SUITE("auth", TEST(only_a_narrower_permission_restricts), TEST(roles_have_a_limit_each_and_together),
       TEST(root_cannot_be_locked_out), TEST(a_range_is_allowed_exactly_if_each_of_its_keys_is),
       TEST(spans_have_exactly_the_allowed_keys), TEST(a_change_of_a_large_role_writes_little),
-      TEST(damaged_rows_are_refused))
+      TEST(damaged_rows_are_refused), TEST(a_long_transaction_needs_the_same_permissions),
+      TEST(permissions_and_operations_do_not_multiply))

@@ -57,6 +57,16 @@ static void gives_back_what_was_compressed(void)
     }
 }
 
+static bool charge_from(void *context, size_t bytes)
+{
+    size_t *left = context;
+    if (bytes > *left) {
+        return false;
+    }
+    *left -= bytes;
+    return true;
+}
+
 /* 64 MiB of zeros are 64 KiB compressed: no more memory is used than the limit allows. */
 static void stops_at_the_bound(void)
 {
@@ -70,6 +80,10 @@ static void stops_at_the_bound(void)
     CU_ASSERT_TRUE(small.size < 70000);
     CU_ASSERT_EQUAL(grpc_inflate(GRPC_ENCODING_GZIP, view_of(small.data, small.size), 100000, NULL, NULL, &out),
                     ERR_TOO_LARGE);
+    size_t credits = 100000;
+    CU_ASSERT_EQUAL(
+        grpc_inflate(GRPC_ENCODING_GZIP, view_of(small.data, small.size), size, charge_from, &credits, &out),
+        ERR_OVERLOAD);
     CU_ASSERT_EQUAL(out.size, 0);
     CU_ASSERT_TRUE(out.capacity < 300000);
     buffer_free(&out);

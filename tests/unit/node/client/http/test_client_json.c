@@ -120,10 +120,10 @@ static void a_stream_that_fails_at_once(void)
         CU_ASSERT_TRUE(begins(got, "HTTP/1.1 503 "));
         CU_ASSERT_TRUE(ends(got, "{\"error\":{\"grpc_code\":14,\"http_code\":503,\"message\":\"etcdserver: no leader\","
                                  "\"http_status\":\"Service Unavailable\",\"code\":14}}\n"));
-        post(fd, paths[i], "{\"ID\":1,\"ID\":1}");
+        post(fd, paths[i], "{\"ID\":1,}");
         read_answer(fd, got, sizeof got);
         CU_ASSERT_TRUE(begins(got, "HTTP/1.1 400 "));
-        CU_ASSERT_TRUE(strstr(got, "{\"error\":\"line 1, column 12: duplicate object key") != NULL);
+        CU_ASSERT_TRUE(strstr(got, "{\"error\":\"line 1, column 9: a name in quotes is expected") != NULL);
         close(fd);
     }
     fixture_end(&f);
