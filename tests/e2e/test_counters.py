@@ -142,10 +142,9 @@ class Counters(Writes):
             self.assertEqual(self.ask("PUT", "c/same", "3", once(name)).status, 400)
         self.assertEqual(self.ask("GET", "c/same").text, "1")
 
-    def test_http2_keeps_the_header(self):
-        words = ["curl", "-sS", "--http2-prior-knowledge", "-X", "POST", "-H", "Idempotency-Key: h2",
-                 f"http://{self.cluster['n1'].client_address}/kv/c/h2?add=1"]
-        self.assertEqual([e2e.run(words)[1] for _ in range(2)], ["1\n", "1\n"])
+
+class CountersOverHttp2(web.OverHttp2, Counters):
+    pass
 
 
 class CountersInPartitions(Counters):

@@ -106,6 +106,10 @@ class Pages(e2e.ClusterTest):
         self.assertEqual((cut.headers["x-holdfast-more"], cut.headers.get("link")), ("true", None))
 
 
+class PagesOverHttp2(web.OverHttp2, Pages):
+    pass
+
+
 class PagesInPartitions(Pages):
     extra = groups.listed(["big/050", "f/070/10", "o/a/", "p/12"]).replace(" }", " replicas = 1; }")
 

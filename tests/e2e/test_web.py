@@ -480,6 +480,22 @@ class PlainHttp(HttpTest):
                 self.assertEqual(status({**chosen, **added}), 421, (chosen, added))
 
 
+class JsonOverHttp2(web.OverHttp2, Json):
+    pass
+
+
+class RestOverHttp2(web.OverHttp2, Rest):
+    pass
+
+
+class EventsOverHttp2(web.OverHttp2, Events):
+    pass
+
+
+class PlainHttpOverHttp2(web.OverHttp2, PlainHttp):
+    pass
+
+
 class Health(HttpTest):
     def test_checks(self):
         for address in self.addresses():

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """
 web.py: plain HTTP for the end-to-end tests: requests with every header given by the test, streams read line
-by line, and a real etcd beside for comparison where Debian's etcd-server is installed.
+by line, and a real etcd beside for comparison where Debian's etcd-server is installed. A test class
+that inherits from OverHttp2 sends the same requests with HTTP/2.
 """
 from __future__ import annotations
 
@@ -14,8 +15,10 @@ import ssl
 import subprocess
 import tempfile
 from typing import Any
+from unittest import mock
 
 import cluster as e2e
+import http2_client
 
 ETCD = shutil.which("etcd")
 
@@ -50,6 +53,14 @@ def connect(address: str, timeout_s: float, tls: ssl.SSLContext | None) -> http.
     if tls is not None:
         return http.client.HTTPSConnection(address, timeout=timeout_s, context=tls)
     return http.client.HTTPConnection(address, timeout=timeout_s)
+
+
+class OverHttp2:
+    """As the first base of a test class, it makes ask, post and Stream use HTTP/2."""
+
+    def run(self, result: Any = None) -> Any:
+        with mock.patch(f"{__name__}.connect", http2_client.Connection):
+            return super().run(result)
 
 
 def ask(address: str, method: str, path: str, body: str | bytes | None = None, headers: dict[str, str] | None = None,
