@@ -380,7 +380,7 @@ class Rude(e2e.ClusterTest):
             try:
                 return len(polite.range("large").kvs[0].value) == 500000
             except grpc.RpcError as error:
-                self.assertEqual(error.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
+                self.assertIn("too many requests", error.details())
                 return False
 
         client = self.node.client

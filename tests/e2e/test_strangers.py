@@ -43,7 +43,7 @@ class Strangers(unittest.TestCase):
 
     def test_probes_need_no_credits(self):
         calls = self.open_silent_calls(self.root, "/etcdserverpb.KV/Put")
-        self.assertEqual(refusal(self.root.range, "k"), "etcdserver: too many requests")
+        self.assertEqual(refusal(self.root.range, "k"), "holdfast: too many requests at this node: try another one")
         for path in ("/livez", "/readyz", "/health"):
             self.assertEqual(web.ask(self.address, "GET", path).status, 200, path)
         self.root.channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=e2e.LIMIT_S)

@@ -57,4 +57,23 @@ static void every_error_has_an_answer(void)
     }
 }
 
-SUITE("api rpc_error", TEST(texts_are_etcds), TEST(every_error_has_an_answer))
+static uint8_t code_for(enum method_kind kind, struct rpc_error error)
+{
+    return rpc_error_for_method(method_of_kind(kind), error).code;
+}
+
+static void only_what_another_node_could_serve_invites_a_retry(void)
+{
+    CU_ASSERT_EQUAL(code_for(METHOD_RANGE, rpc_error_of(ERR_OVERLOAD)), 14);
+    CU_ASSERT_EQUAL(code_for(METHOD_WATCH, rpc_error_too_many_streams), 14);
+    CU_ASSERT_EQUAL(code_for(METHOD_LEASE_KEEPALIVE, rpc_error_too_many_streams), 14);
+    CU_ASSERT_EQUAL(code_for(METHOD_PUT, rpc_error_of(ERR_OVERLOAD)), 8);
+    CU_ASSERT_EQUAL(code_for(METHOD_LOCK, rpc_error_too_many_streams), 8);
+    CU_ASSERT_EQUAL(code_for(METHOD_STATUS, rpc_error_of(ERR_OVERLOAD)), 8);
+    CU_ASSERT_EQUAL(code_for(METHOD_RANGE, rpc_error_large_answer), 8);
+    /* With etcd's text, the Go client would ignore the code. */
+    CU_ASSERT_STRING_NOT_EQUAL(rpc_error_busy.text, rpc_error_of(ERR_OVERLOAD).text);
+}
+
+SUITE("api rpc_error", TEST(only_what_another_node_could_serve_invites_a_retry), TEST(texts_are_etcds),
+      TEST(every_error_has_an_answer))

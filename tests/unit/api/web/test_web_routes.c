@@ -65,6 +65,8 @@ static void errors_please_all_generations(void)
         CU_ASSERT_STRING_NOT_EQUAL(http1_reason(statuses[code]), "Unknown");
     }
     CU_ASSERT_EQUAL(web_status_of_code(200), 500);
+    CU_ASSERT_EQUAL(web_status_of_gateway_error(rpc_error_of(ERR_OVERLOAD)), 429);
+    CU_ASSERT_EQUAL(web_status_of_gateway_error(rpc_error_of(ERR_ANSWER_TOO_LARGE)), 413);
     CU_ASSERT_STRING_EQUAL(http1_reason(504), "Gateway Timeout");
 }
 

@@ -206,7 +206,7 @@ static void wrong_signatures_are_checked_once_and_only_some_in_a_second(void)
     (void)snprintf(token, 8, "own");
     expect_token_works();
     (void)snprintf(token, 8, "other");
-    caller_expect(&c, call(RANGE, LOCAL_A), "8", "etcdserver: too many requests");
+    caller_expect(&c, call(RANGE, LOCAL_A), "14", "holdfast: too many requests at this node: try another one");
     port_wait(&p, p.now_us + SECOND);
     expect_wrong_token();
     end();

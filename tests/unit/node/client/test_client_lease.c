@@ -315,7 +315,7 @@ static void a_lost_batch_is_proposed_again_and_a_refused_one_ends_its_streams(vo
     uint64_t put_request = take_propose(&f, NULL, NULL);
     reply_error(&f, again.request, ERR_OVERLOAD);
     const struct http2_client_answer *a = link_await(&l, first);
-    CU_ASSERT_STRING_EQUAL(a->grpc_status, "8");
+    CU_ASSERT_STRING_EQUAL(a->grpc_status, "14");
     b = take_batch(&f);
     CU_ASSERT_EQUAL(b.count, 1);
     CU_ASSERT_EQUAL(b.ids[0], 3);
@@ -436,8 +436,8 @@ static void questions_are_charged_until_their_answers_are_taken(void)
         ask(&l, stream, 1);
     }
     const struct http2_client_answer *a = link_await(&l, stream);
-    CU_ASSERT_STRING_EQUAL(a->grpc_status, "8");
-    CU_ASSERT_STRING_EQUAL(a->grpc_message, "etcdserver: too many requests");
+    CU_ASSERT_STRING_EQUAL(a->grpc_status, "14");
+    CU_ASSERT_STRING_EQUAL(a->grpc_message, "holdfast: too many requests at this node: try another one");
     link_close(&l);
     fixture_end(&f);
 }

@@ -331,7 +331,7 @@ static void json_refused_for_room_counts_as_refused(void)
     answer_read(&p, 1300000);
     char answer[200] = "";
     CU_ASSERT_TRUE_FATAL(recv(c.fd, answer, sizeof(answer) - 1, 0) > 0);
-    CU_ASSERT_PTR_NOT_NULL(strstr(answer, "HTTP/1.1 400"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(answer, "HTTP/1.1 413"));
     struct node_metrics *m = MSG_NEW(struct node_metrics, CLIENT_METRICS, NULL);
     m->stop_count = 1;
     m->stops[0] = (struct metrics_stop){.actor = end, .kind = CLIENT_METRICS};
