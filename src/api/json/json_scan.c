@@ -168,13 +168,14 @@ static bool scan_escape(struct json_scanner *s)
 static bool scan_unescaped(struct json_scanner *s, struct view *out)
 {
     size_t start = s->at;
-    for (int byte = peek(s); byte != '"' && byte != '\\'; byte = peek(s)) {
-        if (byte < ' ') {
-            return fail(s, byte == END_OF_TEXT ? "the string does not end" : "a control character needs an escape");
-        }
+    int byte = peek(s);
+    for (; byte >= ' ' && byte != '"' && byte != '\\'; byte = peek(s)) {
         s->at++;
     }
     *out = read_since(s, start);
+    if (byte < ' ') {
+        return fail(s, byte == END_OF_TEXT ? "the string does not end" : "a control character needs an escape");
+    }
     return utf8_valid(*out) || fail(s, "the string is not UTF-8");
 }
 
