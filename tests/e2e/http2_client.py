@@ -63,7 +63,8 @@ class Connection(io.RawIOBase):
     def __init__(self, address: str, timeout_s: float, tls: None = None) -> None:
         assert tls is None
         self.address = address
-        self.sock = socket.create_connection(address.rsplit(":", 1), timeout_s)
+        host, port = address.rsplit(":", 1)
+        self.sock = socket.create_connection((host, int(port)), timeout_s)
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.frames = self.sock.makefile("rb")
         self.windows = {0: FIRST_WINDOW_BYTES, STREAM: FIRST_WINDOW_BYTES}

@@ -14,6 +14,7 @@ import shutil
 import ssl
 import subprocess
 import tempfile
+import unittest
 from typing import Any
 from unittest import mock
 
@@ -55,7 +56,7 @@ def connect(address: str, timeout_s: float, tls: ssl.SSLContext | None) -> http.
     return http.client.HTTPConnection(address, timeout=timeout_s)
 
 
-class OverHttp2:
+class OverHttp2(unittest.TestCase):
     """As the first base of a test class, it makes ask, post and Stream use HTTP/2."""
 
     def run(self, result: Any = None) -> Any:
