@@ -102,7 +102,7 @@ class Pools(Shared):
                 h2_frame(HEADERS, 4, stream, h2_header(path)) + h2_frame(DATA, 1, stream, message) for stream in range(1, 2 * count, 2)))
 
         def wait_for_refusal(method):
-            line = rf'grpc_server_handled_total(?=.*"{method}")(?=.*ResourceExhausted).* [1-9]'
+            line = rf'grpc_server_handled_total(?=.*"{method}")(?=.*Unavailable).* [1-9]'
             e2e.wait_until(lambda: re.search(line, e2e.http_get(self.address, "/metrics")[1]), f"the node refuses a {method}")
 
         self.start(extra="client = { bytes_in_flight_max = 16777216; };", with_users=False)

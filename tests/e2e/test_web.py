@@ -107,6 +107,10 @@ class Json(HttpTest):
         process.wait()
         process.stdout.close()
 
+    def test_a_request_that_is_too_large_invites_no_retry(self):
+        answer = post(self.addresses()[0], "/v3/kv/put", {"key": b64("k"), "value": b64(b"x" * 4000000)})
+        self.assertEqual((answer.status, answer.headers.get("retry-after")), (429, None))
+
     def test_locks_and_elections(self):
         a, b = self.addresses()[0], self.addresses()[1]
         key = post(a, "/v3/lock/lock", {"name": b64("lock")}).json["key"]

@@ -98,7 +98,7 @@ static void answer_finish(struct client_actor *a, struct client_call *call)
 /* A client has only the text. Three texts leave the outcome open. */
 static enum err error_of(struct rpc_error error)
 {
-    enum err found = ERR_INVALID;
+    enum err found = strcmp(error.text, rpc_error_busy.text) == 0 ? ERR_OVERLOAD : ERR_INVALID;
     for (int code = ERR_COUNT - 1; code > OK; code--) {
         found = strcmp(rpc_error_of((enum err)code).text, error.text) == 0 ? (enum err)code : found;
     }

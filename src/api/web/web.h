@@ -21,6 +21,7 @@ struct web_header {
 
 struct web_answer {
     int status;
+    bool is_final;            /* a retry would fail too, whatever the status suggests */
     const char *content_type; /* static; NULL: none */
     size_t header_count;
     struct web_header headers[WEB_HEADERS_MAX];

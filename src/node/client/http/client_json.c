@@ -33,6 +33,7 @@ struct json_carrier {
     uint64_t charged;
     bool begun;                /* the answer's header was sent */
     bool unreadable;           /* the call fails because its JSON is invalid */
+    bool too_large;            /* ... or too large */
     struct json_pieces pieces; /* of a message that is sent in pieces */
     struct buffer message;
     struct buffer text;
@@ -172,6 +173,7 @@ static void json_fail(struct client_actor *a, struct client_call *call, struct r
     }
     struct web_answer answer = json_answer(web_status_of_gateway_error(error));
     answer.body = view_of(carrier->text.data, carrier->text.size);
+    answer.is_final = carrier->too_large; /* its status is 429, as in etcd */
     struct view leader;
     if (call_leader_hint(a, error, &leader)) {
         web_add_header(&answer, RPC_LEADER_FIELD, leader);
@@ -232,6 +234,7 @@ static void fail_size(struct client_actor *a, struct client_call *call)
     char text[96];
     (void)snprintf(text, sizeof text, "grpc: received message larger than max (more than %zu bytes of JSON)",
                    carrier->body_bytes_max);
+    carrier->too_large = true;
     call_fail(a, call, (struct rpc_error){GRPC_RESOURCE_EXHAUSTED, text});
 }
 

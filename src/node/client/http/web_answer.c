@@ -92,7 +92,7 @@ static void add_common(const struct client_connection *c, const struct http2_str
         bool browser = web_is_from_browser(fields_of(c, s)) && http_fields_has(fields_of(c, s), "accept-language");
         web_add_header(answer, "www-authenticate", view_of_text(browser ? "Bearer" : "Basic realm=\"holdfast\""));
     }
-    if (answer->status == 429) {
+    if (answer->status == 429 && !answer->is_final) {
         web_add_header(answer, "retry-after", view_of_text(RETRY_AFTER_S));
     }
     if (origin.size == 0 || answer->status == 421) {
