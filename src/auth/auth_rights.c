@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-/* Sorting a user's permissions costs about as much as this many walks through them. */
+/* Sorting a user's permissions costs about as much as this many of the longest walks through them. */
 #define WALKS_MAX 32
 
 /* The union of a user's permissions for one kind of access. */
@@ -73,22 +73,42 @@ static struct place end_of(struct view key, struct view range_end)
                                : (struct place){.key = range_end, .last = auth_is_open_end(range_end)};
 }
 
-/* Moves *at over the keys that the role allows from there on. False: it does not allow the first. */
+static bool begins_after(const struct auth_permission *p, struct place at)
+{
+    return is_before(at, (struct place){.key = bytes_view(&p->key)});
+}
+
+/* Moves *at to the end of a permission that does not begin after it. False: it does not allow that key. */
+static bool advance_over(const struct auth_permission *p, enum auth_access access, struct place *at)
+{
+    struct place end = end_of(bytes_view(&p->key), bytes_view(&p->range_end));
+    if ((p->access & access) == 0 || !is_before(*at, end)) {
+        return false;
+    }
+    *at = end;
+    return true;
+}
+
+/* Moves *at over keys that the role allows from there on. False: it does not allow the first. */
 static bool advance(const struct auth_role *role, enum auth_access access, struct place *at)
 {
-    bool moved = false;
-    for (size_t i = 0; role != NULL && i < role->count; i++) {
-        const struct auth_permission *p = &role->permissions[i];
-        if (is_before(*at, (struct place){.key = bytes_view(&p->key)})) {
-            break;
-        }
-        struct place end = end_of(bytes_view(&p->key), bytes_view(&p->range_end));
-        if ((p->access & access) != 0 && is_before(*at, end)) {
-            *at = end;
-            moved = true;
+    size_t low = 0;
+    size_t high = role != NULL ? role->count : 0;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (begins_after(&role->permissions[middle], *at)) {
+            high = middle;
+        } else {
+            low = middle + 1;
         }
     }
-    return moved;
+    /* Unless permissions overlap, only the nearest one can allow the key. */
+    while (low > 0) {
+        if (advance_over(&role->permissions[--low], access, at)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool covers_by_search(struct check *c, enum auth_access access, struct view key, struct place end)

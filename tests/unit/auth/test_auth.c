@@ -190,9 +190,12 @@ static void permissions_and_operations_do_not_multiply(void)
         grant.key = view_of_text(key);
         CU_ASSERT_EQUAL(auth_change_apply(a, &grant, NULL), OK);
     }
+    grant.key = view_of_text("!"); /* the permission that is farthest from the key */
+    grant.range_end = view_of_text("z");
+    CU_ASSERT_EQUAL(auth_change_apply(a, &grant, NULL), OK);
     struct txn_compare *compares = mem_zalloc(COUNT * sizeof(*compares));
     for (size_t i = 0; i < COUNT; i++) {
-        compares[i].key = grant.key;
+        compares[i].key = view_of_text("k");
     }
     CU_ASSERT_TRUE(cpu_us_of_check(a, compares, COUNT) < 25 * cpu_us_of_check(a, compares, COUNT / 100));
     mem_free(compares);
