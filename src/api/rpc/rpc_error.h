@@ -19,7 +19,8 @@ struct rpc_error rpc_error_of(enum err error);
 
 /*
  * If the error says that this node is full, and another node could serve the method, the result is UNAVAILABLE. That is
- * the only code after which etcd's Go client retries a read or resumes its watches. Other errors are returned unchanged.
+ * the only code after which etcd's Go client retries a read or resumes its watches.
+ * Other errors are returned unchanged.
  *
  *   method  NULL: the request is no RPC
  */
