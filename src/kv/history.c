@@ -9,7 +9,7 @@
  *
  * A key that changes seldom has no node, and its rows may have to come from the disk. So a row with a far parent jumps
  * only to that parent. A walk cannot skip such rows. So it reads a few more rows for each OVERLAY_FAR_REVISIONS that it
- * goes back.
+ * goes back. For the same reason a put never waits for a row that has left the page cache: it jumps to its parent then.
  */
 #include "history.h"
 
@@ -187,7 +187,24 @@ static enum err jump_of(struct kv *kv, struct view key, uint64_t change, uint64_
 {
     struct kv_history row = {0};
     enum err error = change_revision(change) <= kv->compact_revision ? OK : history_row(kv, key, change, &row);
-    *out = row.jump_change;
+    if (error == OK) {
+        *out = row.jump_change;
+    }
+    return error;
+}
+
+/* Fills in the first two jumps from the parent on. ERR_COLD: that would take a read from the disk. */
+static enum err find_jumps(struct kv *kv, struct view key, uint64_t parent, uint64_t *jumps)
+{
+    enum err error = OK;
+    enum on_miss before = kv_reader_on_miss(kv->reader, MISS_IS_IGNORED);
+    if (jumps[0] == OVERLAY_JUMP_UNKNOWN) {
+        error = jump_of(kv, key, parent, &jumps[0]);
+    }
+    if (error == OK && jumps[1] == OVERLAY_JUMP_UNKNOWN) {
+        error = jump_of(kv, key, jumps[0], &jumps[1]);
+    }
+    (void)kv_reader_on_miss(kv->reader, before);
     return error;
 }
 
@@ -204,17 +221,12 @@ enum err history_link_next(struct kv *kv, struct view key, const struct newest *
         newest->node != NULL ? newest->node->jumps : overlay_jumps_from(OVERLAY_JUMP_UNKNOWN);
     uint64_t *before = of_parent.changes;
     uint64_t *after = out->jumps.changes;
-    if (width == 1 || overlay_is_far(parent, kv->present + 1)) {
+    bool jumps_far = width > 1 && !overlay_is_far(parent, kv->present + 1);
+    enum err error = jumps_far ? find_jumps(kv, key, parent, before) : OK;
+    if (!jumps_far || error == ERR_COLD) {
         after[0] = parent;
         memcpy(after + 1, before, (OVERLAY_JUMPS - 1) * sizeof(*before));
         return OK;
-    }
-    enum err error = OK;
-    if (before[0] == OVERLAY_JUMP_UNKNOWN) {
-        error = jump_of(kv, key, parent, &before[0]);
-    }
-    if (error == OK && before[1] == OVERLAY_JUMP_UNKNOWN) {
-        error = jump_of(kv, key, before[0], &before[1]);
     }
     memcpy(after, before + 1, (OVERLAY_JUMPS - 1) * sizeof(*before));
     return error;

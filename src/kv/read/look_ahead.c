@@ -2,9 +2,7 @@
 /* look_ahead.c: see look_ahead.h. */
 #include "look_ahead.h"
 
-#include "kv/history.h"
 #include "kv/write/txn.h"
-#include "kv/write/write.h"
 
 #define ROWS_MAX UINT64_C(256) /* of one range */
 
@@ -92,11 +90,8 @@ static void look_at_write(struct kv *kv, struct view key, struct view range_end,
         return;
     }
     struct newest newest;
-    if (newest_of(kv, key, &newest) == OK && is_alive(&newest.current)) {
-        struct history_link link;
-        enum err ignored = history_link_next(kv, key, &newest, &link);
-        UNUSED(ignored);
-    }
+    enum err ignored = newest_of(kv, key, &newest);
+    UNUSED(ignored);
 }
 
 void look_ahead_txn(struct kv *kv, const struct txn_body *body, bool want_result)

@@ -3,6 +3,7 @@
 #include "fixture.h"
 
 #include "fault_vfs.h"
+#include "kv/state.h"
 #include "long_run.h"
 
 #define KEYS       600
@@ -297,5 +298,36 @@ static void a_list_looks_ahead_only_as_far_as_wanted(void)
     twins_end(&t);
 }
 
+/* A cold list evicts the history of a hot key. Its puts must not queue behind the reads of that list. */
+static void puts_of_a_hot_key_need_no_page(void)
+{
+    struct twins t;
+    twins_start(&t, 1, 1 << 20);
+    const struct command c = fixture_put_command("hot", "value");
+    struct buffer bytes = {0};
+    command_encode(&c, buffer_extend(&bytes, command_size(&c)));
+    const struct entry entry = {.type = ENTRY_COMMAND, .data = view_of(bytes.data, bytes.size)}, *next = &entry;
+    const int64_t first = kv_revision(t.cold.kv) + 1;
+    for (int puts = 0; puts < 100; puts++) {
+        struct extents missing = {0};
+        fixture_put(&t.warm, "hot", "value");
+        kv_release(t.cold.kv);
+        kv_reader_release_idle(t.cold.kv->reader); /* empties SQLite's own cache */
+        fault_vfs_miss(puts > 0 ? 1 : 0);
+        CU_ASSERT_EQUAL(kv_look_ahead(t.cold.kv, &next, 1, 0, &missing), 1);
+        fixture_put(&t.cold, "hot", "value");
+        fault_vfs_miss(0);
+        mem_free(missing.items);
+        compare_query(&t, &(struct query){.key = c.key}, NULL, 0); /* keeps it in the cache */
+        flush_both(&t);
+    }
+    for (int64_t revision = first; revision <= kv_revision(t.cold.kv); revision++) {
+        compare_query(&t, &(struct query){.key = c.key, .revision = revision}, NULL, 0);
+    }
+    buffer_free(&bytes);
+    twins_end(&t);
+}
+
 SUITE("kv: reads that miss the page cache", TEST(misses_change_no_response),
-      TEST(a_read_finishes_although_its_pages_never_stay_cached), TEST(a_list_looks_ahead_only_as_far_as_wanted))
+      TEST(a_read_finishes_although_its_pages_never_stay_cached), TEST(a_list_looks_ahead_only_as_far_as_wanted),
+      TEST(puts_of_a_hot_key_need_no_page))
