@@ -157,7 +157,7 @@ MIN_MAX_DEFINE(ullong, unsigned long long)
     X(ERR_REPEATED, "the write has a receipt already")                                    \
     X(ERR_RECEIPT_DIFFERS, "the receipt is that of another request")                      \
     X(ERR_RECEIPTS_FULL, "too many receipts")                                             \
-    X(ERR_TOO_COSTLY, "the write reads too many keys")                                    \
+    X(ERR_TOO_COSTLY, "the transaction is too expensive")                                    \
     X(ERR_ANSWER_DROPPED, "the write was applied, but its response is too large")
 
 enum err {

@@ -256,8 +256,8 @@ struct rpc_error rpc_error_of(enum err error)
                                   "holdfast: too many writes with an Idempotency-Key in five minutes: try again later"};
     case ERR_TOO_COSTLY:
         return (struct rpc_error){CODE_INVALID,
-                                  "holdfast: the compares and ranges of a transaction that writes may cover at most "
-                                  "100,000 keys, so nothing was changed: narrow them, or read in a separate request"};
+                                  "holdfast: the transaction is too expensive, so nothing was changed: one that writes may "
+                                  "read 100,000 keys, and rewrite 16 MiB of values with ignore_value"};
     /* Clients do not retry this code, and it does not tell them that the write had no effect. */
     case ERR_ANSWER_DROPPED:
         return (struct rpc_error){CODE_UNKNOWN, "holdfast: the write was applied, but its response did not fit into "
