@@ -388,9 +388,9 @@ static enum err set_up(struct db *db, bool *created, struct problem *problem)
     if (error != OK) {
         return error;
     }
-    /* read_ahead.h relies on cache_spill=OFF. */
+    /* Only db_spill may spill, so the threshold is never reached. With cache_spill=OFF it would do nothing. */
     (void)snprintf(pragmas, sizeof(pragmas),
-                   "PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0; PRAGMA cache_spill=OFF;"
+                   "PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0; PRAGMA cache_spill=2147483647;"
                    "PRAGMA secure_delete=OFF; PRAGMA journal_size_limit=%d;",
                    db->settings.keep_bytes);
     error = db_execute(db, pragmas);
@@ -630,6 +630,18 @@ enum err db_begin(struct db *db)
     if (error != OK) {
         db_rollback(db);
     }
+    return error;
+}
+
+enum err db_spill(struct db *db)
+{
+    ASSERT(db->in_transaction);
+    read_ahead_end(&db->shim->ahead);
+    write_gather_spill_begin(&db->shim->gather, db->shim->wal);
+    int rc = write_gather_spill_end(&db->shim->gather, sqlite3_db_cacheflush(db->handle));
+    enum err error = db_error(db, rc, "spill");
+    (void)sqlite3_db_release_memory(db->handle);
+    read_ahead_begin(&db->shim->ahead, db->shim->wal);
     return error;
 }
 

@@ -143,6 +143,9 @@ void db_close(struct db *db);
 MUST_USE enum err db_set_cache(struct db *db, uint64_t kib);
 /* The memory that cached pages take, changed ones included. */
 uint64_t db_cache_bytes(struct db *db);
+/* Moves the pages that the open transaction has changed from memory to the WAL. It commits nothing. No statement may be
+ * running. ERR_DISK_FULL, ERR_IO: the transaction must be rolled back. */
+MUST_USE enum err db_spill(struct db *db);
 /* Frees cached pages. */
 void db_release_idle(struct db *db);
 

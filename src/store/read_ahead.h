@@ -8,8 +8,8 @@
  *
  * Invariants
  *  1. The held bytes are never older than the call of read_ahead_begin. The frames that SQLite reads in a transaction
- *     or in a checkpoint do not change after its first read. This module sees no writes, so that needs
- *     `cache_spill=OFF` (db.c): a transaction writes to the WAL only when it commits.
+ *     or in a checkpoint do not change after its first read. This module sees no writes. A transaction
+ *     writes to the WAL only in db_spill and db_commit, which both end the reading ahead.
  *  2. A read that fails is repeated with the size that SQLite has asked for. So SQLite sees only errors of its own
  *     bytes.
  */

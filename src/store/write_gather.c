@@ -17,11 +17,25 @@ _Static_assert(WRITEBACK_BYTES % ZEROS_BYTES == 0, "the zeros end with a piece")
 
 #define VFS_WRITE_BYTES_MAX ((size_t)124 << 10) /* SQLite's unix VFS uses only the low 17 bits of a count */
 
+/* The result that SQLite gets (invariant 5). */
+static int report(struct write_gather *g, int rc)
+{
+    if (!g->is_spilling) {
+        return rc;
+    }
+    if (g->unreported == SQLITE_OK) {
+        g->unreported = rc;
+        g->unreported_errno = errno;
+    }
+    return SQLITE_OK;
+}
+
 int write_gather_flush(struct write_gather *g)
 {
     if (g->unreported != SQLITE_OK) {
+        g->held.size = 0;
         errno = g->unreported_errno; /* for vfs_no_room */
-        return g->unreported;
+        return report(g, g->unreported);
     }
     int rc = SQLITE_OK;
     writeback_join(view_of(g->held.data, g->held.size));
@@ -32,7 +46,7 @@ int write_gather_flush(struct write_gather *g)
     writeback_join(view_of(NULL, 0));
     g->offset += (sqlite3_int64)g->held.size;
     g->held.size = 0;
-    return rc;
+    return report(g, rc);
 }
 
 int write_gather_add(struct write_gather *g, const void *data, int size, sqlite3_int64 offset)
@@ -121,6 +135,23 @@ void write_gather_commit_end(struct write_gather *g, bool committed)
     ASSERT(!committed || g->held.size == 0); /* invariant 1 */
     g->held.size = 0;
     g->file = NULL;
+}
+
+void write_gather_spill_begin(struct write_gather *g, sqlite3_file *wal)
+{
+    write_gather_commit_begin(g, wal, false);
+    g->is_spilling = true;
+}
+
+int write_gather_spill_end(struct write_gather *g, int rc)
+{
+    g->is_spilling = false;
+    if (rc == SQLITE_OK) {
+        rc = write_gather_flush(g);
+    }
+    g->unreported = SQLITE_OK;
+    write_gather_commit_end(g, rc == SQLITE_OK);
+    return rc;
 }
 
 void write_gather_checkpoint_begin(struct write_gather *g, sqlite3_file *database)

@@ -21,6 +21,8 @@
  *     process would make the checkpoint incomplete, too. So the checkpoint must hold the write lock, or fail to get it.
  *  4. Zeros are only written after the end of the file. If that fails, the commit still succeeds: its frames are
  *     complete, so a restart would find it.
+ *  5. SQLite does not learn of a failed write during a spill, and later writes are dropped. The owner gets the error and
+ *     rolls back. Otherwise SQLite would reset its cache at a later time, which looks like another program's write.
  */
 #ifndef HOLDFAST_STORE_WRITE_GATHER_H
 #define HOLDFAST_STORE_WRITE_GATHER_H
@@ -35,9 +37,10 @@ struct write_gather {
     struct buffer held;
     sqlite3_int64 offset;             /* where the bytes of `held` belong in the file */
     bool last_frame;                  /* the header of the commit frame has come */
+    bool is_spilling;                 /* invariant 5 */
     bool zeros_ahead;                 /* as in write_gather_commit_begin */
     size_t commit_bytes;              /* that SQLite has written in this commit */
-    int unreported, unreported_errno; /* the last write of a checkpoint failed, and SQLite does not know yet */
+    int unreported, unreported_errno; /* a write of a checkpoint or spill failed, and SQLite does not know yet */
 
     /* Set by the owner, or NULL: sees the header of each frame before it is written. An error fails the commit. */
     enum err (*on_frame)(void *context, const uint8_t *frame_header);
@@ -50,6 +53,10 @@ void write_gather_commit_begin(struct write_gather *g, sqlite3_file *wal, bool z
 int write_gather_frame(struct write_gather *g, const void *data, int size, sqlite3_int64 offset);
 /* Call after COMMIT. Frames of a failed commit are dropped. */
 void write_gather_commit_end(struct write_gather *g, bool committed);
+
+/* Call before and after SQLite writes frames without a commit. rc: its result. Returns that, or the first failure. */
+void write_gather_spill_begin(struct write_gather *g, sqlite3_file *wal);
+int write_gather_spill_end(struct write_gather *g, int rc);
 
 /* Call before a checkpoint that is not PASSIVE. */
 void write_gather_checkpoint_begin(struct write_gather *g, sqlite3_file *database);
