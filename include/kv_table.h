@@ -79,16 +79,20 @@ struct kv_lease {
 
 /*
  * The keys that one deletion ended, in key order. Their tombstones have the changes first_change, first_change + 1 ...
+ * A key is named by the change of its last state, whose row is in kv.db or in the same batch.
  */
 struct kv_deleted_keys {
     struct kv_deleted_keys *next; /* a newer deletion of the batch */
     uint64_t first_change;
+    struct bytes first_key;
+    uint64_t *previous_changes; /* owned */
     size_t count;
-    struct buffer rows; /* encoded */
 };
-void kv_deleted_keys_add(struct kv_deleted_keys *d, struct view key, uint64_t previous_change);
-/* Frees the whole list. */
-void kv_deleted_keys_free(struct kv_deleted_keys **d);
+
+/* Where a batch has a row of history. */
+struct kv_batch_place {
+    size_t piece, offset;
+};
 
 /* A batch of changes for the flush actor. History rows are added in change order while entries are applied, current
  * rows in key order when the batch is sealed. */
@@ -103,6 +107,7 @@ struct kv_batch {
     struct configuration *members; /* to write to the members table; NULL: unchanged. Owned. */
     struct buffer *history;        /* encoded rows, in pieces: one large buffer would be copied each time it grows */
     size_t piece_count, piece_capacity;
+    struct kv_batch_place last_history; /* the row that was added last */
     size_t history_count;
     size_t history_bytes, history_capacity; /* of all pieces */
     struct buffer current;
@@ -121,6 +126,8 @@ struct kv_batch {
 /* The first batch of a new table: entry 1 of term 1, revision 1, and a configuration without members. */
 struct kv_batch *kv_batch_create_first(uint64_t cluster_id, unsigned feature_level);
 void kv_batch_add_history(struct kv_batch *b, const struct kv_history *row);
+/* Replaces the previous_change of a row. */
+void kv_batch_relink(struct kv_batch *b, struct kv_batch_place place, uint64_t previous_change);
 void kv_batch_add_current(struct kv_batch *b, const struct kv_current *row);
 /* Adds the current state of a lease; ended: it does not exist any more. The last call for a lease counts. */
 void kv_batch_add_lease(struct kv_batch *b, const struct kv_lease *row, bool ended);
@@ -294,6 +301,10 @@ MUST_USE enum err kv_reader_system(struct kv_reader *r, struct buffer *out);
  * `most`. */
 MUST_USE enum err kv_reader_count(struct kv_reader *r, struct view start, struct view end, uint64_t most,
                                   uint64_t *out);
+/* As kv_reader_count, without deleted keys. The rows are not checked, which makes it several times faster than a
+ * scan. */
+MUST_USE enum err kv_reader_count_live(struct kv_reader *r, struct view start, struct view end, uint64_t most,
+                                       uint64_t *out);
 /* Counts all rows of `current`. SQLite counts them by pages, in a quarter of the time that kv_reader_count needs. */
 MUST_USE enum err kv_reader_count_all(struct kv_reader *r, uint64_t *out);
 /* Appends the key of the row of `current` that has `place` rows before it. ERR_NOT_FOUND. */

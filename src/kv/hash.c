@@ -32,7 +32,7 @@ static enum err hash_key(struct kv *kv, struct hash *h, const struct newest *key
     uint64_t readable = change_id(kv->compact_revision, (uint32_t)CHANGE_SUB_MAX);
     struct kv_history row = {.previous_change = newest->change};
     if (key->ended_by != NULL) {
-        row.previous_change = large_delete_change(key->ended_by, newest->key);
+        row.previous_change = large_delete_change(key->ended_by, newest);
     }
     /* Terminates: history_row refuses a chain that does not descend. */
     while (row.previous_change != 0) {

@@ -48,7 +48,7 @@ static enum err row_look_up(struct kv *kv, struct view key, uint64_t change, str
     kv->step_rows++;
     if (row != NULL) {
         row_from_overlay(row, &found);
-    } else if (!large_delete_row(kv, change, &found)) {
+    } else if (!large_delete_row(kv, key, change, &found)) {
         kv->history_disk_reads++;
         enum err error = kv_reader_history(kv->reader, change, &found);
         if (error != OK) {
@@ -95,7 +95,7 @@ enum err history_row_size(struct kv *kv, struct view key, uint64_t change, struc
     const struct overlay_row *row = overlay_row_find(&kv->overlay, change);
     if (row != NULL) {
         row_from_overlay(row, &found);
-    } else if (!large_delete_row(kv, change, &found)) {
+    } else if (!large_delete_row(kv, key, change, &found)) {
         return kv_reader_row_size(kv->reader, key, change, out);
     }
     if (!view_equal(found.key, key)) {
@@ -124,6 +124,13 @@ static enum err step_of(struct kv *kv, struct view key, uint64_t change, struct 
     }
     *out = *kept;
     return OK;
+}
+
+void history_forget_step(struct kv *kv, uint64_t change)
+{
+    if (kv->history_steps != NULL) {
+        kv->history_steps[change % HISTORY_STEPS].change = 0;
+    }
 }
 
 void history_forget_steps(struct kv *kv)
@@ -159,7 +166,11 @@ enum err history_find(struct kv *kv, struct view key, uint64_t newest, uint64_t 
         return error;
     }
     *rows_read += next.previous_change != 0;
-    return history_row_or_none(kv, key, next.previous_change, out);
+    error = history_row_or_none(kv, key, next.previous_change, out);
+    if (error == OK && large_delete_hides(kv, out, at_most)) {
+        *out = (struct kv_history){0};
+    }
+    return error;
 }
 
 enum err history_was_alive(struct kv *kv, struct view key, uint64_t newest, uint64_t at_most, bool *out,
@@ -177,7 +188,7 @@ enum err history_was_alive(struct kv *kv, struct view key, uint64_t newest, uint
     struct kv_history was = {0};
     ++*rows_read;
     error = history_row_or_none(kv, key, next.previous_change, &was);
-    *out = was.change != 0 && !was.deleted;
+    *out = was.change != 0 && !was.deleted && !large_delete_hides(kv, &was, at_most);
     return error;
 }
 

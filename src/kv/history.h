@@ -58,5 +58,7 @@ MUST_USE enum err history_link_next(struct kv *kv, struct view key, const struct
 
 /* Frees what history_find remembers of earlier walks. */
 void history_forget_steps(struct kv *kv);
+/* Call it when the links of this row have changed. */
+void history_forget_step(struct kv *kv, uint64_t change);
 
 #endif

@@ -65,8 +65,8 @@ struct kv {
     /* For the entry that is being applied: the newest revision before it. Its changes get the next one. It is greater
      * than `revision` if other groups have made the revisions in between. */
     int64_t present;
-    bool at;          /* the entry being applied has its revision from the sequencer (COMMAND_AT) */
-    bool from_client; /* the entry that is being applied has a request id */
+    bool at;            /* the entry being applied has its revision from the sequencer (COMMAND_AT) */
+    bool from_client;   /* the entry that is being applied has a request id */
     size_t answer_room; /* for results; not part of the replicated state */
     int64_t compact_revision;
     uint64_t cluster_time_us; /* greatest time stamp of an applied entry */
@@ -105,7 +105,7 @@ struct kv {
     uint64_t leases_expired_together; /* likewise */
     enum err load_error;              /* from kv_create; the first call that can return an error returns it */
 
-    struct large_delete *large_deletes; /* those that kv.db does not have yet, in the order of their changes */
+    struct large_deletes *large_deletes; /* those that kv.db does not have yet; NULL: none */
 
     /* Changes of the last entry that are not in `events` although a client watches: deletions in a range of keys. */
     struct unrecorded {

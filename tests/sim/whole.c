@@ -170,6 +170,19 @@ void whole_free(struct cluster *c)
 
 /* ---- rows -------------------------------------------------------------------------------------------- */
 
+/* A tombstone of a large deletion has no key. It is that of the row before. */
+static bool find_key(const struct whole *w, const struct kv_history *from, struct whole_row *row)
+{
+    if (from->key.size > 0) {
+        return model_key_of(from->key, &row->key);
+    }
+    const uint64_t *place = map_get(&w->places, from->previous_change, 0);
+    if (place != NULL) {
+        row->key = w->rows[*place].key;
+    }
+    return place != NULL;
+}
+
 static void take_row(struct cluster *c, const struct kv_history *from)
 {
     struct whole *w = c->whole;
@@ -179,7 +192,7 @@ static void take_row(struct cluster *c, const struct kv_history *from)
                             .version = from->version,
                             .lease = from->lease,
                             .seen_us = runner_exact_us(c->runner)};
-    if (!model_key_of(from->key, &row.key)) {
+    if (!find_key(w, from, &row)) {
         ASSERT(w->has_other_keys);
         return;
     }
@@ -208,8 +221,9 @@ static void take_batch(struct cluster *c, const struct kv_batch *batch)
         take_row(c, &row);
     }
     for (const struct kv_deleted_keys *d = batch->deleted; d != NULL; d = d->next) {
-        row = (struct kv_history){.change = d->first_change, .deleted = true};
-        for (kv_deleted_keys_start(d, &at); kv_deleted_keys_next(&at, &row.key, &row.previous_change); row.change++) {
+        for (size_t i = 0; i < d->count; i++) {
+            row = (struct kv_history){
+                .change = d->first_change + i, .previous_change = d->previous_changes[i], .deleted = true};
             take_row(c, &row);
         }
     }

@@ -190,11 +190,14 @@ enum err group_lease_count_keys(struct kv *kv, struct view body, uint64_t *out)
 {
     struct reader in = {.data = body.data, .size = body.size};
     struct two_phase_lease named;
-    enum err error = large_deletes_finish(kv); /* so that the keys which they delete are not counted */
+    enum err error = OK;
     *out = 0;
-    while (next_lease(&in, &named)) {
+    while (error == OK && next_lease(&in, &named)) {
         const struct lease *lease = lease_table_find(&kv->leases, named.id);
-        *out += lease != NULL ? lease->key_count : 0;
+        if (lease != NULL) {
+            error = large_deletes_detach(kv, lease);
+            *out += lease->key_count;
+        }
     }
     return error;
 }
@@ -260,14 +263,8 @@ static struct lease *note_end(struct kv *kv, const struct two_phase_lease *named
 static enum err end_one(struct write *w, struct lease *lease)
 {
     struct kv *kv = w->kv;
-    enum err error = OK;
     struct view *keys = lease_table_keys(lease);
-    size_t count = lease->key_count;
-    for (size_t i = 0; error == OK && i < count; i++) {
-        struct bytes key = bytes_copy(keys[i]); /* the deletion frees the lease's copy */
-        error = write_delete_range(w, key_range_of(bytes_view(&key), view_of(NULL, 0)), false, NULL, NULL);
-        bytes_free(&key);
-    }
+    enum err error = write_delete_lease(w, lease, keys, lease->key_count);
     mem_free(keys);
     if (error == OK) {
         group_lease_remove(kv, &lease);

@@ -20,7 +20,7 @@
 
 #include "feature.h"
 #include "lease_sharing.h"
-#include "kv/read/look_ahead.h"
+#include "kv/digest.h"
 #include "kv/write/large_delete.h"
 #include "kv/read/range.h"
 #include "kv/write/write.h"
@@ -142,31 +142,25 @@ static void keepalive(struct kv *kv, const struct command *c, struct result *res
     }
 }
 
-/* Deletes keys in one revision. `keys` must be copies, because deleting a key detaches it from its lease. */
-static enum err keys_delete(struct kv *kv, const struct view *keys, size_t count, uint64_t first_sub)
+/* Deletes consecutive keys of a lease that ends, in one revision. is_large: the digest gets only the first and last. */
+static enum err keys_delete(struct kv *kv, struct lease *lease, const struct view *keys, size_t count,
+                            uint64_t first_sub, bool is_large)
 {
     struct write w = write_begin(kv);
+    enum err error = OK;
     w.count = first_sub;
-    for (size_t i = 0; i < count; i++) {
-        look_ahead_keys(kv, keys, count, i);
-        enum err error = write_delete_range(&w, key_range_of(keys[i], (struct view){0}), false, NULL, NULL);
-        if (error != OK) {
-            return error;
-        }
+    if (is_large) {
+        uint64_t first_change = change_id(w.revision, (uint32_t)first_sub);
+        digest_change(kv, first_change + count, keys[0], keys[count - 1]);
+        large_delete_begin_lease(kv, lease, keys, count, first_change);
+        w.count += count;
+    } else {
+        error = write_delete_lease(&w, lease, keys, count);
     }
-    ASSERT(w.count == first_sub + count);
-    write_end(&w);
-    return OK;
-}
-
-/* Deletes the keys of a lease that has ended, in one revision. */
-static void keys_delete_later(struct kv *kv, int64_t lease, const struct view *keys, size_t count, uint64_t first_sub)
-{
-    struct write w = write_begin(kv);
-    large_delete_leave(kv,
-                       large_delete_begin_lease(kv, lease, keys, count, change_id(w.revision, (uint32_t)first_sub)));
-    w.count = count;
-    write_end(&w);
+    if (error == OK) {
+        write_end(&w);
+    }
+    return error;
 }
 
 uint64_t lease_keys_max(const struct kv *kv, bool wide)
@@ -177,27 +171,15 @@ uint64_t lease_keys_max(const struct kv *kv, bool wide)
 
 static enum err lease_end(struct kv *kv, struct lease *lease, uint64_t first_sub)
 {
-    enum err error = large_deletes_finish(kv); /* keys that they deleted do not belong to the lease any more */
-    struct arena copies = {0};
+    enum err error = large_deletes_detach(kv, lease);
     struct view *keys = lease_table_keys(lease);
     size_t count = lease->key_count;
-    for (size_t i = 0; i < count; i++) {
-        keys[i] = arena_copy(&copies, keys[i]);
-    }
-    bool later = count > large_delete_keys(kv);
-    for (size_t i = 0; later && i < count; i++) {
-        lease_detach(kv, lease->id, keys[i]);
-    }
     for (size_t done = 0; error == OK && done < count;) {
         size_t slice = count - done;
         if (slice > lease_keys_max(kv, false) - first_sub) {
             slice = lease_keys_max(kv, false) - first_sub;
         }
-        if (later) {
-            keys_delete_later(kv, lease->id, keys + done, slice, first_sub);
-        } else {
-            error = keys_delete(kv, keys + done, slice, first_sub);
-        }
+        error = keys_delete(kv, lease, keys + done, slice, first_sub, count > large_delete_keys(kv));
         done += slice;
         first_sub = 0;
     }
@@ -205,7 +187,6 @@ static enum err lease_end(struct kv *kv, struct lease *lease, uint64_t first_sub
         group_lease_remove(kv, &lease);
     }
     mem_free(keys);
-    arena_free(&copies);
     return error;
 }
 
@@ -230,7 +211,7 @@ static enum err end_alone(struct kv *kv, const struct command *c, struct lease *
     if (*refusal != OK) {
         return OK;
     }
-    enum err error = large_deletes_finish(kv); /* so that all replicas count the same keys */
+    enum err error = large_deletes_detach(kv, lease);
     if (error != OK) {
         return error;
     }

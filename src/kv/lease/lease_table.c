@@ -215,6 +215,7 @@ static void key_unlist(struct lease_key *key)
     }
     *at = left != NULL ? left : right;
     key->lease->key_count--;
+    key->lease->key_bytes -= key->size;
 }
 
 /* Finds the key's place by its hash, and splits the subtree that is there into its two subtrees. */
@@ -241,6 +242,7 @@ static void key_list(struct lease_key *key, struct lease *lease)
     *at = key;
     key->lease = lease;
     lease->key_count++;
+    lease->key_bytes += key->size;
 }
 
 static void key_remove(struct lease_table *t, struct lease_key *key)
@@ -250,18 +252,43 @@ static void key_remove(struct lease_table *t, struct lease_key *key)
     mem_free(key);
 }
 
+static void lease_free(struct lease_table *t, struct lease *lease)
+{
+    while (lease->keys != NULL) {
+        key_remove(t, lease->keys);
+    }
+    mem_free(lease);
+}
+
 void lease_table_remove(struct lease_table *t, struct lease **lease)
 {
     struct lease *removed = *lease;
     *lease = NULL;
-    while (removed->keys != NULL) {
-        key_remove(t, removed->keys);
-    }
     lease_table_mark(t, removed);
     t->grants_digest -= digest_of_grant(removed);
     unqueue(t, removed);
     hash_table_remove(&t->leases, &removed->link, hash_of_lease);
-    mem_free(removed);
+    if (removed->holds == 0) {
+        lease_free(t, removed);
+    }
+}
+
+struct lease *lease_table_hold(struct lease *lease)
+{
+    lease->holds++;
+    return lease;
+}
+
+void lease_table_let_go(struct lease_table *t, struct lease **lease)
+{
+    struct lease *held = *lease;
+    *lease = NULL;
+    ASSERT(held->holds > 0);
+    ASSERT(lease_table_find(t, held->id) != held);
+    held->holds--;
+    if (held->holds == 0) {
+        lease_free(t, held);
+    }
 }
 
 /* ---- keys ------------------------------------------------------------------------------------------- */
@@ -344,6 +371,12 @@ static const struct lease_key *key_from(const struct lease *lease, struct view f
         key = before ? key->right : key->left;
     }
     return found;
+}
+
+struct view lease_table_key_from(const struct lease *lease, struct view from)
+{
+    const struct lease_key *key = key_from(lease, from);
+    return key != NULL ? view_of_key(key) : view_of(NULL, 0);
 }
 
 struct view lease_table_key_outside(const struct lease *lease, const struct key_spans *spans)
@@ -436,12 +469,13 @@ void lease_table_check(const struct lease_table *t)
         ASSERT(lease_table_find(t, lease->id) == lease);
         keys += lease->key_count;
     }
-    ASSERT(keys == t->keys.count);
     struct hash_cursor cursor = {0};
     for (const struct lease_key *key; (key = hash_table_next(&t->keys, &cursor)) != NULL;) {
-        ASSERT(lease_table_find(t, key->lease->id) == key->lease);
+        ASSERT((lease_table_find(t, key->lease->id) == key->lease) == (key->lease->holds == 0));
+        keys += key->lease->holds > 0;
         ASSERT(key_from(key->lease, view_of_key(key)) == key);
         ASSERT(key->left == NULL || key->left->hash <= key->hash);
         ASSERT(key->right == NULL || key->right->hash <= key->hash);
     }
+    ASSERT(keys == t->keys.count);
 }

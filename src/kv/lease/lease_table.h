@@ -45,6 +45,8 @@ struct lease {
     struct lease_key *keys; /* the root */
     size_t key_count;
     struct deadline due; /* in lease_table.queue or lease_table.taken */
+    uint64_t key_bytes;  /* the size of all its keys */
+    uint32_t holds;      /* lease_table_hold */
     bool taken;
     bool changed; /* the lease is in lease_table.changed */
 };
@@ -85,6 +87,10 @@ uint64_t lease_table_deadline_us(const struct lease_table *t, const struct lease
 uint64_t lease_table_end_us(const struct lease_table *t, const struct lease *lease);
 /* Removes the lease and detaches its keys. */
 void lease_table_remove(struct lease_table *t, struct lease **lease);
+/* Lets the lease and its keys outlive lease_table_remove, which must follow, so that the holder can detach the keys in
+ * slices. The table no longer finds the lease by its id. The last lease_table_let_go frees it. */
+struct lease *lease_table_hold(struct lease *lease);
+void lease_table_let_go(struct lease_table *t, struct lease **lease);
 /* Marks the lease's row in kv.db as outdated. */
 void lease_table_mark(struct lease_table *t, struct lease *lease);
 
@@ -95,6 +101,8 @@ struct lease *lease_table_of_key(const struct lease_table *t, struct view key);
 /* The key_count keys of a lease, in key order. The caller frees the array with mem_free. The views are borrowed until
  * the lease's keys change. */
 struct view *lease_table_keys(const struct lease *lease);
+/* The first key of the lease that is not before `from`; empty: there is none. Borrowed as above. */
+struct view lease_table_key_from(const struct lease *lease, struct view from);
 /* The first key of the lease that is in none of the spans; empty: there is none. Borrowed as above. It takes one search
  * for each span that has keys of the lease. */
 struct view lease_table_key_outside(const struct lease *lease, const struct key_spans *spans);

@@ -176,18 +176,14 @@ void key_counts_change(struct key_counts *x, struct view key, int64_t revision, 
 void key_counts_forget(struct key_counts *x, struct view from, struct view to)
 {
     size_t first = part_of(x, from);
-    size_t kept = first + 1;
+    size_t after = first + 1;
     x->parts[first]->version_count = 0;
-    for (size_t i = first + 1; i < x->count; i++) {
-        struct key_counts_part *part = x->parts[i];
-        if (to.data != NULL && view_compare(part_key(part), to) >= 0) {
-            x->parts[kept++] = part;
-            continue;
-        }
-        x->bytes -= part_bytes(part);
-        mem_free(part);
+    for (; after < x->count && (to.data == NULL || view_compare(part_key(x->parts[after]), to) < 0); after++) {
+        x->bytes -= part_bytes(x->parts[after]);
+        mem_free(x->parts[after]);
     }
-    x->count = kept;
+    memmove(x->parts + first + 1, x->parts + after, (x->count - after) * sizeof(struct key_counts_part *));
+    x->count -= after - first - 1;
 }
 
 /* ---- learning ----------------------------------------------------------------------------------------- */

@@ -13,24 +13,37 @@ struct key_range key_range_of(struct view key, struct view range_end)
     return range;
 }
 
-static enum err begin(struct merge *m, struct kv *kv, struct key_range range, struct view from, bool use_cache)
+static void begin_in_memory(struct merge *m, struct kv *kv, struct key_range range, struct view from)
 {
     ASSERT(!range.single);
     m->open = key_index_seek(&kv->overlay.open.index, from);
     m->sealed = key_index_seek(&kv->overlay.sealed.index, from);
     m->disk = NULL;
     m->disk_passed = true;
-    return stored_rows_begin(&m->stored, kv, range, from, use_cache);
 }
 
 enum err merge_begin(struct merge *m, struct kv *kv, struct key_range range, struct view from)
 {
-    return begin(m, kv, range, from, false);
+    begin_in_memory(m, kv, range, from);
+    return stored_rows_begin(&m->stored, kv, range, from, false);
 }
 
 enum err merge_begin_cached(struct merge *m, struct kv *kv, struct key_range range, struct view from)
 {
-    return begin(m, kv, range, from, true);
+    begin_in_memory(m, kv, range, from);
+    return stored_rows_begin(&m->stored, kv, range, from, true);
+}
+
+/* A key that was written after a deletion is in one of the batches for as long as that deletion is listed. */
+enum err merge_begin_live(struct merge *m, struct kv *kv, struct key_range range)
+{
+    struct view from = range.start;
+    begin_in_memory(m, kv, range, from);
+    if (!large_deletes_skip(kv, &from)) {
+        m->stored = (struct stored_rows){.kv = kv, .range = range};
+        return OK;
+    }
+    return stored_rows_begin(&m->stored, kv, range, from, false);
 }
 
 enum err merge_next(struct merge *m, struct newest *out)

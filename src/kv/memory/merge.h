@@ -22,6 +22,9 @@ struct merge {
 MUST_USE enum err merge_begin(struct merge *m, struct kv *kv, struct key_range range, struct view from);
 /* As merge_begin, for keys that clients may read again: it uses the key cache, and fills it. */
 MUST_USE enum err merge_begin_cached(struct merge *m, struct kv *kv, struct key_range range, struct view from);
+/* As merge_begin from the start of the range, for a caller that wants only the keys that are live now. It may leave out
+ * those that a large deletion has ended, so a repeated deletion does not read them again. */
+MUST_USE enum err merge_begin_live(struct merge *m, struct kv *kv, struct key_range range);
 /* Returns the next key; ERR_NOT_FOUND at the end of the range. out->current.key is valid until the next call, even if
  * kv_reader_history is called in between. */
 MUST_USE enum err merge_next(struct merge *m, struct newest *out);

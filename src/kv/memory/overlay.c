@@ -328,12 +328,12 @@ struct overlay_node *overlay_hold(struct overlay *o, struct view key, const stru
     return node_add(o, key, row);
 }
 
-void overlay_end(struct overlay_node *node, uint64_t change)
+void overlay_end(struct overlay_node *node, uint64_t change, uint64_t depth)
 {
-    ASSERT(change > node->change);
+    ASSERT(change >= node->change);
     node->change = change;
     node->deleted = true;
-    node->depth = 1;
+    node->depth = depth;
     node->jumps = overlay_jumps_from(0);
 }
 
@@ -401,6 +401,14 @@ static const struct overlay_row *batch_row_find(const struct overlay_batch *b, u
         }
     }
     return low < b->row_count && b->rows[low].change == change ? &b->rows[low] : NULL;
+}
+
+void overlay_relink(struct overlay *o, uint64_t change, uint64_t previous_change)
+{
+    const struct overlay_row *row = overlay_row_find(o, change);
+    ASSERT(row != NULL);
+    ASSERT(change >= o->open.rows[0].change);
+    o->open.rows[row - o->open.rows].previous_change = previous_change;
 }
 
 const struct overlay_row *overlay_row_find(const struct overlay *o, uint64_t change)

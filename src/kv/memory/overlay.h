@@ -163,8 +163,11 @@ struct overlay_node *overlay_hold(struct overlay *o, struct view key, const stru
 void overlay_write(struct overlay *o, struct overlay_node *node, const struct kv_history *row,
                    const struct overlay_jumps *jumps);
 
-/* The key was deleted by this change, whose row is kept elsewhere (large_delete.h). overlay_write must follow. */
-void overlay_end(struct overlay_node *node, uint64_t change);
+/* The key was deleted by a row that is kept elsewhere (large_delete.h). Its chain of jump pointers starts again, with
+ * this change and depth. overlay_write must follow. */
+void overlay_end(struct overlay_node *node, uint64_t change, uint64_t depth);
+/* Replaces the previous_change of a row of the open batch. */
+void overlay_relink(struct overlay *o, uint64_t change, uint64_t previous_change);
 /* Drops the key's node if it is clean. */
 void overlay_forget(struct overlay *o, struct view key);
 /* Drops the clean nodes for which `gone` returns true. */

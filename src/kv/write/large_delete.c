@@ -2,39 +2,137 @@
 /* large_delete.c: see large_delete.h. */
 #include "large_delete.h"
 
-#include "kv/digest.h"
 #include "kv/history.h"
 #include "kv/lease/lease.h"
 #include "kv/memory/merge.h"
 #include "kv/read/range.h"
 #include "write.h"
 
+#include <string.h>
+
+/* A key that was put again before its tombstone had a number. */
+struct rewritten_key {
+    uint64_t ended;  /* the change of the state before the deletion */
+    uint64_t change; /* of the put */
+    struct kv_batch_place place;
+};
+
+struct sorted_delete {
+    struct large_delete *deletion;
+    const struct large_delete *reach; /* of this deletion and those before it, the one whose range ends last */
+};
+
+/* One transaction may make thousands of deletions, so nothing that runs for each key or entry walks all of them. */
+struct large_deletes {
+    struct large_delete **items;  /* in the order of their changes */
+    struct sorted_delete *sorted; /* the same, by the start of their ranges */
+    size_t count, capacity, sorted_capacity;
+    size_t complete_count; /* at least so many at the front are complete */
+    size_t answer_count;   /* of deletions that own their answer */
+    uint64_t open_keys, sealed_keys;
+};
+
 uint64_t large_delete_keys(const struct kv *kv)
 {
     return kv->limits.large_delete_keys != 0 ? kv->limits.large_delete_keys : LARGE_DELETE_KEYS;
 }
 
-/* ---- which states it ended ------------------------------------------------------------------- */
+/* ---- deletions by their ranges ----------------------------------------------------------------- */
 
-static bool covers(const struct large_delete *d, const struct kv_current *state)
+static bool ends_after(const struct large_delete *d, struct view key)
 {
-    return state->change < d->first_change && (d->lease == 0 || state->lease == d->lease) &&
-           view_compare(state->key, d->range.start) >= 0 &&
-           (d->range.unbounded || view_compare(state->key, d->range.end) < 0);
+    return d->range.unbounded || view_compare(key, d->range.end) < 0;
+}
+
+/* The number of deletions whose range starts at or before the key. */
+static size_t count_started(const struct large_deletes *all, struct view key)
+{
+    size_t low = 0;
+    size_t high = all->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (view_compare(all->sorted[middle].deletion->range.start, key) <= 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+static const struct large_delete *reach_at(const struct large_deletes *all, size_t at)
+{
+    const struct large_delete *d = all->sorted[at].deletion;
+    const struct large_delete *before = at > 0 ? all->sorted[at - 1].reach : d;
+    return d->range.unbounded || !ends_after(before, d->range.end) ? d : before;
+}
+
+static void deletions_add(struct large_deletes *all, struct large_delete *d)
+{
+    size_t at = count_started(all, d->range.start);
+    ARRAY_RESERVE(all->items, all->capacity, all->count + 1);
+    ARRAY_RESERVE(all->sorted, all->sorted_capacity, all->count + 1);
+    memmove(all->sorted + at + 1, all->sorted + at, (all->count - at) * sizeof(all->sorted[0]));
+    all->sorted[at] = (struct sorted_delete){.deletion = d};
+    all->items[all->count++] = d;
+    for (; at < all->count && all->sorted[at].reach != reach_at(all, at); at++) {
+        all->sorted[at].reach = reach_at(all, at);
+    }
+}
+
+bool large_deletes_overlap(const struct kv *kv, struct key_range range)
+{
+    const struct large_deletes *all = kv->large_deletes;
+    ASSERT(!range.single);
+    if (all == NULL) {
+        return false;
+    }
+    size_t count = range.unbounded ? all->count : count_started(all, range.end);
+    while (count > 0 && !range.unbounded && view_equal(all->sorted[count - 1].deletion->range.start, range.end)) {
+        count--;
+    }
+    return count > 0 && ends_after(all->sorted[count - 1].reach, range.start);
+}
+
+bool large_deletes_skip(const struct kv *kv, struct view *key)
+{
+    const struct large_deletes *all = kv->large_deletes;
+    for (size_t count = 0; all != NULL && (count = count_started(all, *key)) > 0;) {
+        const struct large_delete *d = all->sorted[count - 1].reach;
+        if (d->lease != 0 || !ends_after(d, *key)) {
+            break;
+        }
+        if (d->range.unbounded) {
+            return false;
+        }
+        *key = d->range.end;
+    }
+    return true;
+}
+
+/* ---- which states it ended ------------------------------------------------------------------------- */
+
+/* The first deletion that covers a live state and is newer. NULL: there is none. */
+static struct large_delete *ender_of(const struct large_deletes *all, struct view key, uint64_t change, int64_t lease)
+{
+    struct large_delete *first = NULL;
+    for (size_t at = count_started(all, key); at > 0 && ends_after(all->sorted[at - 1].reach, key); at--) {
+        struct large_delete *d = all->sorted[at - 1].deletion;
+        if (change < d->first_change && (d->lease == 0 || lease == d->lease) &&
+            (first == NULL || d->first_change < first->first_change) && ends_after(d, key)) {
+            first = d;
+        }
+    }
+    return first;
 }
 
 void large_delete_resolve(const struct kv *kv, struct newest *newest)
 {
+    struct kv_current *state = &newest->current;
     newest->ended_by = NULL;
-    if (kv->large_deletes == NULL || !is_alive(&newest->current)) {
-        return;
-    }
-    for (struct large_delete *d = kv->large_deletes; d != NULL; d = d->next) {
-        if (covers(d, &newest->current)) {
-            newest->current.deleted = true;
-            newest->ended_by = d;
-            return;
-        }
+    if (kv->large_deletes != NULL && is_alive(state)) {
+        newest->ended_by = ender_of(kv->large_deletes, state->key, state->change, state->lease);
+        state->deleted = newest->ended_by != NULL;
     }
 }
 
@@ -43,304 +141,319 @@ bool large_delete_is_later(const struct newest *newest, uint64_t at_most)
     return newest->ended_by != NULL && newest->ended_by->first_change > at_most;
 }
 
-uint64_t large_delete_change(const struct large_delete *d, struct view key)
+bool large_delete_hides(const struct kv *kv, const struct kv_history *row, uint64_t at_most)
 {
-    size_t low = 0;
-    size_t high = d->count;
-    ASSERT(d->complete);
+    if (kv->large_deletes == NULL || row->change == 0 || row->deleted) {
+        return false;
+    }
+    const struct large_delete *d = ender_of(kv->large_deletes, row->key, row->change, row->lease);
+    return d != NULL && d->first_change <= at_most;
+}
+
+bool large_delete_has_collected(const struct large_delete *d, struct view key)
+{
+    return d->complete || view_compare(key, view_of(d->resume.data, d->resume.size)) < 0;
+}
+
+uint64_t large_delete_change(const struct large_delete *d, const struct kv_current *ended)
+{
+    size_t low = 0; /* the number of samples at or before the key */
+    size_t high = d->sample_count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        const struct deleted_key *at = &d->items[middle];
-        if (view_compare(view_of(at->key, at->key_size), key) < 0) {
+        if (view_compare(bytes_view(&d->samples[middle]), ended->key) <= 0) {
             low = middle + 1;
         } else {
             high = middle;
         }
     }
-    ASSERT(low < d->count);
-    ASSERT(view_equal(view_of(d->items[low].key, d->items[low].key_size), key));
-    return d->first_change + low;
+    ASSERT(low > 0);
+    size_t at = (low - 1) * LARGE_DELETE_SAMPLE;
+    while (d->previous_changes[at] != ended->change) {
+        at++;
+        ASSERT(at < MIN(low * LARGE_DELETE_SAMPLE, d->count));
+    }
+    return d->first_change + at;
 }
 
 /* The tombstone starts a new chain of jump pointers (depth 1), so that no row of history has to be read for it. Reads
  * of older revisions continue with its previous change. */
-enum err large_delete_settle(struct kv *kv, struct view key, struct newest *newest)
+void large_delete_settle(struct newest *newest)
 {
-    struct large_delete *d = newest->ended_by;
-    if (d == NULL) {
-        return OK;
-    }
-    enum err error = d->complete ? OK : large_deletes_finish(kv);
-    if (error != OK) {
-        return error;
-    }
+    uint64_t change = large_delete_change(newest->ended_by, &newest->current);
     newest->ended_by = NULL;
-    newest->current =
-        (struct kv_current){.key = key, .change = large_delete_change(d, key), .depth = 1, .deleted = true};
+    newest->current = (struct kv_current){.key = newest->current.key, .change = change, .depth = 1, .deleted = true};
     if (newest->node != NULL) {
-        overlay_end(newest->node, newest->current.change);
+        overlay_end(newest->node, change, 1);
     }
-    return OK;
 }
 
-static struct kv_history row_of(const struct large_delete *d, uint64_t at)
+void large_delete_note_rewrite(struct kv *kv, struct large_delete *d, const struct overlay_node *node, uint64_t ended)
 {
-    const struct deleted_key *item = &d->items[at];
-    return (struct kv_history){.change = d->first_change + at,
-                               .key = view_of(item->key, item->key_size),
-                               .deleted = true,
-                               .previous_change = item->previous_change};
+    ASSERT(node->dirty_open); /* so its key stays in memory until the deletion is complete */
+    struct rewritten_key *item = arena_alloc(&d->rewritten_items, sizeof(*item));
+    *item = (struct rewritten_key){.ended = ended, .change = node->change, .place = kv->open->last_history};
+    key_index_insert(&d->rewritten, overlay_key(node), item);
 }
 
-bool large_delete_row(const struct kv *kv, uint64_t change, struct kv_history *out)
+bool large_delete_row(const struct kv *kv, struct view key, uint64_t change, struct kv_history *out)
 {
-    const struct large_delete *d = kv->large_deletes;
-    while (d != NULL && (change < d->first_change || change - d->first_change >= d->count)) {
-        d = d->next;
+    const struct large_deletes *all = kv->large_deletes;
+    size_t low = 0; /* the number of deletions that begin at or before the change */
+    size_t high = all != NULL ? all->count : 0;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (all->items[middle]->first_change <= change) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
     }
-    if (d == NULL) {
+    const struct large_delete *d = low > 0 ? all->items[low - 1] : NULL;
+    if (d == NULL || change - d->first_change >= d->count) {
         return false;
     }
-    *out = row_of(d, change - d->first_change);
+    *out = (struct kv_history){.change = change,
+                               .key = key,
+                               .deleted = true,
+                               .previous_change = d->previous_changes[change - d->first_change]};
     return true;
 }
 
-/* ---- collecting its keys --------------------------------------------------------------------- */
+/* ---- beginning ------------------------------------------------------------------------------------- */
 
-static struct large_delete *deletion_add(struct kv *kv, uint64_t first_change)
+static void buffer_set(struct buffer *b, struct view to)
 {
-    struct large_delete *d = mem_zalloc(sizeof(*d));
-    struct large_delete **link = &kv->large_deletes;
-    while (*link != NULL) {
-        ASSERT((*link)->first_change + (*link)->count <= first_change);
-        link = &(*link)->next;
-    }
-    *link = d;
-    d->first_change = first_change;
-    d->rows = mem_zalloc(sizeof(*d->rows));
-    d->rows->first_change = first_change;
-    return d;
+    b->size = 0;
+    buffer_append(b, to.data, to.size);
 }
 
-struct large_delete *large_delete_begin(struct kv *kv, struct key_range range, uint64_t first_change,
-                                        struct result *answer, bool prev_kv)
+/* Widens the range whose watchers must read this entry's changes from kv.db. */
+static void leave_unrecorded(struct unrecorded *u, const struct large_delete *d)
 {
-    struct large_delete *d = deletion_add(kv, first_change);
+    struct key_range before = key_range_of(view_of(u->start.data, u->start.size), view_of(u->end.data, u->end.size));
+    if (!u->any || view_compare(d->range.start, before.start) < 0) {
+        buffer_set(&u->start, d->range.start);
+    }
+    if (!u->any || (!before.unbounded && ends_after(d, before.end))) {
+        buffer_set(&u->end, d->range.end);
+    }
+    u->any = true;
+}
+
+struct large_delete *large_delete_begin(struct kv *kv, struct key_range range, uint64_t first_change, uint64_t expected)
+{
     ASSERT(!range.single);
-    digest_change(kv, first_change, range.start, range.unbounded ? view_of(NULL, 0) : range.end);
-    d->range = range;
-    d->range.start = arena_copy(&d->keys, range.start);
-    d->range.end = arena_copy(&d->keys, range.end);
-    d->answer = answer;
-    d->prev_kv = prev_kv && answer != NULL;
+    if (kv->large_deletes == NULL) {
+        kv->large_deletes = mem_zalloc(sizeof(*kv->large_deletes));
+    } else {
+        const struct large_delete *last = kv->large_deletes->items[kv->large_deletes->count - 1];
+        ASSERT(last->first_change + MAX(last->expected, (uint64_t)last->count) <= first_change);
+    }
+    struct large_delete *d = mem_zalloc(sizeof(*d));
+    d->start = bytes_copy(range.start);
+    d->end = bytes_copy(range.unbounded ? view_of("", 1) : range.end);
+    d->range = key_range_of(bytes_view(&d->start), bytes_view(&d->end));
+    d->first_change = first_change;
+    d->expected = expected;
+    buffer_set(&d->resume, range.start);
+    deletions_add(kv->large_deletes, d);
     key_counts_forget(&kv->counts, d->range.start, d->range.unbounded ? view_of(NULL, 0) : d->range.end);
     wait_queues_clear(&kv->wait_queues);
+    if (kv->events_wanted) {
+        leave_unrecorded(&kv->unrecorded, d);
+    }
     return d;
 }
 
-struct large_delete *large_delete_begin_lease(struct kv *kv, int64_t lease, const struct view *keys, size_t count,
-                                              uint64_t first_change)
+void large_delete_begin_lease(struct kv *kv, struct lease *lease, const struct view *keys, size_t count,
+                              uint64_t first_change)
 {
     struct buffer end = {0};
-    struct large_delete *d = deletion_add(kv, first_change);
     ASSERT(count > 0);
-    digest_change(kv, first_change + count, keys[0], keys[count - 1]);
-    d->lease = lease;
-    d->items = mem_alloc(count * sizeof(d->items[0]));
-    d->capacity = d->named_count = count;
-    for (size_t i = 0; i < count; i++) {
-        struct view key = arena_copy(&d->keys, keys[i]);
-        d->items[i] = (struct deleted_key){.key = key.data, .key_size = key.size};
-    }
     buffer_key_after(&end, keys[count - 1]);
-    d->range = (struct key_range){.start = view_of(d->items[0].key, d->items[0].key_size),
-                                  .end = arena_copy(&d->keys, view_of(end.data, end.size))};
+    const struct key_range range = {.start = keys[0], .end = view_of(end.data, end.size)};
+    struct large_delete *d = large_delete_begin(kv, range, first_change, count);
+    d->lease = lease->id;
+    d->holder = lease_table_hold(lease);
     buffer_free(&end);
-    key_counts_forget(&kv->counts, d->range.start, d->range.end);
-    wait_queues_clear(&kv->wait_queues);
-    return d;
 }
 
-void large_delete_leave(struct kv *kv, const struct large_delete *d)
+/* ---- collecting its keys --------------------------------------------------------------------------- */
+
+static enum err count_differs(const struct large_delete *d)
 {
-    struct unrecorded *u = &kv->unrecorded;
-    if (!kv->events_wanted) {
-        return;
-    }
-    if (!u->any) {
-        u->start.size = 0;
-        buffer_append(&u->start, d->range.start.data, d->range.start.size);
-    }
-    u->any = true; /* further deletions of the same entry follow in key order */
-    u->end.size = 0;
-    buffer_append(&u->end, d->range.end.data, d->range.end.size);
+    log_event(LOG_ERROR, "deleted keys differ from their count", "revision=%" PRId64 " expected=%" PRIu64,
+              change_revision(d->first_change), d->expected);
+    return ERR_CORRUPT;
 }
 
-/* Adds the next key in order. `newest` is the state that the deletion ended. */
-static enum err collect(struct kv *kv, struct large_delete *d, const struct newest *newest)
+/* Gives the next key in order its tombstone. ended: the change of the state that the deletion ended. */
+static enum err collect(struct kv *kv, struct large_delete *d, struct view key, uint64_t ended)
 {
-    const struct kv_current *state = &newest->current;
     ASSERT(d->count <= WRITE_CHANGES_MAX);
+    if (d->expected != 0 && d->count == d->expected) {
+        return count_differs(d);
+    }
     if (d->prev_kv) {
-        struct view value = {0};
-        enum err error = newest_value(kv, newest, state->key, &value);
+        struct kv_history row = {0};
+        enum err error = history_row(kv, key, ended, &row);
         if (error != OK) {
             return error;
         }
         range_answer_add(d->answer,
-                         &(struct key_value){.key = state->key,
-                                             .value = value,
-                                             .create_revision = state->create_revision,
-                                             .mod_revision = change_revision(state->change),
-                                             .version = state->version,
-                                             .lease = state->lease},
+                         &(struct key_value){.key = key,
+                                             .value = row.value,
+                                             .create_revision = row.create_revision,
+                                             .mod_revision = change_revision(ended),
+                                             .version = row.version,
+                                             .lease = row.lease},
                          false);
     }
-    if (state->lease != 0 && d->lease == 0) {
-        lease_detach(kv, state->lease, state->key);
+    if (d->count % LARGE_DELETE_SAMPLE == 0) {
+        ARRAY_RESERVE(d->samples, d->sample_capacity, d->sample_count + 1);
+        d->samples[d->sample_count++] = bytes_copy(key);
     }
-    if (d->named_count == 0) {
-        ARRAY_RESERVE(d->items, d->capacity, d->count + 1);
-        struct view key = arena_copy(&d->keys, state->key);
-        d->items[d->count] = (struct deleted_key){.key = key.data, .key_size = key.size};
-    }
-    struct deleted_key *item = &d->items[d->count];
-    item->previous_change = state->change;
-    d->count++;
-    kv_deleted_keys_add(d->rows, view_of(item->key, item->key_size), item->previous_change);
-    if (d->recorded) {
-        struct kv_history row = row_of(d, d->count - 1);
-        events_record(kv, &row);
+    ARRAY_RESERVE(d->previous_changes, d->capacity, d->count + 1);
+    d->previous_changes[d->count++] = ended;
+    kv->large_deletes->open_keys++;
+    return OK;
+}
+
+/* Collects the rewritten keys before `until`, and links their puts to the tombstones. until NULL: all of them. */
+static enum err collect_rewritten(struct kv *kv, struct large_delete *d, struct key_index_cursor *at,
+                                  const struct view *until)
+{
+    struct view key;
+    const struct rewritten_key *item = NULL;
+    while ((item = key_index_get(at, &key)) != NULL && (until == NULL || view_compare(key, *until) < 0)) {
+        uint64_t tombstone = d->first_change + d->count;
+        enum err error = collect(kv, d, key, item->ended);
+        if (error != OK) {
+            return error;
+        }
+        overlay_relink(&kv->overlay, item->change, tombstone);
+        kv_batch_relink(kv->open, item->place, tombstone);
+        history_forget_step(kv, item->change);
+        key_index_next(at);
     }
     return OK;
 }
 
-static void complete(struct large_delete *d)
+/* Takes the next key of the range, whether the deletion has ended it or not. */
+static enum err visit(struct kv *kv, struct large_delete *d, struct key_index_cursor *rewritten,
+                      const struct newest *newest)
 {
-    d->complete = true;
-    buffer_free(&d->resume);
-    if (d->answer != NULL) {
-        d->answer->count = (int64_t)d->count;
+    const struct kv_current *state = &newest->current;
+    buffer_key_after(&d->resume, state->key);
+    struct view after = view_of(d->resume.data, d->resume.size);
+    struct view key = view_of(after.data, after.size - 1); /* the state's key may be freed below */
+    enum err error = collect_rewritten(kv, d, rewritten, &after);
+    if (error != OK || newest->ended_by != d) {
+        return error;
     }
+    if (state->lease != 0) {
+        lease_detach(kv, state->lease, key);
+    }
+    /* Otherwise large_deletes_flushed would free all cached keys in one long step. */
+    overlay_forget(&kv->overlay, key);
+    return collect(kv, d, key, state->change);
 }
 
-/* For the keys of a lease, which are known from the beginning. */
-static enum err step_named(struct kv *kv, struct large_delete *d, uint64_t keys_max)
+/* ERR_NOT_FOUND: there are no more keys. */
+static enum err visit_lease(struct kv *kv, struct large_delete *d, struct key_index_cursor *rewritten,
+                            uint64_t keys_max)
 {
-    for (; keys_max > 0 && d->count < d->named_count; keys_max--) {
+    enum err error = OK;
+    for (; error == OK && keys_max > 0; keys_max--) {
         struct newest newest = {0};
-        struct view key = view_of(d->items[d->count].key, d->items[d->count].key_size);
-        enum err error = newest_of(kv, key, &newest);
-        if (error != OK) {
-            return error;
+        struct view key = lease_table_key_from(d->holder, view_of(d->resume.data, d->resume.size));
+        if (key.size == 0 || !ends_after(d, key)) {
+            return ERR_NOT_FOUND;
         }
-        ASSERT(newest.ended_by == d);
-        newest.current.key = key;
-        error = collect(kv, d, &newest);
-        if (error != OK) {
-            return error;
+        error = newest_of(kv, key, &newest);
+        if (error == OK) {
+            ASSERT(newest.ended_by == d);
+            newest.current.key = key;
+            error = visit(kv, d, rewritten, &newest);
         }
     }
-    if (d->count == d->named_count) {
-        complete(d);
+    return error;
+}
+
+/* ERR_NOT_FOUND: there are no more keys. */
+static enum err visit_range(struct kv *kv, struct large_delete *d, struct key_index_cursor *rewritten,
+                            uint64_t keys_max)
+{
+    struct merge m;
+    struct newest newest = {0};
+    enum err error = merge_begin(&m, kv, d->range, view_of(d->resume.data, d->resume.size));
+    for (; error == OK && keys_max > 0; keys_max--) {
+        error = merge_next(&m, &newest);
+        if (error == OK) {
+            error = visit(kv, d, rewritten, &newest);
+        }
     }
-    return OK;
+    merge_end(&m);
+    return error;
+}
+
+/* Frees what only the collection needs. */
+static void collection_end(struct kv *kv, struct large_delete *d)
+{
+    buffer_free(&d->resume);
+    key_index_free(&d->rewritten);
+    arena_free(&d->rewritten_items);
+    if (d->holder != NULL) {
+        lease_table_let_go(&kv->leases, &d->holder);
+    }
 }
 
 enum err large_delete_step(struct kv *kv, struct large_delete *d, uint64_t keys_max)
 {
-    struct merge m;
-    struct newest newest = {0};
+    struct large_deletes *all = kv->large_deletes;
     ASSERT(!d->complete);
     ASSERT(keys_max > 0);
-    if (d->named_count > 0) {
-        return step_named(kv, d, keys_max);
+    struct key_index_cursor rewritten = key_index_seek(&d->rewritten, view_of(d->resume.data, d->resume.size));
+    enum err error =
+        d->lease != 0 ? visit_lease(kv, d, &rewritten, keys_max) : visit_range(kv, d, &rewritten, keys_max);
+    if (error != ERR_NOT_FOUND) {
+        return error;
     }
-    struct view from = d->resume.size > 0 ? view_of(d->resume.data, d->resume.size) : d->range.start;
-    enum err error = merge_begin(&m, kv, d->range, from);
-    for (; error == OK && keys_max > 0; keys_max--) {
-        error = merge_next(&m, &newest);
-        if (error == OK && newest.ended_by == d) {
-            error = collect(kv, d, &newest);
-        }
+    error = collect_rewritten(kv, d, &rewritten, NULL);
+    if (error != OK) {
+        return error;
     }
-    if (error == OK) {
-        buffer_key_after(&d->resume, newest.current.key);
+    if (d->count < d->expected) {
+        return count_differs(d);
     }
-    merge_end(&m);
-    if (error == ERR_NOT_FOUND) {
-        complete(d);
-        error = OK;
+    d->complete = true;
+    collection_end(kv, d);
+    if (d->answer != NULL) {
+        d->answer->count = (int64_t)d->count;
     }
-    return error;
-}
-
-static struct large_delete *first_incomplete(const struct kv *kv)
-{
-    struct large_delete *d = kv->large_deletes;
-    while (d != NULL && d->complete) {
-        d = d->next;
+    while (all->complete_count < all->count && all->items[all->complete_count]->complete) {
+        all->complete_count++;
     }
-    return d;
-}
-
-enum err large_deletes_finish(struct kv *kv)
-{
-    struct large_delete *d = NULL;
-    enum err error = OK;
-    while (error == OK && (d = first_incomplete(kv)) != NULL) {
-        error = large_delete_step(kv, d, UINT64_MAX);
-    }
-    return error;
-}
-
-/* ---- answers --------------------------------------------------------------------------------- */
-
-void large_delete_promise(struct kv *kv, struct result **result, uint64_t request_id)
-{
-    struct large_delete *d = kv->large_deletes;
-    while (d != NULL && (d->complete || d->answer != *result)) {
-        d = d->next;
-    }
-    if (d != NULL) {
-        d->answer_owned = true;
-        d->request_id = request_id;
-        *result = NULL;
-    }
-}
-
-struct result *kv_take_answer(struct kv *kv, uint64_t *request_id)
-{
-    struct large_delete *d = kv->large_deletes;
-    while (d != NULL && (!d->complete || !d->answer_owned)) {
-        d = d->next;
-    }
-    if (d == NULL) {
-        return NULL;
-    }
-    struct result *answer = d->answer;
-    *request_id = d->request_id;
-    d->answer = NULL;
-    d->answer_owned = false;
-    return answer;
+    return OK;
 }
 
 bool kv_has_work(const struct kv *kv)
 {
-    return first_incomplete(kv) != NULL;
+    return kv->large_deletes != NULL && kv->large_deletes->complete_count < kv->large_deletes->count;
 }
 
 enum err kv_work(struct kv *kv, uint64_t keys_max)
 {
-    struct large_delete *d = first_incomplete(kv);
-    if (d == NULL) {
-        return OK;
-    }
-    size_t first = d->count;
-    enum err error = large_delete_step(kv, d, keys_max);
-    /* Otherwise large_deletes_flushed would free all their nodes in one long step. */
-    for (size_t i = first; i < d->count; i++) {
-        overlay_forget(&kv->overlay, view_of(d->items[i].key, d->items[i].key_size));
+    const struct large_deletes *all = kv->large_deletes;
+    return kv_has_work(kv) ? large_delete_step(kv, all->items[all->complete_count], keys_max) : OK;
+}
+
+enum err large_deletes_finish(struct kv *kv)
+{
+    enum err error = OK;
+    while (error == OK && kv_has_work(kv)) {
+        error = kv_work(kv, UINT64_MAX);
     }
     return error;
 }
@@ -350,32 +463,140 @@ enum err kv_work_all(struct kv *kv)
     return large_deletes_finish(kv);
 }
 
-/* ---- on the way to kv.db --------------------------------------------------------------------- */
-
-void large_deletes_seal(struct kv *kv, struct kv_batch *batch)
+/* Whether an incomplete deletion of a range covers a key of the lease. Those of other leases cannot. */
+static bool covers_lease(const struct large_deletes *all, const struct lease *lease)
 {
-    struct kv_deleted_keys **link = &batch->deleted;
-    for (struct large_delete *d = kv->large_deletes; d != NULL; d = d->next) {
-        ASSERT(d->complete);
-        if (!d->sealed) {
-            d->sealed = true;
-            *link = d->rows;
-            link = &d->rows->next;
-            d->rows = NULL;
+    for (size_t i = all->complete_count; i < all->count; i++) {
+        const struct large_delete *d = all->items[i];
+        if (d->complete || d->lease != 0) {
+            continue;
         }
+        struct view key = lease_table_key_from(lease, view_of(d->resume.data, d->resume.size));
+        if (key.size > 0 && ends_after(d, key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum err large_deletes_detach(struct kv *kv, const struct lease *lease)
+{
+    if (kv->large_deletes == NULL || !covers_lease(kv->large_deletes, lease)) {
+        return OK;
+    }
+    if (lease->key_count > LARGE_DELETE_LOOKUPS_MAX) {
+        return large_deletes_finish(kv);
+    }
+    size_t count = lease->key_count;
+    struct view *keys = lease_table_keys(lease);
+    enum err error = OK;
+    for (size_t i = 0; error == OK && i < count; i++) {
+        struct newest newest = {0};
+        error = newest_of(kv, keys[i], &newest);
+        if (error == OK && newest.ended_by != NULL) {
+            lease_detach(kv, lease->id, keys[i]);
+        }
+    }
+    mem_free(keys);
+    return error;
+}
+
+/* ---- answers --------------------------------------------------------------------------------------- */
+
+void large_delete_promise(struct kv *kv, struct result **result, uint64_t request_id)
+{
+    struct large_deletes *all = kv->large_deletes;
+    struct large_delete *d = all != NULL ? all->items[all->count - 1] : NULL;
+    if (d != NULL && !d->complete && d->answer == *result) {
+        d->answer_owned = true;
+        d->request_id = request_id;
+        all->answer_count++;
+        *result = NULL;
     }
 }
 
-static void deletion_free(struct large_delete *d)
+struct result *kv_take_answer(struct kv *kv, uint64_t *request_id)
+{
+    struct large_deletes *all = kv->large_deletes;
+    for (size_t i = 0; all != NULL && all->answer_count > 0 && i < all->complete_count; i++) {
+        struct large_delete *d = all->items[i];
+        if (d->answer_owned) {
+            struct result *answer = d->answer;
+            *request_id = d->request_id;
+            d->answer = NULL;
+            d->answer_owned = false;
+            all->answer_count--;
+            return answer;
+        }
+    }
+    return NULL;
+}
+
+/* ---- on the way to kv.db --------------------------------------------------------------------------- */
+
+void large_deletes_seal(struct kv *kv, struct kv_batch *batch)
+{
+    struct large_deletes *all = kv->large_deletes;
+    struct kv_deleted_keys **link = &batch->deleted;
+    if (all == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < all->count; i++) {
+        struct large_delete *d = all->items[i];
+        ASSERT(d->complete);
+        ASSERT(!d->sealed);
+        d->sealed = true;
+        *link = mem_alloc(sizeof(**link));
+        **link = (struct kv_deleted_keys){
+            .first_change = d->first_change,
+            .first_key = bytes_copy(bytes_view(&d->samples[0])),
+            .previous_changes = mem_dup(d->previous_changes, d->count * sizeof(d->previous_changes[0])),
+            .count = d->count,
+        };
+        link = &(*link)->next;
+    }
+    all->sealed_keys = all->open_keys;
+    all->open_keys = 0;
+}
+
+static void deletion_free(struct kv *kv, struct large_delete *d)
 {
     if (d->answer_owned) {
         result_free(&d->answer);
+        kv->large_deletes->answer_count--;
     }
-    kv_deleted_keys_free(&d->rows);
-    arena_free(&d->keys);
-    mem_free(d->items);
-    buffer_free(&d->resume);
+    collection_end(kv, d);
+    for (size_t i = 0; i < d->sample_count; i++) {
+        bytes_free(&d->samples[i]);
+    }
+    mem_free(d->samples);
+    mem_free(d->previous_changes);
+    bytes_free(&d->start);
+    bytes_free(&d->end);
     mem_free(d);
+}
+
+/* Frees the first `count` deletions. */
+static void deletions_drop(struct kv *kv, size_t count)
+{
+    struct large_deletes *all = kv->large_deletes;
+    size_t total = all->count;
+    all->count = 0;
+    for (size_t i = 0; i < total; i++) {
+        if (i < count) {
+            deletion_free(kv, all->items[i]);
+        } else {
+            deletions_add(all, all->items[i]);
+        }
+    }
+    all->complete_count -= MIN(count, all->complete_count);
+    all->sealed_keys = 0;
+    if (all->count == 0) {
+        mem_free(all->items);
+        mem_free(all->sorted);
+        mem_free(all);
+        kv->large_deletes = NULL;
+    }
 }
 
 /* Memory still has the state before the deletion, and kv.db has the tombstone. */
@@ -388,41 +609,35 @@ static bool is_ended(void *context, const struct overlay_node *node)
 
 void large_deletes_flushed(struct kv *kv)
 {
-    if (kv->large_deletes == NULL || !kv->large_deletes->sealed) {
-        return;
+    const struct large_deletes *all = kv->large_deletes;
+    size_t sealed = 0;
+    while (all != NULL && sealed < all->count && all->items[sealed]->sealed) {
+        sealed++;
     }
-    overlay_forget_clean(&kv->overlay, is_ended, kv);
-    while (kv->large_deletes != NULL && kv->large_deletes->sealed) {
-        struct large_delete *d = kv->large_deletes;
-        kv->large_deletes = d->next;
-        deletion_free(d);
+    if (sealed > 0) {
+        overlay_forget_clean(&kv->overlay, is_ended, kv);
+        deletions_drop(kv, sealed);
     }
 }
 
 uint64_t large_deletes_open_count(const struct kv *kv)
 {
-    uint64_t count = 0;
-    for (const struct large_delete *d = kv->large_deletes; d != NULL; d = d->next) {
-        count += d->sealed ? 0 : d->count;
-    }
-    return count;
+    return kv->large_deletes != NULL ? kv->large_deletes->open_keys : 0;
 }
 
 size_t large_deletes_bytes(const struct kv *kv)
 {
-    size_t bytes = 0;
-    for (const struct large_delete *d = kv->large_deletes; d != NULL; d = d->next) {
-        /* the rows for kv.db have the same size */
-        bytes += 2 * d->keys.bytes + 2 * d->capacity * sizeof(d->items[0]);
+    const struct large_deletes *all = kv->large_deletes;
+    if (all == NULL) {
+        return 0;
     }
-    return bytes;
+    /* The batch has a copy of each change. */
+    return 2 * ((size_t)(all->open_keys + all->sealed_keys) * sizeof(uint64_t) + all->count * sizeof(*all->items[0]));
 }
 
 void large_deletes_free(struct kv *kv)
 {
-    while (kv->large_deletes != NULL) {
-        struct large_delete *d = kv->large_deletes;
-        kv->large_deletes = d->next;
-        deletion_free(d);
+    if (kv->large_deletes != NULL) {
+        deletions_drop(kv, kv->large_deletes->count);
     }
 }

@@ -318,39 +318,48 @@ static enum err refuse_copy(struct kv *kv, const struct txn_op *op, uint64_t *co
     return error;
 }
 
-/* Counts the changes that the chosen puts and deletes make. exact: false gives an upper bound cheaply: keys matched by
- * two deletes are counted twice. The bound differs between nodes. */
-static enum err count_changes(struct txn *t, bool exact, uint64_t *out)
+/* Adds the changes of a put or delete to *changes, except for the keys in a range, which the plan counts later.
+ * puts: earlier ones, which a range may match. */
+static void count_op(struct delete_plan *plan, const struct txn_op *op, uint64_t *puts, uint64_t *changes)
 {
-    const struct txn_op *op = NULL;
-    uint64_t changes = 0;
-    uint64_t puts = 0; /* a later delete may match them */
-    enum err error = OK;
-    cursor_begin(&t->cursor, t->body, &t->path, NULL);
-    while (error == OK && (op = cursor_next_leaf(&t->cursor, &t->path)) != NULL) {
-        if (op->kind == TXN_PUT) {
-            changes++;
-            puts++;
-        } else if (op->kind == TXN_DELETE_RANGE) {
-            struct key_range range = key_range_of(op->key, op->range_end);
-            uint64_t count = 0;
-            error = exact ? write_count_keys(t->kv, range, WRITE_CHANGES_MAX, &count)
-                          : write_count_bound(t->kv, range, WRITE_CHANGES_MAX, &count);
-            changes += count + (range.single ? 0 : puts);
-        }
+    if (op->kind == TXN_PUT) {
+        ++*changes;
+        ++*puts;
+    } else if (op->kind == TXN_DELETE_RANGE && op->range_end.size == 0) {
+        ++*changes;
+    } else if (op->kind == TXN_DELETE_RANGE) {
+        delete_plan_weigh(plan, key_range_of(op->key, op->range_end));
+        *changes += *puts;
     }
-    *out = changes;
+}
+
+/* Adds the keys in the plan's ranges to *changes. Keys matched by two deletes are counted twice. Up to changes_max the
+ * result is a cheap upper bound, which differs between nodes. */
+static enum err count_ranges(struct kv *kv, const struct delete_plan *plan, uint64_t changes_max, uint64_t *changes)
+{
+    uint64_t bound = *changes;
+    enum err error = changes_max == 0 ? OK : delete_plan_count(plan, kv, false, &bound);
+    if (error == OK && (changes_max == 0 || bound > changes_max)) {
+        return delete_plan_count(plan, kv, true, changes);
+    }
+    *changes = bound;
     return error;
 }
 
 /* Refuses the transaction if its changes do not fit into one revision. */
 static enum err refuse_too_many(struct txn *t, enum err *refusal)
 {
+    const struct txn_op *op = NULL;
+    struct delete_plan plan;
     uint64_t changes = 0;
-    enum err error = count_changes(t, false, &changes);
-    if (error == OK && changes > WRITE_CHANGES_MAX) {
-        error = count_changes(t, true, &changes);
+    uint64_t puts = 0;
+    delete_plan_init(&plan, t->body);
+    cursor_begin(&t->cursor, t->body, &t->path, NULL);
+    while ((op = cursor_next_leaf(&t->cursor, &t->path)) != NULL) {
+        count_op(&plan, op, &puts, &changes);
     }
+    enum err error = count_ranges(t->kv, &plan, WRITE_CHANGES_MAX, &changes);
+    delete_plan_free(&plan);
     if (error == OK && changes > WRITE_CHANGES_MAX) {
         *refusal = ERR_TOO_MANY_OPS;
     }
@@ -433,42 +442,35 @@ static enum err examine_compare(struct kv *kv, const struct txn_compare *compare
     return error;
 }
 
-/* The refusal of one operation, and the number of its changes. puts: earlier ones, which a delete may match. */
-static enum err examine_op(struct kv *kv, const struct txn_op *op, uint64_t *puts, bool exact, uint64_t *changes,
-                           enum err *refusal)
+static enum err examine_op(struct kv *kv, const struct txn_op *op, enum err *refusal)
 {
-    *refusal = OK;
-    if (is_elsewhere(op)) {
-        return OK;
-    }
     if (op->kind == TXN_RANGE) {
         *refusal = range_refusal(kv, &op->range, INT64_MAX, true);
-    } else if (op->kind == TXN_PUT) {
-        ++*changes;
-        ++*puts;
-        return refuse_put(kv, op, view_of(NULL, 0), refusal);
-    } else if (op->kind == TXN_DELETE_RANGE) {
-        struct key_range range = key_range_of(op->key, op->range_end);
-        uint64_t count = 0;
-        enum err error = exact ? write_count_keys(kv, range, WRITE_CHANGES_MAX, &count)
-                               : write_count_bound(kv, range, WRITE_CHANGES_MAX, &count);
-        *changes += count + (range.single ? 0 : *puts);
-        return error;
     }
-    return OK;
+    return op->kind == TXN_PUT ? refuse_put(kv, op, view_of(NULL, 0), refusal) : OK;
 }
 
-static enum err examine_ops(struct kv *kv, const struct txn_op *all, size_t count, bool exact, uint8_t *checks,
-                            uint64_t *changes)
+static enum err examine_ops(struct kv *kv, const struct txn_body *body, size_t count, uint64_t changes_max,
+                            uint8_t *checks, uint64_t *changes)
 {
+    struct delete_plan plan;
     enum err error = OK;
     uint64_t puts = 0;
     *changes = 0;
+    delete_plan_init(&plan, body);
     for (size_t i = 0; error == OK && i < count; i++) {
+        const struct txn_op *op = &body->success[i];
         enum err refusal = OK;
-        error = examine_op(kv, &all[i], &puts, exact, changes, &refusal);
+        if (!is_elsewhere(op)) {
+            count_op(&plan, op, &puts, changes);
+            error = examine_op(kv, op, &refusal);
+        }
         checks[i] = two_phase_refusal_code(refusal);
     }
+    if (error == OK) {
+        error = count_ranges(kv, &plan, changes_max, changes);
+    }
+    delete_plan_free(&plan);
     return error;
 }
 
@@ -493,11 +495,7 @@ enum err txn_examine(struct kv *kv, const struct txn_body *body, uint64_t change
     if (error != OK || *refusal != OK) {
         return error;
     }
-    error = examine_ops(kv, body->success, op_count, false, op_checks, changes);
-    if (error == OK && *changes > changes_max) {
-        error = examine_ops(kv, body->success, op_count, true, op_checks, changes);
-    }
-    return error;
+    return examine_ops(kv, body, op_count, changes_max, op_checks, changes);
 }
 
 /* ---- answers ------------------------------------------------------------------------------------------ */
@@ -609,6 +607,9 @@ static enum err run_op(struct txn *t, struct write *w, const struct txn_op *op, 
 static enum err run(struct txn *t, uint64_t first_sub, struct result *result)
 {
     struct write w = write_begin(t->kv);
+    struct delete_plan plan;
+    delete_plan_init(&plan, t->body);
+    w.plan = &plan;
     w.count = first_sub;
     struct txn_cursor *c = &t->cursor;
     const struct txn_op *op = NULL;
@@ -625,10 +626,12 @@ static enum err run(struct txn *t, uint64_t first_sub, struct result *result)
         }
         enum err error = run_op(t, &w, op, answer);
         if (error != OK) {
+            delete_plan_free(&plan);
             return error;
         }
         answer_end(result, answer);
     }
+    delete_plan_free(&plan);
     write_end(&w);
     return OK;
 }

@@ -24,8 +24,8 @@ MUST_USE enum err txn_would_succeed(struct kv *kv, const struct txn_body *body, 
  */
 
 /* Says what two_phase_checks have: appends a byte for each compare and each operation of the tree. The tree comes from
- * txn_body_decode. changes: an upper bound; exact if it is above changes_max. refusal: ERR_TOO_COSTLY, counted over all
- * branches; the other results are then undefined. */
+ * txn_body_decode. changes: an upper bound; exact if it is above changes_max, up to the changes of one revision.
+ * refusal: ERR_TOO_COSTLY, counted over all branches; the other results are then undefined. */
 MUST_USE enum err txn_examine(struct kv *kv, const struct txn_body *body, uint64_t changes_max, struct buffer *compares,
                               struct buffer *ops, uint64_t *changes, enum err *refusal);
 /* Runs the branches that a path names, with a byte for each transaction that runs. The first change has the sub number
@@ -76,7 +76,7 @@ struct txn_read {
     bool running; /* `range` must be freed */
     struct range_run range;
     uint64_t keys_read, keys_max; /* by the ranges before this one; keys_max of the query */
-    int64_t oldest_revision; /* the oldest revision that the selected ranges read, as far as they are known */
+    int64_t oldest_revision;      /* the oldest revision that the selected ranges read, as far as they are known */
 };
 
 /* ERR_MALFORMED, ERR_TRUNCATED, ERR_TOO_MANY_OPS: not a body of ranges; *out stays NULL. The query and the result are

@@ -8,11 +8,13 @@
  */
 #include "write.h"
 
+#include "feature.h"
 #include "kv/digest.h"
 #include "kv/history.h"
 #include "large_delete.h"
 #include "kv/lease/lease.h"
 #include "kv/memory/merge.h"
+#include "kv/read/look_ahead.h"
 #include "kv/read/range.h"
 
 #define COUNT_ALL_BYTES_MAX (UINT64_C(256) << 20)
@@ -36,6 +38,19 @@ void write_end(struct write *w)
     }
 }
 
+/* The row as watchers get it. If it is written over a state that an earlier revision has ended, they must not follow
+ * its link (large_delete.h). */
+static void record(const struct write *w, const struct newest *newest, const struct kv_history *row)
+{
+    if (newest->ended_by == NULL || change_revision(newest->ended_by->first_change) == w->revision) {
+        events_record(w->kv, row);
+        return;
+    }
+    struct kv_history unlinked = *row;
+    unlinked.previous_change = 0;
+    events_record(w->kv, &unlinked);
+}
+
 /* Writes `row` (key, value, life and lease are set) as the next change, after `newest`. */
 static void change_write(struct write *w, struct newest *newest, const struct history_link *link,
                          struct kv_history *row)
@@ -48,7 +63,7 @@ static void change_write(struct write *w, struct newest *newest, const struct hi
     row->jump_change = link->jumps.changes[0];
     kv_batch_add_history(kv->open, row);
     digest_row(kv, row);
-    events_record(kv, row);
+    record(w, newest, row);
     if (newest->node == NULL) {
         bool known = newest->current.change != 0;
         newest->node = overlay_hold(&kv->overlay, row->key, known ? &newest->current : NULL);
@@ -94,6 +109,24 @@ enum err put_refusal(const struct put *p)
     return OK;
 }
 
+/* Prepares a put of a key that a large deletion has ended. If the key has no tombstone yet, ended_by stays set, and the
+ * put starts a new chain of jump pointers, so that only its previous_change has to be corrected later. */
+static void prepare_rewrite(struct kv *kv, struct view key, struct newest *newest)
+{
+    newest->current.key = key;
+    if (large_delete_has_collected(newest->ended_by, key)) {
+        large_delete_settle(newest);
+        return;
+    }
+    if (newest->current.lease != 0) {
+        lease_detach(kv, newest->current.lease, key);
+    }
+    newest->current.depth = 0;
+    if (newest->node != NULL) {
+        overlay_end(newest->node, newest->current.change, 0);
+    }
+}
+
 enum err write_put(struct write *w, const struct put *p, struct newest *newest, struct result *answer)
 {
     struct kv *kv = w->kv;
@@ -105,10 +138,10 @@ enum err write_put(struct write *w, const struct put *p, struct newest *newest, 
     struct history_link link = {0};
     struct view old_value = {0};
 
-    enum err error = large_delete_settle(kv, p->key, newest);
-    if (error == OK) {
-        error = history_link_next(kv, p->key, newest, &link);
+    if (newest->ended_by != NULL) {
+        prepare_rewrite(kv, p->key, newest);
     }
+    enum err error = history_link_next(kv, p->key, newest, &link);
     if (error == OK && (want_previous || (ignore_value && alive))) {
         error = newest_value(kv, newest, p->key, &old_value);
     }
@@ -127,6 +160,12 @@ enum err write_put(struct write *w, const struct put *p, struct newest *newest, 
         .lease = ignore_lease ? old_lease : p->lease,
     };
     change_write(w, newest, &link, &row);
+    if (newest->ended_by != NULL) {
+        large_delete_note_rewrite(kv, newest->ended_by, newest->node, row.previous_change);
+    }
+    if (w->plan != NULL) {
+        delete_plan_put(w->plan, p->key);
+    }
     if (row.lease != old_lease) {
         if (old_lease != 0) {
             lease_detach(kv, old_lease, p->key);
@@ -168,7 +207,7 @@ static enum err victims_find(struct kv *kv, struct key_range range, uint64_t mos
         return error;
     }
     struct merge m;
-    enum err error = merge_begin(&m, kv, range, range.start);
+    enum err error = merge_begin_live(&m, kv, range);
     while (error == OK && v->count <= most) {
         error = merge_next(&m, &newest);
         if (error == OK && is_alive(&newest.current)) {
@@ -211,16 +250,72 @@ static uint64_t memory_count(const struct kv *kv)
     return kv->overlay.open.index.count + kv->overlay.sealed.index.count;
 }
 
+/* NULL data: the range has no end. */
+static struct view end_of(struct key_range range)
+{
+    return range.unbounded ? view_of(NULL, 0) : range.end;
+}
+
 enum err write_count_bound(struct kv *kv, struct key_range range, uint64_t most, uint64_t *out)
 {
-    uint64_t count = 1;
-    enum err error = OK;
-    if (!range.single) {
-        struct view end = range.unbounded ? view_of(NULL, 0) : range.end;
-        error = kv_reader_count(kv->reader, range.start, end, most + 1, &count);
-        count += memory_count(kv);
+    ASSERT(!range.single);
+    enum err error = kv_reader_count(kv->reader, range.start, end_of(range), most + 1, out);
+    *out += memory_count(kv);
+    return error;
+}
+
+/* Corrects a count of kv.db's live keys by the keys of the range that a batch in memory has changed. */
+static enum err count_changed(struct kv *kv, const struct overlay_batch *batch, struct key_range range, int64_t *count)
+{
+    struct view key;
+    const struct overlay_node *node = NULL;
+    struct key_index_cursor at = key_index_seek(&batch->index, range.start);
+    for (; (node = key_index_get(&at, &key)) != NULL; key_index_next(&at)) {
+        if (!range.unbounded && view_compare(key, range.end) >= 0) {
+            break;
+        }
+        if (node->dirty_open && batch != &kv->overlay.open) {
+            continue; /* it is in both batches */
+        }
+        struct kv_current stored = {0};
+        enum err error = kv_reader_current(kv->reader, key, &stored);
+        if (error != OK && error != ERR_NOT_FOUND) {
+            return error;
+        }
+        *count += (node->deleted ? 0 : 1) - (error == OK && is_alive(&stored) ? 1 : 0);
     }
-    *out = count;
+    return OK;
+}
+
+static enum err count_by_merge(struct kv *kv, struct key_range range, uint64_t most, uint64_t *out)
+{
+    struct newest newest = {0};
+    struct merge m;
+    enum err error = merge_begin_live(&m, kv, range);
+    *out = 0;
+    while (error == OK && *out <= most) {
+        error = merge_next(&m, &newest);
+        *out += error == OK && is_alive(&newest.current);
+    }
+    merge_end(&m);
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
+enum err write_count_keys(struct kv *kv, struct key_range range, uint64_t most, uint64_t *out)
+{
+    if (large_deletes_overlap(kv, range)) {
+        return count_by_merge(kv, range, most, out);
+    }
+    uint64_t stored = 0;
+    enum err error = kv_reader_count_live(kv->reader, range.start, end_of(range), most + 1 + memory_count(kv), &stored);
+    int64_t count = (int64_t)stored;
+    if (error == OK) {
+        error = count_changed(kv, &kv->overlay.open, range, &count);
+    }
+    if (error == OK) {
+        error = count_changed(kv, &kv->overlay.sealed, range, &count);
+    }
+    *out = (uint64_t)count;
     return error;
 }
 
@@ -248,49 +343,120 @@ static enum err range_fits(struct kv *kv, struct key_range range, uint64_t most,
     return error;
 }
 
-static enum err delete_very_many(struct write *w, struct key_range range, bool prev_kv, struct result *answer,
-                                 enum err *refusal)
+/* The deletion is the entry's only change, so its keys need not be counted before they are collected. */
+static enum err delete_alone(struct write *w, struct key_range range, bool prev_kv, struct result *answer,
+                             enum err *refusal)
 {
-    struct kv *kv = w->kv;
     bool fits = true;
-    enum err error = refusal == NULL ? OK : range_fits(kv, range, WRITE_CHANGES_MAX - w->count, &fits);
+    enum err error = range_fits(w->kv, range, WRITE_CHANGES_MAX - w->count, &fits);
     if (error != OK || !fits) {
         *refusal = error == OK ? ERR_TOO_MANY_OPS : *refusal;
         return error;
     }
-    struct large_delete *d = large_delete_begin(kv, range, change_id(w->revision, (uint32_t)w->count), answer, prev_kv);
-    if (refusal != NULL) {
-        large_delete_leave(kv, d);
-        w->count++; /* at least 1: the revision moves */
-        return OK;
+    uint64_t first_change = change_id(w->revision, (uint32_t)w->count);
+    digest_change(w->kv, first_change, range.start, end_of(range));
+    struct large_delete *d = large_delete_begin(w->kv, range, first_change, 0);
+    d->answer = answer;
+    d->prev_kv = prev_kv && answer != NULL;
+    w->count++; /* at least 1: the revision moves */
+    return OK;
+}
+
+/* Makes a large deletion of each part that has keys. If their pairs are wanted, it collects them at once. */
+static enum err delete_counted(struct write *w, const struct delete_part *parts, size_t count,
+                               struct result *previous_to)
+{
+    enum err error = OK;
+    for (size_t i = 0; error == OK && i < count; i++) {
+        if (parts[i].count == 0) {
+            continue;
+        }
+        uint64_t first_change = change_id(w->revision, (uint32_t)w->count);
+        struct large_delete *d = large_delete_begin(w->kv, parts[i].range, first_change, parts[i].count);
+        w->count += parts[i].count;
+        ASSERT(w->count <= WRITE_CHANGES_MAX);
+        if (previous_to != NULL) {
+            d->answer = previous_to;
+            d->prev_kv = true;
+            error = large_delete_step(w->kv, d, UINT64_MAX);
+            d->answer = NULL;
+        }
     }
-    d->recorded = kv->events_wanted;
-    error = large_delete_step(kv, d, UINT64_MAX);
-    w->count += d->count;
     return error;
+}
+
+/* Deletes very many keys as one of several operations. */
+static enum err delete_very_many(struct write *w, struct key_range range, struct delete_part *parts, size_t count,
+                                 struct result *previous_to)
+{
+    enum err error = OK;
+    for (size_t i = 0; error == OK && i < count; i++) {
+        error = write_count_keys(w->kv, parts[i].range, WRITE_CHANGES_MAX, &parts[i].count);
+    }
+    digest_change(w->kv, change_id(w->revision, (uint32_t)w->count), range.start, end_of(range));
+    return error != OK ? error : delete_counted(w, parts, count, previous_to);
+}
+
+/* Adds the tombstone of a large deletion to the digest as if it were written alone. at: its place after w->count. */
+static void digest_tombstone(const struct write *w, size_t at, struct view key)
+{
+    const struct kv_history row = {.change = change_id(w->revision, (uint32_t)(w->count + at)), .key = key};
+    digest_row(w->kv, &row);
+}
+
+/* Whether the write may give this many more keys a tombstone in memory. Each takes several hundred bytes. */
+static bool has_room(const struct write *w, size_t count)
+{
+    return w->deleted + count <= large_delete_keys(w->kv);
+}
+
+static enum err delete_victims(struct write *w, const struct victims *victims, const struct delete_part *parts,
+                               size_t count, struct result *previous_to)
+{
+    enum err error = OK;
+    if (victims->count <= 1 || has_room(w, victims->count)) {
+        for (size_t i = 0; error == OK && i < victims->count; i++) {
+            error = victim_delete(w, &victims->items[i], previous_to);
+        }
+        return error;
+    }
+    for (size_t i = 0; i < victims->count; i++) {
+        digest_tombstone(w, i, victims->items[i].key);
+    }
+    return delete_counted(w, parts, count, previous_to);
 }
 
 enum err write_delete_range(struct write *w, struct key_range range, bool prev_kv, struct result *answer,
                             enum err *refusal)
 {
     struct victims victims = {0};
-    uint64_t room = WRITE_CHANGES_MAX - w->count;
+    struct delete_part whole = {.range = range};
+    size_t count = 1;
+    struct delete_part *parts = w->plan == NULL || range.single ? &whole : delete_plan_take(w->plan, range, &count);
+    struct result *previous_to = prev_kv ? answer : NULL;
+    uint64_t first_sub = w->count;
     uint64_t few = large_delete_keys(w->kv);
-    enum err error = victims_find(w->kv, range, MIN(room, few), &victims);
-    if (error == OK && victims.count > few) {
-        error = delete_very_many(w, range, prev_kv, answer, refusal);
+    /* Before this level, the digest needs each key of a small range, even if the write has deleted very many. */
+    bool is_large = !range.single && w->deleted > few && w->kv->feature_level >= FEATURE_LEVEL_0_6;
+    enum err error = OK;
+    for (size_t i = 0; error == OK && i < count && !is_large; i++) {
+        size_t before = victims.count;
+        error = victims_find(w->kv, parts[i].range, few, &victims);
+        parts[i].count = victims.count - before;
+        is_large = victims.count > few;
+    }
+    if (error != OK) {
         goto out;
     }
-    if (error == OK && victims.count > room) {
-        ASSERT(refusal != NULL);
-        *refusal = ERR_TOO_MANY_OPS;
+    if (is_large && refusal != NULL) {
+        error = delete_alone(w, range, prev_kv, answer, refusal);
         goto out;
     }
-    for (size_t i = 0; error == OK && i < victims.count; i++) {
-        error = victim_delete(w, &victims.items[i], prev_kv ? answer : NULL);
-    }
-    if (error == OK && answer != NULL) {
-        answer->count = (int64_t)victims.count;
+    error = is_large ? delete_very_many(w, range, parts, count, previous_to)
+                     : delete_victims(w, &victims, parts, count, previous_to);
+    w->deleted += w->count - first_sub;
+    if (answer != NULL) {
+        answer->count = (int64_t)(w->count - first_sub);
     }
 out:
     arena_free(&victims.keys);
@@ -298,28 +464,23 @@ out:
     return error;
 }
 
-enum err write_count_keys(struct kv *kv, struct key_range range, uint64_t most, uint64_t *out)
+enum err write_delete_lease(struct write *w, struct lease *lease, const struct view *keys, size_t count)
 {
-    struct newest newest = {0};
-    uint64_t count = 0;
-    if (range.single) {
-        *out = 1;
+    uint64_t end_sub = w->count + count;
+    enum err error = OK;
+    if (count > 1 && !has_room(w, count)) {
+        for (size_t i = 0; i < count; i++) {
+            digest_tombstone(w, i, keys[i]);
+        }
+        large_delete_begin_lease(w->kv, lease, keys, count, change_id(w->revision, (uint32_t)w->count));
+        w->count += count;
+        w->deleted += count;
         return OK;
     }
-    struct merge m;
-    enum err error = merge_begin(&m, kv, range, range.start);
-    while (error == OK && count <= most) {
-        error = merge_next(&m, &newest);
-        if (error == OK && is_alive(&newest.current)) {
-            count++;
-        }
+    for (size_t i = 0; error == OK && i < count; i++) {
+        look_ahead_keys(w->kv, keys, count, i);
+        error = write_delete_range(w, key_range_of(keys[i], view_of(NULL, 0)), false, NULL, NULL);
     }
-    merge_end(&m);
-    if (error == ERR_NOT_FOUND) {
-        error = OK;
-    }
-    if (error == OK) {
-        *out = count;
-    }
+    ASSERT(error != OK || w->count == end_sub);
     return error;
 }

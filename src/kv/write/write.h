@@ -12,14 +12,16 @@
 #ifndef HOLDFAST_KV_WRITE_H
 #define HOLDFAST_KV_WRITE_H
 
-#include "kv/state.h"
+#include "delete_plan.h"
 
 #define WRITE_CHANGES_MAX CHANGE_SUB_MAX
 
 struct write {
     struct kv *kv;
-    int64_t revision; /* of the changes */
-    uint64_t count;   /* changes so far; also the next one's sub number */
+    int64_t revision;         /* of the changes */
+    uint64_t count;           /* changes so far; also the next one's sub number */
+    uint64_t deleted;         /* keys that this write has deleted so far */
+    struct delete_plan *plan; /* of a transaction; NULL: none */
 };
 
 struct write write_begin(struct kv *kv);
@@ -53,13 +55,17 @@ MUST_USE enum err write_put(struct write *w, const struct put *p, struct newest 
  * refusal  ERR_TOO_MANY_OPS when one revision has not enough sub numbers, with nothing deleted. NULL: the caller has
  *          checked that
  *
- * If refusal is not NULL, the deletion is the entry's only change, and the deletion of very many keys is completed
+ * If refusal is not NULL, the deletion is the entry's only change, and the deletion of very many keys is answered
  * later (large_delete.h). The answer is then not complete yet.
  */
 MUST_USE enum err write_delete_range(struct write *w, struct key_range range, bool prev_kv, struct result *answer,
                                      enum err *refusal);
 
-/* Counts the live keys of a range in the current state; stops when there are more than `most`. */
+/* Deletes the keys of a lease, which the caller removes next. The digest gets each key. */
+MUST_USE enum err write_delete_lease(struct write *w, struct lease *lease, const struct view *keys, size_t count);
+
+/* Counts the live keys of a range in the current state; may stop when there are more than `most`. range: not a single
+ * key. */
 MUST_USE enum err write_count_keys(struct kv *kv, struct key_range range, uint64_t most, uint64_t *out);
 
 /* A cheap upper bound of the same count. Deleted keys that kv.db still has, and keys that it does not have yet, are

@@ -36,11 +36,11 @@ static struct watch_changes *changes_until(struct watch_sender *s, const struct 
     return m;
 }
 
-/* Send the recorded changes. If too many bytes are on their way now, stop recording. */
-static void send_changes(struct watch_sender *s, struct kv *kv, int64_t revision)
+/* Sends the message with these changes, which move. If too many bytes are on their way now, stops recording. */
+static void send_with(struct watch_sender *s, struct kv *kv, struct watch_changes *m, struct event_block *events)
 {
-    struct watch_changes *m = changes_until(s, kv, revision);
-    kv_events_take(kv, &m->events);
+    m->events = *events;
+    *events = (struct event_block){0};
     m->bytes = sizeof(*m) + event_block_bytes(&m->events);
     s->bytes += m->bytes;
     compaction_grace_tell(&s->grace, s->bytes);
@@ -50,6 +50,14 @@ static void send_changes(struct watch_sender *s, struct kv *kv, int64_t revision
         kv_events_want(kv, false);
     }
     ACTOR_SEND(s->links->watch, m);
+}
+
+/* Send the recorded changes. */
+static void send_changes(struct watch_sender *s, struct kv *kv, int64_t revision)
+{
+    struct event_block events;
+    kv_events_take(kv, &events);
+    send_with(s, kv, changes_until(s, kv, revision), &events);
 }
 
 /* Tell the watch actor which keys the group serves, if that is new. It has got all changes so far. */
@@ -89,6 +97,21 @@ void watch_sender_update(struct watch_sender *s, struct kv *kv)
     send_changes(s, kv, kv_revision(kv));
 }
 
+/* Removes the events after this revision from the block, and returns them. */
+static struct event_block events_after(struct event_block *events, int64_t revision)
+{
+    struct event_block later = {0};
+    size_t kept = events->count;
+    while (kept > 0 && change_revision(events->items[kept - 1].change) > revision) {
+        kept--;
+    }
+    for (size_t i = kept; i < events->count; i++) {
+        event_block_copy(&later, events, i);
+    }
+    events->count = kept;
+    return later;
+}
+
 /* If an entry since `revision` has deleted too many keys to record them, tell the watch actor their range. Watchers of
  * these keys read the deletions from kv.db, so a batch is sent to flush soon (seal_through). */
 static void send_unrecorded(struct watch_sender *s, struct kv *kv, int64_t revision)
@@ -100,16 +123,20 @@ static void send_unrecorded(struct watch_sender *s, struct kv *kv, int64_t revis
     }
     ASSERT(s->epoch != 0);
     ASSERT(!s->paused);
+    struct event_block events;
+    kv_events_take(kv, &events);
+    struct event_block of_entry = events_after(&events, revision);
     if (revision > s->revision) {
-        send_changes(s, kv, revision);
+        send_with(s, kv, changes_until(s, kv, revision), &events);
     }
+    ASSERT(events.count == 0);
+    event_block_free(&events);
     s->seal_through = kv_revision(kv);
     struct watch_changes *m = changes_until(s, kv, s->seal_through);
     m->unrecorded = true;
     m->key = key;
     m->range_end = range_end;
-    m->paused = s->paused;
-    ACTOR_SEND(s->links->watch, m);
+    send_with(s, kv, m, &of_entry);
 }
 
 void watch_sender_applied(struct watch_sender *s, struct kv *kv, int64_t revision_before)

@@ -115,6 +115,9 @@ static void take_changes(struct watch_actor *a, struct watch_changes *m)
     } else if (m->revision > a->ring.revision) { /* with partitions, a compaction may raise the revision */
         watch_ring_push(&a->ring, &m->events, m->revision);
     }
+    if (m->unrecorded) {
+        watch_ring_skip(&a->ring, m->revision);
+    }
     /* The compaction is noted only after the delivery, because these changes were not compacted when they happened. */
     if (m->compact_revision > a->compact_revision) {
         a->compact_revision = m->compact_revision;

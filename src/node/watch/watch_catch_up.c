@@ -140,7 +140,6 @@ static bool watches_some_of(const struct watcher *w, struct view key, struct vie
 void catch_up_unrecorded(struct watch_actor *a, struct view key, struct view range_end, int64_t revision)
 {
     int64_t lacking = a->ring.revision + 1;
-    watch_ring_skip(&a->ring, revision);
     struct hash_cursor cursor = {0};
     for (struct watch_stream *s; (s = hash_table_next(&a->table.streams, &cursor)) != NULL;) {
         struct watcher *w = NULL;

@@ -27,8 +27,8 @@ void watch_ring_start(struct watch_ring *r, int64_t floor)
 
 void watch_ring_skip(struct watch_ring *r, int64_t revision)
 {
-    ASSERT(revision > r->revision);
-    r->revision = r->gap = revision;
+    ASSERT(revision == r->revision);
+    r->gap = revision;
 }
 
 int64_t watch_ring_seam(const struct watch_ring *r)

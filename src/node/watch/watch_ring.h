@@ -32,7 +32,7 @@ struct ring_place {
 void watch_ring_start(struct watch_ring *r, int64_t floor);
 /* Add the changes up to `revision`. *events moves in; it may be empty. */
 void watch_ring_push(struct watch_ring *r, struct event_block *events, int64_t revision);
-/* Note that the changes up to this revision were not recorded. */
+/* Note that changes up to this revision, which is the newest, were not recorded. */
 void watch_ring_skip(struct watch_ring *r, int64_t revision);
 /* Changes up to this revision are read from kv.db, later ones from the ring. */
 int64_t watch_ring_seam(const struct watch_ring *r);

@@ -8,9 +8,10 @@
 
 #include "transfer.h"
 
-#define PIECE_BYTES_MIN   ((size_t)256)
-#define PIECE_BYTES_MAX   ((size_t)256 << 10) /* unless one row is larger */
-#define HISTORY_ROW_BYTES (6 * 8 + 1 + 2 * 4) /* besides key and value */
+#define PIECE_BYTES_MIN     ((size_t)256)
+#define PIECE_BYTES_MAX     ((size_t)256 << 10) /* unless one row is larger */
+#define HISTORY_ROW_BYTES   (6 * 8 + 1 + 2 * 4) /* besides key and value */
+#define HISTORY_PREVIOUS_AT ((size_t)4 * 8)     /* where transfer_row_encode puts previous_change */
 
 struct kv_batch *kv_batch_create_first(uint64_t cluster_id, unsigned feature_level)
 {
@@ -49,10 +50,22 @@ void kv_batch_add_history(struct kv_batch *b, const struct kv_history *row)
     size_t row_bytes = HISTORY_ROW_BYTES + row->key.size + row->value.size;
     struct buffer *piece = piece_for(b, row_bytes);
     size_t end = piece->size + row_bytes;
+    b->last_history = (struct kv_batch_place){.piece = b->piece_count - 1, .offset = piece->size};
     transfer_row_encode(row, piece);
     ASSERT(piece->size == end);
     b->history_bytes += row_bytes;
     b->history_count++;
+}
+
+void kv_batch_relink(struct kv_batch *b, struct kv_batch_place place, uint64_t previous_change)
+{
+    ASSERT(place.piece < b->piece_count);
+    struct buffer *piece = &b->history[place.piece];
+    size_t size = piece->size;
+    ASSERT(place.offset + HISTORY_ROW_BYTES <= size);
+    piece->size = place.offset + HISTORY_PREVIOUS_AT;
+    buffer_u64(piece, previous_change);
+    piece->size = size;
 }
 
 void kv_batch_add_current(struct kv_batch *b, const struct kv_current *row)
@@ -85,42 +98,6 @@ void kv_batch_add_system(struct kv_batch *b, struct view name, struct view value
     b->system_count++;
 }
 
-void kv_deleted_keys_add(struct kv_deleted_keys *d, struct view key, uint64_t previous_change)
-{
-    buffer_u64(&d->rows, previous_change);
-    buffer_view(&d->rows, key);
-    d->count++;
-}
-
-void kv_deleted_keys_free(struct kv_deleted_keys **d)
-{
-    while (*d != NULL) {
-        struct kv_deleted_keys *freed = *d;
-        *d = freed->next;
-        buffer_free(&freed->rows);
-        mem_free(freed);
-    }
-}
-
-void kv_deleted_keys_start(const struct kv_deleted_keys *d, struct kv_batch_cursor *at)
-{
-    at->in = (struct reader){.data = d->rows.data, .size = d->rows.size};
-    at->left = d->count;
-}
-
-bool kv_deleted_keys_next(struct kv_batch_cursor *at, struct view *key, uint64_t *previous_change)
-{
-    if (at->left == 0) {
-        ASSERT(at->in.size == 0);
-        return false;
-    }
-    at->left--;
-    *previous_change = reader_u64(&at->in);
-    *key = reader_view(&at->in);
-    ASSERT(!at->in.failed);
-    return true;
-}
-
 void kv_batch_free(struct kv_batch **b)
 {
     struct kv_batch *batch = *b;
@@ -129,7 +106,13 @@ void kv_batch_free(struct kv_batch **b)
         return;
     }
     mem_free(batch->members);
-    kv_deleted_keys_free(&batch->deleted);
+    while (batch->deleted != NULL) {
+        struct kv_deleted_keys *d = batch->deleted;
+        batch->deleted = d->next;
+        bytes_free(&d->first_key);
+        mem_free(d->previous_changes);
+        mem_free(d);
+    }
     for (size_t i = 0; i < batch->piece_count; i++) {
         buffer_free(&batch->history[i]);
     }

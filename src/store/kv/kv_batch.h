@@ -24,8 +24,4 @@ bool kv_batch_lease_next(struct kv_batch_cursor *at, struct kv_lease *out, bool 
 void kv_batch_system_start(const struct kv_batch *b, struct kv_batch_cursor *at);
 bool kv_batch_system_next(struct kv_batch_cursor *at, struct view *name, struct view *value, bool *removed);
 
-/* These two walk over the keys of one large deletion. */
-void kv_deleted_keys_start(const struct kv_deleted_keys *d, struct kv_batch_cursor *at);
-bool kv_deleted_keys_next(struct kv_batch_cursor *at, struct view *key, uint64_t *previous_change);
-
 #endif

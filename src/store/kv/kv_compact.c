@@ -364,7 +364,7 @@ enum err kv_compact_charge(struct kv_compact *c, const struct kv_batch *batch)
     }
     uint64_t weight = batch->history_count * COMPACT_ROW_WEIGHT + batch->history_bytes;
     for (const struct kv_deleted_keys *d = batch->deleted; d != NULL; d = d->next) {
-        weight += d->count * COMPACT_ROW_WEIGHT + d->rows.size;
+        weight += d->count * (COMPACT_ROW_WEIGHT + d->first_key.size); /* the keys of a range are alike */
     }
     c->debt += weight * COMPACT_SHARE_PERCENT / 100;
     enum err error = OK;

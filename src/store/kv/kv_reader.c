@@ -22,6 +22,7 @@ struct kv_reader {
     sqlite3_stmt *begin, *end;
     /* prepared at their first use */
     sqlite3_stmt *lease_keys, *value_size, *row_size, *count_from, *count_between, *count_all, *key_at;
+    sqlite3_stmt *count_live_from, *count_live_between;
     bool scanning;
     bool scanning_changes;
     bool held;                 /* a read transaction is open */
@@ -495,6 +496,18 @@ enum err kv_reader_count(struct kv_reader *r, struct view start, struct view end
     return count(r, &r->count_between,
                  "SELECT count(*) FROM (SELECT 1 FROM current WHERE key >= ?1 AND key < ?3 LIMIT ?2)", start, most, end,
                  out);
+}
+
+enum err kv_reader_count_live(struct kv_reader *r, struct view start, struct view end, uint64_t most, uint64_t *out)
+{
+    if (end.data == NULL) {
+        return count(r, &r->count_live_from,
+                     "SELECT count(*) FROM (SELECT 1 FROM current WHERE key >= ?1 AND NOT deleted LIMIT ?2)", start,
+                     most, end, out);
+    }
+    return count(r, &r->count_live_between,
+                 "SELECT count(*) FROM (SELECT 1 FROM current WHERE key >= ?1 AND key < ?3 AND NOT deleted LIMIT ?2)",
+                 start, most, end, out);
 }
 
 enum err kv_reader_count_all(struct kv_reader *r, uint64_t *out)

@@ -10,6 +10,7 @@
 #include "kv_backfill.h"
 #include "kv_batch.h"
 #include "kv_compact.h"
+#include "kv_tombstones.h"
 #include "kv_damage.h"
 #include "kv_partitions.h"
 #include "kv_schema.h"
@@ -347,22 +348,13 @@ static enum err write_history(struct kv_writer *w, const struct kv_batch *batch)
 /* Call before write_current, which updates those of the keys that were written again since the deletion. */
 static enum err write_deleted(struct kv_writer *w, const struct kv_batch *batch)
 {
-    for (const struct kv_deleted_keys *d = batch->deleted; d != NULL; d = d->next) {
-        struct kv_batch_cursor at;
-        struct kv_history row = {.change = d->first_change, .deleted = true};
-        kv_deleted_keys_start(d, &at);
-        for (; kv_deleted_keys_next(&at, &row.key, &row.previous_change); row.change++) {
-            const struct kv_current newest = {.key = row.key, .change = row.change, .depth = 1, .deleted = true};
-            enum err error = kv_insert_history(&w->history, &row, 1);
-            if (error == OK) {
-                error = kv_insert_current(&w->current, &newest);
-            }
-            if (error != OK) {
-                return error;
-            }
-        }
+    const struct kv_tombstone_tables tables = {
+        .rows = &w->compact.rows, .keys = &w->compact.keys, .history = &w->history, .current = &w->current};
+    enum err error = OK;
+    for (const struct kv_deleted_keys *d = batch->deleted; error == OK && d != NULL; d = d->next) {
+        error = kv_tombstones_write(&tables, d);
     }
-    return OK;
+    return error;
 }
 
 /* Starts to read the pages of the next rows, so that the disk works on them in parallel. */

@@ -7,9 +7,12 @@
  */
 #include "fixture.h"
 
+#include "fault_vfs.h"
 #include "kv/lease/lease.h"
+#include "kv/write/large_delete.h"
 #include "long_run.h"
 
+#include <sqlite3.h>
 #include <stdio.h>
 
 enum { KEYS = 40, STEPS = 400, LEASES = 3, OWED_MAX = STEPS };
@@ -114,6 +117,16 @@ static struct view some_end(struct twins *t, char out[16])
     return below(t, 4) == 0 ? view_of(&zero, 1) : view_of_text(key_text(out, below(t, KEYS + 1)));
 }
 
+static void apply_ops(struct twins *t, struct txn_op *ops, size_t count)
+{
+    const struct txn_body body = {.success = ops, .success_count = count};
+    struct buffer encoded = {0};
+    txn_body_encode(&body, &encoded);
+    apply(t, &(struct command){
+                 .op = COMMAND_TXN, .key = txn_body_first_key(&body), .body = view_of(encoded.data, encoded.size)});
+    buffer_free(&encoded);
+}
+
 static void some_txn(struct twins *t)
 {
     char text[4][16];
@@ -126,12 +139,25 @@ static void some_txn(struct twins *t)
     ops[0].range_end = view_of_text(key_text(text[1], KEYS));
     /* the API refuses a put after a range delete of the same key */
     ops[0].range_end = view_compare(ops[0].range_end, ops[2].key) > 0 ? ops[2].key : ops[0].range_end;
-    const struct txn_body body = {.success = ops, .success_count = ARRAY_COUNT(ops)};
-    struct buffer encoded = {0};
-    txn_body_encode(&body, &encoded);
-    apply(t, &(struct command){
-                 .op = COMMAND_TXN, .key = txn_body_first_key(&body), .body = view_of(encoded.data, encoded.size)});
-    buffer_free(&encoded);
+    apply_ops(t, ops, ARRAY_COUNT(ops));
+}
+
+/* Overlapping deletes, with puts between them. */
+static void some_deletes(struct twins *t)
+{
+    struct txn_op ops[6];
+    char text[ARRAY_COUNT(ops)][2][16];
+    for (size_t i = 0; i < ARRAY_COUNT(ops); i++) {
+        uint64_t first = below(t, KEYS);
+        ops[i] = (struct txn_op){.kind = TXN_PUT, .key = view_of_text(key_text(text[i][0], first))};
+        if (below(t, 2) == 0) {
+            ops[i].kind = TXN_DELETE_RANGE;
+            ops[i].flags = below(t, 4) == 0 ? COMMAND_PREV_KV : 0;
+            ops[i].range_end =
+                below(t, 4) == 0 ? some_end(t, text[i][1]) : view_of_text(key_text(text[i][1], first + below(t, 8)));
+        }
+    }
+    apply_ops(t, ops, ARRAY_COUNT(ops));
 }
 
 static void some_entry(struct twins *t)
@@ -154,6 +180,9 @@ static void some_entry(struct twins *t)
     case 4:
         c = (struct command){.op = COMMAND_LEASE_REVOKE, .lease_id = 1 + (int64_t)below(t, LEASES)};
         break;
+    case 5:
+        some_deletes(t);
+        return;
     default:
         c.value = view_of_text(key_text(text[1], below(t, 100)));
         c.lease = below(t, 2) == 0 ? 0 : 1 + (int64_t)below(t, LEASES);
@@ -223,6 +252,10 @@ static uint64_t run_seed(uint64_t seed)
     t->plain.limits.large_delete_keys = UINT64_MAX;
     fixture_open(&t->large);
     fixture_open(&t->plain);
+    if (seed % 2 == 0) {
+        fixture_agree_on(&t->large, FEATURE_LEVEL_0_6);
+        fixture_agree_on(&t->plain, FEATURE_LEVEL_0_6);
+    }
     for (int step = 0; step < STEPS; step++) {
         uint64_t what = below(t, 100);
         if (what < 50) {
@@ -340,5 +373,202 @@ static void a_waiting_time_to_live_has_the_revision_of_its_keys(void)
     fixture_end(&f);
 }
 
-SUITE("kv: large deletions", TEST(a_waiting_time_to_live_has_the_revision_of_its_keys), TEST(entries_go_on),
-      TEST(nobody_can_tell), TEST(cached_keys_are_freed_slice_by_slice))
+/* Applies a command for which no client waits. */
+static void apply_only(struct fixture *f, const struct command *c)
+{
+    struct buffer encoded = {0};
+    command_encode(c, buffer_extend(&encoded, command_size(c)));
+    CU_ASSERT_EQUAL_FATAL(fixture_entry(f, ENTRY_COMMAND, view_of(encoded.data, encoded.size), NULL), OK);
+    buffer_free(&encoded);
+}
+
+static struct result *transact(struct fixture *f, struct txn_op *ops, size_t count)
+{
+    const struct txn_body body = {.success = ops, .success_count = count};
+    struct buffer encoded = {0};
+    txn_body_encode(&body, &encoded);
+    struct result *result = fixture_apply(f, &(struct command){.op = COMMAND_TXN,
+                                                               .key = txn_body_first_key(&body),
+                                                               .body = view_of(encoded.data, encoded.size)});
+    buffer_free(&encoded);
+    return result;
+}
+
+static void put_with_lease(struct fixture *f, const char *key, int64_t lease)
+{
+    apply_only(f, &(struct command){.op = COMMAND_LEASE_GRANT, .lease_id = lease, .ttl_s = 100});
+    apply_only(f, &(struct command){.op = COMMAND_PUT, .key = view_of_text(key), .lease = lease});
+}
+
+/* Both once collected all remaining keys in one step. */
+static void neither_a_put_nor_a_revoke_completes_a_deletion(void)
+{
+    struct fixture f;
+    char text[64];
+    start_with_keys(&f);
+    put_with_lease(&f, "k-leased", 7);
+    put_with_lease(&f, "other", 7);
+    int64_t before = kv_revision(f.kv);
+    struct command c = fixture_delete_command("k", "l");
+    apply_only(&f, &c);
+    fixture_put(&f, "k39", "again");
+    apply_only(&f, &(struct command){.op = COMMAND_LEASE_REVOKE, .lease_id = 7});
+    CU_ASSERT_TRUE(kv_has_work(f.kv));
+    for (int is_flushed = 0; is_flushed < 2; is_flushed++) {
+        CU_ASSERT_STRING_EQUAL(fixture_get(&f, "k39", before, text), "v");
+        CU_ASSERT_STRING_EQUAL(fixture_get(&f, "k39", before + 1, text), "(none)");
+        CU_ASSERT_STRING_EQUAL(fixture_get(&f, "k39", before + 2, text), "again");
+        CU_ASSERT_STRING_EQUAL(fixture_get(&f, "other", 0, text), "(none)");
+        CU_ASSERT_EQUAL(kv_work_all(f.kv), OK);
+        fixture_flush(&f);
+    }
+    fixture_end(&f);
+}
+
+static void the_keys_of_a_lease_are_detached_slice_by_slice(void)
+{
+    struct fixture f;
+    char key[16];
+    start_with_keys(&f);
+    for (uint64_t i = 0; i < KEYS; i++) {
+        put_with_lease(&f, key_text(key, i), 7);
+    }
+    apply_only(&f, &(struct command){.op = COMMAND_LEASE_REVOKE, .lease_id = 7});
+    CU_ASSERT_FALSE(lease_exists(f.kv, 7));
+    CU_ASSERT_EQUAL(kv_work(f.kv, 10), OK);
+    CU_ASSERT_EQUAL(f.kv->leases.keys.count, KEYS - 10);
+    put_with_lease(&f, "k20", 7); /* another lease with the same id */
+    lease_table_check(&f.kv->leases);
+    CU_ASSERT_EQUAL(kv_work_all(f.kv), OK);
+    CU_ASSERT_EQUAL(f.kv->leases.keys.count, 1);
+    CU_ASSERT_EQUAL(lease_table_find(&f.kv->leases, 7)->key_count, 1);
+    fixture_end(&f);
+}
+
+/* Returns the digest after a transaction that deletes the keys two by two, and the changes that it has left in memory. */
+static uint64_t delete_in_twos(uint64_t large_delete_keys, size_t *rows)
+{
+    struct fixture f;
+    struct txn_op ops[KEYS / 2];
+    char text[KEYS + 1][16];
+    start_with_keys(&f);
+    fixture_agree_on(&f, FEATURE_LEVEL_0_4);
+    fixture_flush(&f);
+    f.kv->limits.large_delete_keys = large_delete_keys;
+    kv_events_want(f.kv, true);
+    for (size_t i = 0; i < ARRAY_COUNT(ops); i++) {
+        ops[i] = (struct txn_op){.kind = TXN_DELETE_RANGE,
+                                 .key = view_of_text(key_text(text[2 * i], 2 * i)),
+                                 .range_end = view_of_text(key_text(text[2 * i + 1], 2 * i + 2))};
+    }
+    struct result *result = transact(&f, ops, ARRAY_COUNT(ops));
+    CU_ASSERT_EQUAL(result->responses[ARRAY_COUNT(ops) - 1].result->count, 2);
+    result_free(&result);
+    *rows = f.kv->overlay.open.row_count;
+    CU_ASSERT_EQUAL(f.kv->events.count, *rows);
+    uint64_t digest = f.kv->digest;
+    fixture_end(&f);
+    return digest;
+}
+
+/* Members of 0.5 write each of these tombstones at once, and must compute the same digest. */
+static void many_small_deletes_become_large_ones(void)
+{
+    size_t rows = 0;
+    uint64_t digest = delete_in_twos(UINT64_MAX, &rows);
+    CU_ASSERT_EQUAL(rows, KEYS);
+    CU_ASSERT_EQUAL(delete_in_twos(4, &rows), digest);
+    CU_ASSERT_EQUAL(rows, 4);
+}
+
+enum { LONG_KEYS = 24000, LONG_KEY_BYTES = 900 };
+
+/* Deletes 21 MB of keys, whose tombstones change twice as many bytes of pages. The batch is sealed. */
+static void delete_long_keys(struct fixture *f)
+{
+    char key[LONG_KEY_BYTES + 1];
+    fault_vfs_install();
+    fixture_start(f);
+    for (int i = 0; i < LONG_KEYS; i++) {
+        (void)snprintf(key, sizeof(key), "k%06d%0*d", i, LONG_KEY_BYTES - 7, 0);
+        fixture_put(f, key, "v");
+    }
+    fixture_flush(f);
+    fixture_close(f);
+    fixture_open(f);
+    CU_ASSERT_EQUAL(fixture_delete(f, "k", "l"), LONG_KEYS);
+    fixture_seal(f);
+}
+
+static void memory_does_not_grow_with_the_size_of_the_keys(void)
+{
+    struct fixture f;
+    delete_long_keys(&f);
+    CU_ASSERT(large_deletes_bytes(f.kv) < (size_t)LONG_KEYS * 20);
+    int64_t before = sqlite3_memory_used();
+    (void)sqlite3_memory_highwater(1);
+    fixture_flush(&f);
+    CU_ASSERT(sqlite3_memory_highwater(0) - before < 20 << 20);
+    fixture_end(&f);
+    fault_vfs_remove();
+}
+
+static void a_full_disk_during_a_spill_is_retried(void)
+{
+    struct fixture f;
+    uint64_t hash = 0;
+    uint64_t stored_hash = 1;
+    delete_long_keys(&f);
+    CU_ASSERT_EQUAL(kv_hash(f.kv, &hash), OK);
+    kv_release(f.kv);
+    for (uint64_t nth = 1; nth < 400; nth = nth * 3 + 1) {
+        fault_vfs_arm(FAULT_WRITE, "-wal", nth, SQLITE_FULL, FAULT_STAY);
+        CU_ASSERT_EQUAL_FATAL(kv_writer_write(f.writer, f.batch), ERR_DISK_FULL);
+    }
+    fault_vfs_disarm();
+    fixture_flush(&f);
+    fixture_close(&f);
+    fixture_open(&f);
+    CU_ASSERT_EQUAL(kv_hash(f.kv, &stored_hash), OK);
+    CU_ASSERT_EQUAL(stored_hash, hash);
+    fixture_end(&f);
+    fault_vfs_remove();
+}
+
+static uint64_t reads_of_deletes(struct fixture *f, size_t count)
+{
+    struct txn_op ops[100];
+    char text[ARRAY_COUNT(ops)][32];
+    for (size_t i = 0; i < count; i++) {
+        (void)snprintf(text[i], sizeof(text[i]), "k%06zu", i);
+        ops[i] =
+            (struct txn_op){.kind = TXN_DELETE_RANGE, .key = view_of_text(text[i]), .range_end = view_of_text("l")};
+    }
+    kv_release(f->kv);
+    kv_release_idle(f->kv);
+    fault_vfs_arm(FAULT_READ, "", 0, 0, FAULT_ONCE);
+    struct result *result = transact(f, ops, count);
+    CU_ASSERT_EQUAL(result->error, OK);
+    result_free(&result);
+    return fault_vfs_matched();
+}
+
+/* The tombstones do not fit in the cache, so each pass over them reads the file. */
+static void overlapping_deletes_read_each_tombstone_a_few_times(void)
+{
+    struct fixture f;
+    delete_long_keys(&f);
+    uint64_t of_pending = reads_of_deletes(&f, 1); /* it only counts the keys of the sealed deletion */
+    fixture_flush(&f);
+    uint64_t of_one = reads_of_deletes(&f, 1);
+    CU_ASSERT(of_pending < of_one * 2 / 3);
+    CU_ASSERT(reads_of_deletes(&f, 100) < 2 * of_one);
+    fixture_end(&f);
+    fault_vfs_remove();
+}
+
+SUITE("kv: large deletions", TEST(neither_a_put_nor_a_revoke_completes_a_deletion), TEST(the_keys_of_a_lease_are_detached_slice_by_slice),
+      TEST(many_small_deletes_become_large_ones), TEST(memory_does_not_grow_with_the_size_of_the_keys),
+      TEST(a_full_disk_during_a_spill_is_retried), TEST(overlapping_deletes_read_each_tombstone_a_few_times),
+      TEST(a_waiting_time_to_live_has_the_revision_of_its_keys), TEST(entries_go_on), TEST(nobody_can_tell),
+      TEST(cached_keys_are_freed_slice_by_slice))

@@ -684,8 +684,8 @@ static void the_sequencer_hears_what_is_applied(void)
     tear_down(&f);
 }
 
-/* The put needs the tombstone of its key, so it completes the deletion. No work is left that would answer it. */
-static void a_deletion_that_a_later_entry_completes_is_answered(void)
+/* The put must refer to the tombstone of its key, but it does not wait until that has a number. */
+static void a_deletion_is_answered_after_a_put_of_its_last_key(void)
 {
     struct fixture f;
     uint8_t bytes[64];
@@ -707,6 +707,10 @@ static void a_deletion_that_a_later_entry_completes_is_answered(void)
     CU_ASSERT_EQUAL(answers(&f), 0);
     apply_command(&f, 9002, &(struct command){.op = COMMAND_PUT, .key = view_of_text("k00009000")});
     harness_round(f.apply, SECOND_US);
+    CU_ASSERT_EQUAL(answers(&f), 0);
+    for (int slice = 0; slice < 9; slice++) {
+        harness_round(f.apply, SECOND_US);
+    }
     CU_ASSERT_EQUAL(answers(&f), 1);
     tear_down(&f);
 }
@@ -888,7 +892,7 @@ static void raft_hears_of_times_before_the_client(void)
     tear_down(&f);
 }
 
-SUITE("node: apply actor", TEST(a_deletion_that_a_later_entry_completes_is_answered),
+SUITE("node: apply actor", TEST(a_deletion_is_answered_after_a_put_of_its_last_key),
       TEST(age_and_size_of_a_batch_follow_the_last_write), TEST(a_status_is_added_up),
       TEST(a_later_revision_is_asked_of_the_cluster), TEST(an_answer_in_parts),
       TEST(a_background_read_gives_way_to_entries), TEST(an_error_of_the_disk_is_the_end),
