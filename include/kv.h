@@ -147,7 +147,8 @@ int64_t kv_held_revision(const struct kv *kv);
 enum err kv_read_error(const struct kv_read *read);
 /* The query of a read that is done, to run it again; kv_read_finish must follow. */
 struct query *kv_read_take_query(struct kv_read *read);
-/* The memory that the read holds so far: its result, and the pairs that it sorts. */
+/* The memory that the read holds so far: its result, and the pairs that it sorts. For a large answer about leases, it
+ * includes what the next step will take. */
 uint64_t kv_read_bytes(const struct kv_read *read);
 /* Whether the read is a transaction or a range whose pairs all come in one result, and holds more memory than
  * whole_bytes_max or its query allows. Call it after a step. */

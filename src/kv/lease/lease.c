@@ -385,6 +385,16 @@ void lease_answer_shared(const struct kv *kv, const struct query *q, struct resu
     }
 }
 
+uint64_t lease_answer_bytes(const struct kv *kv, const struct query *q)
+{
+    if (q->kind == QUERY_LEASES) {
+        return kv->leases.leases.count * (sizeof(struct lease_line) + sizeof(struct lease_info));
+    }
+    bool lists_keys = q->kind == QUERY_LEASE_TTL && q->want_keys && q->body.size == 0;
+    const struct lease *lease = lists_keys ? lease_table_find(&kv->leases, q->lease) : NULL;
+    return lease != NULL ? lease->key_bytes + lease->key_count * sizeof(struct key_value) : 0;
+}
+
 void lease_time_to_live(const struct kv *kv, const struct query *q, struct result *result)
 {
     const struct lease *lease = lease_table_find(&kv->leases, q->lease);

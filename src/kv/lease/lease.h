@@ -58,6 +58,8 @@ void lease_hash(const struct kv *kv, struct buffer *out);
 void lease_answer_renewals(const struct kv *kv, const struct query *q, struct result *result);
 /* Answers QUERY_LEASE_SHARED. */
 void lease_answer_shared(const struct kv *kv, const struct query *q, struct result *result);
+/* The memory that the answer to a query for the keys of a lease or for all leases will take. 0 for other queries. */
+uint64_t lease_answer_bytes(const struct kv *kv, const struct query *q);
 /* Answers QUERY_LEASE_TTL. */
 void lease_time_to_live(const struct kv *kv, const struct query *q, struct result *result);
 

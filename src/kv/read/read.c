@@ -26,6 +26,8 @@
 #define FUTILE_ATTEMPTS_MAX 512
 #define TXN_LOOKS_MAX       8 /* enough for the levels of both trees */
 
+#define UNANNOUNCED_BYTES_MAX 65536 /* of an answer about leases */
+
 struct kv_read {
     uint32_t cold_attempts, futile_attempts; /* in all, and since the last row */
     struct query *query;
@@ -38,6 +40,7 @@ struct kv_read {
     struct txn_read *txn;     /* allocated, because it is large and few queries are transactions */
     struct lease_line *lines; /* leases that are not in the answer yet */
     size_t line_count;
+    uint64_t announced_bytes; /* that a read which is answered in one step will take */
     struct size_count *sizes;
     struct kv_parts parts; /* bytes_max 0: the answer is one result */
     bool held;             /* a part was returned, so the read is in kv->held_reads */
@@ -122,8 +125,8 @@ struct kv_read *kv_read_start(struct kv *kv, struct query **query)
 uint64_t kv_read_bytes(const struct kv_read *read)
 {
     bool is_range = read->running && read->query->kind == QUERY_RANGE;
-    return result_memory(read->result) + (is_range ? range_memory(&read->range) : 0) +
-           (read->txn != NULL ? txn_read_bytes(read->txn) : 0);
+    return MAX((uint64_t)result_memory(read->result), read->announced_bytes) +
+           (is_range ? range_memory(&read->range) : 0) + (read->txn != NULL ? txn_read_bytes(read->txn) : 0);
 }
 
 bool kv_read_is_too_large(const struct kv_read *read, uint64_t whole_bytes_max)
@@ -362,6 +365,13 @@ enum err kv_read_step(struct kv *kv, struct kv_read *read, uint64_t rows_max, bo
     if (!read->begun && read->query->kind == QUERY_LEASE_TTL && read->query->want_keys && !for_renewal &&
         kv_has_work(kv)) {
         *done = false; /* keys that a large deletion has ended are still attached to the lease */
+        return OK;
+    }
+    /* Leases have no history, so their answers are taken in one step. A step before it lets the caller charge them. */
+    uint64_t needed = read->begun ? 0 : lease_answer_bytes(kv, read->query);
+    if (needed > read->announced_bytes + UNANNOUNCED_BYTES_MAX) {
+        read->announced_bytes = needed + needed / 16; /* the lease may grow meanwhile */
+        *done = false;
         return OK;
     }
     if (read->query->kind == QUERY_TRANSFER) {

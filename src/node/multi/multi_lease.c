@@ -288,6 +288,10 @@ static void keys_read(struct multi_actor *a, void *job, enum err error)
         j->held->lease_count = 1;
         j->result = NULL;
     }
+    if (j->result != NULL && result_memory(j->held) + result_memory(j->result) > a->config.client_bytes_in_flight_max) {
+        multi_job_answer(a, j, k->request->request_id, ERR_ANSWER_TOO_LARGE);
+        return;
+    }
     for (size_t i = 0; j->result != NULL && i < j->result->kv_count; i++) {
         result_add(j->held, &j->result->kvs[i], true);
     }

@@ -6,7 +6,8 @@ import {within} from "../lib/time.js";
 import {firstOrigins, homeOrigin} from "./page.js";
 
 /** Codes of gRPC, and one for a node that does not answer. */
-export const Code = {NO_ANSWER: -1, UNKNOWN: 2, NOT_FOUND: 5, DENIED: 7, OUT_OF_RANGE: 11, UNAVAILABLE: 14, UNAUTHENTICATED: 16};
+export const Code = {NO_ANSWER: -1, UNKNOWN: 2, INVALID: 3, NOT_FOUND: 5, DENIED: 7, OUT_OF_RANGE: 11, UNAVAILABLE: 14,
+    UNAUTHENTICATED: 16};
 
 const CALL_MS = 30000;
 const PROXY_FAILURES = [502, 503, 504];

@@ -10,7 +10,10 @@ import {Code, hasCode, read} from "./api.js";
 import {readable} from "./session.js";
 import {bounds, contestOf, pairOf} from "./store.js";
 
-/** @typedef {{id: string, granted: number, endsAt: number, keys: string[]}} Lease  granted: seconds; endsAt: as performance.now() */
+/**
+ * @typedef {{id: string, granted: number, endsAt: number, keys: string[], hasTooMany: boolean}} Lease  granted: seconds;
+ * endsAt: as performance.now(); hasTooMany: its keys do not fit in a response
+ */
 /** @typedef {{name: string, queue: import("./store.js").Pair[], length: number, lease?: Lease}} Contest  a lock or an election */
 
 const CONTESTS_MAX = 100;
@@ -45,8 +48,13 @@ function unlessDenied(error) {
  * @returns {Promise<Lease[]>} nothing if it has ended, or is not the user's to see
  */
 export async function loadLease(id, signal) {
-    const {TTL = 0, grantedTTL, keys = []} = await read("lease/timetolive", {ID: id, keys: !isShared(id)}, signal).catch(unlessDenied);
-    return grantedTTL ? [{id, granted: Number(grantedTTL), endsAt: performance.now() + 1000 * TTL, keys: keys.map(atob).sort()}] : [];
+    let hasTooMany = false;
+    const {TTL = 0, grantedTTL, keys = []} = await read("lease/timetolive", {ID: id, keys: !isShared(id)}, signal).catch(error => {
+        hasTooMany = hasCode(error, Code.INVALID);
+        return hasTooMany ? read("lease/timetolive", {ID: id}, signal) : unlessDenied(error);
+    });
+    const endsAt = performance.now() + 1000 * TTL;
+    return grantedTTL ? [{id, granted: Number(grantedTTL), endsAt, keys: keys.map(atob).sort(), hasTooMany}] : [];
 }
 
 /**

@@ -60,9 +60,10 @@ function contestRow({name, queue, length, lease}) {
  * @param {Lease} lease
  * @param {() => void} done
  */
-function revokeButton({id, keys}, done) {
+function revokeButton({id, keys, hasTooMany}, done) {
     const label = `Revoke lease ${hexId(id)}`;
-    const text = `This deletes its ${count(keys.length, "key")}. Its client loses its locks and elections, and may not notice immediately.`;
+    const its = hasTooMany ? "very many keys" : count(keys.length, "key");
+    const text = `This deletes its ${its}. Its client loses its locks and elections, and may not notice immediately.`;
     const ask = () => confirmAction({title: `${label}?`, text, verb: "Revoke", danger: true}, async () => {
         await write("lease/revoke", {ID: id});
         done();
@@ -107,6 +108,7 @@ export function leases({parameters, signal, draw}) {
         const keysMax = shown.length === 1 ? KEYS_SHOWN_ALONE : KEYS_SHOWN;
         const rows = shown.map(lease => ({key: lease.id, cells: [leaseLink(lease.id),
             isShared(lease.id) ? h("span.quiet", {}, "shared by keys with a TTL; cannot be revoked") :
+            lease.hasTooMany ? h("span.quiet", {}, "too many to list") :
                 some(lease.keys.slice(0, keysMax).map(keyLink), lease.keys.length),
             remaining(lease), revokeButton(lease, loaded.reload)]}));
         return [

@@ -481,6 +481,31 @@ static void many_small_deletes_become_large_ones(void)
     CU_ASSERT_EQUAL(rows, 4);
 }
 
+/* The apply actor charges kv_read_bytes after each step, and drops a read that is too large. */
+static void the_keys_of_a_lease_are_charged_before_they_are_listed(void)
+{
+    enum { COUNT = 2000 };
+    struct fixture f;
+    char key[16];
+    bool done = false;
+    fixture_start(&f);
+    for (uint64_t i = 0; i < COUNT; i++) {
+        put_with_lease(&f, key_text(key, i), 7);
+    }
+    struct query *query = query_create(&(struct query){.kind = QUERY_LEASE_TTL, .lease = 7, .want_keys = true});
+    struct kv_read *read = kv_read_start(f.kv, &query);
+    CU_ASSERT_EQUAL(kv_read_step(f.kv, read, 1, &done), OK);
+    CU_ASSERT_FALSE(done);
+    uint64_t charged = kv_read_bytes(read);
+    CU_ASSERT_EQUAL(kv_read_step(f.kv, read, 1, &done), OK);
+    CU_ASSERT_TRUE(done);
+    struct result *result = kv_read_finish(&read);
+    CU_ASSERT_EQUAL(result->kv_count, COUNT);
+    CU_ASSERT(result_memory(result) <= charged);
+    result_free(&result);
+    fixture_end(&f);
+}
+
 enum { LONG_KEYS = 24000, LONG_KEY_BYTES = 900 };
 
 /* Deletes 21 MB of keys, whose tombstones change twice as many bytes of pages. The batch is sealed. */
@@ -567,7 +592,8 @@ static void overlapping_deletes_read_each_tombstone_a_few_times(void)
     fault_vfs_remove();
 }
 
-SUITE("kv: large deletions", TEST(neither_a_put_nor_a_revoke_completes_a_deletion), TEST(the_keys_of_a_lease_are_detached_slice_by_slice),
+SUITE("kv: large deletions", TEST(the_keys_of_a_lease_are_charged_before_they_are_listed),
+      TEST(neither_a_put_nor_a_revoke_completes_a_deletion), TEST(the_keys_of_a_lease_are_detached_slice_by_slice),
       TEST(many_small_deletes_become_large_ones), TEST(memory_does_not_grow_with_the_size_of_the_keys),
       TEST(a_full_disk_during_a_spill_is_retried), TEST(overlapping_deletes_read_each_tombstone_a_few_times),
       TEST(a_waiting_time_to_live_has_the_revision_of_its_keys), TEST(entries_go_on), TEST(nobody_can_tell),
