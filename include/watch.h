@@ -84,6 +84,11 @@ struct watch_response {
 #define WATCH_RESPONSE_COST 64
 #define WATCH_EVENT_COST    48 /* in addition to key and value */
 
+static inline uint64_t event_cost(const struct event *e)
+{
+    return WATCH_EVENT_COST + e->key_size + (uint64_t)e->value_size;
+}
+
 /* A stream may always have this much in flight, even if all streams together have too much. */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define WATCH_STREAM_SHARE (16 * 1024)

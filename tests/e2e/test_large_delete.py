@@ -34,6 +34,9 @@ class LargeDelete(e2e.ClusterTest):
                 key=b"%s%06d" % (prefix, number), value=b"value", lease=lease))
                 for number in range(first, min(first + TXN_PUTS, KEYS))))
 
+    def check_follows(self, revision, before):
+        self.assertEqual(revision, before + 1)
+
     def check_gone_everywhere(self, prefix):
         """And all nodes have the same history."""
         self.cluster.wait_equal_revision()
@@ -89,7 +92,7 @@ class LargeDelete(e2e.ClusterTest):
         self.call("Lease/LeaseRevoke", self.rpc.LeaseRevokeRequest(ID=lease), self.rpc.LeaseRevokeResponse)
         left = self.client.prefix("lease/")
         self.assertEqual([kv.key for kv in left.kvs], [b"lease/stays"])
-        self.assertEqual(left.header.revision, before + 1)
+        self.check_follows(left.header.revision, before)
         self.client.delete("lease/stays")
         self.check_gone_everywhere("lease/")
 
@@ -102,6 +105,32 @@ class LargeDelete(e2e.ClusterTest):
         self.leader = self.cluster.leader()
         self.client = self.leader.client
         self.check_gone_everywhere("crash/")
+
+
+class AcrossPartitions(LargeDelete):
+    """The same with keys in several partitions. The events of one range fit in a response, but not those of two."""
+
+    extra = "watch = { response_bytes_max = 1048576; };"
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        for bound in "lease/006000", "range/006000", "txn/b":
+            code, _, errors = e2e.run([e2e.HOLDFASTCTL, "--endpoints", cls.cluster.endpoints, "partition", "split", bound])
+            assert code == 0, errors
+
+    def check_follows(self, revision, before):
+        """A two-phase commit leaves some revisions unused."""
+        self.assertGreater(revision, before)
+
+    def test_the_size_of_a_revision_counts_over_all_partitions(self):
+        self.fill(b"txn/a/")
+        self.fill(b"txn/b/")
+        stream = watching.Stream(self.client)
+        self.addCleanup(stream.close)
+        stream.prefix("txn/")
+        self.assertEqual(self.client.delete("txn/", rpc.prefix_end(b"txn/")).deleted, 2 * KEYS)
+        self.assertIn("too large", stream.take().cancel_reason)
 
 
 if __name__ == "__main__":

@@ -467,7 +467,10 @@ static void take_response(struct multi_actor *a, struct multi_part *p, const str
     struct multi_feed *f = p->feed;
     switch (r->kind) {
     case WATCH_RESPONSE_EVENTS:
-        part_hold(p, b, r);
+        if (!part_hold(a, p, b, r)) {
+            feed_cancel(a, f, &(struct watch_response){.cancel_reason = WATCH_REASON_TOO_LARGE});
+            return;
+        }
         part_reached(a, p, last_revision(b, r));
         f->since = a->serial;
         feed_set_due(a, f);

@@ -72,13 +72,50 @@ static struct held_events *held_last(struct multi_part *p)
     return h;
 }
 
-void part_hold(struct multi_part *p, const struct watch_batch *batch, const struct watch_response *r)
+static uint64_t cost_at(const struct event_block *b, uint32_t index)
 {
+    return index < b->count ? event_cost(&b->items[index]) : 0;
+}
+
+/* The cost of the response's events of this revision, which is its last one. */
+static uint64_t last_bytes_of(const struct watch_batch *batch, const struct watch_response *r, int64_t revision)
+{
+    const uint32_t *refs = batch->refs + r->ref_first;
+    uint64_t bytes = 0;
+    for (size_t i = r->ref_count; i > 0 && revision_at(batch, refs[i - 1]) == revision; i--) {
+        bytes += cost_at(&batch->events, refs[i - 1]);
+        bytes += r->prev_kv ? cost_at(&batch->previous, batch->previous_of[refs[i - 1]]) : 0;
+    }
+    return bytes;
+}
+
+/* A large revision ends the response that has it, so only the ends of the held ones count. */
+static uint64_t held_bytes_of(const struct multi_feed *f, int64_t revision)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < f->part_count; i++) {
+        for (const struct held_events *h = f->parts[i]->first; h != NULL; h = h->next) {
+            bytes += revision_at(&h->events, h->events.events.count - 1) == revision ? h->last_bytes : 0;
+        }
+    }
+    return bytes;
+}
+
+bool part_hold(const struct multi_actor *a, struct multi_part *p, const struct watch_batch *batch,
+               const struct watch_response *r)
+{
+    int64_t revision = revision_at(batch, batch->refs[r->ref_first + r->ref_count - 1]);
+    uint64_t bytes = last_bytes_of(batch, r, revision);
+    if (bytes >= CHUNK_BYTES && bytes + held_bytes_of(p->feed, revision) > a->config.watch.response_bytes_max) {
+        return false;
+    }
     struct held_events *h = held_last(p);
     h->cost += r->cost;
+    h->last_bytes = bytes;
     for (size_t i = 0; i < r->ref_count; i++) {
         (void)event_copy(&h->events, batch, batch->refs[r->ref_first + i], r->prev_kv);
     }
+    return true;
 }
 
 int64_t feed_held(const struct multi_feed *f)

@@ -59,8 +59,9 @@
 struct held_events {
     struct held_events *next;
     struct watch_batch events;
-    size_t at;     /* the next one to join */
-    uint64_t cost; /* to be acknowledged when all are joined */
+    size_t at;           /* the next one to join */
+    uint64_t cost;       /* to be acknowledged when all are joined */
+    uint64_t last_bytes; /* the cost of the events of the last revision */
 };
 
 /* Joined events, kept until all watchers of the feed have them. */
@@ -215,8 +216,10 @@ void feed_free(struct multi_actor *a, struct multi_feed *f);
 
 /* ---- multi_merge.c ------------------------------------------------------------------------------------- */
 
-/* Hold the events of a response. The batch is borrowed. */
-void part_hold(struct multi_part *p, const struct watch_batch *batch, const struct watch_response *r);
+/* Hold the events of a response. The batch is borrowed. False: nothing was held, because the events that all parts have
+ * of its last revision exceed watch.response_bytes_max. */
+MUST_USE bool part_hold(const struct multi_actor *a, struct multi_part *p, const struct watch_batch *batch,
+                        const struct watch_response *r);
 void part_drop_held(struct multi_part *p);
 /* Join the events that all groups have reached, as far as watchers take them. */
 void feed_deliver(struct multi_actor *a, struct multi_feed *f);

@@ -473,7 +473,6 @@ static void stream_check(const struct watch_stream *s)
     size_t parked = 0;
     WATCHERS_FOREACH (w, s) {
         ASSERT(w->place != WATCHER_NOWHERE);
-        ASSERT(w->gathered_first == 0);
         ASSERT((w->entry.place != NULL) == (w->place == WATCHER_LIVE || w->place == WATCHER_SCAN));
         ASSERT((w->scan != NULL) == (w->place == WATCHER_SCAN));
         behind += w->place != WATCHER_LIVE;

@@ -5,7 +5,8 @@
  *
  * Each round does a slice of the next scan, so that watchers from early revisions do not delay the others. A watcher
  * joins a scan that is a little before it. Otherwise it begins a new scan. If none is free it waits, and all that wait
- * share the next one.
+ * share the next one. A slice has whole revisions, so a very large revision is read in several rounds, between which
+ * the live watchers are served.
  *
  * Changes up to watch_ring_seam are read from kv.db, later ones from the ring. A slice reads kv.db in one read
  * transaction, and also up to which revision kv.db is compacted. That is needed because rows may be deleted before
@@ -31,7 +32,8 @@ static struct watch_scan *scan_to_join(struct watch_actor *a, int64_t revision)
     struct watch_scan *nearest = NULL;
     for (size_t i = 0; i < WATCH_SCANS_MAX; i++) {
         struct watch_scan *s = &a->scans[i];
-        if (s->used && s->next <= revision && revision - s->next <= a->scan_join &&
+        bool has_passed = s == a->slice.scan && revision <= change_revision(a->slice.next_change);
+        if (s->used && !has_passed && s->next <= revision && revision - s->next <= a->scan_join &&
             (nearest == NULL || s->next > nearest->next)) {
             nearest = s;
         }
@@ -154,12 +156,26 @@ void catch_up_unrecorded(struct watch_actor *a, struct view key, struct view ran
 
 /* ---- a slice ---------------------------------------------------------------------------------------- */
 
+/* Forgets what was read of the slice. */
+static void slice_end(struct watch_slice *slice)
+{
+    gather_abandon(&slice->gather);
+    event_block_clear(&slice->events);
+    if (event_block_bytes(&slice->events) > WATCH_KEPT_BYTES) {
+        event_block_free(&slice->events);
+        gather_release(&slice->gather);
+    }
+    slice->scan = NULL;
+    slice->rows = 0;
+}
+
 /* Cancel the watchers of the scan that need compacted revisions. The scan continues after these revisions. */
 static void scan_drop_compacted(struct watch_actor *a, struct watch_scan *scan)
 {
     if (scan->next >= watch_first_revision(a)) {
         return;
     }
+    slice_end(&a->slice);
     struct watch_index old = scan->index;
     int64_t next = scan->next;
     scan->index = (struct watch_index){0};
@@ -184,28 +200,34 @@ static void scan_drop_compacted(struct watch_actor *a, struct watch_scan *scan)
 /* Keep the event if watchers of the scan want it. */
 static void slice_event(struct watch_actor *a, const struct watch_scan *scan, const struct kv_history *row)
 {
-    if (gather_event(a, &scan->index, row->key, row->change, row->deleted, (uint32_t)a->scratch.count)) {
-        event_block_add(&a->scratch, row);
+    const struct event e = {.change = row->change,
+                            .key_size = (uint32_t)row->key.size,
+                            .value_size = row->value.size,
+                            .deleted = row->deleted};
+    if (gather_event(a, &a->slice.gather, &scan->index, &e, row->key, (uint32_t)a->slice.events.count)) {
+        event_block_add(&a->slice.events, row);
         previous_prefetch(a, &scan->index, row->key, row->previous_change);
     }
 }
 
-static bool slice_is_full(const struct watch_actor *a, uint64_t rows)
+static bool slice_is_full(const struct watch_actor *a)
 {
-    return rows >= a->slice_events || a->scratch.bytes.size >= a->slice_bytes;
+    return a->slice.scan != NULL || a->slice.rows >= a->slice_events || a->slice.events.bytes.size >= a->slice_bytes;
 }
 
 /* Read a slice from kv.db, up to the seam. It ends after a few disk reads, because live watchers wait for it.
- * *through: the last revision that was read completely. */
+ * *through: the last revision that was read completely; 0: the slice continues in the next round. */
 static enum err slice_of_history(struct watch_actor *a, struct watch_scan *scan, int64_t *through)
 {
     struct kv_history row = {0};
-    int64_t revision = scan->next - 1;
+    bool continues = a->slice.scan != NULL;
+    int64_t revision = continues ? change_revision(a->slice.next_change) : scan->next - 1;
     uint64_t rows = 0;
+    uint64_t bytes = 0;
     int64_t seam = watch_ring_seam(&a->ring);
     uint64_t misses_max = kv_reader_misses(a->reader) + EXTENTS_IN_FLIGHT;
-    *through = seam;
-    enum err error = kv_reader_history_start(a->reader, change_id(scan->next, 0));
+    *through = continues ? revision : seam;
+    enum err error = kv_reader_history_start(a->reader, continues ? a->slice.next_change : change_id(scan->next, 0));
     if (error != OK) {
         return error;
     }
@@ -215,12 +237,20 @@ static enum err slice_of_history(struct watch_actor *a, struct watch_scan *scan,
             break;
         }
         bool has_waited = rows > 0 && kv_reader_misses(a->reader) >= misses_max;
-        if (at != revision && (slice_is_full(a, rows) || has_waited)) {
-            *through = at - 1;
+        if (at != revision && (slice_is_full(a) || has_waited || bytes >= WATCH_STEP_BYTES)) {
+            *through = continues ? revision : at - 1;
+            break;
+        }
+        if (at == revision && (rows >= WATCH_STEP_EVENTS || bytes >= WATCH_STEP_BYTES)) {
+            a->slice.scan = scan;
+            a->slice.next_change = row.change;
+            *through = 0;
             break;
         }
         revision = at;
         rows++;
+        bytes += row.key.size + row.value.size;
+        a->slice.rows++;
         slice_event(a, scan, &row);
     }
     kv_reader_history_end(a->reader);
@@ -234,21 +264,20 @@ static void slice_of_ring(struct watch_actor *a, struct watch_scan *scan, int64_
     struct ring_place place = watch_ring_seek(&a->ring, change_id(scan->next, 0));
     const struct event_block *b = NULL;
     int64_t revision = scan->next - 1;
-    uint64_t rows = 0;
     *through = a->ring.revision;
     while ((b = watch_ring_block(&a->ring, place.block)) != NULL) {
         for (; place.index < b->count; place.index++) {
             const struct event *e = &b->items[place.index];
             int64_t at = change_revision(e->change);
-            if (at != revision && slice_is_full(a, rows)) {
+            if (at != revision && slice_is_full(a)) {
                 *through = at - 1;
                 return;
             }
             revision = at;
-            rows++;
+            a->slice.rows++;
             struct view key = event_key(b, place.index);
-            if (gather_event(a, &scan->index, key, e->change, e->deleted, (uint32_t)a->scratch.count)) {
-                event_block_copy(&a->scratch, b, place.index);
+            if (gather_event(a, &a->slice.gather, &scan->index, e, key, (uint32_t)a->slice.events.count)) {
+                event_block_copy(&a->slice.events, b, place.index);
             }
         }
         place = (struct ring_place){.block = place.block + 1};
@@ -302,7 +331,7 @@ static enum err check_history(struct watch_actor *a)
     return moved_check_table(a);
 }
 
-/* Reads the next slice of the scan into a->scratch. *through is the last revision that was read completely. */
+/* Reads the next slice of the scan into a->slice. *through is as for slice_of_history. */
 static enum err read_slice(struct watch_actor *a, struct watch_scan *scan, int64_t *through)
 {
     if (scan->next <= watch_ring_seam(&a->ring)) {
@@ -312,8 +341,6 @@ static enum err read_slice(struct watch_actor *a, struct watch_scan *scan, int64
         }
     }
     scan_drop_compacted(a, scan); /* this may move the scan past the seam */
-    gather_begin(a);
-    event_block_clear(&a->scratch);
     if (scan->next <= watch_ring_seam(&a->ring)) {
         return slice_of_history(a, scan, through);
     }
@@ -327,19 +354,25 @@ static void scan_work(struct watch_actor *a, struct watch_scan *scan)
 {
     int64_t through = 0;
     if (scan->index.entry_count == 0) { /* its watchers were cancelled or parked */
+        slice_end(&a->slice);
         scan_end(scan);
         return;
     }
     enum err error = read_slice(a, scan, &through);
     if (error == ERR_BUSY_FILE) {
-        gather_abandon(a);
+        slice_end(&a->slice);
         a->busy = true;
         return;
     }
     if (error != OK) {
         watch_fail(a, error, "read_history");
     }
-    gather_deliver(a, &a->scratch, a->ring.revision);
+    if (through == 0) {
+        return;
+    }
+    deliver_begin(a);
+    gather_deliver(a, &a->slice.gather, &a->slice.events, a->ring.revision);
+    slice_end(&a->slice);
     scan->next = through + 1;
     if (scan->index.entry_count == 0) {
         scan_end(scan);
@@ -403,7 +436,7 @@ bool catch_up_work(struct watch_actor *a, uint64_t now_us)
     }
     bool more = unpark(a);
     admit_waiting(a);
-    struct watch_scan *scan = scan_next(a);
+    struct watch_scan *scan = a->slice.scan != NULL ? a->slice.scan : scan_next(a);
     if (scan != NULL) {
         scan_work(a, scan);
     }
@@ -423,5 +456,6 @@ void catch_up_free(struct watch_actor *a)
         watch_index_free(&a->scans[i].index);
     }
     watch_index_free(&a->live);
-    event_block_free(&a->scratch);
+    event_block_free(&a->slice.events);
+    gather_release(&a->slice.gather);
 }

@@ -2,10 +2,13 @@
 /*
  * watch_delivery.c: from changes to responses.
  *
- *   1. gather_event looks up each event of a block in an index, once, and notes it for the watchers that want it.
+ *   1. gather_event looks up each event of a block in an index, once, and notes it for each range that wants it.
  *   2. gather_deliver makes the responses. The batch of a client actor holds one copy of each event, however many
  *      watchers of that client share it.
  *   3. deliver_flush sends the batches.
+ *
+ * One revision may have a million events, so the notes are limited. A range gets no more of a revision than fits in a
+ * response. When all ranges together have that much, further ones are put off: their watchers read the revision again.
  *
  * The previous value of a key (prev_kv) is read when the first watcher of a client actor wants it: from the ring, else
  * from kv.db, which has what the ring does not (source_ready). While kv.db is locked by another process, a watcher that
@@ -72,9 +75,7 @@ void delivery_free(struct watch_actor *a)
         watch_batch_free(&a->outputs[i].batch);
         mem_free(a->outputs[i].map);
     }
-    mem_free(a->gather.refs);
-    mem_free(a->gather.touched);
-    mem_free(a->gather.matches.items);
+    gather_release(&a->gather);
 }
 
 static struct watch_response *response_add(struct watch_batch *b, const struct watch_stream *s,
@@ -122,49 +123,122 @@ void deliver_cancel(struct watch_actor *a, struct watcher *w, const char *reason
 
 /* ---- which watcher gets which event ------------------------------------------------------------------- */
 
-void gather_begin(struct watch_actor *a)
+static bool wants(const struct watcher *w, const struct event *e)
 {
-    uint64_t stamp = ++a->stamp;
-    for (size_t i = 0; i < a->client_count; i++) {
-        a->outputs[i].stamp = stamp;
-    }
-    a->gather.ref_count = 0;
-    a->gather.touched_count = 0;
+    return w->next_revision <= change_revision(e->change) &&
+           !(e->deleted ? w->base.options.no_delete : w->base.options.no_put);
 }
 
-static void gather_add(struct gather *g, struct watcher *w, uint32_t index)
+static bool is_wanted_at(const struct watch_place *place, const struct event *e)
+{
+    struct watch_entry *entry = NULL;
+    LIST_FOREACH (entry, &place->entries, of_place) {
+        if (wants(watcher_of(entry), e)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct gathered *gathered_of(struct gather *g, struct watch_place *place)
+{
+    if (place->gathered == 0) {
+        ARRAY_RESERVE(g->ranges, g->range_capacity, g->range_count + 1);
+        g->ranges[g->range_count++] = (struct gathered){.place = place};
+        place->gathered = (uint32_t)g->range_count;
+    }
+    return &g->ranges[place->gathered - 1];
+}
+
+/* Applies the limits to another event of the range. The first range of a revision is never put off. */
+static bool admit(const struct watch_actor *a, struct gather *g, struct gathered *range, const struct event *e)
+{
+    struct gathered_kind *kind = e->deleted ? &range->deletions : &range->puts;
+    if (range->put_off_at != 0 || kind->too_large_at != 0) {
+        return false;
+    }
+    bool is_new = range->revision != g->revision;
+    if (is_new) {
+        range->revision = g->revision;
+        range->puts.bytes = range->deletions.bytes = 0;
+    }
+    if (g->first_place == NULL) {
+        g->first_place = range->place;
+    }
+    bool is_full = g->revision_refs >= WATCH_GATHER_REFS || (is_new && g->revision_bytes > a->response_bytes_max / 2);
+    if (is_full && range->place != g->first_place) {
+        range->put_off_at = g->revision;
+        return false;
+    }
+    kind->bytes += event_cost(e);
+    if (kind->bytes > a->response_bytes_max) {
+        kind->too_large_at = g->revision;
+        return false;
+    }
+    return true;
+}
+
+static void gather_add(struct gather *g, struct gathered *range, uint32_t index)
 {
     ARRAY_RESERVE(g->refs, g->ref_capacity, g->ref_count + 1);
     g->refs[g->ref_count++] = (struct gather_ref){.event = index};
+    g->revision_refs++;
     uint32_t place = (uint32_t)g->ref_count;
-    if (w->gathered_first == 0) {
-        ARRAY_RESERVE(g->touched, g->touched_capacity, g->touched_count + 1);
-        g->touched[g->touched_count++] = w;
-        w->gathered_first = place;
+    if (range->first == 0) {
+        range->first = place;
     } else {
-        g->refs[w->gathered_last - 1].next = place;
+        g->refs[range->last - 1].next = place;
     }
-    w->gathered_last = place;
+    range->last = place;
 }
 
-bool gather_event(struct watch_actor *a, const struct watch_index *x, struct view key, uint64_t change, bool deleted,
-                  uint32_t index)
+bool gather_event(const struct watch_actor *a, struct gather *g, const struct watch_index *x, const struct event *e,
+                  struct view key, uint32_t index)
 {
-    struct gather *g = &a->gather;
-    int64_t revision = change_revision(change);
     bool taken = false;
+    if (g->revision != change_revision(e->change)) {
+        g->revision = change_revision(e->change);
+        g->revision_bytes = g->revision_refs = 0;
+        g->first_place = NULL;
+    }
     watch_index_match(x, key, &g->matches);
     for (size_t i = 0; i < g->matches.count; i++) {
-        struct watch_entry *e = NULL;
-        LIST_FOREACH (e, &g->matches.items[i]->entries, of_place) {
-            struct watcher *w = watcher_of(e);
-            if (w->next_revision <= revision && !(deleted ? w->base.options.no_delete : w->base.options.no_put)) {
-                gather_add(g, w, index);
-                taken = true;
-            }
+        struct gathered *range = is_wanted_at(g->matches.items[i], e) ? gathered_of(g, g->matches.items[i]) : NULL;
+        if (range != NULL && admit(a, g, range, e)) {
+            gather_add(g, range, index);
+            taken = true;
         }
     }
+    g->revision_bytes += taken ? event_cost(e) : 0;
     return taken;
+}
+
+void gather_leave(struct gather *g, const struct watcher *w)
+{
+    const struct watch_place *place = w->entry.place;
+    bool is_last = LIST_FIRST(&place->entries) == &w->entry && LIST_NEXT(&w->entry, of_place) == NULL;
+    if (place->gathered != 0 && is_last) {
+        g->ranges[place->gathered - 1].place = NULL;
+    }
+}
+
+void gather_abandon(struct gather *g)
+{
+    for (size_t i = 0; i < g->range_count; i++) {
+        if (g->ranges[i].place != NULL) {
+            g->ranges[i].place->gathered = 0;
+        }
+    }
+    g->ref_count = g->range_count = 0;
+    g->revision = 0;
+}
+
+void gather_release(struct gather *g)
+{
+    mem_free(g->refs);
+    mem_free(g->ranges);
+    mem_free(g->matches.items);
+    *g = (struct gather){0};
 }
 
 /* ---- prev_kv ---------------------------------------------------------------------------------------- */
@@ -286,11 +360,6 @@ static uint32_t output_event(struct watch_output *o, const struct event_block *b
     return known->index;
 }
 
-static uint64_t event_cost(const struct event *e)
-{
-    return WATCH_EVENT_COST + e->key_size + (uint64_t)e->value_size;
-}
-
 /* Add the size of the event's previous value to *bytes. ERR_BUSY_FILE: kv.db is locked; *bytes is unchanged. */
 static enum err previous_cost(struct watch_actor *a, struct watch_batch *b, uint32_t index, uint64_t *bytes)
 {
@@ -305,28 +374,52 @@ static enum err previous_cost(struct watch_actor *a, struct watch_batch *b, uint
     return OK;
 }
 
-static int64_t revision_at(const struct watch_actor *a, const struct event_block *block, uint32_t at)
+/* Walks through the noted events that one watcher wants. */
+struct feed {
+    const struct gather_ref *refs;
+    const struct event_block *block;
+    uint32_t at;          /* the next one: place in refs + 1; 0: none */
+    int64_t end_revision; /* the events from here on are incomplete */
+};
+
+static const struct event *feed_event(const struct feed *f)
 {
-    return change_revision(block->items[a->gather.refs[at - 1].event].change);
+    return &f->block->items[f->refs[f->at - 1].event];
 }
 
-/* Add the watcher's events of one revision to the batch, from *at on: all of them or, on an error, none. *at moves to
- * the next revision. *bytes: size of the response so far. ERR_TOO_LARGE: the response would be too large.
+static int64_t feed_revision(const struct feed *f)
+{
+    return change_revision(feed_event(f)->change);
+}
+
+/* Goes to the first event from `at` on that the watcher wants. */
+static void feed_seek(struct feed *f, const struct watcher *w, uint32_t at)
+{
+    f->at = at;
+    while (f->at != 0 && feed_revision(f) < f->end_revision && !wants(w, feed_event(f))) {
+        f->at = f->refs[f->at - 1].next;
+    }
+    if (f->at != 0 && feed_revision(f) >= f->end_revision) {
+        f->at = 0;
+    }
+}
+
+/* Add the watcher's events of one revision to the batch: all of them or, on an error, none. The feed moves to the next
+ * revision. *bytes: size of the response so far. ERR_TOO_LARGE: the response would be too large.
  * ERR_BUSY_FILE: kv.db is locked. */
-static enum err add_revision(struct watch_actor *a, const struct watcher *w, const struct event_block *block,
-                             uint32_t *at, uint64_t *bytes)
+static enum err add_revision(struct watch_actor *a, const struct watcher *w, struct feed *f, uint64_t *bytes)
 {
     struct watch_output *o = &a->outputs[w->base.stream->client];
     struct watch_batch *b = o->batch;
     size_t count_before = b->ref_count;
-    int64_t revision = revision_at(a, block, *at);
+    int64_t revision = feed_revision(f);
     uint64_t sum = *bytes;
-    uint32_t next = *at;
-    while (next != 0 && revision_at(a, block, next) == revision) {
-        const struct gather_ref *ref = &a->gather.refs[next - 1];
-        uint32_t index = output_event(o, block, ref->event);
+    struct feed next = *f;
+    while (next.at != 0 && feed_revision(&next) == revision) {
+        const struct gather_ref *ref = &f->refs[next.at - 1];
+        uint32_t index = output_event(o, f->block, ref->event);
         enum err error = OK;
-        sum += event_cost(&block->items[ref->event]);
+        sum += event_cost(feed_event(&next));
         if (w->base.options.prev_kv) {
             error = previous_cost(a, b, index, &sum);
         }
@@ -339,26 +432,24 @@ static enum err add_revision(struct watch_actor *a, const struct watcher *w, con
         }
         ARRAY_RESERVE(b->refs, b->ref_capacity, b->ref_count + 1);
         b->refs[b->ref_count++] = index;
-        next = ref->next;
+        feed_seek(&next, w, ref->next);
     }
-    *at = next;
+    *f = next;
     *bytes = sum;
     return OK;
 }
 
-/* Make one response of the watcher's events from *at on: whole revisions, up to about the size of a slice. *at moves to
- * the first event that is left; 0: none. An error of add_revision is returned only if it concerns the first
- * revision. */
-static enum err respond(struct watch_actor *a, struct watcher *w, const struct event_block *block, int64_t revision,
-                        uint32_t *at)
+/* Make one response of the watcher's next events: whole revisions, up to about the size of a slice. An error of
+ * add_revision is returned only if it concerns the first revision. */
+static enum err respond(struct watch_actor *a, struct watcher *w, struct feed *f, int64_t revision)
 {
     struct watch_stream *s = stream_of(w);
     struct watch_batch *b = batch_of(a, s->base.client);
     size_t first = b->ref_count;
     uint64_t bytes = 0;
     enum err error = OK;
-    while (error == OK && *at != 0 && bytes < a->slice_bytes) {
-        error = add_revision(a, w, block, at, &bytes);
+    while (error == OK && f->at != 0 && bytes < a->slice_bytes) {
+        error = add_revision(a, w, f, &bytes);
     }
     size_t count = b->ref_count - first;
     if (count == 0) {
@@ -376,37 +467,35 @@ static enum err respond(struct watch_actor *a, struct watcher *w, const struct e
     return OK;
 }
 
-/* The watcher does not get its events from `at` on now. Remove it from its place; the caller gives it another one. */
-static void put_off(struct watch_actor *a, struct watcher *w, const struct event_block *block, uint32_t at)
+/* The watcher does not get its events from this revision on now. Remove it from its place; the caller gives it another
+ * one. */
+static void put_off(struct watch_actor *a, struct watcher *w, int64_t revision)
 {
-    w->next_revision = revision_at(a, block, at);
+    w->next_revision = MAX(revision, w->next_revision);
     watcher_displace(a, w);
 }
 
-/* Send one watcher its events. The watcher may be destroyed. */
-static void deliver_gathered(struct watch_actor *a, struct watcher *w, const struct event_block *block,
-                             int64_t revision)
+/* Send one watcher its events. False: it has left its place, or was destroyed. */
+static bool deliver_feed(struct watch_actor *a, struct watcher *w, struct feed *f, int64_t revision)
 {
     struct watch_stream *s = stream_of(w);
-    uint32_t at = w->gathered_first;
-    w->gathered_first = 0;
-    while (at != 0) {
+    while (f->at != 0) {
         if (!watch_table_has_credit(&a->table, &s->base)) {
-            put_off(a, w, block, at);
+            put_off(a, w, feed_revision(f));
             watcher_park(a, w);
-            return;
+            return false;
         }
         const struct watch_batch *b = batch_of(a, s->base.client);
         size_t bytes_before = batch_bytes(b);
-        enum err error = respond(a, w, block, revision, &at);
+        enum err error = respond(a, w, f, revision);
         if (error == ERR_BUSY_FILE) {
-            put_off(a, w, block, at);
+            put_off(a, w, feed_revision(f));
             watcher_place_behind(a, w, NULL); /* it cannot stay in its scan, which continues */
-            return;
+            return false;
         }
         if (error != OK) {
             deliver_cancel(a, w, WATCH_REASON_TOO_LARGE);
-            return;
+            return false;
         }
         /* A full batch stays open while watchers share its events. Otherwise each would get a copy of a large value. */
         if ((bytes_before >= WATCH_BATCH_BYTES && batch_bytes(b) > bytes_before) ||
@@ -414,26 +503,60 @@ static void deliver_gathered(struct watch_actor *a, struct watcher *w, const str
             output_send(a, s->base.client);
         }
     }
+    return true;
 }
 
-void gather_deliver(struct watch_actor *a, const struct event_block *block, int64_t revision)
+/* The earlier of two revisions, where 0 is none. */
+static int64_t earlier_of(int64_t a, int64_t b)
 {
-    struct gather *g = &a->gather;
-    for (size_t i = 0; i < g->touched_count; i++) {
-        deliver_gathered(a, g->touched[i], block, revision);
-    }
-    g->ref_count = 0;
-    g->touched_count = 0;
+    return a == 0 || b == 0 ? MAX(a, b) : MIN(a, b);
 }
 
-void gather_abandon(struct watch_actor *a)
+/* Send one watcher the events of its range, as far as they are complete. The watcher may be destroyed. */
+static void deliver_gathered(struct watch_actor *a, struct watcher *w, struct feed f, const struct gathered *range,
+                             int64_t revision)
 {
-    struct gather *g = &a->gather;
-    for (size_t i = 0; i < g->touched_count; i++) {
-        g->touched[i]->gathered_first = 0;
+    int64_t too_large_at = earlier_of(w->base.options.no_put ? 0 : range->puts.too_large_at,
+                                      w->base.options.no_delete ? 0 : range->deletions.too_large_at);
+    int64_t incomplete_at = earlier_of(too_large_at, range->put_off_at);
+    f.end_revision = incomplete_at != 0 ? incomplete_at : INT64_MAX;
+    feed_seek(&f, w, range->first);
+    if (!deliver_feed(a, w, &f, revision) || incomplete_at == 0) {
+        return;
     }
-    g->ref_count = 0;
-    g->touched_count = 0;
+    if (incomplete_at == too_large_at && w->next_revision <= too_large_at) {
+        deliver_cancel(a, w, WATCH_REASON_TOO_LARGE);
+        return;
+    }
+    put_off(a, w, incomplete_at);
+    watcher_place_behind(a, w, NULL);
+}
+
+void deliver_begin(struct watch_actor *a)
+{
+    uint64_t stamp = ++a->stamp;
+    for (size_t i = 0; i < a->client_count; i++) {
+        a->outputs[i].stamp = stamp;
+    }
+}
+
+void gather_deliver(struct watch_actor *a, struct gather *g, const struct event_block *block, int64_t revision)
+{
+    const struct feed feed = {.refs = g->refs, .block = block};
+    for (size_t i = 0; i < g->range_count; i++) {
+        struct gathered *range = &g->ranges[i];
+        struct watch_place *place = range->place;
+        if (place == NULL) {
+            continue;
+        }
+        place->gathered = 0;
+        range->place = NULL; /* it is freed with its last watcher */
+        for (struct watch_entry *e = LIST_FIRST(&place->entries), *next = NULL; e != NULL; e = next) {
+            next = LIST_NEXT(e, of_place);
+            deliver_gathered(a, watcher_of(e), feed, range, revision);
+        }
+    }
+    gather_abandon(g);
 }
 
 void deliver_live(struct watch_actor *a, const struct event_block *block)
@@ -441,7 +564,7 @@ void deliver_live(struct watch_actor *a, const struct event_block *block)
     if (a->live.entry_count == 0) {
         return;
     }
-    gather_begin(a);
+    deliver_begin(a);
     size_t i = 0, prefetched = 0;
     while (i < block->count) {
         for (; prefetched < MIN(i + EXTENTS_IN_FLIGHT, block->count); prefetched++) {
@@ -449,9 +572,8 @@ void deliver_live(struct watch_actor *a, const struct event_block *block)
         }
         int64_t revision = change_revision(block->items[i].change);
         for (; i < block->count && change_revision(block->items[i].change) == revision; i++) {
-            const struct event *e = &block->items[i];
-            (void)gather_event(a, &a->live, event_key(block, i), e->change, e->deleted, (uint32_t)i);
+            (void)gather_event(a, &a->gather, &a->live, &block->items[i], event_key(block, i), (uint32_t)i);
         }
-        gather_deliver(a, block, revision);
+        gather_deliver(a, &a->gather, block, revision);
     }
 }

@@ -38,6 +38,7 @@ struct watch_place {
     uint32_t start_size, end_size;
     const struct watch_place *greatest_end; /* the place in this subtree that ends last */
     int height;
+    uint32_t gathered; /* for the owner; 0 in a new place */
     bool single, unbounded;
     uint8_t bytes[]; /* start, then end */
 };

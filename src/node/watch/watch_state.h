@@ -41,14 +41,20 @@
 #define WATCH_SLICE_BYTES  4096
 #define WATCH_SCANS_MAX    2
 #define WATCH_SCAN_JOIN    20
+#define WATCH_STEP_EVENTS  7
+#define WATCH_GATHER_REFS  12
 #define WATCH_LINGER_US    (1000 * UINT64_C(1000))
 #else
 #define WATCH_SLICE_EVENTS 1000      /* rows that a scan reads at a time, rounded up to whole revisions */
 #define WATCH_SLICE_BYTES  (1 << 20) /* the slice ends earlier when watchers get this many bytes of it */
 #define WATCH_SCANS_MAX    8         /* the most scans at once; they take turns, one slice in each round */
 #define WATCH_SCAN_JOIN    10000     /* a watcher joins a scan that is at most this many revisions before it */
+#define WATCH_STEP_EVENTS  16384     /* a larger revision is read in several rounds */
+#define WATCH_GATHER_REFS  (1 << 20) /* beyond so many notes in one revision, only one range gets more of it */
 #define WATCH_LINGER_US    (10 * UINT64_C(1000000)) /* apply continues to record after the last watcher has gone */
 #endif
+#define WATCH_STEP_BYTES    (16 << 20)            /* of rows that a scan reads in one round */
+#define WATCH_KEPT_BYTES    (4 << 20)             /* memory that a slice leaves for the next one */
 #define WATCH_UNPARK_MAX    64                    /* watchers of one stream that continue in a round */
 #define WATCH_BATCH_BYTES   (1 << 20)             /* a client actor's batch is sent when it has this size */
 #define WATCH_BATCH_COUNT   8192                  /* it is also sent when it has this many responses */
@@ -66,8 +72,6 @@ struct watcher {
     int64_t next_revision;
     enum watcher_place place;
     bool quiet; /* no event since the last progress tick */
-    /* Its events of the current block: place in gather.refs + 1; 0: none. */
-    uint32_t gathered_first, gathered_last;
 };
 
 TAILQ_HEAD(watcher_queue, watcher);
@@ -99,16 +103,42 @@ struct watch_scan {
 
 struct gather_ref {
     uint32_t event; /* index in the current block */
-    uint32_t next;  /* the watcher's next event: place in gather.refs + 1; 0: none */
+    uint32_t next;  /* the range's next event: place in gather.refs + 1; 0: none */
+};
+
+/* The events of the current block for all watchers of one range. Each watcher skips those that it does not want. */
+struct gathered {
+    struct watch_place *place; /* its `gathered` is the index of this struct + 1. NULL: its watchers have gone */
+    uint32_t first, last;      /* places in gather.refs + 1; 0: none */
+    int64_t revision;          /* of the last event */
+    int64_t put_off_at;        /* not 0: the events from this revision on are incomplete, and must be read again */
+    struct gathered_kind {
+        uint64_t bytes;       /* in `revision` */
+        int64_t too_large_at; /* not 0: those of this revision do not fit in a response, and are incomplete */
+    } puts, deletions;
 };
 
 /* Which watchers get which events of the current block. */
 struct gather {
     struct gather_ref *refs;
     size_t ref_count, ref_capacity;
-    struct watcher **touched;
-    size_t touched_count, touched_capacity;
+    struct gathered *ranges;
+    size_t range_count, range_capacity;
     struct watch_matches matches;
+    int64_t revision;        /* of the last event */
+    uint64_t revision_bytes; /* of its noted events */
+    size_t revision_refs;
+    const struct watch_place *first_place; /* the first one with an event of that revision; only compared */
+};
+
+/* The slice of a scan that is being read. One that ends with a large revision takes several rounds, during which the
+ * other scans wait. */
+struct watch_slice {
+    struct watch_scan *scan; /* NULL: none is under way between two rounds */
+    uint64_t next_change;    /* where it continues */
+    uint64_t rows;
+    struct event_block events;
+    struct gather gather;
 };
 
 /* The responses that one client actor will get. */
@@ -163,14 +193,14 @@ struct watch_actor {
     size_t resume_count;
     bool busy;            /* kv.db was locked: do not read it before retry_at_us */
     uint64_t retry_at_us; /* UINT64_MAX: kv.db can be read */
-    struct event_block scratch;
+    struct watch_slice slice;
 
     struct watch_table table;
     LIST_HEAD(watcher_list, watcher) progress; /* watchers with progress_notify */
     uint64_t progress_at_us;
 
     uint64_t stamp;
-    struct gather gather;
+    struct gather gather; /* for live watchers */
     struct watch_output outputs[CLIENTS_MAX];
     uint64_t history_rows; /* read from kv.db for watchers */
     uint64_t events_sent;  /* to all watchers together */
@@ -216,19 +246,22 @@ void deliver_plain(struct watch_actor *a, struct watch_stream *s, enum watch_res
  * asked for it). */
 void deliver_compacted(struct watch_actor *a, struct watcher *w);
 void deliver_cancel(struct watch_actor *a, struct watcher *w, const char *reason);
-/* Begins to note which watchers get the events of another block. */
-void gather_begin(struct watch_actor *a);
 /* Note the event for all watchers in the index that want it. True: there are any. `index` is its place in the block
  * that gather_deliver will get. */
-bool gather_event(struct watch_actor *a, const struct watch_index *x, struct view key, uint64_t change, bool deleted,
-                  uint32_t index);
+bool gather_event(const struct watch_actor *a, struct gather *g, const struct watch_index *x, const struct event *e,
+                  struct view key, uint32_t index);
+/* Call it before a watcher leaves the index for which events are being noted. */
+void gather_leave(struct gather *g, const struct watcher *w);
+/* Call it before events of another block are delivered. */
+void deliver_begin(struct watch_actor *a);
 /* Starts to read an event's previous value if it may be uncached, and a watcher in the index wants it. */
 void previous_prefetch(struct watch_actor *a, const struct watch_index *x, struct view key, uint64_t previous_change);
 /* Send the noted events. A response holds whole revisions. A watcher whose stream has no credit is parked at the first
  * revision that it lacks. A watcher is cancelled if one revision is too large for a response. */
-void gather_deliver(struct watch_actor *a, const struct event_block *block, int64_t revision);
+void gather_deliver(struct watch_actor *a, struct gather *g, const struct event_block *block, int64_t revision);
 /* Forget the noted events, because the block could not be read completely. */
-void gather_abandon(struct watch_actor *a);
+void gather_abandon(struct gather *g);
+void gather_release(struct gather *g);
 /* Send new changes to the live watchers, one response for each revision. */
 void deliver_live(struct watch_actor *a, const struct event_block *block);
 /* Send the batches to the client actors. */

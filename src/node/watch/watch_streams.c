@@ -125,6 +125,7 @@ void watcher_displace(struct watch_actor *a, struct watcher *w)
         watch_index_remove(&a->live, &w->entry);
         break;
     case WATCHER_SCAN:
+        gather_leave(&a->slice.gather, w);
         watch_index_remove(&w->scan->index, &w->entry);
         w->scan = NULL;
         break;

@@ -24,7 +24,8 @@
 
 #include <stdio.h>
 
-#define NUMBER_MAX 24
+#define NUMBER_MAX       24
+#define TEXT_PIECE_BYTES ((size_t)64 << 10) /* the events of a large revision are written in pieces of this size */
 
 struct events_carrier {
     struct web_carrier base;
@@ -114,8 +115,22 @@ static void write_id(struct buffer *out, int64_t revision)
     json_write_raw(out, "\n");
 }
 
-static void write_events(const struct watch_batch *batch, const struct watch_response *response, struct buffer *out)
+/* Send the text that was written since the last call. Returns its size. */
+static size_t send_text(struct client_call *call)
 {
+    struct events_carrier *carrier = carrier_of(call);
+    size_t size = carrier->text.size;
+    web_write(call, view_of(carrier->text.data, size));
+    carrier->text.size = 0;
+    return size;
+}
+
+/* Returns the size of the text. */
+static size_t send_events(struct client_call *call, const struct watch_batch *batch,
+                          const struct watch_response *response)
+{
+    struct buffer *out = &carrier_of(call)->text;
+    size_t sent = 0;
     const uint32_t *refs = batch->refs + response->ref_first;
     for (size_t i = 0; i < response->ref_count; i++) {
         const struct event *event = &batch->events.items[refs[i]];
@@ -129,17 +144,11 @@ static void write_events(const struct watch_batch *batch, const struct watch_res
         json_write_raw(out, "data: ");
         rest_write_event(&pair, event->deleted, out);
         json_write_raw(out, "\n\n");
+        if (out->size >= TEXT_PIECE_BYTES || i + 1 == response->ref_count) {
+            sent += send_text(call);
+        }
     }
-}
-
-/* Send the text that was written since the last call. Returns its size. */
-static size_t send_text(struct client_call *call)
-{
-    struct events_carrier *carrier = carrier_of(call);
-    size_t size = carrier->text.size;
-    web_write(call, view_of(carrier->text.data, size));
-    carrier->text.size = 0;
-    return size;
+    return sent;
 }
 
 static void stream_open(struct client_call *call)
@@ -197,8 +206,7 @@ static void stream_watch(struct client_actor *a, struct client_call *call, const
         stream_begin(a, call, response);
         break;
     case WATCH_RESPONSE_EVENTS:
-        write_events(m->batch, response, &carrier->text);
-        call_watch_sent(a, call, &carrier->watches, response, send_text(call));
+        call_watch_sent(a, call, &carrier->watches, response, send_events(call, m->batch, response));
         call_keep_alive(a, call);
         break;
     case WATCH_RESPONSE_REFUSED:

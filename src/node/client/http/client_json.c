@@ -111,9 +111,9 @@ static void json_commit(struct client_actor *a, struct client_call *call)
     ASSERT(error == OK);
     if (is_stream(call)) {
         json_write_raw(&carrier->text, "}\n");
-        write_text(call);
         /* Nothing is charged for these buffers, and the stream may stay idle for days. */
         buffer_free(&carrier->message);
+        write_text(call);
         buffer_free(&carrier->text);
     }
 }

@@ -7,7 +7,8 @@
  * WATCH_STREAM_CLOSED, WATCH_ACK; WatchResponses.
  *
  * A batch from the watch actor has each event once. An event is encoded here when it is first needed, and copied into
- * the frame of every stream that gets it. So 10,000 watchers of one key cost 10,000 copies but only one encoding.
+ * the frame of every stream that gets it. So 10,000 watchers of one key cost 10,000 copies but only one encoding. Only
+ * the events of a very large batch are encoded for each stream, because their copies would take too much memory.
  *
  * The watch actor charges each stream for what it was sent, until this file acknowledges it:
  *  1. When WATCH_ACK_BYTES are not acknowledged, the length of the stream's output queue is remembered.
@@ -40,6 +41,7 @@ struct client_watches {
     struct encoded *plain, *with_previous; /* for each event of the batch */
     size_t plain_capacity, with_previous_capacity;
     const struct watch_batch *batch;
+    bool is_large; /* `bytes` has only the event that was encoded last */
     struct watch_acked *acks;
     size_t ack_count, ack_capacity;
 };
@@ -273,6 +275,11 @@ static void encoding_begin(struct client_watches *all, const struct watch_batch 
         return;
     }
     all->batch = batch;
+    all->is_large = batch->events.bytes.size + batch->previous.bytes.size + batch->events.count * WATCH_EVENT_COST >
+                    ENCODED_BYTES_KEPT;
+    if (all->is_large) {
+        return;
+    }
     ARRAY_RESERVE(all->plain, all->plain_capacity, batch->events.count);
     ARRAY_RESERVE(all->with_previous, all->with_previous_capacity, batch->events.count);
     if (batch->events.count > 0) {
@@ -281,13 +288,19 @@ static void encoding_begin(struct client_watches *all, const struct watch_batch 
     }
 }
 
-/* The encoding of an event of the current batch. */
+/* The encoding of an event of the current batch. Use it before the next call. */
 static struct encoded encode(struct client_watches *all, uint32_t index, bool prev_kv)
 {
     const struct watch_batch *batch = all->batch;
     uint32_t previous_index = prev_kv ? batch->previous_of[index] : WATCH_PREVIOUS_NONE;
     bool has_previous = previous_index < batch->previous.count;
-    struct encoded *known = has_previous ? &all->with_previous[index] : &all->plain[index];
+    struct encoded once = {0};
+    struct encoded *known = &once;
+    if (all->is_large) {
+        all->bytes.size = 0;
+    } else {
+        known = has_previous ? &all->with_previous[index] : &all->plain[index];
+    }
     if (known->size == 0) {
         struct key_value pair = event_pair(&batch->events, index);
         struct key_value previous = {0};

@@ -1012,7 +1012,92 @@ static void history_of_large_previous_values(void)
     mem_free(f);
 }
 
-SUITE("node: watch actor", TEST(each_event_once_and_in_order), TEST(each_event_once_or_compacted),
-      TEST(each_event_once_with_gaps_between_revisions), TEST(ids_and_refusals), TEST(watchers_are_bounded),
-      TEST(recording_follows_the_watchers), TEST(a_stream_that_does_not_read_is_bounded), TEST(falling_behind_apply),
-      TEST(compacted_history_cancels), TEST(previous_values_of_a_locked_file), TEST(history_of_large_previous_values))
+static void apply_command(struct fixture *f, const struct command *c)
+{
+    struct apply_entries *m = MSG_NEW(struct apply_entries, APPLY_ENTRIES, release_apply_entries);
+    m->entries = entries_create(1, 300);
+    add_entry(f, m->entries, c);
+    ACTOR_SEND(f->actors.apply, m);
+}
+
+enum { MANY_KEYS = 40000, MANY_RANGES = 4 };
+
+/* Puts the keys k00000 to k39999. Their deletions are twice as large as a response may be. */
+static void put_many_keys(struct fixture *f)
+{
+    struct apply_entries *m = MSG_NEW(struct apply_entries, APPLY_ENTRIES, release_apply_entries);
+    m->entries = entries_create(MANY_KEYS, (size_t)MANY_KEYS * 100);
+    for (int i = 0; i < MANY_KEYS; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof(key), "k%05d", i);
+        add_entry(f, m->entries, &(struct command){.op = COMMAND_PUT, .key = view_of_text(key)});
+    }
+    ACTOR_SEND(f->actors.apply, m);
+    while (kv_applied_index(f->kv) < f->index) {
+        rounds(f, 1);
+    }
+}
+
+static void create_on(struct fixture *f, size_t stream, int64_t id, const char *key, const char *end)
+{
+    struct watch_create *m = create_message(stream_number(stream), view_of_text(key), view_of_text(end), 0);
+    m->watch_id = id;
+    ACTOR_SEND(f->actors.watch, m);
+}
+
+/* A transaction deletes many keys and puts another one. Watchers 1 to 4 have a quarter of the deleted keys each, 5 has
+ * all of them, and 6 has the other key. */
+static void a_very_large_revision_is_read_in_steps(void)
+{
+    static const char *const bounds[MANY_RANGES + 1] = {"k0", "k1", "k2", "k3", "k4"};
+    struct fixture *f = mem_zalloc(sizeof(*f));
+    size_t events[MANY_RANGES + 3] = {0};
+    size_t canceled = 0;
+    set_up(f, 1);
+    put_many_keys(f);
+    for (int i = 0; i < MANY_RANGES; i++) {
+        create_on(f, 0, i + 1, bounds[i], bounds[i + 1]);
+    }
+    create_on(f, 0, MANY_RANGES + 1, "k", "l");
+    create_on(f, 0, MANY_RANGES + 2, "other", "");
+    rounds(f, 4);
+    struct txn_op ops[] = {{.kind = TXN_DELETE_RANGE, .key = view_of_text("k"), .range_end = view_of_text("l")},
+                           {.kind = TXN_PUT, .key = view_of_text("other")}};
+    struct buffer body = {0};
+    txn_body_encode(&(struct txn_body){.success = ops, .success_count = ARRAY_COUNT(ops)}, &body);
+    apply_command(f, &(struct command){.op = COMMAND_TXN, .key = ops[0].key, .body = view_of(body.data, body.size)});
+    buffer_free(&body);
+    for (int round = 0; round < 200; round++) {
+        struct watch_metrics before, after;
+        watch_actor_metrics(f->actors.watch->self, &before);
+        rounds(f, 1);
+        watch_actor_metrics(f->actors.watch->self, &after);
+        CU_ASSERT(after.history_rows - before.history_rows < MANY_KEYS / 2);
+        for (struct client_watch *m; (m = take_batch(f)) != NULL;) {
+            CU_ASSERT(m->batch->events.count <= MANY_KEYS / MANY_RANGES);
+            for (size_t i = 0; i < m->batch->response_count; i++) {
+                const struct watch_response *r = &m->batch->responses[i];
+                events[r->watch_id] += r->ref_count;
+                canceled += r->kind == WATCH_RESPONSE_CANCELED;
+                CU_ASSERT(r->kind != WATCH_RESPONSE_CANCELED || r->watch_id == MANY_RANGES + 1);
+                f->streams[0].owed += r->cost;
+            }
+            MSG_FREE(m);
+        }
+        CU_ASSERT_EQUAL(events[MANY_RANGES + 2], 1); /* in the first round */
+        acknowledge(f, 0);
+    }
+    for (int i = 1; i <= MANY_RANGES; i++) {
+        CU_ASSERT_EQUAL(events[i], MANY_KEYS / MANY_RANGES);
+    }
+    CU_ASSERT_EQUAL(events[MANY_RANGES + 1], 0);
+    CU_ASSERT_EQUAL(canceled, 1);
+    tear_down(f);
+    mem_free(f);
+}
+
+SUITE("node: watch actor", TEST(a_very_large_revision_is_read_in_steps), TEST(each_event_once_and_in_order),
+      TEST(each_event_once_or_compacted), TEST(each_event_once_with_gaps_between_revisions), TEST(ids_and_refusals),
+      TEST(watchers_are_bounded), TEST(recording_follows_the_watchers), TEST(a_stream_that_does_not_read_is_bounded),
+      TEST(falling_behind_apply), TEST(compacted_history_cancels), TEST(previous_values_of_a_locked_file),
+      TEST(history_of_large_previous_values))
