@@ -18,6 +18,8 @@
 #include "kv/read/range.h"
 
 #define COUNT_ALL_BYTES_MAX (UINT64_C(256) << 20)
+/* A write deletes keys of this size one by one, and the others as a large deletion. */
+#define DELETED_BYTES_MAX (UINT64_C(2) << 20)
 
 bool is_alive(const struct kv_current *c)
 {
@@ -181,16 +183,20 @@ enum err write_put(struct write *w, const struct put *p, struct newest *newest, 
 
 /* The live keys of a range, collected before the first of them is deleted. */
 struct victims {
-    struct kv_current *items; /* their keys are in `keys` */
+    struct kv_current *items; /* their keys are in `keys`. Incomplete if key_bytes is above DELETED_BYTES_MAX. */
     size_t count, capacity;
     struct arena keys;
+    uint64_t key_bytes;
 };
 
 static void victims_add(struct victims *v, const struct kv_current *c)
 {
-    ARRAY_RESERVE(v->items, v->capacity, v->count + 1);
-    v->items[v->count] = *c;
-    v->items[v->count].key = arena_copy(&v->keys, c->key);
+    if (v->key_bytes <= DELETED_BYTES_MAX) {
+        ARRAY_RESERVE(v->items, v->capacity, v->count + 1);
+        v->items[v->count] = *c;
+        v->items[v->count].key = arena_copy(&v->keys, c->key);
+    }
+    v->key_bytes += c->key.size;
     v->count++;
 }
 
@@ -238,6 +244,7 @@ static enum err victim_delete(struct write *w, const struct kv_current *victim, 
     }
     struct kv_history tombstone = {.key = victim->key, .deleted = true};
     change_write(w, &newest, &link, &tombstone);
+    w->deleted_bytes += victim->key.size;
     if (victim->lease != 0) {
         lease_detach(kv, victim->lease, victim->key);
     }
@@ -404,26 +411,51 @@ static void digest_tombstone(const struct write *w, size_t at, struct view key)
     digest_row(w->kv, &row);
 }
 
-/* Whether the write may give this many more keys a tombstone in memory. Each takes several hundred bytes. */
-static bool has_room(const struct write *w, size_t count)
+/* As digest_tombstone for each live key of the parts. */
+static enum err digest_parts(const struct write *w, const struct delete_part *parts, size_t count)
 {
-    return w->deleted + count <= large_delete_keys(w->kv);
+    enum err error = ERR_NOT_FOUND;
+    size_t at = 0;
+    for (size_t i = 0; error == ERR_NOT_FOUND && i < count; i++) {
+        struct merge m;
+        struct newest newest = {0};
+        error = merge_begin_live(&m, w->kv, parts[i].range);
+        while (error == OK) {
+            error = merge_next(&m, &newest);
+            if (error == OK && is_alive(&newest.current)) {
+                digest_tombstone(w, at++, newest.current.key);
+            }
+        }
+        merge_end(&m);
+    }
+    return error == ERR_NOT_FOUND ? OK : error;
+}
+
+/* Whether the write may give these keys a tombstone in memory. Each takes several hundred bytes and several copies of
+ * the key. */
+static bool has_room(const struct write *w, size_t count, uint64_t key_bytes)
+{
+    return w->deleted + count <= large_delete_keys(w->kv) && w->deleted_bytes + key_bytes <= DELETED_BYTES_MAX;
 }
 
 static enum err delete_victims(struct write *w, const struct victims *victims, const struct delete_part *parts,
                                size_t count, struct result *previous_to)
 {
     enum err error = OK;
-    if (victims->count <= 1 || has_room(w, victims->count)) {
+    if (victims->count == 0 || parts[0].range.single || has_room(w, victims->count, victims->key_bytes)) {
         for (size_t i = 0; error == OK && i < victims->count; i++) {
             error = victim_delete(w, &victims->items[i], previous_to);
         }
         return error;
     }
-    for (size_t i = 0; i < victims->count; i++) {
-        digest_tombstone(w, i, victims->items[i].key);
+    if (victims->key_bytes > DELETED_BYTES_MAX) {
+        error = digest_parts(w, parts, count);
+    } else {
+        for (size_t i = 0; i < victims->count; i++) {
+            digest_tombstone(w, i, victims->items[i].key);
+        }
     }
-    return delete_counted(w, parts, count, previous_to);
+    return error != OK ? error : delete_counted(w, parts, count, previous_to);
 }
 
 enum err write_delete_range(struct write *w, struct key_range range, bool prev_kv, struct result *answer,
@@ -468,7 +500,7 @@ enum err write_delete_lease(struct write *w, struct lease *lease, const struct v
 {
     uint64_t end_sub = w->count + count;
     enum err error = OK;
-    if (count > 1 && !has_room(w, count)) {
+    if (count > 1 && !has_room(w, count, lease->key_bytes)) {
         for (size_t i = 0; i < count; i++) {
             digest_tombstone(w, i, keys[i]);
         }

@@ -21,6 +21,7 @@ struct write {
     int64_t revision;         /* of the changes */
     uint64_t count;           /* changes so far; also the next one's sub number */
     uint64_t deleted;         /* keys that this write has deleted so far */
+    uint64_t deleted_bytes;   /* the size of those that have a tombstone in memory */
     struct delete_plan *plan; /* of a transaction; NULL: none */
 };
 

@@ -506,6 +506,39 @@ static void the_keys_of_a_lease_are_charged_before_they_are_listed(void)
     fixture_end(&f);
 }
 
+/* Returns the digest after 3 MB of keys were deleted as one range, or one by one. */
+static uint64_t delete_few_long_keys(bool as_range, size_t *rows)
+{
+    enum { COUNT = 30, KEY_BYTES = 100000 };
+    struct fixture f;
+    struct txn_op ops[COUNT];
+    char(*keys)[KEY_BYTES + 1] = mem_alloc(COUNT * sizeof(*keys));
+    fixture_start(&f);
+    fixture_agree_on(&f, FEATURE_LEVEL_0_4);
+    for (int i = 0; i < COUNT; i++) {
+        (void)snprintf(keys[i], sizeof(keys[i]), "k%02d%0*d", i, KEY_BYTES - 3, 0);
+        fixture_put(&f, keys[i], "v");
+        ops[i] = (struct txn_op){.kind = TXN_DELETE_RANGE, .key = view_of_text(keys[i])};
+    }
+    fixture_flush(&f);
+    ops[0].range_end = view_of_text(as_range ? "l" : "");
+    struct result *result = transact(&f, ops, as_range ? 1 : COUNT);
+    result_free(&result);
+    *rows = f.kv->overlay.open.row_count;
+    uint64_t digest = f.kv->digest;
+    fixture_end(&f);
+    mem_free(keys);
+    return digest;
+}
+
+static void a_few_long_keys_are_a_large_deletion(void)
+{
+    size_t rows = 0;
+    uint64_t digest = delete_few_long_keys(false, &rows);
+    CU_ASSERT_EQUAL(delete_few_long_keys(true, &rows), digest);
+    CU_ASSERT_EQUAL(rows, 0);
+}
+
 enum { LONG_KEYS = 24000, LONG_KEY_BYTES = 900 };
 
 /* Deletes 21 MB of keys, whose tombstones change twice as many bytes of pages. The batch is sealed. */
@@ -592,7 +625,8 @@ static void overlapping_deletes_read_each_tombstone_a_few_times(void)
     fault_vfs_remove();
 }
 
-SUITE("kv: large deletions", TEST(the_keys_of_a_lease_are_charged_before_they_are_listed),
+SUITE("kv: large deletions", TEST(a_few_long_keys_are_a_large_deletion),
+      TEST(the_keys_of_a_lease_are_charged_before_they_are_listed),
       TEST(neither_a_put_nor_a_revoke_completes_a_deletion), TEST(the_keys_of_a_lease_are_detached_slice_by_slice),
       TEST(many_small_deletes_become_large_ones), TEST(memory_does_not_grow_with_the_size_of_the_keys),
       TEST(a_full_disk_during_a_spill_is_retried), TEST(overlapping_deletes_read_each_tombstone_a_few_times),
