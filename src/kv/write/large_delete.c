@@ -295,7 +295,7 @@ static enum err collect(struct kv *kv, struct large_delete *d, struct view key, 
     if (d->expected != 0 && d->count == d->expected) {
         return count_differs(d);
     }
-    if (d->prev_kv) {
+    if (d->prev_kv && d->answer->error == OK) {
         struct kv_history row = {0};
         enum err error = history_row(kv, key, ended, &row);
         if (error != OK) {
@@ -443,17 +443,22 @@ bool kv_has_work(const struct kv *kv)
     return kv->large_deletes != NULL && kv->large_deletes->complete_count < kv->large_deletes->count;
 }
 
+static enum err work_on_first(struct kv *kv, uint64_t keys_max)
+{
+    return large_delete_step(kv, kv->large_deletes->items[kv->large_deletes->complete_count], keys_max);
+}
+
 enum err kv_work(struct kv *kv, uint64_t keys_max)
 {
-    const struct large_deletes *all = kv->large_deletes;
-    return kv_has_work(kv) ? large_delete_step(kv, all->items[all->complete_count], keys_max) : OK;
+    step_begin(kv);
+    return kv_has_work(kv) ? work_on_first(kv, keys_max) : OK;
 }
 
 enum err large_deletes_finish(struct kv *kv)
 {
     enum err error = OK;
     while (error == OK && kv_has_work(kv)) {
-        error = kv_work(kv, UINT64_MAX);
+        error = work_on_first(kv, UINT64_MAX);
     }
     return error;
 }
