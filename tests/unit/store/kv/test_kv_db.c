@@ -447,9 +447,9 @@ static void other_formats_refused(void)
     CU_ASSERT_NOT_EQUAL(problem.text[0], '\0');
     w = writer_open(folder, &meta);
     kv_writer_close(&w);
-    CU_ASSERT_TRUE(test_sqlite3("", path, "PRAGMA user_version=7", NULL, 0));
+    CU_ASSERT_TRUE(test_sqlite3("", path, "PRAGMA user_version=8", NULL, 0));
     CU_ASSERT_EQUAL(kv_writer_open(folder, 0, 0, &w, &meta, &problem), ERR_NEWER_FORMAT);
-    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "has format 7"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(problem.text, "has format 8"));
     CU_ASSERT_EQUAL(kv_reader_open(folder, 0, 0, &r, &problem), ERR_NEWER_FORMAT);
     CU_ASSERT_TRUE(test_sqlite3("", path, "PRAGMA user_version=1; PRAGMA application_id=1", NULL, 0));
     CU_ASSERT_EQUAL(kv_writer_open(folder, 0, 0, &w, &meta, &problem), ERR_CORRUPT);
