@@ -109,6 +109,8 @@ struct sickness_view {
 bool sickness_disk_is_much_slower(uint64_t write_us, uint64_t usual_us);
 /* Returns what is wrong with this node now (rules 1 and 2). */
 struct sickness sickness_find(const struct sickness_view *view);
+/* Whether the member at this place seems dead: no node reaches it, and another node than this one says so. */
+bool sickness_member_is_gone(const struct sickness_view *view, size_t at);
 
 /*
  * The standing of this node, and what it remembers for rule 4. Zero-initialised is a sound node.

@@ -312,20 +312,30 @@ static unsigned rank_of(bool is_sick, const struct sickness *sickness, enum stan
     return 2 * (is_sick ? weight : MIN(weight, SICK_DISK_FULL)) + (standing_is_aside(standing) ? 1 : 0);
 }
 
+/* Whether the member `id` has stepped aside for its links, and the other sickness concerns only the link to it. A lossy
+ * node's links stall one at a time, so a healthy node can seem to be cut off from it. */
+static bool explains(uint64_t id, enum standing standing, const struct sickness *sickness, const struct sickness *other)
+{
+    return standing_is_aside(standing) && sickness->kind >= SICK_LINK && other->other == id;
+}
+
 static bool goes_first(const struct sickness_view *view, size_t at, const struct sickness_state *own)
 {
     const struct vitals *v = view->vitals[at];
     if (v == NULL || at == view->own) {
         return false;
     }
+    bool explains_own = explains(v->id, v->standing, &v->sickness, &own->sickness);
+    if (explains_own != explains(member_at(view, view->own)->id, own->standing, &own->sickness, &v->sickness)) {
+        return explains_own;
+    }
     unsigned rank = rank_of(v->is_sick, &v->sickness, v->standing);
     unsigned own_rank = rank_of(own->is_sick, &own->sickness, own->standing);
     return rank > own_rank || (rank == own_rank && v->id > member_at(view, view->own)->id);
 }
 
-/* Whether the member seems dead: no node reaches it, and another one than this says so. This node's own word is not
- * enough, because its links may be the bad ones. */
-static bool is_gone(const struct sickness_view *view, size_t at)
+/* This node's own word is not enough, because its links may be the bad ones. */
+bool sickness_member_is_gone(const struct sickness_view *view, size_t at)
 {
     bool is_reached = view->is_old[at] || view->vitals[at] != NULL, has_witness = false;
     for (size_t i = 0; i < member_count(view) && !is_reached; i++) {
@@ -346,7 +356,7 @@ static bool may_step_aside(const struct sickness_view *view, const struct sickne
         bool stays = i != view->own && !goes_first(view, i, own);
         margin_add_voter(&staying_members, stays);
         if (member_at(view, i)->voter_incoming) {
-            margin_add_voter(&staying_voters, stays && !is_gone(view, i));
+            margin_add_voter(&staying_voters, stays && !sickness_member_is_gone(view, i));
         }
     }
     return margin_has_majority(staying_voters) && margin_has_majority(staying_members);
@@ -362,15 +372,16 @@ void sickness_state_check(const struct sickness_state *state)
 }
 
 /* Whether a member has had a leader since before this node stopped being alone. If none has, the whole cluster was down
- * or split, and this node was no worse off than the others. */
+ * or split, and this node was no worse off than the others. But a node that hears of no member cannot conclude that. */
 static bool others_went_on(const struct sickness_view *view, uint64_t sound_for_us)
 {
-    bool went_on = false;
+    bool went_on = false, has_news = member_count(view) == 1;
     for (size_t i = 0; i < member_count(view); i++) {
         const struct vitals *v = view->vitals[i];
         went_on = went_on || (v != NULL && i != view->own && v->led_for_us > sound_for_us + SICK_FOR_US);
+        has_news = has_news || (v != NULL && i != view->own) || view->is_old[i];
     }
-    return went_on;
+    return went_on || !has_news;
 }
 
 static void become_sound(struct sickness_state *state)

@@ -152,8 +152,7 @@ void duty_sickness_peer_up(struct raft_actor *a, uint64_t id)
 {
     struct pinged_member *m = find(&a->duties->sickness, id);
     if (m != NULL) {
-        /* The time without a connection says nothing about the new one. But the link is silent until it answers. */
-        m->meter = (struct link_meter){.asked_us = m->meter.asked_us, .waits_since_us = m->meter.waits_since_us};
+        link_meter_reconnected(&m->meter);
         ask(a, m);
     }
 }

@@ -121,10 +121,18 @@ void link_meter_answered(struct link_meter *m, uint64_t asked_us, uint64_t own_l
     }
     slice->count++;
     slice->least_us = MIN(slice->least_us, took_us);
-    if (usual_us != 0) {
+    if (usual_us != 0 && !m->has_reconnected) {
         slice->delayed += (uint32_t)MIN(delay_us / DELAYED_US, DELAYED_WEIGHT_MAX);
     }
     m->waits_since_us = 0;
+    m->has_reconnected = false;
+}
+
+void link_meter_reconnected(struct link_meter *m)
+{
+    struct link_meter next = {.asked_us = m->asked_us, .waits_since_us = m->waits_since_us, .has_reconnected = true};
+    memcpy(next.slices, m->slices, sizeof(next.slices));
+    *m = next;
 }
 
 void link_meter_count_bytes(struct link_meter *m, uint64_t sent_bytes, uint64_t now_us)

@@ -28,6 +28,7 @@ uint64_t recent_peak_of(const struct recent_peak *peak, uint64_t now_us);
 struct link_meter {
     uint64_t asked_us;       /* when this node last sent a ping */
     uint64_t waits_since_us; /* when it sent the first ping since the last answer; 0: it waits for none */
+    bool has_reconnected;    /* since the last answer */
     struct link_slice {
         uint64_t number; /* of the slice of time; 0: unused */
         uint32_t count, delayed, least_us;
@@ -44,6 +45,9 @@ bool link_meter_is_due(const struct link_meter *m, uint64_t every_us, uint64_t n
 void link_meter_asked(struct link_meter *m, uint64_t now_us);
 /* The answer to the ping of asked_us has come. own_late_us: how late this node's timers have recently been. */
 void link_meter_answered(struct link_meter *m, uint64_t asked_us, uint64_t own_late_us, uint64_t now_us);
+/* The link has a new connection. It is silent until it answers, but the time without a connection is no delay. Earlier
+ * round trips still count, or a link that is lossy enough to break connections would look healthy after each break. */
+void link_meter_reconnected(struct link_meter *m);
 /* The other end says that it has sent so many bytes on this link since its start. */
 void link_meter_count_bytes(struct link_meter *m, uint64_t sent_bytes, uint64_t now_us);
 /* The part of a round trip that the load at this end may explain. The other end adds its own. */

@@ -165,6 +165,17 @@ static void a_follower_does_not_yield_to_a_lossy_leader(void)
     CU_ASSERT_STRING_EQUAL(text_at(2), "it is healthy");
 }
 
+/* The links of the lossy n2 stall one at a time. The tie between two followers would go against n3. */
+static void a_lossy_follower_does_not_yield_its_place_to_a_healthy_one(void)
+{
+    begin(3);
+    partitioned = true;
+    set_links(2, 1, 300);
+    CU_ASSERT_STRING_EQUAL(after(2000), "-A-");
+    set_link(1, 2, 1, 0);
+    CU_ASSERT_STRING_EQUAL(after(5000), "-A-");
+}
+
 static void nothing_changes_if_all_are_slow(void)
 {
     begin(3);
@@ -314,6 +325,22 @@ static void a_node_that_was_alone_while_the_others_went_on_waits(void)
     CU_ASSERT_STRING_EQUAL(after(2000), "--r");
 }
 
+/* Its links answer too slowly to bring recent vitals, so it cannot tell whether the others went on. */
+static void a_node_that_was_alone_waits_for_news(void)
+{
+    begin(3);
+    CU_ASSERT_STRING_EQUAL(after(100), "---");
+    set_links(3, CUT, 0);
+    all[2].leader = 0;
+    CU_ASSERT_STRING_EQUAL(after(2000), "--A");
+    set_links(3, 1, 0);
+    all[2].leader = 1;
+    struct sickness_view view = view_at(3);
+    view.vitals[0] = view.vitals[1] = NULL;
+    sickness_step(&states[2], &view, now_us + SECOND);
+    CU_ASSERT_EQUAL(states[2].standing, STANDING_SENDS_AWAY);
+}
+
 static void priority_0_may_be_far_but_not_cut_off(void)
 {
     begin(3);
@@ -381,6 +408,7 @@ static void a_flapping_link_and_a_full_disk_do_not_alternate(void)
 
 SUITE("pilot: sickness", TEST(the_node_with_the_bad_links_steps_aside), TEST(a_burst_among_lossy_links_is_waited_out),
       TEST(of_one_bad_link_the_follower_steps_aside), TEST(a_follower_does_not_yield_to_a_lossy_leader),
+      TEST(a_lossy_follower_does_not_yield_its_place_to_a_healthy_one), TEST(a_node_that_was_alone_waits_for_news),
       TEST(nothing_changes_if_all_are_slow), TEST(small_differences_and_load_do_not_count),
       TEST(a_busy_node_does_not_blame_its_disk), TEST(load_does_not_turn_a_slow_disk_into_a_slow_link),
       TEST(a_dead_member_makes_no_other_look_sick), TEST(a_slow_disk_keeps_its_clients_until_the_node_is_behind),

@@ -58,6 +58,23 @@ static void lost_packets_show_as_a_share(void)
     CU_ASSERT_EQUAL(figures().delayed_permille, 0);
 }
 
+/* Heavy loss breaks connections. The gap before the new one is no delay, but the earlier delays still count. */
+static void a_new_connection_keeps_the_figures(void)
+{
+    begin();
+    for (size_t i = 0; i < 20; i++) {
+        round_trips(i == 0 ? 3 : 4, 1);
+        round_trips(1, 201);
+    }
+    link_meter_asked(&meter, now_us);
+    now_us += 1200 * MS;
+    link_meter_reconnected(&meter);
+    CU_ASSERT_TRUE(figures().silent);
+    round_trips(1, 1);
+    CU_ASSERT_FALSE(figures().silent);
+    CU_ASSERT_EQUAL(figures().delayed_permille, 200);
+}
+
 /* Pings are sent again during a stall, and all are answered at its end. */
 static void one_stall_counts_once(void)
 {
@@ -125,5 +142,5 @@ static void a_disk_is_slow_only_if_all_recent_writes_are(void)
 }
 
 SUITE("node: meters", TEST(the_round_trip_is_the_shortest_recent_one), TEST(lost_packets_show_as_a_share),
-      TEST(one_stall_counts_once), TEST(load_excuses_delays), TEST(an_own_pause_is_no_silence),
-      TEST(a_disk_is_slow_only_if_all_recent_writes_are))
+      TEST(a_new_connection_keeps_the_figures), TEST(one_stall_counts_once), TEST(load_excuses_delays),
+      TEST(an_own_pause_is_no_silence), TEST(a_disk_is_slow_only_if_all_recent_writes_are))
