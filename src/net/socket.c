@@ -346,6 +346,17 @@ void socket_tune_client(int fd)
     set_keepalive(fd, CLIENT_KEEPALIVE_IDLE_S, CLIENT_KEEPALIVE_INTERVAL_S, CLIENT_KEEPALIVE_COUNT);
 }
 
+#ifndef TCP_RTO_MAX_MS
+#define TCP_RTO_MAX_MS 44 /* since Linux 6.15 */
+#endif
+#define LOSSY_RETRANSMIT_MAX_MS 1000 /* the least that Linux accepts */
+
+void socket_tune_lossy(int fd)
+{
+    set_option(fd, IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, 1);
+    set_option(fd, IPPROTO_TCP, TCP_RTO_MAX_MS, LOSSY_RETRANSMIT_MAX_MS);
+}
+
 void socket_tune_peer(int fd, uint32_t timeout_ms)
 {
     set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);

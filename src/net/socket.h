@@ -85,6 +85,9 @@ MUST_USE bool socket_descriptor_is_free(int fd);
 
 /* Send small writes at once, and notice a dead client within minutes even if it sends nothing. */
 void socket_tune_client(int fd);
+/* For a connection that must deliver a few bytes soon although packets are lost: TCP retransmits them without
+ * exponential backoff, as far as the kernel supports that. */
+void socket_tune_lossy(int fd);
 /* For a connection between nodes, which must end within timeout_ms when the network stops delivering. TCP_USER_TIMEOUT
  * limits unacknowledged bytes, and keepalive probes check an idle connection. */
 void socket_tune_peer(int fd, uint32_t timeout_ms);

@@ -1209,7 +1209,8 @@ struct client_state {
     enum client_port port;
     char yields[RIVAL_TEXT_MAX + 1]; /* why the node yields to another cluster (cluster/rivals.h); "": it does not */
     struct sickness sends_away; /* why this node sends clients to other nodes (sickness.h); SICK_NOT: it does not */
-    uint64_t peers_lost;        /* how many connections to other nodes have broken while it did */
+    bool is_lossy;              /* meanwhile its links have lost packets */
+    uint64_t peers_lost;        /* how often another member has gone down while it did */
     unsigned feature_level;     /* in use (feature.h); features of higher levels must not be used yet */
     struct configuration configuration;
     struct outages outages;

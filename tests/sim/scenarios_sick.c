@@ -579,6 +579,41 @@ static void needed_node_returns(struct cluster *c)
     end(c);
 }
 
+static bool has_lost_a_member(const struct cluster *c, size_t node)
+{
+    return duties_of(c, node)->peers_lost > 0;
+}
+
+static bool knows_its_loss(const struct cluster *c, size_t node)
+{
+    return sends_away(c, node) && duties_of(c, node)->sickness.is_lossy;
+}
+
+/* A node releases the clients that it holds off when a member goes down. A lossy node's own connections break all the
+ * time, which must not count. */
+static void lossy_node_keeps_clients_away(struct cluster *c)
+{
+    size_t leader = begin(c);
+    size_t sick = follower_of(c, leader);
+    bad_links(c, sick, 0, 2 * LOSS_PARTS);
+    stage_wait(c, knows_its_loss, sick, NOTICE_MS, "the node sends its clients away, and knows that it loses packets");
+    for (size_t round = 0; round < 2 * c->node_count && !c->failed; round++) {
+        if (round % c->node_count != sick) {
+            net_reset(c->net, sick, round % c->node_count);
+        }
+        stage_pass(c, 1000);
+        stage_expect(c, knows_its_loss(c, sick), "the node still sends its clients away");
+        stage_expect(c, !has_lost_a_member(c, sick), "a broken connection releases no client");
+    }
+    size_t dead = 0;
+    while (dead == sick || dead == leader) {
+        dead++;
+    }
+    stage_crash(c, dead);
+    stage_wait(c, has_lost_a_member, sick, NOTICE_MS, "a crash releases the clients");
+    end(c);
+}
+
 /* Trap 71: the node that should lead has links that come and go, more slowly from round to round. */
 static void links_flap(struct cluster *c)
 {
@@ -753,6 +788,7 @@ const struct scenario scenarios_sick[] = {
     NAMED(far_on_purpose, 3, 3, last_is_far),
     NAMED(only_a_minority_steps_aside, 3, 3, one_group),
     NAMED(needed_node_returns, 3, 3, one_group),
+    NAMED(lossy_node_keeps_clients_away, 5, 5, one_group),
     NAMED(links_flap, 3, 3, first_leads),
     NAMED(majority_cannot_write, 3, 3, one_group),
     NAMED(election_with_syncs_of_5_s, 3, 3, one_group),

@@ -96,7 +96,7 @@ static void move_stream(struct client_actor *a, struct client_call *call)
 static void follow_sickness(struct client_actor *a)
 {
     bool serves = a->state.port == PORT_SERVES && !a->stopping;
-    if (send_away_set(&a->shared, serves ? &a->state.sends_away : NULL)) {
+    if (send_away_set(&a->shared, serves ? &a->state.sends_away : NULL, a->state.is_lossy)) {
         calls_each_long_lived(a, move_stream);
     }
 }
@@ -342,7 +342,7 @@ static void end_now(struct client_actor *a)
 static void begin_stopping(struct client_actor *a)
 {
     ASSERT(a->parting && !a->stopping);
-    (void)send_away_set(&a->shared, NULL);
+    (void)send_away_set(&a->shared, NULL, false);
     a->parting = false;
     a->stopping = true;
     a->stop_at_us = a->now_us + CLIENT_STOP_US;
@@ -364,9 +364,11 @@ static void flush(void *self, uint64_t now_us)
     keepalives_flush(a);
     access_signer_flush(a);
     access_root_flush(a);
+    client_grpc_end_deferrals(a);
     connections_flush(&a->shared, now_us);
     if (a->parting && (a->shared.parting_count == 0 || now_us >= a->stop_at_us)) {
         begin_stopping(a);
+        client_grpc_end_deferrals(a);
         connections_flush(&a->shared, now_us);
     }
     watches_flush(a);
@@ -424,7 +426,7 @@ static void destroy(void *self)
     struct client_actor *a = self;
     /* Normally nothing is left after a stop. After a crash in the simulator or a failed start there may be calls. */
     ASSERT(a->shared.count == 0);
-    (void)send_away_set(&a->shared, NULL);
+    (void)send_away_set(&a->shared, NULL, false);
     calls_free(a);
     recorder_free(a);
     access_root_free(a);

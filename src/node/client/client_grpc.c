@@ -212,23 +212,78 @@ static bool may_be_shed(const struct client_connection *c, const struct http2_st
     return c->shared->away != NULL && c->is_go_client && !s->responded;
 }
 
-static RARE bool is_shed(struct client_actor *a, const struct client_call *call, struct view message)
+static void refuse_shed(struct client_actor *a, struct client_call *call)
+{
+    call_fail(a, call, (struct rpc_error){GRPC_CANCELED, shed_text});
+}
+
+/* A call is deferred as soon as its header arrives, because its message may get stuck in transit. */
+static void defer(struct client_actor *a, struct client_call *call)
+{
+    if (call->life == CALL_OPEN && !call->long_lived && !call->method->client_streams) {
+        call->life = CALL_DEFERRED;
+        call->paused = true;
+        LIST_INSERT_HEAD(&a->deferred, call, of_list);
+    }
+}
+
+static void stop_deferring(struct client_actor *a, struct client_call *call)
+{
+    ASSERT(call->life == CALL_DEFERRED && !call->may_have_effect);
+    LIST_REMOVE(call, of_list);
+    call->life = CALL_OPEN;
+    call_resume(a, call);
+}
+
+/* Only Watch and LeaseKeepAlive can be shed after an earlier message, and replaying theirs is harmless. */
+static RARE void dispatch_or_shed(struct client_actor *a, struct client_call *call, struct view message)
 {
     const struct shed_request request = {.stream = call->stream,
                                          .message = message,
                                          .members = &a->state.configuration,
                                          .is_read = call->method->kind == METHOD_RANGE,
+                                         .is_deferred = call->life == CALL_DEFERRED,
                                          .lacks_leader = lacks_leader(a, call, message)};
-    return send_away_refuses(call->connection, &request);
+    if (send_away_refuses(call->connection, &request)) {
+        refuse_shed(a, call);
+        return;
+    }
+    if (request.is_deferred && send_away_exempts(call->connection, &request)) {
+        stop_deferring(a, call);
+    }
+    call_dispatch(a, call, message);
 }
 
-/* Only Watch and LeaseKeepAlive can be shed after an earlier message, and replaying theirs is harmless. */
 static void dispatch(struct client_actor *a, struct client_call *call, struct view message)
 {
-    if (may_be_shed(call->connection, call->stream) && is_shed(a, call, message)) {
-        call_fail(a, call, (struct rpc_error){GRPC_CANCELED, shed_text});
+    if (may_be_shed(call->connection, call->stream)) {
+        dispatch_or_shed(a, call, message);
     } else {
         call_dispatch(a, call, message);
+    }
+}
+
+void client_grpc_end_deferrals(struct client_actor *a)
+{
+    if (!a->shared.deferral_has_ended) {
+        return;
+    }
+    a->shared.deferral_has_ended = false;
+    struct client_calls due = LIST_HEAD_INITIALIZER(due); /* the oldest first */
+    struct client_call *next = NULL;
+    for (struct client_call *call = LIST_FIRST(&a->deferred); call != NULL; call = next) {
+        next = LIST_NEXT(call, of_list);
+        if (!send_away_is_deferring(call->connection)) {
+            LIST_REMOVE(call, of_list);
+            LIST_INSERT_HEAD(&due, call, of_list);
+        }
+    }
+    for (struct client_call *call; (call = LIST_FIRST(&due)) != NULL;) {
+        if (http2_is_going_away(call->connection->http2) && call->reader.size <= SHED_MESSAGE_BYTES_MAX) {
+            refuse_shed(a, call);
+        } else {
+            stop_deferring(a, call);
+        }
     }
 }
 
@@ -360,6 +415,9 @@ static void on_request(void *context, struct http2_stream *s)
     call->reader.takes_compressed = encoding != GRPC_ENCODING_IDENTITY;
     call->content_type = content_type;
     s->owner = call;
+    if (may_be_shed(c, s) && send_away_is_deferring(c)) {
+        defer(a, call);
+    }
 }
 
 /* Fail the call because of a message's prefix, with the errors of the gRPC framework. */

@@ -12,4 +12,7 @@
 extern const struct call_transport grpc_transport;
 extern const struct http2_callbacks client_http2_callbacks;
 
+/* Serves or refuses the calls that connection/send_away.h no longer defers. Call it before connections_flush. */
+void client_grpc_end_deferrals(struct client_actor *a);
+
 #endif

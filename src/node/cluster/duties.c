@@ -86,7 +86,9 @@ static void take_peer_down(struct raft_actor *a, const struct raft_peer_down *do
     if (raft_peers_down(&a->peers, down)) {
         duty_peers_lost(&a->duties->peers);
         duty_reports_find_blocked(a);
-        if (a->duties->sickness.state.standing == STANDING_SENDS_AWAY) {
+        /* Bad links break connections to healthy members too. Then duty_sickness.c waits for a witness. */
+        const struct sickness_state *own = &a->duties->sickness.state;
+        if (own->standing == STANDING_SENDS_AWAY && own->sickness.kind < SICK_LINK) {
             a->duties->peers_lost++;
             duty_status_tell(a);
         }

@@ -91,12 +91,14 @@ struct duty_sickness {
     struct pinged_member {
         uint64_t id;
         uint64_t heard_us; /* when `vitals` came; 0: none have */
+        bool is_gone;      /* it has seemed dead since then */
         struct vitals vitals;
         struct link_meter meter;
     } * members; /* all but this node */
     size_t count, capacity;
     struct vitals own;
     struct sickness_state state;
+    bool is_lossy; /* its links have lost packets during the present sickness */
     struct disk_meter disk;
     struct recent_peak late_us; /* of the ticks */
     uint64_t tick_us;           /* when the next tick is due */

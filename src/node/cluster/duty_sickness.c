@@ -139,6 +139,7 @@ void duty_sickness_received(struct raft_actor *a, const struct raft_message *mes
     d->has_news = d->has_news || vitals.standing != m->vitals.standing;
     m->vitals = vitals;
     m->heard_us = a->now_us;
+    m->is_gone = false;
     m->meter.other_excused_us = ping.excused_us;
     link_meter_count_bytes(&m->meter, message->total_bytes, a->now_us);
     if (ping.is_answer) {
@@ -231,6 +232,40 @@ static void log_standing(const struct raft_actor *a, enum standing before)
     }
 }
 
+/* A member that goes down may have been the other endpoint of a client that this node holds off (send_away.h). */
+static void count_lost_members(struct raft_actor *a, const struct sickness_view *view)
+{
+    struct duty_sickness *d = &a->duties->sickness;
+    for (size_t i = 0; i < view->configuration->count; i++) {
+        struct pinged_member *m = find(d, view->configuration->members[i].id);
+        if (m == NULL || m->is_gone || !sickness_member_is_gone(view, i)) {
+            continue;
+        }
+        m->is_gone = true;
+        if (d->state.standing == STANDING_SENDS_AWAY) {
+            a->duties->peers_lost++;
+            a->effects.state_changed = true;
+        }
+    }
+}
+
+/* The finding lasts as long as the sickness, because a stalled link yields no figures. The first delays
+ * of SICK_LINK do not count: a link that has only become slow has them too. */
+static void notice_loss(struct raft_actor *a)
+{
+    struct duty_sickness *d = &a->duties->sickness;
+    enum sickness_kind kind = d->state.sickness.kind;
+    bool delays_count = kind >= SICK_CUT_OFF || (kind == SICK_LINK && standing_is_aside(d->state.standing));
+    bool is_lossy = d->is_lossy && kind != SICK_NOT;
+    for (size_t i = 0; i < d->own.link_count && delays_count; i++) {
+        is_lossy = is_lossy || d->own.links[i].delayed_permille >= ALERT_PERMILLE;
+    }
+    if (is_lossy != d->is_lossy) {
+        d->is_lossy = is_lossy;
+        a->effects.state_changed = true;
+    }
+}
+
 static void judge(struct raft_actor *a, const struct raft_status *status)
 {
     struct duty_sickness *d = &a->duties->sickness;
@@ -238,6 +273,8 @@ static void judge(struct raft_actor *a, const struct raft_status *status)
     enum standing before = d->state.standing;
     make_view(a, status, &view);
     sickness_step(&d->state, &view, a->now_us);
+    count_lost_members(a, &view);
+    notice_loss(a);
     if (d->state.standing == STANDING_SENDS_AWAY && d->state.sickness.kind != d->own.sickness.kind) {
         a->effects.state_changed = true; /* the client port treats the kinds differently */
     }

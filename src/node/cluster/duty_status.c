@@ -24,6 +24,7 @@ static void tell_state_to(const struct raft_actor *a, struct actor *to, uint32_t
     memcpy(state->yields, a->duties->rivals.why, sizeof(state->yields));
     if (a->duties->sickness.state.standing == STANDING_SENDS_AWAY) {
         state->sends_away = a->duties->sickness.state.sickness;
+        state->is_lossy = a->duties->sickness.is_lossy;
     }
     state->peers_lost = a->duties->peers_lost;
     state->rights_in_doubt = a->duties->rights.in_doubt;

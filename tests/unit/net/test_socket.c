@@ -323,6 +323,8 @@ static void tuning(void)
     socket_tune_client(pair[1]);
     CU_ASSERT_EQUAL(option_of(pair[1], IPPROTO_TCP, TCP_NODELAY), 1);
     CU_ASSERT_EQUAL(option_of(pair[1], SOL_SOCKET, SO_KEEPALIVE), 1);
+    socket_tune_lossy(pair[1]);
+    CU_ASSERT_EQUAL(option_of(pair[1], IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS), 1);
     close(pair[0]);
     close(pair[1]);
 }

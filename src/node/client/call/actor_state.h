@@ -42,6 +42,7 @@ struct client_actor {
     struct metrics_clients metrics;
     LIST_HEAD(client_calls, client_call) long_lived[2]; /* two lists, so that all calls can be visited while some end */
     size_t long_lived_current;                          /* the list for new calls */
+    struct client_calls deferred;                       /* those in CALL_DEFERRED, the newest first */
     struct client_watches *watches;                     /* of client_watch.c; NULL: not used yet */
     struct deadline leaderless;                         /* when the next calls with has_leader end */
     /* Since this time the node has served clients without a leader. It counts only while state.leader_id is 0. */

@@ -50,6 +50,11 @@ void call_check(const struct client_call *call)
         ASSERT(call->paused);
         ASSERT(!call->may_have_effect);
         break;
+    case CALL_DEFERRED:
+        ASSERT(!call->long_lived);
+        ASSERT(call->paused);
+        ASSERT(!call->may_have_effect);
+        break;
     case CALL_ENDED:
         ASSERT(call->step.kind == STEP_NONE);
         ASSERT(call->cursor == NULL);

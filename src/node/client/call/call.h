@@ -36,8 +36,11 @@
  *      │ and this node knows none                 │     is gone                     │
  *      └────────▶ WAITS_FOR_LEADER ── a leader ───┘                                 │
  *                        └────────────────── no leader in time, or a stop ──────────┘
+ *
+ * A degraded node may set an open call aside as DEFERRED when its header arrives (connection/send_away.h). Later the
+ * call is OPEN again, or ends.
  */
-enum call_life { CALL_OPEN, CALL_WAITS_FOR_LEADER, CALL_ENDED };
+enum call_life { CALL_OPEN, CALL_WAITS_FOR_LEADER, CALL_DEFERRED, CALL_ENDED };
 
 /* How much the client has sent. A call never returns to INPUT_EXPECTED. */
 enum call_input {
@@ -127,7 +130,7 @@ struct call_step {
  *     query.
  *  2. Only a write or a read passes the gates. A step waits in load/turns.h exactly while it is STEP_WAITS_FOR_TURN.
  *  3. A call without a step has no turn.
- *  4. A call that waits for a leader is paused, and has done nothing yet.
+ *  4. A call that waits for a leader or is deferred is paused, and has done nothing yet.
  *  5. A call that has ended has no step, no timer, no stream number and no watchers.
  *  6. A call has a party exactly if it has a connection. An internal call is long-lived, and holds no credits.
  *  7. Only an answer in parts sends a message in pieces.
@@ -182,7 +185,7 @@ struct client_call {
     uint64_t started_us;
     uint64_t proposed_us;
 
-    LIST_ENTRY(client_call) of_list; /* in client_actor.long_lived, while call_is_listed */
+    LIST_ENTRY(client_call) of_list; /* in client_actor.long_lived while call_is_listed, or in its `deferred` */
     struct client_call *next_free;   /* in the pool */
 
     /* Its share of the node */

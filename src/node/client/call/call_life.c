@@ -83,7 +83,7 @@ static void end_with(struct client_actor *a, struct client_call *call, uint8_t c
     if (a->now_us - call->started_us >= SLOW_CALL_US) {
         slow_log_call(a, call, result);
     }
-    if (call_is_listed(call)) {
+    if (call_is_listed(call) || call->life == CALL_DEFERRED) {
         call_unlist(call);
     }
     call->life = CALL_ENDED;

@@ -612,7 +612,9 @@ static void flush_one(struct client_connection *c, uint64_t now_us)
             connection_close(c);
             return;
         }
-        linger(c, now_us + (c->draining ? CONNECTION_DRAINED_US : CONNECTION_LINGER_US));
+        bool is_shed = c->shared->away != NULL && c->http2 != NULL;
+        uint64_t linger_us = is_shed ? CONNECTION_LINGER_DEGRADED_US : CONNECTION_LINGER_US;
+        linger(c, now_us + (c->draining ? CONNECTION_DRAINED_US : linger_us));
     }
     update_stall(c, now_us);
     watch(c);

@@ -57,6 +57,8 @@
 #define CONNECTION_LINGER_US    UINT64_C(2000000)  /* for a client to read an answer that it did not expect */
 #define CONNECTION_REQUEST_US   UINT64_C(30000000) /* to send the rest of a request */
 #define CONNECTION_HANDSHAKE_US UINT64_C(10000000)
+/* A degraded node lingers for longer, because TCP may need several retransmissions to deliver its GOAWAY. */
+#define CONNECTION_LINGER_DEGRADED_US UINT64_C(10000000)
 /* In this time a client must read this many of the bytes that wait for it, or all of them. */
 #define CONNECTION_STALL_US    UINT64_C(60000000)
 #define CONNECTION_STALL_BYTES (16 * 1024)
@@ -100,8 +102,9 @@ struct connection_shared {
     size_t count;
     size_t parting_count; /* of the connections with `parting` */
     struct parties parties;
-    struct send_away *away; /* send_away.h; NULL: the node does not send clients away */
-    const uint64_t *now_us; /* the time of the actor's current handler */
+    struct send_away *away;  /* send_away.h; NULL: the node does not send clients away */
+    bool deferral_has_ended; /* on some connection, since the last flush (send_away.h) */
+    const uint64_t *now_us;  /* the time of the actor's current handler */
 
     bool name_is_user; /* the setting of client_tls: a certificate's common name is a user */
     struct certificates certificates;

@@ -10,9 +10,12 @@
 
 #define MS UINT64_C(1000)
 
-#define REACTION_US (50 * MS)   /* for a client to send a request that it has ready */
-#define TICKET_US   (1500 * MS) /* for a client to reconnect, even if its first packet is lost */
-#define TRIALS_MAX  4096        /* of one actor; further clients are served */
+#define REACTION_US (50 * MS) /* for a client to send a request that it has ready */
+#define TRIALS_MAX  4096      /* of one actor; further clients are served */
+
+/* For a client to reconnect. On a bad link, that must allow for several lost SYNs, which cost a second or more each. */
+#define TICKET_US          (1500 * MS)
+#define BAD_LINK_TICKET_US (10000 * MS)
 
 /* While the node can serve. A cancelled read looks like a probe that went elsewhere, and round robin returns some
  * probes by chance, so a verdict needs several. */
@@ -20,9 +23,16 @@
 #define PROBES_TO_STAY    8
 #define STAY_US           (60000 * MS)
 #define SHORT_HOLD_US     (1000 * MS)  /* etcdctl waits 2 s for a connection */
-#define LONG_HOLD_US      (18000 * MS) /* gRPC gives up a connection after 20 s */
+#define LONG_HOLD_US      (18000 * MS) /* gRPC gives up a connection 20 s after it began to dial */
 #define PROBE_TIMEOUT_US  (900 * MS)   /* a probed read must have this much time left ... */
-#define PROBE_ROUND_TRIPS 5            /* ... plus so many round trips of a slow link */
+#define PROBE_ROUND_TRIPS 5            /* ... plus so many round trips of its connection */
+#define ROUND_TRIP_MAX_US (250 * MS)   /* one lost packet of the handshake makes the kernel's estimate far longer */
+
+/* While the node's links lose packets. */
+#define NEXT_READ_US      (250 * MS) /* a round that defers requests waits this long for each probe that it lacks */
+#define STALL_US          (500 * MS) /* a connection is stalled if a PING is unanswered for this long ... */
+#define STALL_ROUND_TRIPS 2          /* ... plus so many round trips */
+#define STALL_HOLD_MAX_US (4000 * MS)
 
 /* While the node is cut off. The hold only limits the rate of reconnects. */
 #define CUT_OFF_HOLD_US    (200 * MS)
@@ -31,27 +41,42 @@
 #define REFUSALS_MAX       1024
 #define REFUSAL_KEEP_US    (2000 * MS)
 
-#define MESSAGE_BYTES_MAX (192 * 1024) /* gRPC does not retry a request that has sent more than 256 KiB */
+_Static_assert(BAD_LINK_TICKET_US + STALL_HOLD_MAX_US <= LONG_HOLD_US, "a late connection is still held");
 
+/*
+ * A *round* of probes takes two PINGs. The first one accompanies each refusal, so its answer shows that the client has
+ * the refusal. The second follows when the client has had time to retry. TCP keeps the order, so a retry on this
+ * connection arrives before the second answer, however many packets are lost.
+ */
 enum phase {
-    PHASE_IDLE,   /* the next read may become a probe */
-    PHASE_PROBED, /* a read was refused; a PING follows at the deadline */
-    PHASE_PINGED, /* the deadline is set when the PING is answered; then the probe has gone elsewhere */
-    PHASE_STAYS,  /* the client is served unconditionally until the deadline */
-    PHASE_TICKET, /* the connection was dismissed, and the next one has not arrived */
-    PHASE_HELD,   /* until the deadline */
+    PHASE_IDLE,     /* the next read may begin a round */
+    PHASE_PROBED,   /* waits for the answer to the first PING */
+    PHASE_REACTS,   /* until the deadline. In this phase and the previous one, further reads join the round */
+    PHASE_CONFIRMS, /* waits for the answer to the second PING; then the open probes have gone elsewhere */
+    PHASE_STAYS,    /* the client is served unconditionally until the deadline */
+    PHASE_TICKET,   /* the connection was dismissed, and the next one has not arrived */
+    PHASE_HELD,     /* until the deadline */
 };
 
-/* A trial is the state of shedding one client. A ticket carries it from one connection to the next.
- * Invariant: exactly the tickets have no connection. */
+/*
+ * A trial is the state of shedding one client. A ticket carries it from one connection to the next.
+ *
+ * Invariants
+ *  1. Exactly the tickets have no connection.
+ *  2. Only a round has open probes or defers requests.
+ */
 struct trial {
     struct deadline deadline;
     LIST_ENTRY(trial) link;
     struct send_away *away;
     struct client_connection *connection;
     enum phase phase;
-    uint64_t address, probe; /* hashes */
-    unsigned probes_gone, probes_returned;
+    uint64_t address;                      /* a hash */
+    uint64_t open_probes[PROBES_TO_LEAVE]; /* hashes of the refused reads that have not returned */
+    unsigned open_count, probes_gone, probes_returned;
+    bool defers;
+    bool was_probed; /* on any of its connections, so it is not behind a load balancer */
+    uint64_t dismissed_us;
     uint64_t hold_us; /* of its ticket or its last hold; 0: it has had none */
 };
 
@@ -66,7 +91,8 @@ struct refusal {
 
 struct send_away {
     struct connection_shared *shared;
-    struct sickness why;
+    enum sickness_kind kind;
+    bool is_lossy;
     LIST_HEAD(trials, trial) trials;
     size_t trial_count;
     struct refusal refusals[REFUSALS_MAX];
@@ -79,10 +105,47 @@ static uint64_t now_of(const struct send_away *away)
 
 /* ---- trials ---------------------------------------------------------------------------------------- */
 
+/* Whether the client has shown that it has other endpoints. */
+static bool has_left(const struct trial *t)
+{
+    return t->probes_gone >= PROBES_TO_LEAVE;
+}
+
+/* Whether the node may dismiss the connection if it stalls, and make the client retry what is stuck in transit. */
+static bool may_disown(const struct trial *t)
+{
+    return t->defers || (t->away->is_lossy && has_left(t));
+}
+
+static bool is_in_round(const struct trial *t)
+{
+    return t->phase == PHASE_PROBED || t->phase == PHASE_REACTS || t->phase == PHASE_CONFIRMS;
+}
+
+/* 0: not known. The node's links to other members are no guide, because a backlog can inflate their round trips. */
+static uint64_t round_trip_of(const struct client_connection *c)
+{
+    uint64_t round_trip_us = 0;
+    if (!socket_round_trip_us(c->fd, &round_trip_us)) {
+        return 0;
+    }
+    return c->shared->away->is_lossy ? MIN(round_trip_us, ROUND_TRIP_MAX_US) : round_trip_us;
+}
+
+static void stop_deferring(struct trial *t)
+{
+    t->away->shared->deferral_has_ended |= t->defers;
+    t->defers = false;
+}
+
 /* for_us 0: the phase has no deadline. */
 static void enter(struct trial *t, enum phase phase, uint64_t for_us)
 {
     t->phase = phase;
+    if (!is_in_round(t)) {
+        t->open_count = 0;
+        stop_deferring(t);
+    }
     if (for_us == 0) {
         deadlines_clear(t->away->shared->deadlines, &t->deadline);
     } else {
@@ -96,6 +159,7 @@ static void trial_free(struct trial *t)
         t->connection->trial = NULL;
         connection_touch(t->connection);
     }
+    stop_deferring(t);
     deadlines_clear(t->away->shared->deadlines, &t->deadline);
     LIST_REMOVE(t, link);
     t->away->trial_count--;
@@ -106,13 +170,76 @@ static void trial_free(struct trial *t)
 static void dismiss(struct trial *t, uint64_t hold_us)
 {
     ASSERT(hold_us > 0 && hold_us <= LONG_HOLD_US);
-    http2_give_notice(t->connection->http2);
+    if (may_disown(t)) {
+        http2_go_away(t->connection->http2, HTTP2_NO_ERROR);
+    } else {
+        http2_give_notice(t->connection->http2);
+    }
     connection_touch(t->connection);
     t->connection->trial = NULL;
     t->connection = NULL;
+    t->dismissed_us = now_of(t->away);
     t->hold_us = hold_us;
     t->probes_returned = 0;
-    enter(t, PHASE_TICKET, TICKET_US);
+    enter(t, PHASE_TICKET, t->away->kind >= SICK_LINK ? BAD_LINK_TICKET_US : TICKET_US);
+}
+
+/* Dismisses a client that has other endpoints. A long hold must follow an earlier hold, and the probes that have
+ * returned since then must be few enough for chance to explain them. */
+static void send_elsewhere(struct trial *t, unsigned probes_gone_now)
+{
+    ASSERT(has_left(t));
+    bool is_certain = t->hold_us >= SHORT_HOLD_US && t->probes_returned < PROBES_TO_LEAVE * MAX(probes_gone_now, 1);
+    dismiss(t, is_certain ? LONG_HOLD_US : SHORT_HOLD_US);
+}
+
+/* Enters a phase that waits for the answer. Its deadline detects a stall. */
+static void ping(struct trial *t, enum phase phase)
+{
+    http2_ping(t->connection->http2);
+    connection_touch(t->connection);
+    enter(t, phase, STALL_US + STALL_ROUND_TRIPS * round_trip_of(t->connection));
+}
+
+/* A stall is no evidence of other endpoints, but a new connection is better for any client. If that stalls too, the
+ * holds grow, unless the client seems to need this connection. */
+static void handle_stall(struct trial *t)
+{
+    if (!may_disown(t)) {
+        return;
+    }
+    bool all_probes_returned = t->probes_returned > 0 && t->open_count == 0;
+    if (has_left(t)) {
+        send_elsewhere(t, 0);
+    } else if (t->hold_us == 0 || !t->was_probed || all_probes_returned) {
+        dismiss(t, CUT_OFF_HOLD_US);
+    } else {
+        dismiss(t, MIN(MAX(2 * t->hold_us, SHORT_HOLD_US), STALL_HOLD_MAX_US));
+    }
+}
+
+static void end_round(struct trial *t)
+{
+    t->probes_gone += t->open_count;
+    if (t->open_count > 0 && has_left(t)) {
+        send_elsewhere(t, t->open_count);
+    } else if (t->probes_returned >= PROBES_TO_STAY) {
+        enter(t, PHASE_STAYS, STAY_US);
+    } else {
+        enter(t, PHASE_IDLE, 0);
+    }
+}
+
+/* A request that a lossy node accepts may take seconds, so it waits until a round shows that the client needs it. */
+static void let_in(struct trial *t)
+{
+    if (t->away->is_lossy) {
+        ping(t, PHASE_PROBED);
+        t->defers = true;
+    } else {
+        connection_touch(t->connection);
+        enter(t, PHASE_IDLE, 0);
+    }
 }
 
 static void trial_is_due(void *owner, struct deadline *d)
@@ -121,22 +248,14 @@ static void trial_is_due(void *owner, struct deadline *d)
     struct trial *t = CONTAINER_OF(d, struct trial, deadline);
     switch (t->phase) {
     case PHASE_PROBED:
-        http2_ping(t->connection->http2);
-        connection_touch(t->connection);
-        enter(t, PHASE_PINGED, 0);
+    case PHASE_CONFIRMS:
+        handle_stall(t);
         return;
-    case PHASE_PINGED:
-        t->probes_gone++;
-        if (t->probes_gone >= PROBES_TO_LEAVE) {
-            bool is_certain = t->hold_us >= SHORT_HOLD_US && t->probes_returned == 0;
-            dismiss(t, is_certain ? LONG_HOLD_US : SHORT_HOLD_US);
-        } else {
-            enter(t, PHASE_IDLE, 0);
-        }
+    case PHASE_REACTS:
+        ping(t, PHASE_CONFIRMS);
         return;
     case PHASE_HELD:
-        connection_touch(t->connection);
-        enter(t, PHASE_IDLE, 0);
+        let_in(t);
         return;
     case PHASE_STAYS:
     case PHASE_TICKET:
@@ -193,26 +312,44 @@ static bool is_direct(const struct client_connection *c, const struct shed_reque
     return strcmp(authority, local) == 0;
 }
 
+/* Whether the request can afford to be probed or deferred. */
+static bool has_time(const struct client_connection *c, const struct shed_request *request)
+{
+    uint64_t needed_us = PROBE_TIMEOUT_US + PROBE_ROUND_TRIPS * round_trip_of(c);
+    return deadline_of(c->shared->away, request) >= now_of(c->shared->away) + needed_us;
+}
+
+/* True: the read is the retry of an open probe, which is now closed. */
+static bool probe_returns(struct trial *t, uint64_t hash)
+{
+    for (unsigned i = 0; i < t->open_count; i++) {
+        if (t->open_probes[i] == hash) {
+            t->open_probes[i] = t->open_probes[--t->open_count];
+            t->probes_returned++;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Handles a read that the node can serve. True: it becomes a probe. */
 static bool probe_with(struct trial *t, const struct shed_request *request)
 {
-    const struct send_away *away = t->away;
-    if ((t->phase == PHASE_PROBED || t->phase == PHASE_PINGED) && t->probe == hash_of(request)) {
-        t->probes_returned++;
-        if (t->probes_returned >= PROBES_TO_STAY) {
-            enter(t, PHASE_STAYS, STAY_US);
-        } else {
-            enter(t, PHASE_IDLE, 0);
+    uint64_t hash = hash_of(request);
+    if (probe_returns(t, hash)) {
+        if (t->open_count == 0 && t->probes_returned >= PROBES_TO_LEAVE) {
+            stop_deferring(t);
         }
         return false;
     }
-    uint64_t round_trip_us = away->why.kind == SICK_LINK ? away->why.own : 0;
-    bool has_time = deadline_of(away, request) >= now_of(away) + PROBE_TIMEOUT_US + PROBE_ROUND_TRIPS * round_trip_us;
-    if (t->phase != PHASE_IDLE || !has_time || !is_direct(t->connection, request)) {
+    bool may_join = t->phase == PHASE_IDLE || t->phase == PHASE_PROBED || t->phase == PHASE_REACTS;
+    bool is_wanted = t->open_count < PROBES_TO_LEAVE && t->probes_returned + t->open_count < PROBES_TO_STAY;
+    if (!may_join || !is_wanted || !is_direct(t->connection, request) || !has_time(t->connection, request)) {
         return false;
     }
-    t->probe = hash_of(request);
-    enter(t, PHASE_PROBED, REACTION_US);
+    t->open_probes[t->open_count++] = hash;
+    t->was_probed = true;
+    ping(t, PHASE_PROBED);
     return true;
 }
 
@@ -252,11 +389,13 @@ static bool refuse_once(struct client_connection *c, const struct shed_request *
         return false;
     }
     *unused = refusal;
-    if (t != NULL && !address_needs_node) {
-        dismiss(t, CUT_OFF_HOLD_US);
-    } else {
+    if (t == NULL || address_needs_node) {
         http2_give_notice(c->http2);
         send_away_release(c);
+    } else if (has_left(t) && away->kind != SICK_ALONE) { /* otherwise its other endpoints may all be down */
+        send_elsewhere(t, 0);
+    } else {
+        dismiss(t, CUT_OFF_HOLD_US);
     }
     return true;
 }
@@ -264,14 +403,30 @@ static bool refuse_once(struct client_connection *c, const struct shed_request *
 bool send_away_refuses(struct client_connection *c, const struct shed_request *request)
 {
     ASSERT(c->is_go_client);
-    if (request->message.size > MESSAGE_BYTES_MAX || (c->trial != NULL && c->trial->phase == PHASE_STAYS)) {
+    if (request->message.size > SHED_MESSAGE_BYTES_MAX || (c->trial != NULL && c->trial->phase == PHASE_STAYS)) {
         return false;
     }
-    if (request->lacks_leader && c->shared->away->why.kind >= SICK_CUT_OFF) {
+    if (request->is_deferred && c->trial != NULL && !is_direct(c, request)) {
+        stop_deferring(c->trial);
+    }
+    /* A lossy node is often cut off for a moment, which must not end a round. */
+    bool waits = request->is_deferred && !send_away_exempts(c, request);
+    if (request->lacks_leader && c->shared->away->kind >= SICK_CUT_OFF && !waits) {
         return refuse_once(c, request);
     }
     struct trial *t = request->is_read ? trial_of(c) : NULL;
     return t != NULL && probe_with(t, request);
+}
+
+bool send_away_is_deferring(const struct client_connection *c)
+{
+    return c->trial != NULL && c->trial->defers;
+}
+
+bool send_away_exempts(const struct client_connection *c, const struct shed_request *request)
+{
+    ASSERT(c->is_go_client && request->is_deferred);
+    return request->message.size > SHED_MESSAGE_BYTES_MAX || !is_direct(c, request) || !has_time(c, request);
 }
 
 /* ---- connections ----------------------------------------------------------------------------------- */
@@ -282,9 +437,11 @@ static void redeem_ticket(struct client_connection *c)
     const struct send_away *away = c->shared->away;
     for (struct trial *t = LIST_FIRST(&away->trials); t != NULL; t = LIST_NEXT(t, link)) {
         if (t->phase == PHASE_TICKET && t->address == c->address->hash) {
+            /* The client may have been dialing ever since its dismissal. */
+            uint64_t dialing_us = MIN(now_of(away) - t->dismissed_us, BAD_LINK_TICKET_US);
             t->connection = c;
             c->trial = t;
-            enter(t, PHASE_HELD, t->hold_us);
+            enter(t, PHASE_HELD, MIN(t->hold_us, LONG_HOLD_US - dialing_us));
             return;
         }
     }
@@ -297,6 +454,18 @@ static void redeem_ticket(struct client_connection *c)
     }
 }
 
+static void greet_go_client(struct client_connection *c)
+{
+    const struct send_away *away = c->shared->away;
+    if (away->kind >= SICK_LINK) {
+        socket_tune_lossy(c->fd);
+    }
+    redeem_ticket(c);
+    if (c->trial == NULL && away->is_lossy && trial_of(c) != NULL) {
+        let_in(c->trial);
+    }
+}
+
 void send_away_on_input(struct client_connection *c, bool is_greeting)
 {
     struct trial *t = c->trial;
@@ -304,13 +473,15 @@ void send_away_on_input(struct client_connection *c, bool is_greeting)
     if (t == NULL && is_greeting) {
         http2_advise_other_nodes(c->http2);
         if (awaits_settings && http2_greeting(c->http2) == HTTP2_GREETING_EMPTY && !c->draining) {
-            redeem_ticket(c);
+            greet_go_client(c);
         }
     } else if (t != NULL && t->phase == PHASE_HELD && !awaits_settings) {
         trial_free(t);
-    } else if (t != NULL && t->phase == PHASE_PINGED && !deadline_is_set(&t->deadline) &&
-               http2_pings_are_answered(c->http2)) {
-        enter(t, PHASE_PINGED, REACTION_US); /* the refusal and the PING may have arrived together */
+    } else if (t != NULL && t->phase == PHASE_PROBED && http2_pings_are_answered(c->http2)) {
+        bool lacks_probes = t->open_count == 0 || t->probes_gone + t->open_count < PROBES_TO_LEAVE;
+        enter(t, PHASE_REACTS, t->defers && lacks_probes ? NEXT_READ_US : REACTION_US);
+    } else if (t != NULL && t->phase == PHASE_CONFIRMS && http2_pings_are_answered(c->http2)) {
+        end_round(t);
     }
 }
 
@@ -348,11 +519,11 @@ static void stop(struct connection_shared *shared)
 }
 
 /* These dismissals leave no ticket. They let a load balancer choose again, and streams reopen at another node.
- * Holds go on, or a lossy node would get its clients back whenever it is cut off for a moment. */
+ * Holds and rounds go on, or a lossy node would get its clients back whenever it is cut off for a moment. */
 static void dismiss_all(struct connection_shared *shared)
 {
     for (struct client_connection *c = LIST_FIRST(&shared->all); c != NULL; c = LIST_NEXT(c, link)) {
-        if (c->http2 == NULL || (c->trial != NULL && c->trial->phase == PHASE_HELD)) {
+        if (c->http2 == NULL || (c->trial != NULL && (c->trial->phase == PHASE_HELD || is_in_round(c->trial)))) {
             continue;
         }
         send_away_release(c);
@@ -360,11 +531,14 @@ static void dismiss_all(struct connection_shared *shared)
         if (c->is_go_client) {
             http2_give_notice(c->http2);
         }
+        if (c->is_go_client && shared->away->kind >= SICK_LINK) {
+            socket_tune_lossy(c->fd);
+        }
         connection_touch(c);
     }
 }
 
-bool send_away_set(struct connection_shared *shared, const struct sickness *why)
+bool send_away_set(struct connection_shared *shared, const struct sickness *why, bool is_lossy)
 {
     if (why == NULL || why->kind == SICK_NOT) {
         if (shared->away != NULL) {
@@ -373,12 +547,13 @@ bool send_away_set(struct connection_shared *shared, const struct sickness *why)
         return false;
     }
     /* A node that becomes cut off dismisses again, because the clients that it has kept so far would now fail. */
-    bool dismisses = shared->away == NULL || (why->kind >= SICK_CUT_OFF && shared->away->why.kind < SICK_CUT_OFF);
+    bool dismisses = shared->away == NULL || (why->kind >= SICK_CUT_OFF && shared->away->kind < SICK_CUT_OFF);
     if (shared->away == NULL) {
         shared->away = mem_zalloc(sizeof *shared->away);
         shared->away->shared = shared;
     }
-    shared->away->why = *why;
+    shared->away->kind = why->kind;
+    shared->away->is_lossy = is_lossy;
     if (dismisses) {
         dismiss_all(shared);
     }
@@ -394,9 +569,12 @@ void send_away_check(const struct connection_shared *shared)
     for (const struct trial *t = LIST_FIRST(&shared->away->trials); t != NULL; t = LIST_NEXT(t, link)) {
         ASSERT((t->connection == NULL) == (t->phase == PHASE_TICKET));
         ASSERT(t->connection == NULL || t->connection->trial == t);
-        ASSERT(t->phase == PHASE_PINGED || deadline_is_set(&t->deadline) == (t->phase != PHASE_IDLE));
+        bool awaits_answer = t->phase == PHASE_PROBED || t->phase == PHASE_CONFIRMS;
+        ASSERT(awaits_answer || deadline_is_set(&t->deadline) == (t->phase != PHASE_IDLE));
+        ASSERT(is_in_round(t) || (t->open_count == 0 && !t->defers));
+        ASSERT(t->open_count <= PROBES_TO_LEAVE);
         ASSERT(t->phase != PHASE_HELD || t->connection->sent_bytes == 0);
         count++;
     }
-    ASSERT(shared->away->why.kind != SICK_NOT && count == shared->away->trial_count && count <= TRIALS_MAX);
+    ASSERT(shared->away->kind != SICK_NOT && count == shared->away->trial_count && count <= TRIALS_MAX);
 }
