@@ -225,6 +225,9 @@ static void end_round(struct trial *t)
         send_elsewhere(t, t->open_count);
     } else if (t->probes_returned >= PROBES_TO_STAY) {
         enter(t, PHASE_STAYS, STAY_US);
+    } else if (t->open_count > 0 && t->defers) {
+        t->open_count = 0; /* the client seems to leave, so its requests wait for another round */
+        ping(t, PHASE_PROBED);
     } else {
         enter(t, PHASE_IDLE, 0);
     }
@@ -332,6 +335,19 @@ static bool probe_returns(struct trial *t, uint64_t hash)
     return false;
 }
 
+/* Each further probe prolongs the round, and so the wait of the deferred requests. */
+static bool wants_probe(const struct trial *t)
+{
+    if (t->open_count == PROBES_TO_LEAVE || t->probes_returned + t->open_count >= PROBES_TO_STAY) {
+        return false;
+    }
+    if (t->phase == PHASE_CONFIRMS) {
+        return t->defers && t->open_count == 0; /* or the round would end without evidence */
+    }
+    bool has_enough = t->open_count > 0 && t->probes_returned > 0 && has_left(t);
+    return !has_enough && (t->phase == PHASE_IDLE || is_in_round(t));
+}
+
 /* Handles a read that the node can serve. True: it becomes a probe. */
 static bool probe_with(struct trial *t, const struct shed_request *request)
 {
@@ -342,9 +358,7 @@ static bool probe_with(struct trial *t, const struct shed_request *request)
         }
         return false;
     }
-    bool may_join = t->phase == PHASE_IDLE || t->phase == PHASE_PROBED || t->phase == PHASE_REACTS;
-    bool is_wanted = t->open_count < PROBES_TO_LEAVE && t->probes_returned + t->open_count < PROBES_TO_STAY;
-    if (!may_join || !is_wanted || !is_direct(t->connection, request) || !has_time(t->connection, request)) {
+    if (!wants_probe(t) || !is_direct(t->connection, request) || !has_time(t->connection, request)) {
         return false;
     }
     t->open_probes[t->open_count++] = hash;
@@ -376,6 +390,9 @@ static bool refuse_once(struct client_connection *c, const struct shed_request *
         if (old->keep_until_us <= now_of(away)) {
             unused = old;
         } else if (old->address == refusal.address && is_retry_of(&refusal, old)) {
+            if (send_away_is_deferring(c)) {
+                return false; /* this connection may not have been held, so round robin can explain the retry */
+            }
             old->has_returned = true;
             if (t != NULL) {
                 enter(t, PHASE_STAYS, CUT_OFF_STAY_US);

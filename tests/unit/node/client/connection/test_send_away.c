@@ -310,6 +310,39 @@ static void a_lossy_node_serves_no_client_that_leaves(void)
     port_end(&port);
 }
 
+/* The only read of the first round arrives just before it ends. */
+static void a_lossy_node_defers_while_probes_go_elsewhere(void)
+{
+    begin_lossy(SICK_LINK);
+    struct caller c = dial_and_wait(0);
+    int32_t put = send_deferred(&c, PUT, KEY_A);
+    pass_ms(250);
+    CU_ASSERT_FALSE(is_served(&c, RANGE, KEY_A, go));
+    pass_ms(250);
+    caller_run(&c);
+    CU_ASSERT_TRUE(store_is_untouched());
+    three_probes_go_elsewhere(&c);
+    expect_refused(&c, put);
+    end(&c);
+}
+
+/* The hurried read is refused on the old connection, and round robin sends its retry to the new one. */
+static void a_retry_does_not_end_the_round_of_a_lossy_node(void)
+{
+    begin_lossy(SICK_ALONE);
+    struct caller old = dial_and_wait(0);
+    CU_ASSERT_FALSE(is_served(&old, RANGE, KEY_A, go_hurried));
+    caller_close(&old);
+    pass_ms(10);
+    struct caller c = dial_and_wait(200);
+    CU_ASSERT_FALSE(is_served(&c, RANGE, KEY_B, go));
+    static const struct http2_client_header retry[] = {
+        {"client-api-version", "3.7"}, {"grpc-timeout", "290m"}, {NULL, NULL}};
+    CU_ASSERT_TRUE(is_served(&c, RANGE, KEY_A, retry));
+    (void)send_deferred(&c, PUT, KEY_A);
+    end(&c);
+}
+
 static void a_lossy_node_serves_a_client_that_only_writes(void)
 {
     begin_lossy(SICK_LINK);
@@ -536,6 +569,7 @@ SUITE("node client send away", TEST(a_client_with_other_endpoints_is_held), TEST
       TEST(a_hold_goes_on_when_the_node_is_cut_off), TEST(only_many_returned_probes_keep_the_hold_short),
       TEST(probes_share_a_round), TEST(a_late_retry_is_no_evidence), TEST(long_round_trips_to_members_prevent_no_probe),
       TEST(a_ticket_outlasts_lost_packets), TEST(a_lossy_node_serves_no_client_that_leaves),
+      TEST(a_lossy_node_defers_while_probes_go_elsewhere), TEST(a_retry_does_not_end_the_round_of_a_lossy_node),
       TEST(a_lossy_node_serves_a_client_that_only_writes), TEST(a_lossy_node_serves_a_client_whose_probes_return),
       TEST(a_lossy_node_serves_a_load_balancer_at_once), TEST(recovery_serves_deferred_requests),
       TEST(a_stalled_connection_is_disowned), TEST(a_hold_ends_with_a_request_a_close_or_recovery),
