@@ -53,6 +53,7 @@ struct pilot_member {
     bool draining;      /* the operator wants it neither to vote nor to lead */
     bool is_old;        /* it runs a version that does not know of sick nodes */
     bool not_in_dns;    /* it is disconnected, and the discovery name omits it */
+    bool is_nearest;    /* to a leader that has stepped aside (standings_nearest) */
     enum standing standing;
     uint64_t aside_us; /* for how long it has stepped aside; 0: it has not */
 };

@@ -136,6 +136,7 @@ void sickness_state_check(const struct sickness_state *state);
 
 /* The members whose standing is not STANDING_SOUND. Unused items are zero, and there is no padding, for memcmp. */
 struct standings {
+    uint64_t nearest; /* standings_nearest, while this node has stepped aside; 0: none */
     size_t count;
     struct member_standing {
         uint64_t id;
@@ -146,6 +147,10 @@ struct standings {
 
 /* A member that is not in the list gets STANDING_SOUND. */
 struct member_standing standings_find(const struct standings *standings, uint64_t id);
+
+/* The sound member to which the node has a clearly shorter round trip than to those before it, or else the first sound
+ * one; 0: none. A bad link delays each connection differently, and a member with a backlog cannot take over. */
+uint64_t standings_nearest(const struct standings *standings, const struct vitals *own);
 
 /* The sickness of all members as a node knows it, for operators. Members of 0.3 and silent ones are missing. */
 struct sickness_report {

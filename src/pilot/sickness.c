@@ -9,6 +9,9 @@
 
 /* A figure is much worse than the usual one if it exceeds so many times that, plus a floor that clients would
  * notice. */
+/* A smaller difference between two round trips is noise, and would send the groups of one node to different successors. */
+#define NEARER_US_MIN 20000
+
 #define WORSE_FACTOR  4
 #define LINK_FLOOR_US UINT64_C(30000)
 #define DISK_FLOOR_US UINT64_C(50000)
@@ -469,4 +472,17 @@ struct member_standing standings_find(const struct standings *standings, uint64_
         }
     }
     return (struct member_standing){.id = id, .standing = STANDING_SOUND};
+}
+
+uint64_t standings_nearest(const struct standings *standings, const struct vitals *own)
+{
+    const struct link_figures *best = NULL;
+    for (const struct link_figures *link = own->links; link < own->links + own->link_count; link++) {
+        bool is_known = !link->silent && link->round_trip_us != 0;
+        bool is_nearer = best == NULL || link->round_trip_us + NEARER_US_MIN < best->round_trip_us / 4 * 3;
+        if (is_known && is_nearer && standings_find(standings, link->id).standing == STANDING_SOUND) {
+            best = link;
+        }
+    }
+    return best != NULL ? best->id : 0;
 }

@@ -614,6 +614,28 @@ static void lossy_node_keeps_clients_away(struct cluster *c)
     end(c);
 }
 
+static bool leads_nothing(const struct cluster *c, size_t node)
+{
+    return cluster_leader(c) != SIZE_MAX && !leads_any(c, node);
+}
+
+/* When a link gets slow, TCP may starve one of its connections. That member is the first in the configuration here. */
+static void slow_leader_avoids_a_member_with_a_backlog(struct cluster *c)
+{
+    size_t leader = begin(c);
+    const struct configuration *members = &c->checks.settled;
+    uint64_t first = members->members[members->members[0].id == stage_id(c, leader) ? 1 : 0].id;
+    size_t starved = 0;
+    while (stage_id(c, starved) != first) {
+        starved++;
+    }
+    bad_links(c, leader, SLOW_LINK_US, 0);
+    net_set_link_delay(c->net, leader, starved, UINT64_C(4) * SLOW_LINK_US);
+    stage_wait(c, leads_nothing, leader, NOTICE_MS, "the slow node hands over");
+    stage_expect(c, cluster_leader(c) != starved, "the member without a backlog leads");
+    end(c);
+}
+
 /* Trap 71: the node that should lead has links that come and go, more slowly from round to round. */
 static void links_flap(struct cluster *c)
 {
@@ -789,6 +811,7 @@ const struct scenario scenarios_sick[] = {
     NAMED(only_a_minority_steps_aside, 3, 3, one_group),
     NAMED(needed_node_returns, 3, 3, one_group),
     NAMED(lossy_node_keeps_clients_away, 5, 5, one_group),
+    NAMED(slow_leader_avoids_a_member_with_a_backlog, 3, 3, partitions),
     NAMED(links_flap, 3, 3, first_leads),
     NAMED(majority_cannot_write, 3, 3, one_group),
     NAMED(election_with_syncs_of_5_s, 3, 3, one_group),

@@ -316,6 +316,9 @@ static void tell_standings(struct raft_actor *a)
         item.aside_since_us = standing_is_aside(v->standing) ? item.aside_since_us : 0;
         next.items[next.count++] = item;
     }
+    if (standing_is_aside(a->duties->sickness.own.standing)) {
+        next.nearest = standings_nearest(&next, &a->duties->sickness.own);
+    }
     if (memcmp(&next, &a->peers.standings, sizeof(next)) != 0) {
         raft_pilot_take_standings(a, &next);
         duty_groups_standings(a);

@@ -29,7 +29,8 @@ static uint64_t alive_since(const struct raft_pilot *p, uint64_t id)
 static void view_member(const struct raft_actor *a, uint64_t id, uint64_t now_us, struct pilot_member *out)
 {
     const struct member_standing known = standings_find(&a->peers.standings, id);
-    *out = (struct pilot_member){.id = id, .standing = (enum standing)known.standing};
+    *out = (struct pilot_member){
+        .id = id, .standing = (enum standing)known.standing, .is_nearest = id == a->peers.standings.nearest};
     if (standing_is_aside(out->standing) && now_us > known.aside_since_us) {
         out->aside_us = now_us - known.aside_since_us;
     }

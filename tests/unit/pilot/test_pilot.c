@@ -433,8 +433,31 @@ static void a_sick_leader_hands_over_to_the_soundest(void)
     CU_ASSERT_EQUAL(pilot_successor(&w.view), 0);
 }
 
+/* Behind a slow link, TCP may starve one connection. A transfer to that member times out again and again. */
+static void a_sick_leader_avoids_a_member_with_a_backlog(void)
+{
+    struct world w;
+    const struct standings standings = {0};
+    struct vitals own = {.link_count = 2,
+                         .links = {{.id = 101, .round_trip_us = 230000}, {.id = 102, .round_trip_us = 200000}}};
+    CU_ASSERT_EQUAL(standings_nearest(&standings, &own), 101);
+    own.links[0].round_trip_us = 600000;
+    CU_ASSERT_EQUAL(standings_nearest(&standings, &own), 102);
+    own.links[1].silent = true;
+    CU_ASSERT_EQUAL(standings_nearest(&standings, &own), 101);
+
+    world_make(&w, 3, 0);
+    step_aside(&w, 1, 0);
+    CU_ASSERT_EQUAL(pilot_successor(&w.view), 101);
+    w.view.members[2].is_nearest = true;
+    CU_ASSERT_EQUAL(pilot_successor(&w.view), 102);
+    w.configuration.members[1].preference = 5;
+    CU_ASSERT_EQUAL(pilot_successor(&w.view), 101);
+}
+
 SUITE("pilot: decisions", TEST(voters_spread_over_the_zones), TEST(a_leader_hands_over_to_a_higher_priority),
       TEST(a_sick_voter_gives_its_vote_only_to_a_sound_standby), TEST(a_sick_standby_votes_if_no_other_can),
       TEST(a_returned_standby_gets_the_vote_that_its_zone_lacks), TEST(a_sick_leader_hands_over_to_the_soundest),
-      TEST(rests), TEST(replaces_a_silent_voter), TEST(waits), TEST(never_without_a_majority), TEST(scales_in_one_step),
-      TEST(auto_shrinks_when_voters_leave_dns), TEST(retires_on_request), TEST(random_views))
+      TEST(a_sick_leader_avoids_a_member_with_a_backlog), TEST(rests), TEST(replaces_a_silent_voter), TEST(waits),
+      TEST(never_without_a_majority), TEST(scales_in_one_step), TEST(auto_shrinks_when_voters_leave_dns),
+      TEST(retires_on_request), TEST(random_views))

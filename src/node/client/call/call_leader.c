@@ -120,7 +120,7 @@ void calls_check_stalls(void *self, struct deadline *d)
 void calls_take_state(struct client_actor *a, const struct client_state *state)
 {
     struct msg base = a->state.base;
-    bool had_leader = a->state.leader_id != 0;
+    uint64_t leader_before = a->state.leader_id;
     bool served_without_leader = serves_without_leader(&a->state);
     bool did_without_leader = calls_do_without_leader(a);
     bool disk_hung = a->state.disk_hangs;
@@ -133,7 +133,10 @@ void calls_take_state(struct client_actor *a, const struct client_state *state)
     } else if (!disk_hung && a->state.disk_hangs) {
         access_disk_hangs(a);
     }
-    if (!had_leader && a->state.leader_id != 0) {
+    for (size_t i = 0; i < LANES && a->state.leader_id != 0 && a->state.leader_id != leader_before; i++) {
+        lane_meter_forgive(&a->turns.lanes[i].meter);
+    }
+    if (leader_before == 0 && a->state.leader_id != 0) {
         deadlines_clear(&a->deadlines, &a->leaderless);
         calls_each_long_lived(a, resume_with_leader);
     } else if (!served_without_leader && serves_without_leader(&a->state)) {

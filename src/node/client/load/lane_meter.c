@@ -90,6 +90,15 @@ void lane_meter_advance(struct lane_meter *m, uint64_t now_us)
     lane_meter_check(m);
 }
 
+void lane_meter_forgive(struct lane_meter *m)
+{
+    m->is_overloaded = false;
+    m->rejects_until_us = 0;
+    m->bad_periods = 0;
+    m->period.missed = 0;
+    lane_meter_check(m);
+}
+
 /* The current period counts at once, so that a window opens within a few round trips. Behind a queue that would make it
  * oscillate. */
 uint64_t lane_meter_cost_within(const struct lane_meter *m, uint64_t span_us)

@@ -47,6 +47,8 @@ struct lane_meter {
 
 /* Ends the periods before now_us. */
 void lane_meter_advance(struct lane_meter *m, uint64_t now_us);
+/* Ends an overload, because the store has another leader. The old one may have been the only cause. */
+void lane_meter_forgive(struct lane_meter *m);
 /* The cost that may be in flight when a step with this timeout is sent. burst: what an idle lane admits at once. */
 uint64_t lane_meter_window(const struct lane_meter *m, uint64_t burst, uint64_t timeout_us);
 /* The least window for a step that has waited for so long; 0: none. */

@@ -58,5 +58,18 @@ static void they_stay_queued_under_overload(void)
     CU_ASSERT_EQUAL(lane_meter_overdue_window(&m, 2 * SECOND_US, TIMEOUT_US), 0);
 }
 
+/* After a slow leader has handed over, healthy nodes went on rejecting requests for seconds. */
+static void a_new_leader_ends_the_overload(void)
+{
+    struct lane_meter m = slowed_down();
+    pass_periods(&m, 2, 2, 2 * SECOND_US, CLIENTS);
+    CU_ASSERT_NOT_EQUAL(m.rejects_until_us, 0);
+    lane_meter_forgive(&m);
+    pass_periods(&m, 1, 2, 2 * SECOND_US, CLIENTS); /* the backlog */
+    CU_ASSERT_EQUAL(m.rejects_until_us, 0);
+    pass_periods(&m, 1, 2, 2 * SECOND_US, CLIENTS);
+    CU_ASSERT_NOT_EQUAL(m.rejects_until_us, 0);
+}
+
 SUITE("node: lane meter", TEST(overdue_steps_pass_a_collapsed_window), TEST(they_pass_before_they_are_late),
-      TEST(they_stay_queued_in_a_stall), TEST(they_stay_queued_under_overload))
+      TEST(they_stay_queued_in_a_stall), TEST(they_stay_queued_under_overload), TEST(a_new_leader_ends_the_overload))
