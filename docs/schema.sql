@@ -3,7 +3,7 @@
 -- This file is generated from src/store/schema_comments.txt and the files that holdfast creates. Do not edit it.
 
 
--- ==== raft.db, format 6 (PRAGMA user_version) ====
+-- ==== raft.db, format 7 (PRAGMA user_version) ====
 -- The Raft log of all groups of a node, their terms and votes, and the identity of the node.
 
 -- One row per Raft group with a replica on this node.
@@ -90,7 +90,7 @@ CREATE TABLE node(
 --     kv_generation
 
 
--- ==== kv.db, format 6 (PRAGMA user_version) ====
+-- ==== kv.db, format 7 (PRAGMA user_version) ====
 -- The keys of one Raft group with their history, and its leases, members and system rows.
 -- A change is one integer: the revision is change >> 20, and the order within it change & 1048575.
 -- A `checksum` column covers the preceding columns, so a row edited by hand is treated as corrupt.
