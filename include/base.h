@@ -157,8 +157,8 @@ MIN_MAX_DEFINE(ullong, unsigned long long)
     X(ERR_REPEATED, "the write has a receipt already")                                    \
     X(ERR_RECEIPT_DIFFERS, "the receipt is that of another request")                      \
     X(ERR_RECEIPTS_FULL, "too many receipts")                                             \
-    X(ERR_TOO_COSTLY, "the transaction is too expensive")                                    \
-    X(ERR_ANSWER_DROPPED, "the write was applied, but its response is too large")
+    X(ERR_TOO_COSTLY, "the transaction is too expensive")                                 \
+    X(ERR_ANSWER_DROPPED, "the write was executed, but its response is too large")
 
 enum err {
 #define ERR_ENUM(code, text) code,

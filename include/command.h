@@ -298,7 +298,7 @@ struct result {
     /* Of a write: the most that result_memory may become. Beyond it, pairs are left out and `error` is
      * ERR_ANSWER_DROPPED. 0: only the size of a gRPC message limits it. It does not travel between nodes. */
     size_t room;
-    struct result *next;         /* used only by result.c */
+    struct result *next; /* used only by result.c */
 };
 
 struct result *result_create(void);

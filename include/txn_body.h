@@ -64,7 +64,8 @@ struct query {
     union {
         int64_t limit;
         uint64_t prefix_size; /* sizes */
-        /* txn: refuse with ERR_TOO_COSTLY after so many keys, deleted ones too; 0: no limit. Holdfast 0.5 ignores it. */
+        /* txn: refuse with ERR_TOO_COSTLY after so many keys, deleted ones too; 0: no limit. Holdfast 0.5 ignores
+         * it. */
         uint64_t keys_max;
         /* lease ttl, lease renew: the stamp of a renewal that the log may lack. lease shared: the leader's present
          * stamp. 0: none. The raft actor sets it. */
@@ -78,7 +79,8 @@ struct query {
     union {
         int64_t max_mod_revision;
         int64_t group; /* lease shared */
-        /* txn: refuse with ERR_ANSWER_TOO_LARGE above this much memory; 0: the node's limit. Holdfast 0.5 ignores it. */
+        /* txn: refuse with ERR_ANSWER_TOO_LARGE above this much memory; 0: the node's limit. Holdfast 0.5 ignores
+         * it. */
         uint64_t answer_bytes_max;
     };
     int64_t min_create_revision, max_create_revision;

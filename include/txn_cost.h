@@ -26,7 +26,8 @@
  * more than one range of keys. The transactions of Kubernetes, Patroni, locks and elections return at most two. */
 size_t txn_pairs_max(const struct txn_body *body);
 
-/* An upper bound for what the transaction's own puts add to the responses of its ranges. A dry run does not see them. */
+/* An upper bound for what the transaction's own puts add to the responses of its ranges. A dry run does not see
+ * them. */
 uint64_t txn_own_bytes(const struct txn_body *body);
 
 /* Changes the tree into its dry run, for txn_body_encode. The dry run has the same compares and ranges, and reads the

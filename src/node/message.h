@@ -831,8 +831,8 @@ struct watch_changes {
     int64_t events_from;        /* a watch that begins before this revision would lack events (kv_events_from) */
     int64_t committed_revision; /* kv.db holds everything up to this revision */
     struct event_block events;  /* owned */
-    /* Deletions of keys from `key` to `range_end` are missing from the events. All changes since from_revision are those
-     * of one entry. */
+    /* Deletions of keys from `key` to `range_end` are missing from the events. All changes since from_revision are
+     * those of one entry. */
     bool unrecorded;
     struct bytes key, range_end;
     /* Counts against WATCH_CHANGES_BYTES_MAX until watch returns it in APPLY_WATCH, after it has processed the

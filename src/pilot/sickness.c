@@ -9,7 +9,8 @@
 
 /* A figure is much worse than the usual one if it exceeds so many times that, plus a floor that clients would
  * notice. */
-/* A smaller difference between two round trips is noise, and would send the groups of one node to different successors. */
+/* A smaller difference between two round trips is noise, and would send the groups of one node to different
+ * successors. */
 #define NEARER_US_MIN 20000
 
 #define WORSE_FACTOR  4

@@ -21,8 +21,8 @@
  *     process would make the checkpoint incomplete, too. So the checkpoint must hold the write lock, or fail to get it.
  *  4. Zeros are only written after the end of the file. If that fails, the commit still succeeds: its frames are
  *     complete, so a restart would find it.
- *  5. SQLite does not learn of a failed write during a spill, and later writes are dropped. The owner gets the error and
- *     rolls back. Otherwise SQLite would reset its cache at a later time, which looks like another program's write.
+ *  5. SQLite does not learn of a failed write during a spill, and later writes are dropped. The owner gets the error
+ *     and rolls back. Otherwise SQLite would reset its cache at a later time, which looks like another program's write.
  */
 #ifndef HOLDFAST_STORE_WRITE_GATHER_H
 #define HOLDFAST_STORE_WRITE_GATHER_H

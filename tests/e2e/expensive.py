@@ -29,7 +29,7 @@ def key(prefix: str, number: int) -> bytes:
     return f"{prefix}/{number:08d}/default/some-name".encode()
 
 
-def span(prefix: str) -> dict[str, bytes]:
+def span(prefix: str) -> dict[str, Any]:
     return {"key": f"{prefix}/".encode(), "range_end": f"{prefix}0".encode()}
 
 

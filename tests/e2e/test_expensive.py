@@ -4,6 +4,7 @@ Random requests that combine the options which multiply work, over gRPC and JSON
 the rows of its longest step stay within their budgets, and a write is either applied and answered, or rejected for good
 without a change. SEED=n repeats one request.
 """
+import concurrent.futures
 import os
 import random
 import unittest
@@ -80,12 +81,12 @@ class Maker:
 
 
 class OneGroup(unittest.TestCase):
-    count, extra = 1, ""
+    extra = ""
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = e2e.Cluster(cls.count, election_timeout_ms=2000,
-                                  extra=f"client = {{ bytes_in_flight_max = {BYTES_IN_FLIGHT}; request_timeout_ms = 100000; }}; {cls.extra}")
+        limits = f"client = {{ bytes_in_flight_max = {BYTES_IN_FLIGHT}; request_timeout_ms = 100000; }};"
+        cls.cluster = e2e.Cluster(1, election_timeout_ms=2000, extra=limits + cls.extra)
         cls.addClassCleanup(cls.cluster.close)
         cls.node = cls.cluster.start()["n1"]
         if cls.extra:
@@ -121,6 +122,20 @@ class OneGroup(unittest.TestCase):
                 seen.add((writes, as_json, outcome.code == "OK"))
         if len(SEEDS) > 1:
             self.assertEqual(len(seen), 8, "reads and writes in both protocols were both answered and rejected")
+
+    def test_counts_pay_for_deleted_keys(self):
+        counts = [{"request_range": {**span("dead"), "key": key("dead", n), "count_only": True}} for n in range(40)]
+        outcome = self.check(rpc.proto("rpc").TxnRequest(success=[{"request_put": {"key": b"flag/counts"}}, *counts]), False)
+        self.assertIn("too expensive", outcome.text)
+
+    def test_a_failed_compare_is_not_reported_as_applied(self):
+        """The responses together need far more memory than the node has."""
+        blob = {"key": key("blob", 0)}
+        swap = rpc.proto("rpc").TxnRequest(compare=[{**blob, "target": "MOD", "mod_revision": 1}], success=[{"request_put": blob}],
+                                           failure=[{"request_range": blob}])
+        with concurrent.futures.ThreadPoolExecutor(128) as pool:
+            codes = set(pool.map(lambda _: expensive.send(self.node, swap).code, range(512)))
+        self.assertLessEqual(codes, {"OK", "RESOURCE_EXHAUSTED"})
 
     def test_ordinary_large_work_is_served(self):
         messages = rpc.proto("rpc")

@@ -255,13 +255,13 @@ struct rpc_error rpc_error_of(enum err error)
         return (struct rpc_error){CODE_EXHAUSTED,
                                   "holdfast: too many writes with an Idempotency-Key in five minutes: try again later"};
     case ERR_TOO_COSTLY:
-        return (struct rpc_error){CODE_INVALID,
-                                  "holdfast: the transaction is too expensive, so nothing was changed: one that writes may "
-                                  "read 100,000 keys, and rewrite 16 MiB of values with ignore_value"};
+        return (struct rpc_error){
+            CODE_INVALID, "holdfast: the transaction is too expensive, so nothing was changed: one that writes may "
+                          "read 100,000 keys, and rewrite 16 MiB of values with ignore_value"};
     /* Clients do not retry this code, and it does not tell them that the write had no effect. */
     case ERR_ANSWER_DROPPED:
-        return (struct rpc_error){CODE_UNKNOWN, "holdfast: the write was applied, but its response did not fit into "
-                                                "the memory of this node: do not retry it, and read the keys instead"};
+        return (struct rpc_error){CODE_UNKNOWN, "holdfast: the write was executed, but its response did not fit into "
+                                                "the memory of this node: read the keys to see its outcome"};
     case ERR_RIGHTS_CHANGED:
         return (struct rpc_error){CODE_UNAVAILABLE, "holdfast: users or roles have changed: try again"};
     case ERR_CORRUPT:

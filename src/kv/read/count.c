@@ -7,6 +7,7 @@
 #include "kv/write/large_delete.h"
 #include "kv/memory/merge.h"
 #include "kv/write/write.h"
+#include "scan.h"
 
 /* The keys that a scan has seen since the index last learned from it. */
 struct lesson {
@@ -130,8 +131,11 @@ static enum err look_until(struct count_run *c, struct kv *kv, struct view end, 
         if (error != OK) {
             break;
         }
-        *budget -= MIN(rows, *budget);
+        uint64_t key_rows = newest.current.key.size / SCAN_ROW_BYTES;
+        *budget -= MIN(rows + key_rows, *budget);
+        c->key_rows += key_rows;
         c->rows += rows;
+        c->dead_rows += is_alive(&newest.current) ? 0 : rows;
         buffer_key_after(&c->at, newest.current.key);
         if (lesson.seen.rows == KEY_COUNTS_PART_ROWS) {
             teach(&lesson, kv, at_of(c));

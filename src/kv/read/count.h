@@ -26,6 +26,8 @@ struct count_run {
     struct bytes until; /* the keys from this one on need no count; empty: there is no such key */
     uint64_t passed;    /* the live keys of the range before `from` */
     uint64_t rows;      /* that were looked at */
+    uint64_t dead_rows; /* those of deleted keys among them */
+    uint64_t key_rows;  /* one for each SCAN_ROW_BYTES of their keys */
     uint64_t live;      /* the result, when it is done */
     bool begun, has_bookmark;
     bool done;

@@ -4,7 +4,8 @@
 
 #include "kv/write/txn.h"
 
-#define ROWS_MAX UINT64_C(256) /* of one range */
+#define ROWS_MAX     UINT64_C(256)   /* of one range */
+#define TXN_ROWS_MAX UINT64_C(16384) /* of all compares and operations of a transaction */
 
 struct wanted {
     const struct query *values_of;
@@ -98,7 +99,8 @@ void look_ahead_txn(struct kv *kv, const struct txn_body *body, bool want_result
 {
     size_t compare_count = 0, op_count = 0;
     txn_body_totals(body, &compare_count, &op_count);
-    for (size_t i = 0; i < compare_count; i++) {
+    uint64_t rows_end = kv->step_rows + TXN_ROWS_MAX;
+    for (size_t i = 0; i < compare_count && kv->step_rows < rows_end; i++) {
         const struct txn_compare *c = &body->compares[i];
         look_ahead_range(kv, key_range_of(c->key, c->range_end), c->target == TXN_VALUE, UINT64_MAX);
     }
@@ -108,7 +110,7 @@ void look_ahead_txn(struct kv *kv, const struct txn_body *body, bool want_result
         return;
     }
     const struct txn_op *ops = succeeds ? body->success : body->failure;
-    for (size_t i = 0; i < (succeeds ? body->success_count : body->failure_count); i++) {
+    for (size_t i = 0; i < (succeeds ? body->success_count : body->failure_count) && kv->step_rows < rows_end; i++) {
         const struct txn_op *op = &ops[i];
         const struct query *q = &op->range;
         if (op->kind == TXN_PUT || op->kind == TXN_DELETE_RANGE) {
@@ -145,6 +147,7 @@ size_t kv_look_ahead(struct kv *kv, const struct entry *const *entries, size_t c
     size_t cached = 0;
     kv_reader_begin_attempt(kv->reader, 0, SIZE_MAX);
     for (size_t i = 0; i < count && !kv_reader_has_enough_misses(kv->reader); i++) {
+        step_begin(kv);
         look_at_entry(kv, entries[i], entries[i]->origin == origin);
         cached += !kv_reader_has_missed(kv->reader);
     }

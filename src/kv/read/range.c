@@ -8,8 +8,8 @@
  * limit + 1 pairs are sorted, and the last one is cut.
  *
  * Pairs are sorted before their values are read, unless they are sorted by value. Values are then read only for the
- * pairs that remain. With a limit, the pairs are trimmed whenever their memory has doubled, so such a range holds little
- * more than its answer.
+ * pairs that remain. With a limit, the pairs are trimmed whenever their memory has doubled, so such a range holds
+ * little more than its answer.
  */
 #include "range.h"
 
@@ -19,6 +19,7 @@
 /* In a background read, each row of a pair counts so many times. Values lie in the order of their revisions, so each
  * one may take a read from the disk. */
 #define BACKGROUND_ROW_COST 128
+#define FORESEE_PAIRS_MIN   1024 /* a smaller range is not worth a look at the index of counts */
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define TRIM_BYTES_MIN 4096
 #else
@@ -113,14 +114,17 @@ void range_free(struct range_run *run)
 size_t range_memory(const struct range_run *run)
 {
     size_t spare = run->sort.count * sizeof(struct key_value);
-    return spare + (run->order != NULL ? result_memory(run->order) : 0);
+    size_t due = run->pairs_due > run->pairs ? (size_t)(run->pairs_due - run->pairs) * sizeof(struct key_value) : 0;
+    return spare + due + (run->order != NULL ? result_memory(run->order) : 0);
 }
 
 uint64_t range_keys_read(const struct range_run *run)
 {
-    /* A count of the newest state teaches the index of counts. The next one reads only the parts at its two ends. */
+    /* A count of the newest state teaches the index of counts. The next one reads only the parts at its two ends, which
+     * have few live keys but any number of deleted ones. */
     uint64_t counted = run->rest.rows;
-    return run->scan.keys_read + (run->query->revision > 0 ? counted : MIN(counted, COUNT_CHEAP_ROWS_MAX));
+    uint64_t repeated = MIN(counted, COUNT_CHEAP_ROWS_MAX + run->rest.dead_rows);
+    return run->scan.keys_read + run->rest.key_rows + (run->query->revision > 0 ? counted : repeated);
 }
 
 /* ---- scan ----------------------------------------------------------------------------------------- */
@@ -457,10 +461,29 @@ static enum err queue_step(struct range_run *run, struct kv *kv)
     return OK;
 }
 
+/* If all remaining keys will be in memory at once, their structs are announced as far as the index of counts knows
+ * them. So a range that is far too large is refused before it is read. */
+static void foresee(struct range_run *run, const struct kv *kv)
+{
+    const struct query *q = run->query;
+    bool holds_all = (run->parts == NULL || needs_sort(q)) && q->limit <= 0 && !query_has_filter(q);
+    if (!holds_all || run->pairs < FORESEE_PAIRS_MIN || run->pairs_due != 0) {
+        return;
+    }
+    struct view from = key_counts_end(&kv->counts, scan_position(&run->scan));
+    struct view end = run->scan.range.unbounded ? view_of(NULL, 0) : run->scan.range.end;
+    struct view reached;
+    run->pairs_due = run->pairs;
+    if (from.data != NULL) {
+        run->pairs_due += key_counts_sum(&kv->counts, from, end, run->revision, &reached);
+    }
+}
+
 static enum err scan_step(struct range_run *run, struct kv *kv, uint64_t *budget)
 {
     enum err error = scan_slice(&run->scan, kv, budget, visit, run);
     if (error != OK || !run->scan.done) {
+        foresee(run, kv);
         return error;
     }
     if (run->result->error != OK) {

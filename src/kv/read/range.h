@@ -46,6 +46,7 @@ struct range_run {
     int64_t count;       /* keys seen */
     bool counted;        /* count and `more` were returned */
     struct range_sort sort;
+    uint64_t pairs_due;   /* the result will get at least so many; 0: not known */
     size_t kept_memory;   /* of the result after the last trim; 0: there was none */
     struct result *order; /* sorted pairs that are handed out afterwards, often without values; NULL: none. Owned. */
     size_t fetched, sized;
@@ -70,7 +71,7 @@ MUST_USE enum err range_step(struct kv *kv, struct range_run *run, uint64_t *bud
 void range_next_part(struct range_run *run, struct result *result);
 void range_free(struct range_run *run);
 
-/* The memory that the run holds besides its result. */
+/* The memory that the run holds besides its result, and the least that the result will still take. */
 size_t range_memory(const struct range_run *run);
 /* As keys_read of struct scan, for the whole run. */
 uint64_t range_keys_read(const struct range_run *run);

@@ -661,6 +661,7 @@ enum err txn_apply(struct kv *kv, struct view body, struct result *result, enum 
     struct txn_evaluation evaluation = {0};
     bool evaluated = false;
     uint64_t budget = UINT64_MAX;
+    int64_t revision_before = kv->present;
 
     *refusal = txn_body_decode(body, &t.body);
     if (*refusal == OK && !ranges_have_txn(kv, t.body)) {
@@ -682,6 +683,10 @@ enum err txn_apply(struct kv *kv, struct view body, struct result *result, enum 
     }
     if (error == OK && *refusal == OK) {
         error = run(&t, 0, result);
+    }
+    /* Nothing has changed, so the client may retry. This is no refusal, because it depends on the node's memory. */
+    if (result != NULL && result->error == ERR_ANSWER_DROPPED && kv->present == revision_before) {
+        result->error = ERR_OVERLOAD;
     }
     evaluation_free(&evaluation);
     mem_free(t.path.succeeded);

@@ -10,8 +10,9 @@
  *     credit for answers until the answer is sent. Without credit it is refused.
  *  3. A read is dropped once its client has timed out.
  *  4. A large answer comes in parts, one at a time. The next part is read when the client has received the last one. So
- *     a client that reads slowly costs no more than a position in the table, and the charged pairs of a sort. kv.db keeps the rows of its revision
- *     (kv_held_revision) until the read ends, or until compaction has waited for kv.read_hold_s.
+ *     a client that reads slowly costs no more than a position in the table, and the charged pairs of a sort. kv.db
+ *     keeps the rows of its revision (kv_held_revision) until the read ends, or until compaction has waited for
+ *     kv.read_hold_s.
  *  5. A read that misses the page cache is set aside until the fetch actor has loaded its pages. It holds up nothing.
  */
 #ifndef HOLDFAST_APPLY_READS_H

@@ -764,6 +764,31 @@ static void values_that_a_write_copies_are_limited(void)
     fixture_end(&f);
 }
 
+/* The caller can refuse it then, without reading the keys. */
+static void a_large_range_announces_its_memory_early(void)
+{
+    static const char *const prefixes[] = {"a", "b", "c", "d", "e", "f", "g", "h"};
+    struct fixture f;
+    fixture_start(&f);
+    for (size_t i = 0; i < ARRAY_COUNT(prefixes); i++) {
+        put_many(&f, prefixes[i]);
+    }
+    struct query all = {.key = v("a"), .range_end = v("z"), .count_only = true};
+    CU_ASSERT_EQUAL(error_of(fixture_query_sliced(&f, &all, 500)), OK);
+    all.count_only = false;
+    all.keys_only = true;
+    struct query *moved = query_create(&all);
+    struct kv_read *read = kv_read_start(f.kv, &moved);
+    bool done = false;
+    CU_ASSERT_EQUAL(kv_read_step(f.kv, read, UINT64_C(2) * COSTLY_KEYS, &done), OK);
+    uint64_t announced = kv_read_bytes(read);
+    CU_ASSERT_TRUE(announced > (ARRAY_COUNT(prefixes) - 1) * COSTLY_KEYS * sizeof(struct key_value));
+    CU_ASSERT_EQUAL(kv_read_step(f.kv, read, UINT64_MAX, &done), OK);
+    CU_ASSERT_TRUE(done && announced <= kv_read_bytes(read));
+    CU_ASSERT_EQUAL(error_of(kv_read_finish(&read)), OK);
+    fixture_end(&f);
+}
+
 static void check_dropped(struct fixture *f, struct result *r, int64_t revision, size_t room)
 {
     CU_ASSERT_EQUAL(r->error, ERR_ANSWER_DROPPED);
@@ -807,9 +832,80 @@ static void ranges_of_a_write_stop_behind_many_deleted_keys(void)
     fixture_end(&f);
 }
 
+/* The index of counts joins parts with few live keys, so it does not save a count from reading deleted keys again. */
+static void counts_of_a_write_stop_behind_many_deleted_keys(void)
+{
+    enum { PREFIXES = 8, COUNTS = 500 };
+    struct fixture f;
+    struct txn_op *ops = mem_alloc((COUNTS + 1) * sizeof(*ops));
+    fixture_start(&f);
+    for (int i = 0; i < PREFIXES; i++) {
+        const char prefix[] = {'a', (char)('a' + i), 0};
+        put_many(&f, prefix);
+    }
+    CU_ASSERT_EQUAL(fixture_delete(&f, "a", "b"), PREFIXES * COSTLY_KEYS);
+    fixture_flush(&f);
+    ops[0] = put("flag", "1");
+    for (size_t i = 1; i <= COUNTS; i++) {
+        ops[i] = get(i == 1 ? "a" : "aa0001", "b");
+        ops[i].range.count_only = true;
+    }
+    int64_t revision = kv_revision(f.kv);
+    check_dropped(&f, then(&f, ops, COUNTS + 1), revision + 1, 0);
+    CU_ASSERT_TRUE(kv_step_rows_max(f.kv) < UINT64_C(5) * TXN_READ_KEYS_MAX);
+    mem_free(ops);
+    fixture_end(&f);
+}
+
+static void counts_of_a_write_pay_for_long_keys(void)
+{
+    enum { LONG_KEYS = 3, KEY_BYTES = 1 << 20, COUNTS = 1000 }; /* too few keys for the index of counts */
+    struct fixture f;
+    struct txn_op *ops = mem_alloc((COUNTS + 1) * sizeof(*ops));
+    char *key = mem_zalloc(KEY_BYTES + 1);
+    memset(key, 'a', KEY_BYTES);
+    fixture_start(&f);
+    for (int i = 0; i < LONG_KEYS; i++) {
+        key[1] = (char)('a' + i);
+        fixture_put(&f, key, "x");
+    }
+    ops[0] = put("flag", "1");
+    for (size_t i = 1; i <= COUNTS; i++) {
+        ops[i] = get("ab", "b");
+        ops[i].range.count_only = true;
+    }
+    int64_t revision = kv_revision(f.kv);
+    check_dropped(&f, then(&f, ops, COUNTS + 1), revision + 1, 0);
+    mem_free(key);
+    mem_free(ops);
+    fixture_end(&f);
+}
+
+/* A compare-and-swap that has failed must not be reported as applied. */
+static void a_write_without_changes_is_rejected_if_its_response_has_no_room(void)
+{
+    struct fixture f;
+    struct txn_compare exists = {.key = v("missing"), .target = TXN_VERSION, .result = TXN_GREATER};
+    struct txn_op flag = put("flag", "1");
+    struct txn_op list = get("a", "b");
+    const struct txn_body body = {.compares = &exists,
+                                  .compare_count = 1,
+                                  .success = &flag,
+                                  .success_count = 1,
+                                  .failure = &list,
+                                  .failure_count = 1};
+    fixture_start(&f);
+    put_many(&f, "a");
+    kv_set_answer_room(f.kv, COSTLY_KEYS);
+    CU_ASSERT_EQUAL(error_of(apply(&f, &body)), ERR_OVERLOAD);
+    fixture_end(&f);
+}
+
 SUITE("kv txn", TEST(one_revision_and_what_each_operation_sees), TEST(put_and_deleted_in_one_revision),
       TEST(every_target_and_result), TEST(which_branch_is_settled_before_anything_runs),
       TEST(one_refused_operation_refuses_all), TEST(leases_follow_their_keys),
       TEST(more_changes_than_a_revision_has_room_for), TEST(random_trees_against_the_model),
       TEST(compares_of_a_write_are_limited_by_live_keys_and_level), TEST(values_that_a_write_copies_are_limited),
-      TEST(a_write_is_applied_even_if_its_response_has_no_room), TEST(ranges_of_a_write_stop_behind_many_deleted_keys))
+      TEST(a_large_range_announces_its_memory_early), TEST(a_write_is_applied_even_if_its_response_has_no_room),
+      TEST(ranges_of_a_write_stop_behind_many_deleted_keys), TEST(counts_of_a_write_stop_behind_many_deleted_keys),
+      TEST(counts_of_a_write_pay_for_long_keys), TEST(a_write_without_changes_is_rejected_if_its_response_has_no_room))

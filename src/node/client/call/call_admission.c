@@ -5,9 +5,9 @@
  * With its header a request takes one credit of `requests`, or of `streams` if it is long-lived. Before a
  * byte of its message is kept, it takes as many credits of `bytes` as the message has. Without credits the client gets
  * "too many requests". A long answer takes credits too. Without them the answer to a read is replaced by an error. The
- * answer to a write may take the whole pool, because the write has happened. Otherwise the last credits of each kind are a reserve
- * for users and addresses that hold few (node/pool_share.h). Calls without a proven user get only a share of the
- * credits (load/strangers.h).
+ * answer to a write may take the whole pool, because the write has happened. Otherwise the last credits of each kind
+ * are a reserve for users and addresses that hold few (node/pool_share.h). Calls without a proven user get only a share
+ * of the credits (load/strangers.h).
  *
  * Keepalives, probes and operators' calls are *vital*. Each connection may have an ordinary and a long-lived one
  * without credits. So a busy node ends no lease, does not look dead, and can be asked why it is busy.

@@ -84,9 +84,20 @@ static void txn_answer(struct client_actor *a, struct client_call *call, const s
     call_finish(a, call);
 }
 
+/* Whether the branch that ran consists of ranges, as after a compare-and-swap that has failed. */
+static bool has_only_read(const struct result *result)
+{
+    for (size_t i = 0; i < result->response_count; i++) {
+        if (result->responses[i].kind != TXN_RANGE) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void txn_reply(struct client_actor *a, struct client_call *call, const struct result *result)
 {
-    txn_answer(a, call, result, false);
+    txn_answer(a, call, result, has_only_read(result));
 }
 
 static void txn_read_reply(struct client_actor *a, struct client_call *call, const struct result *result)
