@@ -50,7 +50,10 @@ def watch_all(node: e2e.Node, revision: int, keys: int) -> expensive.Outcome:
     with contextlib.closing(watching.Stream(node.client)) as stream:
         stream.prefix("live/", start_revision=revision, prev_kv=True)
         while keys > 0:
-            keys -= len(stream.take(expensive.TIMEOUT_S).events)
+            response = stream.take(expensive.TIMEOUT_S)
+            if response.canceled:
+                return expensive.Outcome("INVALID_ARGUMENT", response.cancel_reason, 0)
+            keys -= len(response.events)
     return expensive.Outcome("OK", "", 0)
 
 
@@ -58,7 +61,7 @@ def requests(node: e2e.Node, keys: int) -> Iterator[tuple[str, Callable[[], expe
     """Between two requests it prepares the store for the next one."""
     messages = rpc.proto("rpc")
     flag = {"request_put": {"key": b"flag"}}
-    exists = {**span("live"), "target": "VERSION", "result": "GREATER"}
+    exists: dict[str, Any] = {**span("live"), "target": "VERSION", "result": "GREATER"}
     blobs = nested([{"request_range": {"key": key("blob", n % BLOBS)}} for n in range(600)])
     many = BRANCH_OPS * (BRANCH_OPS - 1)
 

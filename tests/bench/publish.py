@@ -208,6 +208,16 @@ def replacement(block: Block) -> str:
     return table(("Store size, RAM per node", *figures), rows)
 
 
+def expensive(block: Block) -> str:
+    figures = {"Result": "result", "Time (s)": "time, s", "Time relative to a tenth of the keys": "time, times that of a tenth",
+               "Growth (MiB)": "growth, MiB", "Longest wait (s)": "longest wait, s", "Failures": "failures"}
+    rows: list[list[Any]] = []
+    for title in block.runs["costs"]["tables"]:
+        rows.append([f"**{title.capitalize()}**", *[""] * len(figures)])
+        rows += [[name, *pick(row, *figures.values())] for name, row in block.rows("costs", title).items()]
+    return table(("", *figures), rows)
+
+
 def cold_table(block: Block, title: str, cases: Sequence[str], figures: dict[str, str]) -> str:
     """figures: the stored column for each heading. Each stored case gets a subheading."""
     rows = []
@@ -269,7 +279,7 @@ def sizing(block: Block) -> str:
 PAGES: dict[str, Sequence[Callable[[Block], str]]] = {
     "README.md": (timeline, headline),
     "docs/benchmarks.md": (throughput, file_sizes, goodput, losses, round_trips, capped_disk, tail, timeline, faults, footprint,
-                           replacement, cold_loads, cold_maintenance, scale_out, backups),
+                           expensive, replacement, cold_loads, cold_maintenance, scale_out, backups),
     "docs/install.md": (sizing,)}
 
 
