@@ -98,6 +98,8 @@ bool kv_has_work(const struct kv *kv);
 /* Collects about this many keys. Returns OK or a fatal store error. kv_work_all collects all that are left. */
 MUST_USE enum err kv_work(struct kv *kv, uint64_t keys_max);
 MUST_USE enum err kv_work_all(struct kv *kv);
+/* The keys that such deletions have collected, and whose tombstones kv.db does not have yet. */
+uint64_t kv_unwritten_deletions(const struct kv *kv);
 /* The result of such a deletion when it is complete, and the request id of its entry; NULL: none. */
 struct result *kv_take_answer(struct kv *kv, uint64_t *request_id);
 

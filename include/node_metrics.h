@@ -123,7 +123,7 @@ struct node_metrics {
     struct histogram write_disk_us, write_commit_us, write_apply_us; /* node/consensus/stage_times.h */
     struct disk_usage space;                                         /* all 0: not known */
 
-    /* The values of this block are not known while the disk hangs (node_metrics_avoid_disk). */
+    bool avoids_disk; /* node_metrics_avoid_disk was called, so the values of the next block are not known */
     uint64_t recent_syncs, recent_slow_syncs;
     struct db_figures log_db, kv_db;
     struct histogram log_commit_us, log_batch; /* appends gathered in one commit */
@@ -175,7 +175,7 @@ void node_metrics_add_check(struct node_metrics *m, const struct replica_check *
 void node_metrics_add_catch_up(struct node_metrics *m, const struct catch_up *progress);
 /* Insert a stop before those that are left. */
 void node_metrics_visit(struct node_metrics *m, struct actor *actor, uint32_t kind);
-/* Remove the stops at the actors that write files. They would hold the message for as long as the disk hangs. */
+/* Remove the stops at the actors that write files. They would hold the message while the disk hangs, or a write is very long. */
 void node_metrics_avoid_disk(struct node_metrics *m);
 /* Add the runner's statistics of the current actor and send the message to the next stop. *m moves. */
 void node_metrics_pass_on(struct node_metrics **m);

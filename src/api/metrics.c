@@ -782,7 +782,7 @@ void metrics_write(const struct node_metrics *metrics, const struct metrics_keys
     write_own(metrics, out);
     write_sickness(metrics, member_id, out);
     write_links(metrics, out);
-    if (!metrics->disk_hangs) {
+    if (!metrics->disk_hangs && !metrics->avoids_disk) {
         write_files(metrics, out);
     }
     if (metrics->report.leads) {

@@ -92,6 +92,7 @@ void node_metrics_avoid_disk(struct node_metrics *m)
         }
     }
     m->stop_count = kept;
+    m->avoids_disk = true;
 }
 
 void node_metrics_count_version(struct metrics_version all[METRICS_VERSIONS], const char *name, uint64_t unary,

@@ -142,19 +142,23 @@ def measure(keys: int, has_partitions: bool) -> Iterator[tuple[str, Cost]]:
             seconds = time.monotonic() - began
             time.sleep(SETTLE_S)
             wait_s, failures = ask()
-            drive.expect(all(n.alive() for n in cluster), f"{name}: a node was killed")
+            for each in cluster:
+                drive.expect(each.alive(), f"{name}: {each.name} has exited:\n{each.log_text()[-2000:]}")
             failures += round(elections() - before)
             drive.expect(outcome.code in ("OK", "INVALID_ARGUMENT"), f"{name}: {outcome.text}")
             result = "served" if outcome.code == "OK" else "rejected"
-            cost = Cost(result, seconds, max(g.bytes for g in growths) / MIB, wait_s, failures)
+            cost = Cost(result, seconds, max(0, *(g.bytes for g in growths)) / MIB, wait_s, failures)
             e2e.say(f"{keys:,} keys, {name}: {cost}")
             yield name, cost
 
 
 def table(title: str, keys: int, has_partitions: bool) -> Table:
     small = dict(measure(keys // 10, has_partitions))
-    return Table((title, *COLUMNS), [[name, c.result, number(c.seconds), number(c.seconds / small[name].seconds), number(c.growth_mib),
-                                      number(c.wait_s), str(c.failures)] for name, c in measure(keys, has_partitions)])
+    rows = []
+    for name, cost in measure(keys, has_partitions):
+        ratio = number(cost.seconds / small[name].seconds) if cost.result == small[name].result else "–"
+        rows.append([name, cost.result, number(cost.seconds), ratio, number(cost.growth_mib), number(cost.wait_s), str(cost.failures)])
+    return Table((title, *COLUMNS), rows)
 
 
 def main() -> None:

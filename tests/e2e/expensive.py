@@ -104,4 +104,6 @@ class Growth:
 
 
 def metric(node: e2e.Node, name: str) -> float:
-    return float(re.findall(rf"^{name} (\S+)$", e2e.http_get(node.client_address, "/metrics")[1], re.MULTILINE)[0])
+    status, text = e2e.http_get(node.client_address, "/metrics")[:2]
+    assert status == 200, f"{node.name}: /metrics: {status} {text}\n{node.log_text()[-2000:]}"
+    return float(re.findall(rf"^{name} (\S+)$", text, re.MULTILINE)[0])

@@ -630,6 +630,11 @@ uint64_t large_deletes_open_count(const struct kv *kv)
     return kv->large_deletes != NULL ? kv->large_deletes->open_keys : 0;
 }
 
+uint64_t kv_unwritten_deletions(const struct kv *kv)
+{
+    return kv->large_deletes != NULL ? kv->large_deletes->open_keys + kv->large_deletes->sealed_keys : 0;
+}
+
 size_t large_deletes_bytes(const struct kv *kv)
 {
     const struct large_deletes *all = kv->large_deletes;

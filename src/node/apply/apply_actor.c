@@ -38,6 +38,7 @@
 #define APPLY_TURN_US          UINT64_C(50000) /* then a backlog yields the thread, which data groups share */
 #define APPLY_TIDY_PAUSE_US    UINT64_C(1000)  /* between slices of kv_tidy, unless messages come */
 #define APPLY_DELETE_KEYS_MAX  1000            /* keys of a large deletion in one slice */
+#define APPLY_LONG_FLUSH_KEYS  100000          /* their tombstones take so long that a scrape must not wait */
 #define APPLY_REPLIES_HELD_MAX 256             /* answers that wait for the changes of their block */
 
 /* A request for a hash, a copy or a purge of kv.db. It waits until kv.db holds what was applied when it came. */
@@ -725,6 +726,9 @@ static void add_metrics(struct apply_actor *a, struct node_metrics *metrics, uin
     metrics->step_rows_max = MAX(metrics->step_rows_max, kv_step_rows_max(a->kv));
     metrics->installing = metrics->installing || a->installing;
     metrics->open_reads += kv_is_reading(a->kv) ? 1 : 0;
+    if (kv_unwritten_deletions(a->kv) > APPLY_LONG_FLUSH_KEYS) {
+        node_metrics_avoid_disk(metrics);
+    }
     node_metrics_pass_on(&metrics);
 }
 
