@@ -91,9 +91,12 @@ def requests(node: e2e.Node, keys: int) -> Iterator[tuple[str, Callable[[], expe
 
 
 def stand_by(address: str, pipe: multiprocessing.connection.Connection) -> None:
-    """Puts, gets and renews a lease in turn. Each message on the pipe asks for the longest wait and the failures since the last."""
+    """Puts, gets and renews a lease in turn. Each message on the pipe asks for the longest wait and the failures since the last one,
+    and begins a new lease."""
     messages, client = rpc.proto("rpc"), rpc.Client(address, timeout_s=5)
-    lease = client.call("/etcdserverpb.Lease/LeaseGrant", messages.LeaseGrantRequest(TTL=BYSTANDER_TTL_S), messages.LeaseGrantResponse).ID
+    grant = functools.partial(client.call, "/etcdserverpb.Lease/LeaseGrant", messages.LeaseGrantRequest(TTL=BYSTANDER_TTL_S),
+                              messages.LeaseGrantResponse)
+    lease = grant().ID
     keepalive = client.channel.stream_unary("/etcdserverpb.Lease/LeaseKeepAlive", messages.LeaseKeepAliveRequest.SerializeToString)
     calls: list[Callable[[], object]] = [lambda: client.put("live", "x", lease=lease), lambda: client.range("live"),
                                          lambda: keepalive(iter([messages.LeaseKeepAliveRequest(ID=lease)]), timeout=5)]
@@ -108,8 +111,14 @@ def stand_by(address: str, pipe: multiprocessing.connection.Connection) -> None:
             longest_s = max(longest_s, time.monotonic() - began)
         if pipe.poll(BYSTANDER_PAUSE_S):
             pipe.recv()
+            lease = grant().ID
             pipe.send((longest_s, failures))
             longest_s, failures = 0.0, 0
+
+
+def has_flushed(node: e2e.Node) -> bool:
+    """/metrics has no figures of the flush while a large delete is being written."""
+    return "holdfast_flush_changes" in e2e.http_get(node.client_address, "/metrics")[1]
 
 
 def measure(keys: int, has_partitions: bool) -> Iterator[tuple[str, Cost]]:
@@ -141,6 +150,7 @@ def measure(keys: int, has_partitions: bool) -> Iterator[tuple[str, Cost]]:
             outcome = send()
             seconds = time.monotonic() - began
             time.sleep(SETTLE_S)
+            e2e.wait_until(lambda: all(map(has_flushed, cluster)), "the tombstones are written", expensive.TIMEOUT_S, 0.5)
             wait_s, failures = ask()
             for each in cluster:
                 drive.expect(each.alive(), f"{name}: {each.name} has exited:\n{each.log_text()[-2000:]}")
