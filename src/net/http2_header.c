@@ -77,20 +77,32 @@ static void keep_at_fixed_place(struct http2_stream *s, struct view name, struct
     }
 }
 
+/* Whether the field belongs to gRPC's own protocol. Every call has these, and none of them is read from the list. */
+static bool is_of_grpc(const struct http2_stream *s, struct view name)
+{
+    static const char grpc[] = "application/grpc";
+    if (memcmp(s->content_type, grpc, sizeof grpc) != 0) {
+        return false;
+    }
+    return (name.size == 2 && NAME_IS("te")) || (name.size == 10 && NAME_IS("user-agent")) ||
+           (name.size == 12 && (NAME_IS("content-type") || NAME_IS("grpc-timeout"))) ||
+           (name.size == 20 && NAME_IS("grpc-accept-encoding"));
+}
+
 /* The list must not fill up with fields that it would not have with HTTP/1.1. Those are the pseudo-header fields, and
  * cookies, which a browser sends one per field (RFC 9113 §8.2.3) and which a node never reads. */
-static bool belongs_in_list(struct view name, struct view value)
+static bool belongs_in_list(const struct http2_stream *s, struct view name, struct view value)
 {
     if (name.size > 0 && name.data[0] == ':') {
         return value.size > HTTP2_PATH_MAX && view_equal(name, view_of_text(":path"));
     }
-    return !view_equal(name, view_of_text("cookie"));
+    return !is_of_grpc(s, name) && !view_equal(name, view_of_text("cookie"));
 }
 
 void http2_stream_keep(struct http2_stream *s, struct view name, struct view value)
 {
     keep_at_fixed_place(s, name, value);
-    if (belongs_in_list(name, value) && !http_fields_add(s->fields, name, value)) {
+    if (belongs_in_list(s, name, value) && !http_fields_add(s->fields, name, value)) {
         s->too_large = true; /* the lost field may be a condition */
     }
 }

@@ -53,10 +53,13 @@ static enum err charge(struct apply_reads *r, struct pending_read *pending)
 {
     struct credits *pool = r->links->answer_bytes;
     uint64_t bytes = kv_read_bytes(pending->read);
+    if (bytes < pending->charged + ANSWER_CHARGE_BYTES) {
+        return OK;
+    }
     if (kv_read_is_too_large(pending->read, r->answer_bytes_max)) {
         return ERR_ANSWER_TOO_LARGE;
     }
-    if (pool == NULL || bytes < pending->charged + ANSWER_CHARGE_BYTES) {
+    if (pool == NULL) {
         return OK;
     }
     uint64_t more = bytes - pending->charged;

@@ -362,7 +362,7 @@ static void on_request(void *context, struct http2_stream *s)
         web_http2_request(c, s);
         return;
     }
-    if (!web_http2_origin_allowed(c, s)) {
+    if (s->fields->count > 0 && !web_http2_origin_allowed(c, s)) {
         refuse_now(c, s, content_type,
                    (struct rpc_error){GRPC_PERMISSION_DENIED, "holdfast: requests from this web page are not allowed"});
         return;
