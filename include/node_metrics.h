@@ -175,7 +175,8 @@ void node_metrics_add_check(struct node_metrics *m, const struct replica_check *
 void node_metrics_add_catch_up(struct node_metrics *m, const struct catch_up *progress);
 /* Insert a stop before those that are left. */
 void node_metrics_visit(struct node_metrics *m, struct actor *actor, uint32_t kind);
-/* Remove the stops at the actors that write files. They would hold the message while the disk hangs, or a write is very long. */
+/* Remove the stops at the actors that write files. They would hold the message while the disk hangs, or during a very
+ * long write. */
 void node_metrics_avoid_disk(struct node_metrics *m);
 /* Add the runner's statistics of the current actor and send the message to the next stop. *m moves. */
 void node_metrics_pass_on(struct node_metrics **m);
