@@ -116,11 +116,17 @@ class Lists(unittest.TestCase):
         self.assertEqual(digest((kv.key, kv.value) for kv in sorted(answer.kvs, key=lambda kv: kv.key)),
                          expected(b"big/", self.COUNT))
 
+    def test_sorted_by_value(self):
+        answer = self.node.client.prefix("big/", timeout_s=e2e.LIMIT_S, sort_order=2, sort_target=4)
+        self.assertEqual(digest((kv.key, kv.value) for kv in reversed(answer.kvs)), expected(b"big/", self.COUNT))
+
     def test_what_is_too_large_is_named(self):
-        """A list sorted by its values has to be held whole: the refusal says so, and which key to raise."""
+        """A transaction's response is buffered, and the rejection names the setting that limits it."""
+        client = self.node.client
+        get = client.rpc.RequestOp(request_range=client.rpc.RangeRequest(key=b"big/", range_end=b"big0"))
         with self.assertRaises(grpc.RpcError) as refused:
-            self.node.client.prefix("big/", timeout_s=e2e.LIMIT_S, sort_order=1, sort_target=4)
-        self.assertEqual(refused.exception.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
+            client.call("/etcdserverpb.KV/Txn", client.rpc.TxnRequest(success=[get]), client.rpc.TxnResponse, e2e.LIMIT_S)
+        self.assertEqual(refused.exception.code(), grpc.StatusCode.INVALID_ARGUMENT)
         self.assertIn("client.bytes_in_flight_max", refused.exception.details())
 
     def test_unknown_fields_cost_nothing(self):
