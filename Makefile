@@ -42,8 +42,11 @@ MODE_fuzz    := -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined,fuz
 MODE_tsan    := -Og -g1 -fno-omit-frame-pointer -fsanitize=thread $(TESTED)
 $(if $(MODE_$(MODE)),,$(error MODE is "$(MODE)"; expected release, debug, asan, tsan or fuzz))
 
+# The language is C23. Debian 12's gcc, which builds the releases, knows it only by this name (CONTRIBUTING.md).
+STANDARD := -std=c2x
+
 CPPFLAGS_ALL := -D_GNU_SOURCE -Iinclude -Isrc -I$(OUT)/gen -DHOLDFAST_VERSION='"$(VERSION)"' $(PKG_CFLAGS) $(CPPFLAGS)
-CFLAGS_ALL   := -std=c11 $(WARNINGS) $(MODE_$(MODE)) -pthread $(CFLAGS)
+CFLAGS_ALL   := $(STANDARD) $(WARNINGS) $(MODE_$(MODE)) -pthread $(CFLAGS)
 LDFLAGS_ALL  := $(MODE_$(MODE)) -pthread $(LDFLAGS)
 
 # gcc optimizes the released holdfastd across files; LTO= turns that off. The objects also have machine code, for all other programs.
@@ -207,7 +210,7 @@ $(OUT)/gen/%.pb-c.c $(OUT)/gen/%.pb-c.h: src/api/proto/%.proto | library-version
 
 $(OUT)/gen/%.pb-c.o: $(OUT)/gen/%.pb-c.c $(PROTO_H)
 	$(progress)
-	$(Q)$(CC) -std=c11 $(MODE_$(MODE)) $(CPPFLAGS_ALL) -c -o $@ $<
+	$(Q)$(CC) $(STANDARD) $(MODE_$(MODE)) $(CPPFLAGS_ALL) -c -o $@ $<
 
 # The files of the web console and the OpenAPI file become a table in libapi. Their folders change when a file is removed.
 WEB_FILES := $(sort $(wildcard $(addprefix src/web/,*.html *.css *.svg *.js *.json */*.js)))

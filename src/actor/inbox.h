@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * inbox.h: the queue of an actor, with many producers and one consumer, and the protocol by which the consumer goes to
- * sleep without missing a message. The list is Dmitry Vyukov's intrusive MPSC queue, written in C11 atomics.
+ * sleep without missing a message. The list is Dmitry Vyukov's intrusive MPSC queue, written in standard atomics.
  * docs/decisions/0002-inbox.md compares the alternatives.
  *
  * Any thread adds messages; the consumer's thread takes them. actor.c handles descriptors, clocks, threads and the

@@ -86,7 +86,7 @@ $(OUT)/tests/bench/sequencer: $(OUT)/tests/bench/sequencer.o $(LIBRARY_FILES)
 
 build/slow_disk: tests/bench/slow_disk.c
 	$(call say,CC,$@)
-	$(Q)mkdir -p $(@D) && $(CC) -std=c11 -D_GNU_SOURCE -O2 $(WARNINGS) -o $@ $< \
+	$(Q)mkdir -p $(@D) && $(CC) $(STANDARD) -D_GNU_SOURCE -O2 $(WARNINGS) -o $@ $< \
 	    $(patsubst -I%,-isystem %,$(shell $(PKG_CONFIG) --cflags --libs fuse3))
 
 LOCKSTEP := $(OUT)/tests/bench/instructions/lockstep

@@ -2,7 +2,7 @@
 /*
  * fuzz_peer_wire.c: bytes of an unknown program for the protocol between nodes. libFuzzer:
  *
- *   clang -g -O1 -fsanitize=fuzzer,address,undefined -std=c11 -D_GNU_SOURCE -Iinclude -Isrc \
+ *   clang -g -O1 -fsanitize=fuzzer,address,undefined -std=c2x -D_GNU_SOURCE -Iinclude -Isrc \
  *     tests/fuzz/fuzz_peer_wire.c build/release/libnet.a build/release/libraft.a \
  *     build/release/libbase.a $(pkg-config --libs libxxhash libconfig)
  *
