@@ -21,7 +21,7 @@ import {ask, startedMembers} from "./nodes.js";
 
 /** In seconds. */
 export const RANGES = {"5 min": 300, "1 h": 3600, "6 h": 21600, "24 h": 86400};
-/** @typedef {keyof RANGES} Range */
+/** @typedef {keyof typeof RANGES} Range */
 
 const SAMPLE_MS = 5000;
 const MINUTE_S = 60;

@@ -16,7 +16,7 @@ const PATHS = {
     check: "cluster/check", history: "cluster/history", close_client: "cluster/clients/close",
     move_leader: "maintenance/transfer-leadership",
 };
-/** @typedef {keyof PATHS} Method */
+/** @typedef {keyof typeof PATHS} Method */
 
 /**
  * @param {string | undefined} version

@@ -9,7 +9,7 @@ import {cluster as present} from "./cluster.js";
 import {newOrigin, untilStatus} from "./nodes.js";
 
 /** @typedef {import("./cluster.js").Cluster} Cluster */
-/** @typedef {{text: string, wait_for?: string} & Partial<Record<keyof PATHS, any>>} Step  PlanStep of holdfast.proto */
+/** @typedef {{text: string, wait_for?: string} & Partial<Record<keyof typeof PATHS, any>>} Step  PlanStep of holdfast.proto */
 
 const PATHS = {
     add: "cluster/member/add", update: "cluster/member/update", remove: "cluster/member/remove", replace: "cluster/replace",
@@ -72,7 +72,7 @@ export async function takeStep(step, signal) {
     if (!action) {
         throw new Error("This page does not support that kind of step. Reload it");
     }
-    const answer = await write(PATHS[/** @type {keyof PATHS} */ (action)], request);
+    const answer = await write(PATHS[/** @type {keyof typeof PATHS} */ (action)], request);
     if (step.partitions) {
         await waitForPartitions(answer.version, request.action === "MOVE" ? request.name : undefined, signal);
     }

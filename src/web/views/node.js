@@ -24,8 +24,8 @@ import {address, badge, button, card, empty, facts, heading, problem, quiet, row
 /** @typedef {import("../data/cluster.js").Member} Member */
 /** @typedef {import("../data/cluster.js").Feed} Feed */
 /**
- * @typedef {{group?: number, condition?: keyof CONDITIONS, reason?: string, repairs?: string, busy?: boolean, scan_permille?: number,
- *     scanned_ago_ms?: string, scan_failed?: boolean, members?: number, members_equal?: number}} Check
+ * @typedef {{group?: number, condition?: keyof typeof CONDITIONS, reason?: string, repairs?: string, busy?: boolean,
+ *     scan_permille?: number, scanned_ago_ms?: string, scan_failed?: boolean, members?: number, members_equal?: number}} Check
  */
 
 const RELOAD_MS = 2000;
