@@ -61,24 +61,14 @@ endif
 $(BENCH_NAMES:%=bench-%):
 	@$(MAKE) bench NAME=$(@:bench-%=%)
 
-# Compiler and libraries are Debian's. `make lint` builds these programs, too, for the checks.
-DEBIAN_GO := env -u GOROOT GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS= /usr/bin/go
-build/load: $(wildcard tests/bench/load/*.go)
-build/web_load: tests/bench/web_load/main.go
-build/load build/web_load:
+# The load generators need the Go release that tests/bench/go.mod names. `make lint` builds them, too, for the checks.
+build/load build/steady build/web_load: build/%: tests/bench/go.mod tests/bench/go.sum
+	@$(call need,go,Go 1.27)
 	$(call say,GO,$@)
-	$(Q)! /usr/bin/gofmt -d $^ | grep .
-	$(Q)$(DEBIAN_GO) vet $^
-	$(Q)$(DEBIAN_GO) build -o $@ $^
-
-# Debian 12 has the client of etcd 3.4, whose package has another path.
-OLD_ETCD_CLIENT := $(wildcard /usr/share/gocode/src/go.etcd.io/etcd/clientv3)
-build/steady: tests/bench/steady/main.go
-	$(call say,GO,$@)
-	$(Q)! /usr/bin/gofmt -d $< | grep .
-	$(Q)mkdir -p $(@D) && sed '$(if $(OLD_ETCD_CLIENT),s|etcd/client/v3|etcd/clientv3|)' $< >$@.go
-	$(Q)$(DEBIAN_GO) vet $@.go
-	$(Q)$(DEBIAN_GO) build -o $@ $@.go
+	$(Q)! gofmt -d tests/bench/$* | grep .
+	$(Q)go -C tests/bench vet ./$*
+	$(Q)go -C tests/bench build -o $(abspath $@) ./$*
+$(foreach name,load steady web_load,$(eval build/$(name): $(wildcard tests/bench/$(name)/*.go)))
 
 $(OUT)/tests/bench/sequencer: $(OUT)/tests/bench/sequencer.o $(LIBRARY_FILES)
 	$(call say,LD,$@)

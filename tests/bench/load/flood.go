@@ -12,7 +12,7 @@ import (
 	"fmt"
 	"math/rand"
 	"os"
-	"sort"
+	"slices"
 	"sync"
 	"time"
 
@@ -39,7 +39,7 @@ type flood struct {
 
 func (f *flood) put(number int) {
 	request, began := putRequest(keyOf(rand.Intn(*keyCount)), f.value, 0), time.Now()
-	for attempt := 0; attempt < attemptsMax; attempt++ {
+	for attempt := range attemptsMax {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(*deadlineMs)*time.Millisecond)
 		err := f.connections[(number+attempt)%len(f.connections)].Invoke(ctx, "/etcdserverpb.KV/Put", request, new(message))
 		cancel()
@@ -93,7 +93,7 @@ func (f *flood) figures() map[string]int {
 	out := map[string]int{"done": len(all), "rejected": f.rejected, "failed": f.failed, "leases_lost": 0,
 		"p50_ms": *deadlineMs}
 	if len(all) > 0 {
-		sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
+		slices.Sort(all)
 		out["p50_ms"] = int(all[len(all)/2].Milliseconds())
 	}
 	for lease := range f.renewed {

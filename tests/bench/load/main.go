@@ -14,7 +14,7 @@ import (
 	"math/rand"
 	"os"
 	"runtime/debug"
-	"sort"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -96,7 +96,7 @@ func turn(workers []*worker, length time.Duration) map[string]float64 {
 		failed += w.failed
 	}
 	expect(len(all) > 0, "the turn was too short for a request")
-	sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
+	slices.Sort(all)
 	count := float64(len(all))
 	return map[string]float64{"requests": count, "per_second": (count - float64(failed)) / seconds,
 		"rejected": float64(rejected), "failed": float64(failed),
@@ -113,7 +113,7 @@ func main() {
 		return
 	}
 	var connections []*grpc.ClientConn
-	for _, address := range strings.Split(*endpoints, ",") {
+	for address := range strings.SplitSeq(*endpoints, ",") {
 		connections = append(connections, connect(address))
 	}
 	if flag.Arg(0) == "flood" {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 )
 
 type message []byte
@@ -55,9 +56,10 @@ func (codec) Unmarshal(data []byte, m any) error {
 }
 
 func connect(address string) *grpc.ClientConn {
-	connection, err := grpc.Dial(address, grpc.WithInsecure(),
+	connection, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.ForceCodec(codec{}), grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 	check(err)
+	connection.Connect() // otherwise the first request would include the handshake
 	return connection
 }
 

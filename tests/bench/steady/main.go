@@ -17,7 +17,7 @@ import (
 	"math/rand"
 	"os"
 	"os/signal"
-	"sort"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -171,7 +171,7 @@ func sendAll(client *clientv3.Client, stop <-chan os.Signal) []call {
 }
 
 func percentileMs(all []time.Duration, percent int) float64 {
-	sort.Slice(all, func(a, b int) bool { return all[a] < all[b] })
+	slices.Sort(all)
 	return all[(len(all)-1)*percent/100].Seconds() * 1000
 }
 
