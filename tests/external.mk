@@ -21,13 +21,13 @@ test-apps:
 	@$(MAKE) -j$(CORES) all released-programs
 	@tests/run $(call script_items,$(wildcard tests/apps/test_*.py))
 
-# The programs of docs/clients.md. It needs Go, Node.js with npm, and Java with Maven, which fetch the libraries.
+# The programs of docs/clients.md. The tools of each language fetch its libraries.
 CLIENT_LIBRARIES ?= $(abspath $(BUILD))/clients
 .PHONY: test-clients
 test-clients:
 	@$(need_root)
-	@go env GOTOOLCHAIN 2>/dev/null | grep -q . || { echo "$@ needs Go 1.21 or later in PATH" >&2; exit 1; }
-	@$(call need,npm,Node.js with npm) && $(call need,javac,a JDK) && $(call need,mvn,Maven)
+	@$(call need,go,Go 1.27) && $(call need,npm,Node.js 26 with npm) && $(call need,python3.15,Python 3.15)
+	@$(call need,javac,JDK 25) && $(call need,mvn,Maven 3.10)
 	@.ci/deps clients
 	@tests/clients/install.sh $(CLIENT_LIBRARIES)
 	@$(MAKE) -j$(CORES) all
@@ -38,8 +38,9 @@ SCHEMATHESIS_VERSION := 4.32.5
 SCHEMATHESIS         := $(abspath $(BUILD))/schemathesis-$(SCHEMATHESIS_VERSION)
 .PHONY: test-openapi
 test-openapi:
+	@$(call need,python3.15,Python 3.15)
 	@.ci/deps clients
-	@test -x $(SCHEMATHESIS)/bin/schemathesis || { /usr/bin/python3 -m venv $(SCHEMATHESIS) && \
+	@test -x $(SCHEMATHESIS)/bin/schemathesis || { python3.15 -m venv $(SCHEMATHESIS) && \
 	    $(SCHEMATHESIS)/bin/pip install --quiet schemathesis==$(SCHEMATHESIS_VERSION); }
 	@$(MAKE) -j$(CORES) all
 	@tests/run "openapi/test_schemathesis=$(SCHEMATHESIS)/bin/python3 tests/openapi/test_schemathesis.py"

@@ -12,14 +12,14 @@ if cmp -s "$script" installed; then
 fi
 
 echo "  NPM  undici"
-npm install --silent --prefix . undici@7.30.5
+npm install --silent --prefix . undici@8.14.1
 
 echo "  PIP  requests"
-/usr/bin/python3 -m venv python
+python3.15 -m venv python
 python/bin/pip install --quiet requests==2.34.2
 
 echo "  GO   clientv3"
-printf 'module hello\n' >go.mod
+printf 'module hello\ngo 1.27\n' >go.mod
 go get go.etcd.io/etcd/client/v3@v3.7.5
 go build go.etcd.io/etcd/client/v3
 
