@@ -43,7 +43,8 @@ enum cli_exit restore_read_page(struct cli_session *session, Etcdserverpb__Range
     for (;; request->limit /= 2) {
         ASSERT(request->limit > 0);
         code = cli_call(session, METHOD_RANGE, &request->base, request->limit == 1 ? smallest : divisible, out);
-        bool less_may_fit = session->answer.status == GRPC_RESOURCE_EXHAUSTED || cli_session_lacks_room(session);
+        bool less_may_fit = session->answer.status == GRPC_RESOURCE_EXHAUSTED || cli_session_lacks_room(session) ||
+                            cli_session_refused_with(session, ERR_ANSWER_TOO_LARGE);
         if (code != CLI_FAILED || !less_may_fit || request->limit == 1) {
             break;
         }
