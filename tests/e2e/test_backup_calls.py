@@ -176,7 +176,7 @@ class Calls(unittest.TestCase):
         self.start(1)
         path = os.path.join(self.cluster.directory, "backup.db")
         state = call(self.client, "GetBackupState")
-        self.assertEqual((state.feature_level, state.HasField("origin")), (4, False))
+        self.assertEqual((state.feature_level, state.HasField("origin")), (5, False))
         for _ in range(2):  # the second restore replaces the origin
             old = self.node.client.put("z", "v").header
             self.assertEqual(ctl.ctl(self.node.client_address, "snapshot", "save", path)[0], 0)

@@ -71,7 +71,7 @@ class Spoiled(test_clocks.Base):
 
         self.node.program = e2e.HOLDFASTD
         self.restart(0)
-        e2e.wait_until(lambda: backups.call(self.node.client, "GetBackupState").feature_level == 4, "the upgrade is finished")
+        e2e.wait_until(lambda: backups.call(self.node.client, "GetBackupState").feature_level == 5, "the upgrade is finished")
         _, right_ms = self.put("right")
         self.put("later")
         self.assertEqual(self.at(right_ms, "get", "k", "--value-only")[:2], (0, "right\n"))
