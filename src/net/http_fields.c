@@ -88,6 +88,14 @@ bool http_fields_next(const struct http_fields *f, const char *name, size_t *at,
     return false;
 }
 
+struct view http_fields_name_at(const struct http_fields *f, size_t position)
+{
+    if (f == NULL || position >= f->count) {
+        return (struct view){0};
+    }
+    return view_of(f->text.data + f->items[position].name_at, f->items[position].name_size);
+}
+
 struct view http_fields_get(const struct http_fields *f, const char *name)
 {
     size_t at = 0;

@@ -44,6 +44,8 @@ bool http_fields_next(const struct http_fields *f, const char *name, size_t *at,
 struct view http_fields_get(const struct http_fields *f, const char *name);
 /* Whether there is a field with this name, even an empty one. */
 bool http_fields_has(const struct http_fields *f, const char *name);
+/* The name of the field at this position, spelled as it arrived; empty if there are fewer fields. f may be NULL. */
+struct view http_fields_name_at(const struct http_fields *f, size_t position);
 /* Whether two fields with this name have different values. */
 bool http_fields_conflict(const struct http_fields *f, const char *name);
 

@@ -483,6 +483,20 @@ class PlainHttp(HttpTest):
                           {"Accept-Encoding": "gzip, br", "Sec-Fetch-Mode": "cors", "Sec-Fetch-Site": "same-origin"}):
                 self.assertEqual(status({**chosen, **added}), 421, (chosen, added))
 
+    def test_only_the_order_and_case_of_node_js_26_count_as_its_own(self):
+        def status(*first):
+            lines = ["GET /version HTTP/1.1", *first, "accept-language: *", "accept-encoding: gzip, deflate", "", ""]
+            host, port = self.addresses()[0].split(":")
+            with socket.create_connection((host, int(port))) as connection, connection.makefile("rb") as answer:
+                connection.sendall("\r\n".join(lines).encode())
+                return int(answer.readline().split()[1])
+
+        self.assertEqual(status("host: alias.example", "connection: keep-alive", "user-agent: node"), 200)
+        self.assertEqual(status("Host: alias.example", "Connection: keep-alive", "User-Agent: node"), 421)
+        # Firefox and Chrome behind a proxy that lowers all names and keeps Connection. Only Firefox lets a page choose its agent.
+        self.assertEqual(status("host: alias.example", "user-agent: node", "connection: keep-alive"), 421)
+        self.assertEqual(status("host: alias.example", "connection: keep-alive", "user-agent: Mozilla/5.0 (X11)"), 421)
+
 
 class JsonOverHttp2(web.OverHttp2, Json):
     pass

@@ -46,13 +46,17 @@ static bool has_browser_agent(const struct http_fields *fields)
  * Runtimes that implement fetch() send Accept-Language, as the standard demands. Their User-Agent proves nothing,
  * because some browsers let a page set it. So they are recognized by fields that no page can set or remove:
  *  - Node.js (undici) sends Sec-Fetch-Mode alone. A browser adds Sec-Fetch-Site, or Origin in a preflight.
+ *  - Node.js 26 omits that field over plain HTTP, but begins with "host" and "connection" in lower case. A browser
+ *    capitalizes them, and a proxy such as HAProxy, which lowers all names, does not pass Connection on.
  *  - Deno accepts only gzip and Brotli. A browser lists deflate or identity.
  */
 static bool has_runtime_fields(const struct http_fields *fields)
 {
     struct view encodings = http_fields_get(fields, "accept-encoding");
-    return http_fields_has(fields, "sec-fetch-mode") || view_equal(encodings, view_of_text("gzip,br")) ||
-           view_equal(encodings, view_of_text("gzip, br"));
+    bool begins_like_undici = view_equal(http_fields_name_at(fields, 0), view_of_text("host")) &&
+                              view_equal(http_fields_name_at(fields, 1), view_of_text("connection"));
+    return http_fields_has(fields, "sec-fetch-mode") || begins_like_undici ||
+           view_equal(encodings, view_of_text("gzip,br")) || view_equal(encodings, view_of_text("gzip, br"));
 }
 
 /* A page can omit Origin and Referer, and Sec-Fetch-* is not sent over plain HTTP to another host. What remains is
