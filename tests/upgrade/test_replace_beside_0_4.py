@@ -21,7 +21,11 @@ class Replace(replacing.Replacing):
 
     def replace(self, sender: str, receiver: str, *load: object) -> None:
         cluster = self.prepare(e2e.Cluster(raft=replacing.SMALL_LOG, election_timeout_ms=1000))
+        # The old version creates the cluster. Otherwise the cluster version would be too new for it from the start.
         for node in cluster:
+            node.program = self.old
+        for node in cluster.start():
+            self.assertEqual(node.terminate(), 0)
             node.program = sender
         self.fill(cluster.start(), 24 << 20)
         lost, others = self.lose_follower(cluster)
