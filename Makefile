@@ -44,6 +44,9 @@ $(if $(MODE_$(MODE)),,$(error MODE is "$(MODE)"; expected release, debug, asan, 
 
 # The language is C23. Debian 12's gcc, which builds the releases, knows it only by this name (CONTRIBUTING.md).
 STANDARD := -std=c2x
+# Since GCC 15, {0} clears only the first member of a union, unless this option is given. The code that protobuf-c generates needs
+# all of a oneof cleared; otherwise decoding a request can free a stray pointer. Older compilers reject the option.
+STANDARD += $(shell $(CC) -fzero-init-padding-bits=unions -E - </dev/null >/dev/null 2>&1 && echo -fzero-init-padding-bits=unions)
 
 CPPFLAGS_ALL := -D_GNU_SOURCE -Iinclude -Isrc -I$(OUT)/gen -DHOLDFAST_VERSION='"$(VERSION)"' $(PKG_CFLAGS) $(CPPFLAGS)
 CFLAGS_ALL   := $(STANDARD) $(WARNINGS) $(MODE_$(MODE)) -pthread $(CFLAGS)

@@ -60,8 +60,9 @@ def _build(commit: str, place: pathlib.Path, optimized: bool, names: Sequence[st
         subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
         # The caller may be make itself: its variables are for this tree, not for that one.
         environment = {k: v for k, v in os.environ.items() if not k.startswith(("MAKE", "MFLAGS", "HOLDFAST"))}
-        # Newer compilers and libraries warn about old code, and those versions make warnings errors.
-        options = ["CFLAGS=-w -pipe", "WARNINGS="] + ([] if optimized else ["LTO=", "MODE_release=-O0"])
+        # Newer compilers and libraries warn about old code, and those versions make warnings errors. They also need
+        # Debian's compiler, because they crash if GCC 15 or later builds them (STANDARD in the Makefile).
+        options = ["CC=/usr/bin/gcc", "CFLAGS=-w -pipe", "WARNINGS="] + ([] if optimized else ["LTO=", "MODE_release=-O0"])
         subprocess.run(["make", "-s", "-j2", "BUILD=build", "MODE=release", *options, *(f"build/release/{p}" for p in names)],
                        cwd=source, env=environment, stdout=subprocess.DEVNULL, check=True)
         for program in names:
