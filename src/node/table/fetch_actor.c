@@ -2,14 +2,21 @@
 /* fetch_actor.c: see fetch_actor.h. */
 #include "fetch_actor.h"
 
+#include "read_pace.h"
+
 #include <string.h>
 
 #define PASSED_OVER_MAX 7 /* then a queue gets a turn, so that more urgent jobs cannot starve it */
+/* The pace may be too slow for the load. So a get does not wait for it any longer than it would for a stalled disk. */
+#define PACED_WAIT_US_MAX 100000
+/* The actor sleeps at least this long for the pace, and then starts several reads. */
+#define PACED_SLEEP_US_MIN 1000
 
 /* One extent of a job. A job belongs to `in_flight` once its last extent is there. */
 struct job_step {
     struct fetch_job *job;
     size_t at;
+    uint64_t arrived_us;
     bool is_duplicate; /* in flight: an earlier step is reading the extent */
 };
 
@@ -23,6 +30,9 @@ struct fetch_actor {
     struct step_queue waiting[FETCH_URGENCIES]; /* each job's next extent */
     uint32_t passed_over[FETCH_URGENCIES];      /* turns in a row that went to another queue */
     struct step_queue in_flight;                /* in the loader's order */
+    struct read_pace pace;
+    bool has_waited; /* for the disk, in the last round, which began at round_began_us */
+    uint64_t round_began_us;
 };
 
 struct fetch_job *fetch_job_create(enum fetch_urgency urgency, const char *path, struct extents extents)
@@ -63,11 +73,10 @@ static void respond(struct fetch_job *job)
 static void handle(void *self, struct msg *m, uint64_t now_us)
 {
     struct fetch_actor *a = self;
-    UNUSED(now_us);
     switch ((enum fetch_kind)m->kind) {
     case FETCH_PAGES: {
         struct fetch_job *job = (struct fetch_job *)m;
-        push(&a->waiting[job->urgency], (struct job_step){.job = job});
+        push(&a->waiting[job->urgency], (struct job_step){.job = job, .arrived_us = now_us});
         return;
     }
     }
@@ -91,16 +100,32 @@ static struct step_queue *next_queue(struct fetch_actor *a)
     return &a->waiting[chosen];
 }
 
+/* Whether jobs are waiting, and the pace holds all of them back. It never holds back entries. */
+static bool is_held_back(const struct fetch_actor *a, uint64_t now_us)
+{
+    const struct step_queue *gets = &a->waiting[FETCH_FOR_SHORT_READ];
+    if (read_pace_due_us(&a->pace, now_us) == now_us || a->waiting[FETCH_FOR_ENTRIES].count > 0) {
+        return false;
+    }
+    if (gets->count > 0) {
+        return now_us < gets->items[gets->first].arrived_us + PACED_WAIT_US_MAX;
+    }
+    return a->waiting[FETCH_FOR_LONG_READ].count > 0;
+}
+
 static void start_reads(struct fetch_actor *a, uint64_t now_us)
 {
     struct step_queue *q = NULL;
-    while (!extent_loader_is_full(a->loader) && (q = next_queue(a)) != NULL) {
+    while (!extent_loader_is_full(a->loader) && !is_held_back(a, now_us) && (q = next_queue(a)) != NULL) {
         struct job_step step = q->items[q->first];
         if (step.at == 0 && step.job->deadline_us < now_us) {
             respond(pop(q).job);
             continue;
         }
         step.is_duplicate = !extent_loader_start(a->loader, step.job->path, step.job->extents.items[step.at]);
+        if (!step.is_duplicate) {
+            read_pace_started(&a->pace, now_us);
+        }
         push(&a->in_flight, step);
         if (is_last(step)) {
             (void)pop(q);
@@ -114,8 +139,16 @@ static void start_reads(struct fetch_actor *a, uint64_t now_us)
 static void flush(void *self, uint64_t now_us)
 {
     struct fetch_actor *a = self;
+    if (a->has_waited && read_pace_waited(&a->pace, a->round_began_us, now_us)) {
+        log_event(LOG_DEBUG, "pacing cold reads below the disk's limit", "reads_per_s=%" PRIu64, a->pace.cycle_rate);
+    }
     start_reads(a, now_us);
+    a->has_waited = a->in_flight.count > 0;
+    a->round_began_us = now_us;
     if (a->in_flight.count == 0) {
+        if (is_held_back(a, now_us)) {
+            actor_set_deadline(actor_self(), MAX(read_pace_due_us(&a->pace, now_us), now_us + PACED_SLEEP_US_MIN));
+        }
         return;
     }
     struct step_queue *q = &a->in_flight;

@@ -8,6 +8,7 @@
  * It only loads pages into the kernel's cache, from which apply then reads them itself. So it cannot make a response
  * wrong. Jobs of the same urgency are served in order, so that few pages wait in the cache for the rest of their job.
  * There are at most three jobs for each read in progress, and one for each group's entries.
+ * On a disk with an IOPS limit, the reads are paced (read_pace.h).
  */
 #ifndef HOLDFAST_FETCH_ACTOR_H
 #define HOLDFAST_FETCH_ACTOR_H
