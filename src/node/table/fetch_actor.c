@@ -7,7 +7,7 @@
 #include <string.h>
 
 #define PASSED_OVER_MAX 7 /* then a queue gets a turn, so that more urgent jobs cannot starve it */
-/* The pace may be too slow for the load. So a get does not wait for it any longer than it would for a stalled disk. */
+/* The pace is given up if a get has waited as long as it would have for a stalled disk. */
 #define PACED_WAIT_US_MAX 100000
 /* The actor sleeps at least this long for the pace, and then starts several reads. */
 #define PACED_SLEEP_US_MIN 1000
@@ -100,17 +100,31 @@ static struct step_queue *next_queue(struct fetch_actor *a)
     return &a->waiting[chosen];
 }
 
+/* When the oldest get has waited too long for the pace. UINT64_MAX: none waits. */
+static uint64_t overdue_us(const struct fetch_actor *a)
+{
+    const struct step_queue *gets = &a->waiting[FETCH_FOR_SHORT_READ];
+    return gets->count > 0 ? gets->items[gets->first].arrived_us + PACED_WAIT_US_MAX : UINT64_MAX;
+}
+
 /* Whether jobs are waiting, and the pace holds all of them back. It never holds back entries. */
 static bool is_held_back(const struct fetch_actor *a, uint64_t now_us)
 {
-    const struct step_queue *gets = &a->waiting[FETCH_FOR_SHORT_READ];
     if (read_pace_due_us(&a->pace, now_us) == now_us || a->waiting[FETCH_FOR_ENTRIES].count > 0) {
         return false;
     }
-    if (gets->count > 0) {
-        return now_us < gets->items[gets->first].arrived_us + PACED_WAIT_US_MAX;
+    return a->waiting[FETCH_FOR_SHORT_READ].count > 0 || a->waiting[FETCH_FOR_LONG_READ].count > 0;
+}
+
+/* Tells the pace what the last round has shown. */
+static void update_pace(struct fetch_actor *a, uint64_t now_us)
+{
+    if (a->has_waited && read_pace_waited(&a->pace, a->round_began_us, now_us)) {
+        log_event(LOG_DEBUG, "pacing cold reads below the disk's limit", "gap_ns=%" PRIu64, a->pace.gap_ns);
     }
-    return a->waiting[FETCH_FOR_LONG_READ].count > 0;
+    if (is_held_back(a, now_us) && overdue_us(a) <= now_us) {
+        read_pace_end(&a->pace);
+    }
 }
 
 static void start_reads(struct fetch_actor *a, uint64_t now_us)
@@ -139,15 +153,14 @@ static void start_reads(struct fetch_actor *a, uint64_t now_us)
 static void flush(void *self, uint64_t now_us)
 {
     struct fetch_actor *a = self;
-    if (a->has_waited && read_pace_waited(&a->pace, a->round_began_us, now_us)) {
-        log_event(LOG_DEBUG, "pacing cold reads below the disk's limit", "reads_per_s=%" PRIu64, a->pace.cycle_rate);
-    }
+    update_pace(a, now_us);
     start_reads(a, now_us);
     a->has_waited = a->in_flight.count > 0;
     a->round_began_us = now_us;
     if (a->in_flight.count == 0) {
         if (is_held_back(a, now_us)) {
-            actor_set_deadline(actor_self(), MAX(read_pace_due_us(&a->pace, now_us), now_us + PACED_SLEEP_US_MIN));
+            uint64_t wake_us = MIN(read_pace_due_us(&a->pace, now_us), overdue_us(a));
+            actor_set_deadline(actor_self(), MAX(wake_us, now_us + PACED_SLEEP_US_MIN));
         }
         return;
     }

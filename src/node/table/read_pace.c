@@ -4,8 +4,9 @@
 
 #define STALL_US_MIN    10000
 #define CYCLE_READS_MIN 32 /* fewer could be a queue that drains after one slow read */
-#define CYCLES_ALIKE    3
-#define ALIKE_FRACTION  8 /* rates are alike if they differ by at most an eighth */
+#define CYCLES_ALIKE    4
+#define ALIKE_FRACTION  8      /* two numbers are alike if they differ by at most an eighth */
+#define RECENT_US       500000 /* after so long without a stall, earlier cycles no longer count */
 
 /* Idle time counts for this long. Such a burst and the paced reads of 100 ms together stay within the limit. */
 #define CREDIT_NS (UINT64_C(10) * 1000 * 1000)
@@ -15,7 +16,7 @@
 static void read_pace_check(const struct read_pace *p)
 {
     ASSERT(p->alike < CYCLES_ALIKE);
-    ASSERT(p->alike == 0 || p->cycle_rate > 0);
+    ASSERT(p->alike == 0 || p->last_us > 0);
     ASSERT(p->ends_us == 0 || p->gap_ns > 0);
 }
 
@@ -35,12 +36,17 @@ void read_pace_started(struct read_pace *p, uint64_t now_us)
     p->next_ns = MIN(MAX(p->next_ns, earliest_ns) + p->gap_ns, now_ns + DEBT_NS);
 }
 
-/* Returns whether enough cycles in a row have had about this rate. */
-static bool note_cycle(struct read_pace *p, uint64_t rate)
+static bool are_alike(uint64_t a, uint64_t b)
 {
-    bool is_alike = MAX(rate, p->cycle_rate) - MIN(rate, p->cycle_rate) <= rate / ALIKE_FRACTION;
-    p->cycle_rate = rate;
-    p->alike = is_alike ? p->alike + 1 : 1;
+    return MAX(a, b) - MIN(a, b) <= MAX(a, b) / ALIKE_FRACTION;
+}
+
+/* Returns whether enough cycles have been like this one. */
+static bool note_cycle(struct read_pace *p, uint64_t length_us, uint64_t reads)
+{
+    p->alike = are_alike(length_us, p->last_us) && are_alike(reads, p->last_reads) ? p->alike + 1 : 1;
+    p->last_us = length_us;
+    p->last_reads = reads;
     if (p->alike < CYCLES_ALIKE) {
         return false;
     }
@@ -50,23 +56,32 @@ static bool note_cycle(struct read_pace *p, uint64_t rate)
 
 bool read_pace_waited(struct read_pace *p, uint64_t began_us, uint64_t now_us)
 {
-    ASSERT(p->cycle_began_us <= began_us && began_us <= now_us);
-    uint64_t stall_us = now_us - began_us;
-    if (stall_us < STALL_US_MIN || now_us < p->ends_us) {
+    if (now_us < began_us + STALL_US_MIN || now_us < p->ends_us) {
         return false;
     }
-    uint64_t cycle_us = now_us - p->cycle_began_us;
-    uint64_t rate = p->cycle_reads * 1000 * 1000 / cycle_us;
-    bool is_cycle = p->cycle_reads >= CYCLE_READS_MIN && stall_us >= cycle_us / 2 && rate > 0;
+    ASSERT(p->cycle_began_us < now_us);
+    const uint64_t length_us = now_us - p->cycle_began_us;
+    const uint64_t reads = p->cycle_reads;
     p->cycle_began_us = now_us;
     p->cycle_reads = 0;
 
-    bool has_limit = is_cycle && note_cycle(p, rate);
+    /* A list pauses between its pages, so its cycles need not follow each other directly. */
+    if (length_us > RECENT_US) {
+        p->alike = 0;
+        return false;
+    }
+    bool is_cycle = reads >= CYCLE_READS_MIN && now_us - began_us >= length_us / 2;
+    bool has_limit = is_cycle && note_cycle(p, length_us, reads);
     if (has_limit) {
-        p->gap_ns = MAX(UINT64_C(1000) * 1000 * 1000 * 100 / READ_PACE_PERCENT / rate, UINT64_C(1));
+        p->gap_ns = length_us * 1000 * 100 / READ_PACE_PERCENT / reads + 1;
         p->next_ns = now_us * 1000;
         p->ends_us = now_us + READ_PACE_LIFE_US;
     }
     read_pace_check(p);
     return has_limit;
+}
+
+void read_pace_end(struct read_pace *p)
+{
+    p->ends_us = 0;
 }

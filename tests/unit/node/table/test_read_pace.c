@@ -85,13 +85,31 @@ static void a_disk_without_a_limit_is_not_paced(void)
     }
 }
 
-static void irregular_stalls_reveal_no_limit(void)
+static void random_stalls_cost_little_throughput(void)
 {
-    struct disk d = {.read_us = READ_US, .pause_every = 100};
-    for (uint64_t i = 0; i < 20; i++) {
-        d.pause_us = (1 + i % 3) * SECOND_US;
-        CU_ASSERT_EQUAL(read_for(&d, 1).limits_found, 0);
+    uint64_t seed = 1;
+    uint64_t paced_us = 0;
+    struct disk d = {.read_us = READ_US};
+    while (d.now_us < 3600 * SECOND_US) {
+        uint64_t due_us = read_pace_due_us(&d.pace, d.now_us);
+        paced_us += due_us - d.now_us;
+        read_pace_started(&d.pace, due_us);
+        seed = seed * UINT64_C(6364136223846793005) + 1;
+        bool stalls = (seed >> 32) % 1000 == 0;
+        d.now_us = due_us + READ_US + (stalls ? 10000 + (seed >> 16) % 90000 : 0);
+        (void)read_pace_waited(&d.pace, due_us, d.now_us);
     }
+    CU_ASSERT(paced_us < d.now_us / 100);
+}
+
+static void an_ended_pace_is_measured_again(void)
+{
+    struct disk d = {.iops = 1000, .read_us = READ_US};
+    (void)read_for(&d, 1);
+    d.iops = 3000;
+    read_pace_end(&d.pace);
+    CU_ASSERT_EQUAL(read_for(&d, 1).limits_found, 1);
+    CU_ASSERT(read_for(&d, 1).reads > 2600);
 }
 
 static void idle_time_allows_only_a_short_burst(void)
@@ -114,5 +132,5 @@ static void urgent_reads_delay_the_others_by_at_most_a_period(void)
 
 SUITE("read pace", TEST(a_throttled_disk_stops_stalling_and_keeps_its_throughput),
       TEST(the_pace_follows_a_changed_limit), TEST(a_disk_without_a_limit_is_not_paced),
-      TEST(irregular_stalls_reveal_no_limit), TEST(idle_time_allows_only_a_short_burst),
-      TEST(urgent_reads_delay_the_others_by_at_most_a_period))
+      TEST(random_stalls_cost_little_throughput), TEST(an_ended_pace_is_measured_again),
+      TEST(idle_time_allows_only_a_short_burst), TEST(urgent_reads_delay_the_others_by_at_most_a_period))
