@@ -496,6 +496,7 @@ class PlainHttp(HttpTest):
         # Firefox and Chrome behind a proxy that lowers all names and keeps Connection. Only Firefox lets a page choose its agent.
         self.assertEqual(status("host: alias.example", "user-agent: node", "connection: keep-alive"), 421)
         self.assertEqual(status("host: alias.example", "connection: keep-alive", "user-agent: Mozilla/5.0 (X11)"), 421)
+        self.assertEqual(status("host: alias.example", "connection: keep-alive", "user-agent: node", "via: 1.1 proxy"), 421)
 
 
 class JsonOverHttp2(web.OverHttp2, Json):

@@ -42,19 +42,32 @@ static bool has_browser_agent(const struct http_fields *fields)
     return web_path_take(&agent, "Mozilla/") && memmem(agent.data, agent.size, powershell, strlen(powershell)) == NULL;
 }
 
+static bool has_proxy_fields(const struct http_fields *fields)
+{
+    static const char *const names[] = {"x-forwarded-proto", "x-forwarded-for", "x-forwarded-host", "forwarded", "via"};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        if (http_fields_has(fields, names[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /*
  * Runtimes that implement fetch() send Accept-Language, as the standard demands. Their User-Agent proves nothing,
  * because some browsers let a page set it. So they are recognized by fields that no page can set or remove:
  *  - Node.js (undici) sends Sec-Fetch-Mode alone. A browser adds Sec-Fetch-Site, or Origin in a preflight.
  *  - Node.js 26 omits that field over plain HTTP, but begins with "host" and "connection" in lower case. A browser
- *    capitalizes them, and a proxy such as HAProxy, which lowers all names, does not pass Connection on.
+ *    capitalizes them, and a proxy such as HAProxy, which lowers all names, does not pass Connection on. A proxy may
+ *    itself be built on undici, so this does not count for a forwarded request.
  *  - Deno accepts only gzip and Brotli. A browser lists deflate or identity.
  */
 static bool has_runtime_fields(const struct http_fields *fields)
 {
     struct view encodings = http_fields_get(fields, "accept-encoding");
     bool begins_like_undici = view_equal(http_fields_name_at(fields, 0), view_of_text("host")) &&
-                              view_equal(http_fields_name_at(fields, 1), view_of_text("connection"));
+                              view_equal(http_fields_name_at(fields, 1), view_of_text("connection")) &&
+                              !has_proxy_fields(fields);
     return http_fields_has(fields, "sec-fetch-mode") || begins_like_undici ||
            view_equal(encodings, view_of_text("gzip,br")) || view_equal(encodings, view_of_text("gzip, br"));
 }
@@ -73,13 +86,7 @@ bool web_is_from_browser(const struct http_fields *fields)
 /* With nothing but proxy_pass, nginx adds no field, but it speaks HTTP/1.0. */
 bool web_is_proxied(const struct web_request *request)
 {
-    static const char *const names[] = {"x-forwarded-proto", "x-forwarded-for", "x-forwarded-host", "forwarded", "via"};
-    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
-        if (http_fields_has(request->fields, names[i])) {
-            return true;
-        }
-    }
-    return request->is_http_1_0;
+    return has_proxy_fields(request->fields) || request->is_http_1_0;
 }
 
 /* ---- answers -------------------------------------------------------------------------------------- */
