@@ -211,7 +211,7 @@ $(OUT)/gen/%.pb-c.c $(OUT)/gen/%.pb-c.h: src/api/proto/%.proto | library-version
 	@mkdir -p $(OUT)/gen
 	$(Q)protoc --proto_path=src/api/proto --c_out=$(OUT)/gen $<
 
-$(OUT)/gen/%.pb-c.o: $(OUT)/gen/%.pb-c.c $(PROTO_H)
+$(OUT)/gen/%.pb-c.o: $(OUT)/gen/%.pb-c.c $(PROTO_H) Makefile
 	$(progress)
 	$(Q)$(CC) $(STANDARD) $(MODE_$(MODE)) $(CPPFLAGS_ALL) -c -o $@ $<
 

@@ -10,6 +10,7 @@ test-external:
 
 # Prerequisites that .ci/deps cannot provide: $(call need,PROGRAM,DESCRIPTION), $(need_root), $(call from_conda,DIRECTORY,PACKAGES).
 need       = { command -v $(1) >/dev/null || { echo "$@ needs $(2): $(1) is not in PATH" >&2; exit 1; }; }
+need_go    = { go env GOTOOLCHAIN 2>/dev/null | grep -q . || { echo "$@ needs Go 1.27 in PATH" >&2; exit 1; }; }
 need_root  = [ "$$(id -u)" = 0 ] || { echo "$@ needs root" >&2; exit 1; }
 from_conda = { $(call need,micromamba,micromamba to install $(2)) && echo "  GET  $(2)" && \
     micromamba create -y -q -p $(abspath $(BUILD))/$(1) --override-channels -c conda-forge $(2); }
@@ -26,7 +27,7 @@ CLIENT_LIBRARIES ?= $(abspath $(BUILD))/clients
 .PHONY: test-clients
 test-clients:
 	@$(need_root)
-	@$(call need,go,Go 1.27) && $(call need,npm,Node.js 26 with npm) && $(call need,python3.15,Python 3.15)
+	@$(need_go) && $(call need,npm,Node.js 26 with npm) && $(call need,python3.15,Python 3.15)
 	@$(call need,javac,JDK 25) && $(call need,mvn,Maven 3.10)
 	@.ci/deps clients
 	@tests/clients/install.sh $(CLIENT_LIBRARIES)

@@ -63,7 +63,7 @@ $(BENCH_NAMES:%=bench-%):
 
 # The load generators need the Go release that tests/bench/go.mod names. `make lint` builds them, too, for the checks.
 build/load build/steady build/web_load: build/%: tests/bench/go.mod tests/bench/go.sum
-	@$(call need,go,Go 1.27)
+	@$(need_go)
 	$(call say,GO,$@)
 	$(Q)! gofmt -d tests/bench/$* | grep .
 	$(Q)go -C tests/bench vet ./$*

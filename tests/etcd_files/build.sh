@@ -10,7 +10,8 @@ shift
 # build PROGRAM MODULE VERSION. `go install` refuses these modules because of their replace directives, so an empty module requires them.
 build() {
     [ ! -x "$folder/$1" ] || return 0
-    command -v go >/dev/null || { echo "building $1 needs Go 1.27 in PATH" >&2; exit 1; }
+    # Since 1.21, Go has this variable and downloads the toolchain that a module requires.
+    go env GOTOOLCHAIN 2>/dev/null | grep -q . || { echo "building $1 needs Go 1.27 in PATH" >&2; exit 1; }
     echo "  GO   $1 $3"
     mkdir -p "$folder/$1.module"
     cd "$folder/$1.module"
