@@ -35,7 +35,7 @@
 #define METRICS_SYNCS_SPAN_US   UINT64_C(60000000)  /* the time over which recent_syncs counts */
 #define METRICS_SLOW_SYNC_US    131072              /* the bound of a bucket, so that an alert can use the same limit */
 
-#define METRICS_FOR_HISTORY 0 /* as request_id: no call waits for the message (node/client/rpc/recorder.h) */
+#define METRICS_FOR_HISTORY 0 /* as request_id: no call waits for the message (node/client/metrics/recorder.h) */
 
 struct metrics_stop {
     struct actor *actor;

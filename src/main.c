@@ -42,7 +42,7 @@
 #include "recover.h"
 #include "store/writeback.h"
 #include "usage/holdfastd.h"
-#include "node/table/fetch_actor.h"
+#include "node/fetch/fetch_actor.h"
 #include "store/read_hook.h"
 
 #include <dirent.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * metrics_history.h: the last 24 hours of a node's main metrics, for the console's graphs. It is a plain data
- * structure; src/node/client/rpc/recorder.h feeds it.
+ * structure; src/node/client/metrics/recorder.h feeds it.
  *
  * Time since the node's start is divided into *intervals* of five seconds. A *sample* has what changed between two
  * readings of the metrics, and belongs to the interval of the later reading. A *point* summarizes one or more

@@ -5,7 +5,7 @@
  */
 #include "message.h"
 
-#include "node/table/install.h"
+#include "node/install.h"
 
 #include <unistd.h>
 

@@ -405,7 +405,7 @@ struct raft_applied {
     struct digests digests;
 };
 
-/* snapshot -> raft: the progress of a scan (table/table_scan.h). */
+/* snapshot -> raft: the progress of a scan (snapshot/table_scan.h). */
 struct raft_scanned {
     struct msg base;
     uint32_t permille; /* 1000: the scan has ended; only then are the next fields valid */

@@ -24,8 +24,8 @@
 #include "service/supervisor_actor.h"
 #include "service/timer_actor.h"
 #include "log_db.h"
-#include "table/flush_actor.h"
-#include "table/snapshot_actor.h"
+#include "flush/flush_actor.h"
+#include "snapshot/snapshot_actor.h"
 #include "watch/watch_actor.h"
 
 /* The databases of this node, opened and recovered. */

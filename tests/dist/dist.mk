@@ -48,7 +48,7 @@ TRIAL_LIB  := $(TRIAL_ROOT)/usr/lib/x86_64-linux-gnu
 TRIAL_OUT  := $(TRIAL)/$(MODE)
 TRIAL_LLHTTP := $(TRIAL_ROOT)/usr/src/llhttp
 
-TRIAL_UNITS := $(foreach folder,store files node/log node/table node/client/http,$(call tests_in,tests/unit/$(folder))) \
+TRIAL_UNITS := $(foreach folder,store files node/log node/flush node/snapshot node/fetch node/client/http,$(call tests_in,tests/unit/$(folder))) \
     $(addprefix tests/unit/,kv/test_damage node/test_data_dir node/test_install node/test_disk_actors \
         node/client/test_client_limits node/client/test_client_port net/test_http1 net/test_http1_strict)
 TRIAL_SCENARIOS := trap_30_all_lose_power receipts_outlive_power_cuts power_cuts_behind_a_disk failed_sync_then_power_cut \

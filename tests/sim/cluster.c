@@ -4,7 +4,7 @@
 
 #include "node/apply/apply_actor.h"
 #include "node/consensus/raft_actor.h"
-#include "node/table/fetch_actor.h"
+#include "node/fetch/fetch_actor.h"
 #include "views.h"
 #include "whole.h"
 

@@ -33,7 +33,8 @@ SIM_CORE := $(filter-out src/base/stopwatch.c,\
 	src/net/peer_handshake.c src/net/peer_wire.c \
 	$(addprefix src/node/,node.c message.c node_metrics.c service/timer_actor.c) \
 	src/actor/limits.c src/node/client/rpc/client_watch.c $(wildcard src/node/client/call/*.c) \
-	$(wildcard $(addprefix src/node/,consensus/*.c cluster/*.c groups/*.c relay/*.c log/*.c apply/*.c multi/*.c request/*.c table/*.c watch/*.c))
+	$(wildcard $(addprefix src/node/,consensus/*.c cluster/*.c groups/*.c relay/*.c log/*.c apply/*.c multi/*.c request/*.c \
+	    damaged_table.c flush/*.c fetch/*.c snapshot/*.c watch/*.c))
 SIM_CORE_O := $(patsubst src/%.c,$(OUT)/small/%.o,$(SIM_CORE))
 SIM_COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff --quiet HEAD -- \
 	src include tests/sim 2>/dev/null || echo +changes)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* apply_reads.c: see apply_reads.h. */
 #include "apply_reads.h"
-#include "node/table/damaged_table.h"
-#include "node/table/fetch_actor.h"
+#include "node/damaged_table.h"
+#include "node/fetch/fetch_actor.h"
 #include "transfer.h"
 
 #include <stdio.h>

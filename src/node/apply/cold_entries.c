@@ -2,7 +2,7 @@
 /* cold_entries.c: see cold_entries.h. */
 #include "cold_entries.h"
 
-#include "node/table/fetch_actor.h"
+#include "node/fetch/fetch_actor.h"
 
 #define ATTEMPTS_MAX 32 /* then the entry waits for the disk itself, so that apply advances under any memory pressure */
 

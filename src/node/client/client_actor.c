@@ -28,7 +28,7 @@
 #include "forward/forward.h"
 #include "http/client_web.h"
 #include "rpc/client_methods.h"
-#include "rpc/recorder.h"
+#include "metrics/recorder.h"
 #include "node/process/exposure.h"
 #include "node/pool_share.h"
 

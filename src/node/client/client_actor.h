@@ -17,6 +17,7 @@
  *   http/           plain HTTP: files, JSON, events, health (start with client_web.h)
  *   forward/        calls a method at another member for a client (forward.h)
  *   rpc/            what each method does (call/call_ops.h has the rules)
+ *   metrics/        the metrics of the process, and their history (recorder.h)
  *   access/         which user makes a call, and whether the user may (access.h)
  *   call/           the life of a call: admission, steps, deadlines and the answer (call.h)
  *   connection/     a socket and its protocol engine
@@ -32,7 +33,7 @@
 
 struct client_actor_settings {
     size_t client_index;
-    /* Only for the first actor (rpc/recorder.h). The simulator leaves it off, because samples read the real process. */
+    /* Only for the first actor (metrics/recorder.h). It is off in the simulator, because it samples the process. */
     bool records_history;
     uint64_t seed;             /* for ids that clients let the server choose; another one at every start */
     struct config config;      /* copied */

@@ -2,7 +2,7 @@
 /* raft_snapshots.c: see raft_snapshots.h. */
 #include "raft_state.h"
 
-#include "node/table/install.h"
+#include "node/install.h"
 
 #include <string.h>
 

@@ -123,10 +123,10 @@ static void take_read(struct multi_actor *a, struct read_request *request)
 static void take_snapshot(struct multi_actor *a, struct snapshot_request *request)
 {
     if (!request->snapshot || snapshot_request_is_export(request)) {
-        multi_hash_take(a, request);
+        multi_export_take(a, request);
         return;
     }
-    multi_backup_begin(a, request->number);
+    multi_snapshot_begin(a, request->number);
     MSG_FREE(request);
 }
 
@@ -184,14 +184,14 @@ static void handle(void *self, struct msg *m, uint64_t now_us)
         take_snapshot(a, (struct snapshot_request *)m);
         return;
     case MULTI_SNAPSHOT_CANCEL:
-        multi_backup_cancel(a, ((const struct snapshot_ack *)m)->number);
-        multi_hash_cancel(a, ((const struct snapshot_ack *)m)->number);
+        multi_snapshot_cancel(a, ((const struct snapshot_ack *)m)->number);
+        multi_export_cancel(a, ((const struct snapshot_ack *)m)->number);
         break;
     case MULTI_SNAPSHOT_ACK:
-        multi_hash_ack(a, (const struct snapshot_ack *)m);
+        multi_export_ack(a, (const struct snapshot_ack *)m);
         break;
     case MULTI_HASHED:
-        multi_hash_answer(a, (struct client_snapshot *)m);
+        multi_export_answer(a, (struct client_snapshot *)m);
         break;
     case MULTI_METRICS: {
         struct node_metrics *metrics = (struct node_metrics *)m;
@@ -255,7 +255,7 @@ static void destroy(void *self)
     struct multi_actor *a = self;
     multi_reads_free(a);
     multi_watch_free(a);
-    multi_hashes_free(a);
+    multi_exports_free(a);
     multi_commits_free(a);
     multi_jobs_free(a);
     MSG_FREE(a->state);
@@ -298,7 +298,7 @@ void multi_actor_metrics(const void *self, struct multi_metrics *out)
     *out = (struct multi_metrics){
         .reads = a->reads.count,
         .steps = a->requester.open.count,
-        .hashes = a->hashes.count,
+        .hashes = a->exports.count,
         .streams = a->table.streams.count,
         .watchers = a->table.watchers.count,
         .parts = a->parts.count,

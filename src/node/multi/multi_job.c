@@ -200,6 +200,6 @@ void multi_jobs_free(struct multi_actor *a)
         multi_job_end(a, job);
     }
     id_map_free(&a->expiries);
-    id_map_free(&a->backups);
+    id_map_free(&a->snapshots);
     auto_compact_free(&a->auto_compact);
 }

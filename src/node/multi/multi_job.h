@@ -6,7 +6,7 @@
  *   multi_write.c      a write whose group does not know its lease yet
  *   multi_lease.c      ends of leases, and the keys of a lease
  *   multi_compact.c    a client's compaction
- *   multi_backup.c     a snapshot of all groups
+ *   multi_snapshot.c   a snapshot of all groups
  *   multi_transfer.c   carries out the split or merge of the map
  *   multi_upkeep.c     automatic compaction and automatic split
  */
@@ -88,8 +88,8 @@ void multi_write_take(struct multi_actor *a, struct raft_propose *request);
 void multi_lease_end(struct multi_actor *a, struct raft_propose *request);
 void multi_lease_keys(struct multi_actor *a, struct read_request *request);
 void multi_compact_take(struct multi_actor *a, struct raft_propose *request);
-void multi_backup_begin(struct multi_actor *a, uint64_t number);
-void multi_backup_cancel(struct multi_actor *a, uint64_t number);
+void multi_snapshot_begin(struct multi_actor *a, uint64_t number);
+void multi_snapshot_cancel(struct multi_actor *a, uint64_t number);
 /* These begin their job if it is needed and does not run. */
 void multi_transfer_start(struct multi_actor *a);
 void multi_upkeep_start(struct multi_actor *a);

@@ -6,8 +6,8 @@
  *   multi_read.h    ranges, and transactions that only read
  *   multi_commit.c  transactions and range deletes that write: two-phase commit
  *   multi_watch.h   watches
- *   multi_hash.c    hashes of all keys
- *   multi_job.h     work that asks one group after the other: leases, compaction, backups, split and merge
+ *   multi_export.c  exports and hashes of all keys
+ *   multi_job.h     work that asks one group after the other: leases, compaction, snapshots, split and merge
  *
  * All of them send their requests to the groups with node/request/request.h.
  */
@@ -59,8 +59,8 @@ struct multi_actor {
     struct routes routes;
     struct requester requester;
     struct deadlines deadlines;
-    struct id_map reads;  /* struct multi_read by the id of the request that began it */
-    struct id_map hashes; /* struct multi_hash by the number of the client's call */
+    struct id_map reads;   /* struct multi_read by the id of the request that began it */
+    struct id_map exports; /* struct multi_export by the number of the client's call */
 
     struct watch_table table;                          /* of struct multi_stream and struct multi_watcher */
     struct id_map parts;                               /* struct multi_part by the number of its stream */
@@ -88,8 +88,8 @@ struct multi_actor {
     struct multi_job *transfer, *upkeep; /* the jobs of multi_transfer.c and multi_upkeep.c; NULL: not running */
     struct lease_batch *lease_batches;
     struct auto_compact auto_compact;
-    struct id_map expiries; /* jobs by the id of their lease */
-    struct id_map backups;  /* jobs by the number of the client's call */
+    struct id_map expiries;  /* jobs by the id of their lease */
+    struct id_map snapshots; /* jobs by the number of the client's call */
 };
 
 /* ---- multi_actor.c ------------------------------------------------------------------------------------- */
@@ -99,17 +99,17 @@ struct watermark_query *watermark_query(struct multi_actor *a, uint32_t group);
 /* When a request that is sent now times out. */
 uint64_t multi_timeout_us(const struct multi_actor *a);
 
-/* ---- multi_hash.c -------------------------------------------------------------------------------------- */
+/* ---- multi_export.c ------------------------------------------------------------------------------------ */
 
 /* APPLY_SNAPSHOT for a hash or an export; the message moves. */
-void multi_hash_take(struct multi_actor *a, struct snapshot_request *request);
+void multi_export_take(struct multi_actor *a, struct snapshot_request *request);
 /* CLIENT_SNAPSHOT of a group's snapshot actor. It may take the content. */
-void multi_hash_answer(struct multi_actor *a, struct client_snapshot *m);
+void multi_export_answer(struct multi_actor *a, struct client_snapshot *m);
 /* The client has sent chunks of an export. */
-void multi_hash_ack(struct multi_actor *a, const struct snapshot_ack *m);
+void multi_export_ack(struct multi_actor *a, const struct snapshot_ack *m);
 /* The client has gone. */
-void multi_hash_cancel(struct multi_actor *a, uint64_t number);
-void multi_hashes_free(struct multi_actor *a);
+void multi_export_cancel(struct multi_actor *a, uint64_t number);
+void multi_exports_free(struct multi_actor *a);
 
 /* ---- multi_commit.c ------------------------------------------------------------------------------------ */
 

@@ -118,7 +118,7 @@ static bool is_export(const struct msg *m)
 }
 
 /* Rejects a request whose group is not here, and takes it. For an export, ERR_MOVED would mean that the relay server
- * runs holdfast 0.4 (multi_hash.c). */
+ * runs holdfast 0.4 (multi_export.c). */
 static void refuse_without_group(const struct relay_actor *a, struct msg *m)
 {
     retired_refuse(a->links, m, is_export(m) ? ERR_LEADER_CHANGED : ERR_MOVED);

@@ -220,7 +220,7 @@ static void code_watch_ack(struct codec *c, struct msg *base)
     FIELD(c, m->items[0].cost);
 }
 
-/* Holdfast 0.4 decodes an export as a request for a copy, and ignores its last three fields (multi_hash.c). */
+/* Holdfast 0.4 decodes an export as a request for a copy, and ignores its last three fields (multi_export.c). */
 static void code_snapshot_request(struct codec *c, struct msg *base)
 {
     struct snapshot_request *m = (struct snapshot_request *)base;

@@ -18,8 +18,8 @@
  */
 #include "watch_actor.h"
 
-#include "node/table/damaged_table.h"
-#include "node/table/install.h"
+#include "node/damaged_table.h"
+#include "node/install.h"
 #include "watch_state.h"
 
 #define LAG_REVISIONS_MAX 1000000 /* a client may come from a node that is this far ahead of this one */

@@ -3,7 +3,7 @@
 #ifndef HOLDFAST_TESTS_HARNESS_SNAPSHOT_H
 #define HOLDFAST_TESTS_HARNESS_SNAPSHOT_H
 
-#include "node/table/snapshot_actor.h"
+#include "node/snapshot/snapshot_actor.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
  * test_disk_actors.c: shows that the log and the flush actor, kept waiting by a person's write lock,
  * ask for a time that lies ahead and not for one that has passed (which would spin a thread for as long
  * as the lock is held), and go on once the lock is gone. Real files. (src/node/log/log_actor.c,
- * src/node/table/flush_actor.c)
+ * src/node/flush/flush_actor.c)
  */
 #include "harness_runner.h"
 #include "node/node.h"

@@ -3,12 +3,12 @@
  * test_install.c: a received table takes the living one's place under real apply, flush, watch and copy actors
  * that are moved by hand: entries and reads that come meanwhile wait and find the new state, a watcher
  * loses no event and sees none twice although the node never saw most of them, what belonged to the old table
- * is void, and its files go. Traps 46, 47, 58. (src/node/table/install.h)
+ * is void, and its files go. Traps 46, 47, 58. (src/node/install.h)
  */
 #include "harness_runner.h"
 #include "harness_snapshot.h"
 #include "node/apply/apply_actor.h"
-#include "node/table/install.h"
+#include "node/install.h"
 #include "node/node.h"
 #include "node/watch/watch_actor.h"
 

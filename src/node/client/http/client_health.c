@@ -7,7 +7,7 @@
 
 #include "node/client/access/access.h"
 #include "node/client/rpc/client_methods.h"
-#include "node/client/rpc/process_metrics.h"
+#include "node/client/metrics/process_metrics.h"
 
 #include "api/web/web_routes.h"
 #include "text.h"

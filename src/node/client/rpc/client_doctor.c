@@ -6,7 +6,7 @@
 #include "api/rpc/rpc_cluster.h"
 #include "api/rpc/rpc_doctor.h"
 #include "node/client/access/access.h"
-#include "process_metrics.h"
+#include "node/client/metrics/process_metrics.h"
 
 #include <string.h>
 

@@ -8,7 +8,7 @@
 
 #include "api/rpc/rpc_figures.h"
 #include "node/client/access/access.h"
-#include "process_metrics.h"
+#include "node/client/metrics/process_metrics.h"
 
 #define FIGURES_INTERVAL_US UINT64_C(1000000)
 

@@ -5,7 +5,7 @@
  * the history only the first client actor.
  */
 #include "client_methods.h"
-#include "recorder.h"
+#include "node/client/metrics/recorder.h"
 
 #include "text.h"
 

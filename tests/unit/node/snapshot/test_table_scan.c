@@ -2,7 +2,7 @@
 /* A paced scan finishes under any load. */
 #include "../../kv/fixture.h"
 #include "../witness.h"
-#include "node/table/table_scan.h"
+#include "node/snapshot/table_scan.h"
 
 #define SECOND_US        UINT64_C(1000000)
 #define BYTES_PER_SECOND 200 /* less than one row, and so slow that the machine's speed does not matter */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_backup.c: a client's snapshot of a cluster with partitions. The file is that of a cluster without partitions.
+ * multi_snapshot.c: a client's snapshot of a cluster with partitions. The file is that of a cluster without partitions.
  *
  *  1. The groups scan their tables for damage, one after the other.
  *  2. A range over all keys begins, in parts. So all groups are read as of one revision (trap P40).
@@ -9,10 +9,10 @@
  */
 #include "multi_job.h"
 
-#define BACKUP_PART_BYTES (512 << 10)
+#define SNAPSHOT_PART_BYTES (512 << 10)
 
 /* job.held is the part that the snapshot actor gets next. */
-struct multi_backup {
+struct multi_snapshot {
     struct multi_job job;
     uint64_t number;
     uint32_t group;    /* the group that is being scanned */
@@ -20,16 +20,16 @@ struct multi_backup {
     bool complete;     /* the snapshot actor has got the last part */
 };
 
-static void end(struct multi_actor *a, struct multi_backup *b)
+static void end(struct multi_actor *a, struct multi_snapshot *b)
 {
     request_cancel(&a->requester, &b->job.kept.request);
-    (void)id_map_take(&a->backups, b->number);
+    (void)id_map_take(&a->snapshots, b->number);
     multi_job_end(a, &b->job);
 }
 
-void multi_backup_cancel(struct multi_actor *a, uint64_t number)
+void multi_snapshot_cancel(struct multi_actor *a, uint64_t number)
 {
-    struct multi_backup *b = id_map_find(&a->backups, number);
+    struct multi_snapshot *b = id_map_find(&a->snapshots, number);
     const struct group_actors *first = routes_find(&a->routes, GROUP_DEFAULT);
     if (b != NULL) {
         end(a, b);
@@ -41,10 +41,10 @@ void multi_backup_cancel(struct multi_actor *a, uint64_t number)
     }
 }
 
-static void fail(struct multi_actor *a, const struct multi_backup *b, enum err error)
+static void fail(struct multi_actor *a, const struct multi_snapshot *b, enum err error)
 {
     answer_send(a->links, b->number, &answer_snapshot_new(b->number, error)->base);
-    multi_backup_cancel(a, b->number);
+    multi_snapshot_cancel(a, b->number);
 }
 
 static multi_job_fn take_part, read_all;
@@ -52,7 +52,7 @@ static multi_job_fn take_part, read_all;
 /* Continues when a part of the range has come, or the snapshot actor wants the next one. */
 static void go_on(struct multi_actor *a, void *job, enum err error)
 {
-    struct multi_backup *b = job;
+    struct multi_snapshot *b = job;
     struct result **part = b->job.held != NULL ? &b->job.held : &b->job.result;
     if (error != OK) {
         fail(a, b, error);
@@ -75,11 +75,11 @@ static void go_on(struct multi_actor *a, void *job, enum err error)
 
 static const struct query all_keys = {.key = {.data = (const uint8_t *)"", .size = 1},
                                       .range_end = {.data = (const uint8_t *)"", .size = 1}};
-static const struct kv_parts all_parts = {.bytes_max = BACKUP_PART_BYTES, .first_pairs_max = 1};
+static const struct kv_parts all_parts = {.bytes_max = SNAPSHOT_PART_BYTES, .first_pairs_max = 1};
 
 static void take_part(struct multi_actor *a, void *job, enum err error)
 {
-    struct multi_backup *b = job;
+    struct multi_snapshot *b = job;
     if (read_cursor_is_elsewhere(error) && a->now_us < b->until_us) {
         multi_job_wait(a, &b->job, MULTI_JOB_PAUSE_US, read_all);
         return;
@@ -108,7 +108,7 @@ static void take_part(struct multi_actor *a, void *job, enum err error)
 
 static void read_all(struct multi_actor *a, void *job, enum err error)
 {
-    struct multi_backup *b = job;
+    struct multi_snapshot *b = job;
     struct kv_parts parts = all_parts;
     struct query *query = b->job.cursor != NULL ? read_cursor_query(b->job.cursor, &parts) : query_create(&all_keys);
     const struct read_order order = {.query = query, .parts = &parts, .deadline_us = multi_timeout_us(a)};
@@ -122,14 +122,14 @@ static multi_job_fn take_scanned;
 
 static void scan(struct multi_actor *a, void *job, enum err error)
 {
-    struct multi_backup *b = job;
+    struct multi_snapshot *b = job;
     UNUSED(error);
     multi_job_scan(a, &b->job, b->group, take_scanned);
 }
 
 static void take_scanned(struct multi_actor *a, void *job, enum err error)
 {
-    struct multi_backup *b = job;
+    struct multi_snapshot *b = job;
     if (error == ERR_OVERLOAD) {
         multi_job_wait(a, &b->job, MULTI_JOB_POLL_US, scan);
     } else if (error != OK && error != ERR_MOVED) {
@@ -142,12 +142,12 @@ static void take_scanned(struct multi_actor *a, void *job, enum err error)
     }
 }
 
-void multi_backup_begin(struct multi_actor *a, uint64_t number)
+void multi_snapshot_begin(struct multi_actor *a, uint64_t number)
 {
-    struct multi_backup *b = multi_job_create(a, sizeof(*b), NULL);
+    struct multi_snapshot *b = multi_job_create(a, sizeof(*b), NULL);
     b->number = number;
     b->until_us = multi_timeout_us(a);
-    id_map_add(&a->backups, number, b);
+    id_map_add(&a->snapshots, number, b);
     bool scans = routes_have_map(&a->routes) && a->state != NULL && a->state->feature_level >= FEATURE_LEVEL_0_3;
     (scans ? scan : read_all)(a, b, OK);
 }

@@ -3,12 +3,12 @@
  * test_snapshot_actor.c: hashes and copies of a real kv.db. The chunks make up the file and end with its digest. A
  * receiver that does not acknowledge costs one window and does not delay others. Receivers share a copy that was begun
  * after their requests. When the last one leaves, the slot is free. Requests beyond the limits are refused.
- * (src/node/table/snapshot_actor.c)
+ * (src/node/snapshot/snapshot_actor.c)
  */
 #include "../harness_runner.h"
 #include "../harness_snapshot.h"
 #include "node/node.h"
-#include "node/table/snapshot_incoming.h"
+#include "node/snapshot/snapshot_incoming.h"
 
 #include "../../kv/fixture.h"
 #include "../../store/store_test.h"

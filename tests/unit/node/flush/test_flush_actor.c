@@ -3,7 +3,7 @@
  * test_flush_actor.c: batches are written in order, and what is said of one is said after its commit, which is synced
  * (trap 59: the log is trimmed by that word); an error of the disk ends the process before anything is said (traps 19,
  * 20), a full disk is waited for, a foreign write stops the node; what was compacted is taken out in slices, behind
- * batches. Real files, and the fault VFS. (src/node/table/flush_actor.c; a foreign lock is in test_disk_actors.c, an
+ * batches. Real files, and the fault VFS. (src/node/flush/flush_actor.c; a foreign lock is in test_disk_actors.c, an
  * installation in test_install.c)
  */
 #include "fault_vfs.h"

@@ -19,7 +19,7 @@
  *
  * Invariants
  *  1. Batches are written in the order they came, each once.
- *  2. Only a received snapshot replaces kv.db (node/table/install.h).
+ *  2. Only a received snapshot replaces kv.db (node/install.h).
  *  3. An I/O error ends the process. At the next start the log is replayed from the last committed batch.
  *  4. A write lock of another process and a full disk are stalls: the batch is tried again, and one line is logged.
  *  5. A write to kv.db by another process is found by SQLite's data_version and ends the process.
@@ -30,8 +30,8 @@
 #include "config.h"
 #include "kv_check.h"
 #include "node/apply/batch_size.h"
-#include "damaged_table.h"
-#include "install.h"
+#include "node/damaged_table.h"
+#include "node/install.h"
 
 #include <stdio.h>
 #include <string.h>

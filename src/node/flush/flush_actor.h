@@ -2,7 +2,7 @@
 /* flush_actor.h: the flush actor owns the only connection that writes to kv.db.
  *
  * In    from apply: FLUSH_BATCH, changes to write in one transaction; FLUSH_HOLD, the revision that reads still need;
- *       FLUSH_INSTALL, a received snapshot that replaces the table (node/table/install.h); FLUSH_PURGE
+ *       FLUSH_INSTALL, a received snapshot that replaces the table (node/install.h); FLUSH_PURGE
  *       from snapshot: FLUSH_FREEZE and FLUSH_THAW, around the time in which it sends or hashes kv.db
  *       from space: whether the disk is short of space
  * Out   to apply: APPLY_FLUSHED, APPLY_FLUSH_STALLED, APPLY_COMPACTED, APPLY_INSTALLED, APPLY_PURGED

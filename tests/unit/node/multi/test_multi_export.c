@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * test_multi_hash.c: the hash of a partitioned store is that of one store with all keys, at any revision and also while
- * clients write and compact. (src/node/multi/multi_hash.c, src/node/request/gather.c)
+ * test_multi_export.c: the hash of a partitioned store is that of one store with all keys, at any revision and also while
+ * clients write and compact. (src/node/multi/multi_export.c, src/node/request/gather.c)
  */
 #include "multi_harness.h"
 #include "long_run.h"

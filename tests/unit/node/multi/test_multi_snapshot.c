@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_multi_backup.c: a backup goes on when its rows leave a replica. The test plays all actors of the group. */
+/* test_multi_snapshot.c: a snapshot goes on when its rows leave a replica. The test plays all actors of the group. */
 #include "multi_harness.h"
 
 #define REVISION 50
@@ -102,4 +102,4 @@ static void each_key_comes_once_and_at_one_revision(void)
     actor_destroy(group);
 }
 
-SUITE("multi: backup", TEST(each_key_comes_once_and_at_one_revision))
+SUITE("multi: snapshot", TEST(each_key_comes_once_and_at_one_revision))

@@ -2,7 +2,7 @@
 /* table_scan.c: see table_scan.h. */
 #include "table_scan.h"
 
-#include "damaged_table.h"
+#include "node/damaged_table.h"
 
 #define SCAN_PAUSE_SHARE 19 /* the pause after a slice of a slow scan is at least so many times the slice */
 #define SCAN_TELL_US     UINT64_C(250000)   /* between two messages about the progress */

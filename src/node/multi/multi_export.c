@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * multi_hash.c: Hash, HashKV and ExportKeys in a partitioned cluster.
+ * multi_export.c: ExportKeys, which full backups use, and Hash and HashKV in a partitioned cluster.
  *
  *  1. Find the least watermark of all groups (request/gather.h). If the client has named a revision, it must not be
  *     later.
@@ -22,11 +22,11 @@
 /* One group's share of step 2. CLIENT_SNAPSHOT answers its request. */
 struct hash_part {
     struct request request;
-    struct multi_hash *hash;
+    struct multi_export *hash;
     struct actor *apply, *snapshot;
 };
 
-struct multi_hash {
+struct multi_export {
     struct snapshot_request *request;
     struct gather watermarks;    /* of steps 1 and 4 */
     struct deadline deadline;    /* for the answers of `watermarks` */
@@ -47,7 +47,7 @@ struct multi_hash {
 };
 
 /* Forget step 2. The snapshot actors need not answer. */
-static void parts_drop(struct multi_actor *a, struct multi_hash *h)
+static void parts_drop(struct multi_actor *a, struct multi_export *h)
 {
     for (size_t i = 0; i < h->part_count; i++) {
         if (h->parts[i].request.id != 0) {
@@ -61,7 +61,7 @@ static void parts_drop(struct multi_actor *a, struct multi_hash *h)
 }
 
 /* Frees the hash. It sends no message, so it also works when the groups' actors are gone. */
-static void release(struct multi_actor *a, struct multi_hash *h)
+static void release(struct multi_actor *a, struct multi_export *h)
 {
     for (size_t i = 0; i < h->part_count; i++) {
         request_forget(&a->requester, &h->parts[i].request);
@@ -69,12 +69,12 @@ static void release(struct multi_actor *a, struct multi_hash *h)
     gather_free(&h->watermarks);
     deadlines_clear(&a->deadlines, &h->deadline);
     deadlines_clear(&a->deadlines, &h->retry);
-    (void)id_map_take(&a->hashes, h->request->number);
+    (void)id_map_take(&a->exports, h->request->number);
     MSG_FREE(h->request);
     mem_free(h);
 }
 
-static void conclude(struct multi_actor *a, struct multi_hash *h, enum err error)
+static void conclude(struct multi_actor *a, struct multi_export *h, enum err error)
 {
     struct client_snapshot *m = answer_snapshot_new(h->request->number, error);
     m->last = snapshot_request_is_export(h->request);
@@ -89,7 +89,7 @@ static void conclude(struct multi_actor *a, struct multi_hash *h, enum err error
 
 static void take_watermarks(void *self, struct gather *gather, const struct client_reply *failed);
 
-static void ask_watermarks(struct multi_actor *a, struct multi_hash *h)
+static void ask_watermarks(struct multi_actor *a, struct multi_export *h)
 {
     static const struct gather_ops ops = {.done = take_watermarks};
     const struct partition_map *map = a->routes.map;
@@ -111,7 +111,7 @@ static void ask_watermarks(struct multi_actor *a, struct multi_hash *h)
 }
 
 /* Begin again at step 1, or fail with the error if that has happened too often. */
-static void repeat(struct multi_actor *a, struct multi_hash *h, enum err error)
+static void repeat(struct multi_actor *a, struct multi_export *h, enum err error)
 {
     if (h->tries++ < GATHER_TRIES_MAX) {
         parts_drop(a, h);
@@ -121,7 +121,7 @@ static void repeat(struct multi_actor *a, struct multi_hash *h, enum err error)
     }
 }
 
-static void ask_hashes(struct multi_actor *a, struct multi_hash *h, int64_t revision)
+static void ask_hashes(struct multi_actor *a, struct multi_export *h, int64_t revision)
 {
     const struct partition_map *map = a->routes.map;
     for (size_t i = 0; i < map->count; i++) {
@@ -156,7 +156,7 @@ static void acknowledge(const struct hash_part *p, uint64_t bytes)
     ACTOR_SEND(p->snapshot, m);
 }
 
-static void stream_part(struct multi_actor *a, struct multi_hash *h, struct hash_part *p)
+static void stream_part(struct multi_actor *a, struct multi_export *h, struct hash_part *p)
 {
     if (p == h->parts + h->part_count) {
         conclude(a, h, OK);
@@ -169,7 +169,7 @@ static void stream_part(struct multi_actor *a, struct multi_hash *h, struct hash
 }
 
 /* Begins again at step 1 after a pause. Adding checksums to a large table from holdfast 0.2 outlasts the limit. */
-static void await_checksums(struct multi_actor *a, struct multi_hash *h)
+static void await_checksums(struct multi_actor *a, struct multi_export *h)
 {
     ASSERT(h->streaming == NULL && !deadline_is_set(&h->deadline));
     if (h->checksums_until_us == 0) {
@@ -185,14 +185,14 @@ static void await_checksums(struct multi_actor *a, struct multi_hash *h)
 
 static void on_retry(void *self, struct deadline *d)
 {
-    ask_watermarks(self, CONTAINER_OF(d, struct multi_hash, retry));
+    ask_watermarks(self, CONTAINER_OF(d, struct multi_export, retry));
 }
 
 /* A relay server of holdfast 0.4 takes the request for that of a copy. It answers with ERR_MOVED, or with a chunk of
  * its file. */
 static void on_chunk(struct multi_actor *a, struct hash_part *p, struct client_snapshot *m)
 {
-    struct multi_hash *h = p->hash;
+    struct multi_export *h = p->hash;
     if (m->error == ERR_MOVED || (m->error == OK && m->hash.revision != h->request->hash_revision)) {
         conclude(a, h, ERR_NOT_AGREED);
     } else if (m->error == ERR_NOT_AGREED && h->waiting > 0) {
@@ -218,9 +218,9 @@ static void on_chunk(struct multi_actor *a, struct hash_part *p, struct client_s
     }
 }
 
-void multi_hash_ack(struct multi_actor *a, const struct snapshot_ack *m)
+void multi_export_ack(struct multi_actor *a, const struct snapshot_ack *m)
 {
-    struct multi_hash *h = id_map_find(&a->hashes, m->number);
+    struct multi_export *h = id_map_find(&a->exports, m->number);
     if (h == NULL) {
         return;
     }
@@ -236,7 +236,7 @@ void multi_hash_ack(struct multi_actor *a, const struct snapshot_ack *m)
 static void take_watermarks(void *self, struct gather *gather, const struct client_reply *failed)
 {
     struct multi_actor *a = self;
-    struct multi_hash *h = CONTAINER_OF(gather, struct multi_hash, watermarks);
+    struct multi_export *h = CONTAINER_OF(gather, struct multi_export, watermarks);
     int64_t wanted = h->request->hash_revision;
     deadlines_clear(&a->deadlines, &h->deadline);
     if (failed != NULL) {
@@ -257,27 +257,27 @@ static void take_watermarks(void *self, struct gather *gather, const struct clie
 
 static void expired(void *self, struct deadline *d)
 {
-    conclude(self, CONTAINER_OF(d, struct multi_hash, deadline), ERR_TIMEOUT);
+    conclude(self, CONTAINER_OF(d, struct multi_export, deadline), ERR_TIMEOUT);
 }
 
-void multi_hash_take(struct multi_actor *a, struct snapshot_request *request)
+void multi_export_take(struct multi_actor *a, struct snapshot_request *request)
 {
-    struct multi_hash *h = mem_zalloc(sizeof(*h));
+    struct multi_export *h = mem_zalloc(sizeof(*h));
     h->request = request;
     h->deadline.expired = expired;
     h->retry.expired = on_retry;
-    id_map_add(&a->hashes, request->number, h);
+    id_map_add(&a->exports, request->number, h);
     ask_watermarks(a, h);
 }
 
-void multi_hash_answer(struct multi_actor *a, struct client_snapshot *m)
+void multi_export_answer(struct multi_actor *a, struct client_snapshot *m)
 {
     struct request *request = requester_find(&a->requester, m->number);
     if (request == NULL) {
         return;
     }
     struct hash_part *p = CONTAINER_OF(request, struct hash_part, request);
-    struct multi_hash *h = p->hash;
+    struct multi_export *h = p->hash;
     if (snapshot_request_is_export(h->request)) {
         on_chunk(a, p, m);
         return;
@@ -293,21 +293,21 @@ void multi_hash_answer(struct multi_actor *a, struct client_snapshot *m)
     }
 }
 
-void multi_hash_cancel(struct multi_actor *a, uint64_t number)
+void multi_export_cancel(struct multi_actor *a, uint64_t number)
 {
-    struct multi_hash *h = id_map_find(&a->hashes, number);
+    struct multi_export *h = id_map_find(&a->exports, number);
     if (h != NULL) {
         parts_drop(a, h);
         release(a, h);
     }
 }
 
-void multi_hashes_free(struct multi_actor *a)
+void multi_exports_free(struct multi_actor *a)
 {
-    void **hashes = id_map_list(&a->hashes);
-    for (size_t i = 0; hashes[i] != NULL; i++) {
-        release(a, hashes[i]);
+    void **exports = id_map_list(&a->exports);
+    for (size_t i = 0; exports[i] != NULL; i++) {
+        release(a, exports[i]);
     }
-    mem_free(hashes);
-    id_map_free(&a->hashes);
+    mem_free(exports);
+    id_map_free(&a->exports);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A reader that always has work, on models of disks. Only a disk with an IOPS limit gets a pace. */
-#include "node/table/read_pace.h"
+#include "node/fetch/read_pace.h"
 #include "suite.h"
 
 #define SECOND_US UINT64_C(1000000)
