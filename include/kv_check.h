@@ -19,7 +19,7 @@
 /* ---- scans ----------------------------------------------------------------------------------------- */
 
 /* A scan reads a whole table in slices. Each slice is a read transaction of its own, so the table may be in use. */
-struct kv_scan;
+struct kv_scrub;
 
 /* SQLite checks the structure of a file in one piece, at some 100 MiB a second. So it does that only for files up to a
  * size. */
@@ -32,23 +32,24 @@ struct kv_scan;
 #define KV_STRUCTURE_STOPPED    UINT64_MAX            /* for a node that does not run; its WAL is checked, too */
 
 /* The first step opens the file. structure_bytes_max is one of the limits above. */
-struct kv_scan *kv_scan_create(const char *data_dir, uint32_t group, uint64_t generation, uint64_t structure_bytes_max);
-/* Reads one slice. *bytes: about how much that was. ERR_CORRUPT: kv_scan_damage says why. ERR_IO, ERR_BUSY_FILE. After
+struct kv_scrub *kv_scrub_create(const char *data_dir, uint32_t group, uint64_t generation,
+                                 uint64_t structure_bytes_max);
+/* Reads one slice. *bytes: about how much that was. ERR_CORRUPT: kv_scrub_damage says why. ERR_IO, ERR_BUSY_FILE. After
  * an error or the end, do not step again. */
-MUST_USE enum err kv_scan_step(struct kv_scan *s, uint64_t *bytes, bool *done);
-/* The size of the table. Errors are those of kv_scan_step. */
-MUST_USE enum err kv_scan_file_bytes(struct kv_scan *s, uint64_t *out);
+MUST_USE enum err kv_scrub_step(struct kv_scrub *s, uint64_t *bytes, bool *done);
+/* The size of the table. Errors are those of kv_scrub_step. */
+MUST_USE enum err kv_scrub_file_bytes(struct kv_scrub *s, uint64_t *out);
 /* An estimate of what is done, below 1000. */
-uint32_t kv_scan_permille(const struct kv_scan *s);
+uint32_t kv_scrub_permille(const struct kv_scrub *s);
 /* How many times over the scan has read the file's initial size in rows. It is above 1 only if new keys keep arriving
  * ahead of the scan. */
-uint64_t kv_scan_laps(const struct kv_scan *s);
+uint64_t kv_scrub_laps(const struct kv_scrub *s);
 /* Whether all rows had a checksum. */
-bool kv_scan_had_checksums(const struct kv_scan *s);
+bool kv_scrub_had_checksums(const struct kv_scrub *s);
 /* Describes the damage that the scan has found. The text is borrowed from the scan. */
-const char *kv_scan_damage(const struct kv_scan *s);
+const char *kv_scrub_damage(const struct kv_scrub *s);
 /* NULL is fine. */
-void kv_scan_close(struct kv_scan **s);
+void kv_scrub_close(struct kv_scrub **s);
 
 /* ---- damaged tables -------------------------------------------------------------------------------- */
 

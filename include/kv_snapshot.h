@@ -59,17 +59,17 @@ void kv_hasher_abandon(struct kv_hasher *h);
 
 #define KV_SNAPSHOT_SLOTS        4 /* for clients and members */
 #define KV_HASH_SLOT             KV_SNAPSHOT_SLOTS
-#define KV_SCAN_SLOT             (KV_SNAPSHOT_SLOTS + 1)
+#define KV_SCRUB_SLOT            (KV_SNAPSHOT_SLOTS + 1)
 #define KV_FROZEN_SLOTS          (KV_SNAPSHOT_SLOTS + 2)
 #define KV_SNAPSHOT_SHRINK_BYTES (UINT64_C(2) << 20)
 
 /* A table that stays readable as of one commit. Its writer saves the old version of each page that it changes, in
- * group-<g>/snapshot-<slot>.pages (src/store/saved_pages.h). */
+ * group-<g>/snapshot-<slot>.pages (src/store/sqlite/saved_pages.h). */
 struct kv_frozen {
     uint32_t group, slot;
     uint64_t generation;
     uint32_t page_count;
-    bool is_wiped; /* set by the reader: remains of deleted rows read as zeros (src/store/page_wipe.h) */
+    bool is_wiped; /* set by the reader: remains of deleted rows read as zeros (src/store/sqlite/page_wipe.h) */
 };
 
 struct kv_writer;
@@ -112,7 +112,7 @@ struct kv_scrub_progress {
 };
 /* Call it first, to verify what the disk has instead of sending it. structure_bytes_max: as in kv_check.h. */
 void kv_snapshot_begin_scrub(struct kv_snapshot *s, uint64_t structure_bytes_max);
-/* Does one slice. ERR_CORRUPT is only a suspicion, because the saved pages may be the cause; a kv_scan of the table
+/* Does one slice. ERR_CORRUPT is only a suspicion, because the saved pages may be the cause; a kv_scrub of the table
  * decides. ERR_INVALID: rows lack checksums, so only such a scan can verify them. */
 MUST_USE enum err kv_snapshot_scrub(struct kv_snapshot *s, struct kv_scrub_progress *out);
 

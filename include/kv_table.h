@@ -215,7 +215,7 @@ MUST_USE enum err kv_writer_give_back(struct kv_writer *w, bool scarce, bool *mo
 /* Whether the table is frozen for a snapshot, an export or a hash. */
 bool kv_writer_is_being_copied(const struct kv_writer *w);
 /* Starts or continues to remove free pages and all remains of deleted rows from kv.db and its WAL. Do not call it while
- * kv_writer_is_being_copied. Errors are those of purge_slice (src/store/purge.h). */
+ * kv_writer_is_being_copied. Errors are those of purge_slice (src/store/sqlite/purge.h). */
 MUST_USE enum err kv_writer_purge_slice(struct kv_writer *w, bool *done);
 /* How many pages the last transaction wrote. */
 uint64_t kv_writer_commit_pages(const struct kv_writer *w);

@@ -40,10 +40,10 @@
 #include "data_dir.h"
 #include "former_members.h"
 #include "recover.h"
-#include "store/writeback.h"
+#include "store/sqlite/writeback.h"
 #include "usage/holdfastd.h"
 #include "node/fetch/fetch_actor.h"
-#include "store/read_hook.h"
+#include "store/sqlite/read_hook.h"
 
 #include <dirent.h>
 #include <errno.h>

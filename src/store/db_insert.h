@@ -9,7 +9,7 @@
 #ifndef HOLDFAST_STORE_DB_INSERT_H
 #define HOLDFAST_STORE_DB_INSERT_H
 
-#include "db.h"
+#include "store/sqlite/db.h"
 
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define DB_INSERT_ROWS 8

@@ -2,7 +2,7 @@
 /* host_files.c: see host_files.h. Linux. */
 #include "host_files.h"
 
-#include "vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

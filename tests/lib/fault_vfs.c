@@ -2,7 +2,7 @@
 /* fault_vfs.c: see fault_vfs.h. Every method calls the one of the host's file, which follows the struct in memory. */
 #include "fault_vfs.h"
 
-#include "store/page_cache.h"
+#include "store/sqlite/page_cache.h"
 
 #include <errno.h>
 #include <signal.h>

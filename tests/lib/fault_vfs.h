@@ -48,7 +48,7 @@ void fault_vfs_arm(enum fault_call call, const char *suffix, uint64_t nth, int c
 /* The errno that failing calls leave behind, as the host's would; 0 (as after fault_vfs_arm): they leave it alone. */
 void fault_vfs_errno(int number);
 void fault_vfs_disarm(void);
-/* One in so many lookups in the page cache misses, at random (store/page_cache.h). 0: none. */
+/* One in so many lookups in the page cache misses, at random (store/sqlite/page_cache.h). 0: none. */
 void fault_vfs_miss(uint64_t one_in);
 /* Calls that matched since arming (also past the failing one). Arm with nth 0 only to count. */
 uint64_t fault_vfs_matched(void);

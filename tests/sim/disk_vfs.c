@@ -8,7 +8,7 @@
  */
 #include "disk_model.h"
 
-#include "store/page_cache.h"
+#include "store/sqlite/page_cache.h"
 
 #include <stdio.h>
 #include <string.h>

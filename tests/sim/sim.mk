@@ -28,7 +28,7 @@ $(OUT)/tests/unit/sim/test_runner: $(OUT)/tests/unit/sim/test_runner.o $(OUT)/te
 # minute of a small cluster reaches them all.
 SIM      := $(OUT)/tests/sim/sim
 SIM_CORE := $(filter-out src/base/stopwatch.c,\
-	$(wildcard $(addprefix src/,$(addsuffix /*.c,base command config auth pilot partition raft kv kv/* store store/*)))) \
+	$(wildcard $(addprefix src/,$(addsuffix /*.c,base command config auth pilot partition raft kv kv/* store store/* store/*/*)))) \
 	$(wildcard $(addprefix src/files/,*.c backup/*.c restore/*.c salvage/*.c)) \
 	src/net/peer_handshake.c src/net/peer_wire.c \
 	$(addprefix src/node/,node.c message.c node_metrics.c service/timer_actor.c) \

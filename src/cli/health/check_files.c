@@ -12,7 +12,7 @@
 #include "log_db.h"
 #include "data_dir.h"
 #include "cli/output/progress.h"
-#include "store/read_hook.h"
+#include "store/sqlite/read_hook.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -61,19 +61,19 @@ static void add_finding(struct findings *f, const char *file, enum err error, co
     f->failed = f->failed || error != OK;
 }
 
-static enum err scan_table(struct kv_scan *scan, const char *file, struct problem *remark)
+static enum err scan_table(struct kv_scrub *scan, const char *file, struct problem *remark)
 {
     enum err error = OK;
     uint64_t bytes = 0, told_ms = grpc_channel_clock_ms();
     for (bool done = false; error == OK && !done;) {
-        error = kv_scan_step(scan, &bytes, &done);
+        error = kv_scrub_step(scan, &bytes, &done);
         if (progress_is_due(&told_ms)) {
-            fprintf(stderr, "holdfastctl: %s: %" PRIu32 " %% so far\n", file, kv_scan_permille(scan) / 10);
+            fprintf(stderr, "holdfastctl: %s: %" PRIu32 " %% so far\n", file, kv_scrub_permille(scan) / 10);
         }
     }
     if (error != OK) {
-        problem_set(remark, "%s", error == ERR_CORRUPT ? kv_scan_damage(scan) : err_text(error));
-    } else if (!kv_scan_had_checksums(scan)) {
+        problem_set(remark, "%s", error == ERR_CORRUPT ? kv_scrub_damage(scan) : err_text(error));
+    } else if (!kv_scrub_had_checksums(scan)) {
         problem_set(remark, "rows from before holdfast 0.3 have no checksums");
     }
     return error;
@@ -109,9 +109,9 @@ static void check_table(const char *data_dir, uint32_t group, struct findings *f
         problem_set(&remark, "%s", damage.reason);
         error = ERR_CORRUPT;
     } else {
-        struct kv_scan *scan = kv_scan_create(data_dir, group, generation, KV_STRUCTURE_STOPPED);
+        struct kv_scrub *scan = kv_scrub_create(data_dir, group, generation, KV_STRUCTURE_STOPPED);
         error = scan_table(scan, file, &remark);
-        kv_scan_close(&scan);
+        kv_scrub_close(&scan);
     }
     f->damaged_tables += error == ERR_CORRUPT;
     add_finding(f, file, error, remark.text);

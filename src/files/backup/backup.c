@@ -17,9 +17,9 @@
 #include "backup.h"
 
 #include "store/kv/kv_rows.h"
-#include "store/kv/kv_scan.h"
+#include "store/kv/image/kv_scrub.h"
 #include "kv_table.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -346,18 +346,18 @@ static enum err read_facts(struct backup *b)
 
 static enum err scan_rows(struct backup *b, bool checks_structure, struct problem *problem)
 {
-    struct kv_scan *scan = kv_scan_on(&b->db, checks_structure ? KV_STRUCTURE_STOPPED : 0);
+    struct kv_scrub *scan = kv_scrub_on(&b->db, checks_structure ? KV_STRUCTURE_STOPPED : 0);
     enum err error = OK;
     uint64_t bytes = 0;
     for (bool done = false; error == OK && !done;) {
-        error = kv_scan_step(scan, &bytes, &done);
+        error = kv_scrub_step(scan, &bytes, &done);
     }
-    b->facts.has_checksums = kv_scan_had_checksums(scan);
+    b->facts.has_checksums = kv_scrub_had_checksums(scan);
     if (error != OK) {
         problem_set(problem, "%s is damaged: %s", b->path,
-                    error == ERR_CORRUPT ? kv_scan_damage(scan) : err_text(error));
+                    error == ERR_CORRUPT ? kv_scrub_damage(scan) : err_text(error));
     }
-    kv_scan_close(&scan);
+    kv_scrub_close(&scan);
     return error;
 }
 

@@ -10,7 +10,7 @@
 
 #include "base/sha256.h"
 
-#include "store/db.h"
+#include "store/sqlite/db.h"
 
 struct backup {
     char *path; /* in full, links resolved */

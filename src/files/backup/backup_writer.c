@@ -19,7 +19,7 @@
 #include "sorter.h"
 #include "store/kv/kv_fill.h"
 #include "store/kv/kv_schema.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -386,7 +386,7 @@ enum err backup_writer_change(struct backup_writer *w, const struct backup_chang
         return error;
     }
     if (parent != 0 && version == 0 && (change->deleted || change->pair.version > 1)) {
-        return ERR_INVALID; /* the key is deleted, and a scan would later miss the put before this change (kv_scan.c) */
+        return ERR_INVALID; /* the key is deleted, and a scrub would later miss the put before this change */
     }
     if (history_jump_width(depth + 1) == 1) {
         jump = parent;

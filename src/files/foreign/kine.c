@@ -12,8 +12,8 @@
 #include "kine.h"
 
 #include "files/backup/backup.h"
-#include "store/vfs_file.h"
-#include "store/wal_scan.h"
+#include "store/sqlite/vfs_file.h"
+#include "store/sqlite/wal_scan.h"
 
 #define ROW_BYTES_MAX (32 << 20)
 

@@ -3,7 +3,7 @@
 #include "inspect.h"
 
 #include "node_files.h"
-#include "store/db.h"
+#include "store/sqlite/db.h"
 #include "system_rows.h"
 
 #include <stdio.h>

@@ -12,7 +12,7 @@
 #ifndef HOLDFAST_FILES_READ_ONLY_H
 #define HOLDFAST_FILES_READ_ONLY_H
 
-#include "store/db.h"
+#include "store/sqlite/db.h"
 
 #include <time.h>
 

@@ -24,7 +24,7 @@
 #include "data_dir.h"
 #include "restore_folder.h"
 #include "restore_groups.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <stdio.h>
 #include <string.h>

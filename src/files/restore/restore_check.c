@@ -6,8 +6,8 @@
 #include "restore.h"
 
 #include "data_dir.h"
-#include "store/db.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/db.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -3,10 +3,10 @@
 #include "restore_folder.h"
 
 #include "former_members.h"
-#include "store/db.h"
+#include "store/sqlite/db.h"
 #include "store/host_files.h"
 #include "data_dir.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <dirent.h>
 #include <errno.h>

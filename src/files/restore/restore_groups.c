@@ -6,7 +6,7 @@
 #include "files/backup/backup.h"
 #include "store/kv/kv_rows.h"
 #include "store/kv/kv_schema.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
 #include "kv_check.h"
 #include "store/kv/kv_schema.h"
 #include "salvage_rows.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <stdio.h>
 #include <string.h>

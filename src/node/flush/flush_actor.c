@@ -15,7 +15,7 @@
  *  - When more pages are free than in use, they are returned to the file system. When the disk is short of space, all
  *    free pages are returned, at once.
  *
- * A purge (store/purge.h) also runs in slices. A client waits for it, so it takes up to half of the time.
+ * A purge (store/sqlite/purge.h) also runs in slices. A client waits for it, so it takes up to half of the time.
  *
  * Invariants
  *  1. Batches are written in the order they came, each once.

@@ -51,7 +51,7 @@ static void on_frozen(struct snapshot_actor *a, const struct snapshot_frozen *m)
 {
     if (m->frozen.slot == KV_HASH_SLOT) {
         table_hash_on_frozen(&a->hash, m);
-    } else if (m->frozen.slot == KV_SCAN_SLOT) {
+    } else if (m->frozen.slot == KV_SCRUB_SLOT) {
         table_scan_on_frozen(&a->scan, m, a->generation);
     } else {
         snapshot_outgoing_on_frozen(a->outgoing, m);
@@ -198,7 +198,7 @@ struct actor *snapshot_actor_create(const struct config *config, const struct kv
     a->lacks_table = meta->damaged;
     a->scan.links = actors;
     a->hash.slot = (struct snapshot_slot){.links = actors, .data_dir = a->data_dir, .number = KV_HASH_SLOT};
-    a->scan.slot = (struct snapshot_slot){.links = actors, .data_dir = a->data_dir, .number = KV_SCAN_SLOT};
+    a->scan.slot = (struct snapshot_slot){.links = actors, .data_dir = a->data_dir, .number = KV_SCRUB_SLOT};
     a->hash.scan = &a->scan;
     a->outgoing = snapshot_outgoing_create(actors, a->data_dir, &a->scan);
     take_rates(a, config, 0);

@@ -27,7 +27,7 @@ static void end_turn(struct table_scan *s)
     if (s->stage != SCAN_IDLE && turn_of(s) != NULL) {
         credits_give(turn_of(s), 1);
     }
-    kv_scan_close(&s->live);
+    kv_scrub_close(&s->live);
     s->stage = SCAN_IDLE;
 }
 
@@ -81,7 +81,7 @@ static void tell(struct table_scan *s, enum err error, bool over, uint64_t now_u
     struct raft_scanned *m = MSG_NEW(struct raft_scanned, RAFT_SCANNED, NULL);
     m->error = error;
     m->fast = s->fast;
-    m->permille = s->live != NULL ? kv_scan_permille(s->live) : s->progress.permille;
+    m->permille = s->live != NULL ? kv_scrub_permille(s->live) : s->progress.permille;
     m->permille = over ? 1000 : m->permille;
     s->told_us = now_us;
     if (over && s->fast) {
@@ -114,18 +114,18 @@ static void begin_live(struct table_scan *s, uint64_t generation, bool is_suspec
     ASSERT(s->live == NULL);
     s->stage = SCAN_LIVE;
     s->is_suspect = is_suspect;
-    s->live = kv_scan_create(s->slot.data_dir, s->links->group, generation, structure_bytes_max(s));
+    s->live = kv_scrub_create(s->slot.data_dir, s->links->group, generation, structure_bytes_max(s));
 }
 
-/* Errors are those of kv_scan_step. */
+/* Errors are those of kv_scrub_step. */
 static enum err begin(struct table_scan *s, uint64_t generation, uint64_t now_us)
 {
     uint64_t file_bytes = 0;
     s->progress = (struct kv_scrub_progress){0};
     begin_live(s, generation, false);
-    enum err error = kv_scan_file_bytes(s->live, &file_bytes);
+    enum err error = kv_scrub_file_bytes(s->live, &file_bytes);
     if (error == OK && file_bytes > LIVE_BYTES_MAX) {
-        kv_scan_close(&s->live);
+        kv_scrub_close(&s->live);
         s->stage = SCAN_OF_IMAGE;
         snapshot_slot_begin(&s->slot, 0, now_us);
     }
@@ -174,13 +174,13 @@ static uint64_t pause_us(const struct table_scan *s, uint64_t bytes, uint64_t to
         return s->progress.saved_bytes * SAVED_SHARE > s->progress.read_bytes ? 2 * took_us : paced_us;
     }
     /* At a fixed pace, it would never overtake a client that appends keys faster. So it accelerates with each lap. */
-    return paced_us / MAX(kv_scan_laps(s->live), UINT64_C(1));
+    return paced_us / MAX(kv_scrub_laps(s->live), UINT64_C(1));
 }
 
 static void finish(struct table_scan *s, uint64_t generation, enum err error, uint64_t now_us)
 {
     if (error == ERR_CORRUPT) {
-        const char *reason = kv_scan_damage(s->live);
+        const char *reason = kv_scrub_damage(s->live);
         uint32_t group = s->links->group;
         table_is_damaged(group, kv_damage_mark(s->slot.data_dir, group, generation, reason), reason);
     }
@@ -201,7 +201,7 @@ static void slice(struct table_scan *s, uint64_t generation, uint64_t now_us)
     enum err error = s->stage == SCAN_IDLE ? begin(s, generation, now_us) : OK;
     ASSERT((s->live != NULL) == (s->stage == SCAN_LIVE));
     if (error == OK && s->stage == SCAN_LIVE) {
-        error = kv_scan_step(s->live, &bytes, &done);
+        error = kv_scrub_step(s->live, &bytes, &done);
     } else if (s->slot.state == SLOT_READY) {
         image_slice(s, generation, &bytes, &done);
     }

@@ -35,7 +35,7 @@ struct table_scan {
     uint64_t interval_us;
 
     enum scan_stage stage;
-    struct kv_scan *live;
+    struct kv_scrub *live;
     struct kv_scrub_progress progress; /* of the image */
     bool is_suspect;                   /* the live scan follows a suspicion */
     bool fast;                         /* the running scan is fast, or else the next one will be */

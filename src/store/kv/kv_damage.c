@@ -9,7 +9,7 @@
 #include "store/host_files.h"
 #include "kv_meta.h"
 #include "kv_schema.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <stdio.h>
 #include <stdlib.h>

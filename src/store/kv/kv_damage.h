@@ -3,7 +3,7 @@
 #ifndef HOLDFAST_STORE_KV_DAMAGE_H
 #define HOLDFAST_STORE_KV_DAMAGE_H
 
-#include "store/db.h"
+#include "store/sqlite/db.h"
 #include "kv_check.h"
 
 #define KV_MARK_SUFFIX "-damaged"

@@ -14,7 +14,7 @@
 #define HOLDFAST_STORE_KV_FILL_H
 
 #include "command.h"
-#include "store/db.h"
+#include "store/sqlite/db.h"
 
 /*
  * The TTL for a lease that keys have but that the backup lacks. Such a lease has ended, so it should end again soon

@@ -12,7 +12,7 @@
 #include "kv_damage.h"
 #include "kv_schema.h"
 #include "kv_table.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <dirent.h>
 #include <errno.h>

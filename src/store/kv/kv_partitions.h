@@ -3,7 +3,7 @@
 #ifndef HOLDFAST_STORE_KV_PARTITIONS_H
 #define HOLDFAST_STORE_KV_PARTITIONS_H
 
-#include "store/db.h"
+#include "store/sqlite/db.h"
 
 /* Replaces the rows of the table `partitions` by those of this map, in the transaction that writes its system row.
  *

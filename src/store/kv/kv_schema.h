@@ -14,7 +14,7 @@
 #define HOLDFAST_STORE_KV_SCHEMA_H
 
 #include "base.h"
-#include "store/db.h"
+#include "store/sqlite/db.h"
 #include "kv_table.h"
 #include "store/log/log_schema.h"
 #include "stamp.h"

@@ -2,7 +2,7 @@
 /* kv_tails.c: see kv_tails.h. */
 #include "kv_tails.h"
 
-#include "store/db.h"
+#include "store/sqlite/db.h"
 
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define PAGE_BYTES ((size_t)DB_PAGE_BYTES)

@@ -15,9 +15,9 @@
 #include "kv_partitions.h"
 #include "kv_schema.h"
 #include "kv_snapshot.h"
-#include "store/purge.h"
-#include "store/saved_pages.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/purge.h"
+#include "store/sqlite/saved_pages.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -754,7 +754,7 @@ enum err kv_writer_prepare_restart(struct kv_writer *w, bool *pinned)
 bool kv_writer_is_being_copied(const struct kv_writer *w)
 {
     for (size_t slot = 0; slot < KV_FROZEN_SLOTS; slot++) {
-        if (w->frozen[slot] != NULL && slot != KV_SCAN_SLOT) {
+        if (w->frozen[slot] != NULL && slot != KV_SCRUB_SLOT) {
             return true;
         }
     }
@@ -773,7 +773,7 @@ enum err kv_writer_purge_slice(struct kv_writer *w, bool *done)
     ASSERT(!kv_writer_is_being_copied(w));
     *done = false;
     /* The saved pages of a scrub have dead data too. It continues on the live table. */
-    enum err error = w->frozen[KV_SCAN_SLOT] != NULL ? saved_pages_abandon(w->frozen[KV_SCAN_SLOT]) : OK;
+    enum err error = w->frozen[KV_SCRUB_SLOT] != NULL ? saved_pages_abandon(w->frozen[KV_SCRUB_SLOT]) : OK;
     if (error == OK) {
         error = purge_slice(&w->purge, &w->db, done);
     }

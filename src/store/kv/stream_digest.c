@@ -2,7 +2,7 @@
 /* stream_digest.c: see stream_digest.h. */
 #include "stream_digest.h"
 
-#include "store/db.h"
+#include "store/sqlite/db.h"
 
 #include <endian.h>
 #include <string.h>

@@ -24,7 +24,7 @@
 #ifndef HOLDFAST_STORE_LOG_BLOCKS_H
 #define HOLDFAST_STORE_LOG_BLOCKS_H
 
-#include "store/db.h"
+#include "store/sqlite/db.h"
 #include "log_schema.h"
 
 struct log_block {

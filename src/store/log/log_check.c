@@ -3,7 +3,7 @@
 #include "log_schema.h"
 #include "log_state.h"
 #include "log_verify.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #define LOG_CHECK_CACHE_KIB 1024
 

@@ -12,8 +12,8 @@
 
 #include "store/host_files.h"
 #include "log_verify.h"
-#include "store/vfs_file.h"
-#include "store/wal_scan.h"
+#include "store/sqlite/vfs_file.h"
+#include "store/sqlite/wal_scan.h"
 
 #define COPY_PIECE_BYTES 65536
 #define REBUILT_NAME     "raft-rebuilt.db"

@@ -15,8 +15,8 @@
 
 #include "log_schema.h"
 #include "log_verify.h"
-#include "store/vfs_file.h"
-#include "store/wal_scan.h"
+#include "store/sqlite/vfs_file.h"
+#include "store/sqlite/wal_scan.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -12,7 +12,7 @@
 #ifndef HOLDFAST_STORE_LOG_VERIFY_H
 #define HOLDFAST_STORE_LOG_VERIFY_H
 
-#include "store/db.h"
+#include "store/sqlite/db.h"
 #include "log_db.h"
 #include "raft_mark.h"
 

@@ -2,7 +2,7 @@
 /* raft_mark.c: see raft_mark.h. All integers are little-endian. A checksum ends the used part of a sector. */
 #include "raft_mark.h"
 
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <string.h>
 

@@ -4,9 +4,9 @@
 #include "../store/store_test.h"
 #include "kv_check.h"
 #include "long_run.h"
-#include "store/kv/kv_scan.h"
+#include "store/kv/image/kv_scrub.h"
 #include "store/kv/kv_schema.h"
-#include "store/read_hook.h"
+#include "store/sqlite/read_hook.h"
 
 #include <fcntl.h>
 
@@ -49,15 +49,15 @@ static void fill(struct fixture *f, int keys)
 
 static enum err scan_with(const char *folder, uint64_t structure_bytes_max, bool *had_checksums)
 {
-    struct kv_scan *s = kv_scan_create(folder, 0, 0, structure_bytes_max);
+    struct kv_scrub *s = kv_scrub_create(folder, 0, 0, structure_bytes_max);
     enum err error = OK;
     uint64_t bytes = 0;
     for (bool done = false; error == OK && !done;) {
-        error = kv_scan_step(s, &bytes, &done);
-        CU_ASSERT_TRUE(kv_scan_permille(s) < 1000);
+        error = kv_scrub_step(s, &bytes, &done);
+        CU_ASSERT_TRUE(kv_scrub_permille(s) < 1000);
     }
-    *had_checksums = kv_scan_had_checksums(s);
-    kv_scan_close(&s);
+    *had_checksums = kv_scrub_had_checksums(s);
+    kv_scrub_close(&s);
     return error;
 }
 
@@ -76,11 +76,11 @@ static enum err scan_by_sums(const char *folder)
     uint64_t bytes = 0;
     (void)snprintf(path, sizeof(path), "%s/" TABLE, folder);
     enum err error = kv_connect(&db, path, "kv.db", 1024, &problem);
-    struct kv_scan *s = kv_scan_on(&db, 0);
+    struct kv_scrub *s = kv_scrub_on(&db, 0);
     for (bool done = false; error == OK && !done;) {
-        error = kv_scan_step(s, &bytes, &done);
+        error = kv_scrub_step(s, &bytes, &done);
     }
-    kv_scan_close(&s);
+    kv_scrub_close(&s);
     db_close(&db);
     return error;
 }

@@ -6,7 +6,7 @@
 #include "../../sim/disk.h"
 #include "../kv/fixture.h"
 #include "long_run.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 
 #define DEAD       "DEAD"
 #define KEYS       150

@@ -7,8 +7,8 @@
 #include "fault_vfs.h"
 #include "store_test.h"
 
-#include "store/db.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/db.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <errno.h>
 

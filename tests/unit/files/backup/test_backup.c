@@ -5,8 +5,8 @@
 #include "base/sha256.h"
 #include "kv_check.h"
 #include "restore.h"
-#include "store/db.h"
-#include "store/read_hook.h"
+#include "store/sqlite/db.h"
+#include "store/sqlite/read_hook.h"
 
 #define VALUE_BYTES ((size_t)1 << 20)
 #define KEYS        ((int64_t)(KV_STRUCTURE_FAST_BYTES / VALUE_BYTES) + 2)

@@ -2,7 +2,7 @@
 /* test_salvage.c: which table has the keys when the replicas of a node have stopped in the middle of a split at "m". */
 #include "../../store/store_test.h"
 #include "fault_vfs.h"
-#include "store/wal_scan.h"
+#include "store/sqlite/wal_scan.h"
 
 #include "feature.h"
 #include "kv_table.h"

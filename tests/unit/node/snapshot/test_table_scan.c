@@ -85,7 +85,7 @@ static void a_scan_of_an_image_hurries_while_pages_are_saved(void)
     witness_start(&flush, "flush");
     const struct node_actors links = {.raft = raft.actor, .flush = flush.actor};
     struct table_scan scan = {.links = &links,
-                              .slot = {.links = &links, .data_dir = f.directory, .number = KV_SCAN_SLOT},
+                              .slot = {.links = &links, .data_dir = f.directory, .number = KV_SCRUB_SLOT},
                               .bytes_per_second = BYTES_PER_SECOND,
                               .told_us = UINT64_MAX / 2};
     (void)table_scan_work(&scan, 0, 0);

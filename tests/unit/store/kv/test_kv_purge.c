@@ -256,7 +256,7 @@ static void a_purge_drops_the_saved_pages_of_a_scrub(void)
     struct fixture f;
     struct kv_scrub_progress progress;
     start_with_remains(&f);
-    struct kv_snapshot *scrub = fixture_freeze(&f, KV_SCAN_SLOT);
+    struct kv_snapshot *scrub = fixture_freeze(&f, KV_SCRUB_SLOT);
     kv_snapshot_begin_scrub(scrub, 0);
     compact(&f);
     purge(&f, 0);

@@ -7,7 +7,7 @@
 
 #include "fault_vfs.h"
 #include "store/log/raft_mark.h"
-#include "store/wal_scan.h"
+#include "store/sqlite/wal_scan.h"
 
 static struct raft_mark *mark_open(const char *folder, enum err *error)
 {

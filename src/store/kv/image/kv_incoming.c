@@ -11,13 +11,13 @@
  * the size and the page sum, so the transfer resumes there even after a power cut. A sender before 0.5 uses SHA-256,
  * for which the file is read again. If a power cut lost some of it, the digest fails and the transfer starts over.
  */
-#include "store/db.h"
+#include "store/sqlite/db.h"
 
 #include "store/host_files.h"
-#include "kv_meta.h"
-#include "kv_schema.h"
+#include "store/kv/kv_meta.h"
+#include "store/kv/kv_schema.h"
 #include "kv_snapshot.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/vfs_file.h"
 #include "stream_digest.h"
 
 #include <string.h>

@@ -4,8 +4,8 @@
  * elsewhere, and compaction has removed all, some or none of the compacted rows. Real differences are noticed. Real
  * files.
  */
-#include "../../kv/fixture.h"
-#include "../store_test.h"
+#include "../../../kv/fixture.h"
+#include "../../store_test.h"
 
 #define OPERATIONS 400
 

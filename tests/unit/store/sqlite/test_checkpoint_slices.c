@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_checkpoint_slices.c: a checkpoint in slices leaves the newest version of each page in the database file. */
 #include "fault_vfs.h"
-#include "store_test.h"
+#include "../store_test.h"
 
-#include "store/db.h"
-#include "store/read_hook.h"
+#include "store/sqlite/db.h"
+#include "store/sqlite/read_hook.h"
 
 #include <errno.h>
 

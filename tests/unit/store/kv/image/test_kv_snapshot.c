@@ -3,10 +3,10 @@
  * A snapshot of kv.db holds exactly the data that was committed at the freeze, even if the table is written, compacted
  * and checkpointed meanwhile. It pins no WAL, reads the file once, and reports each error. Real files.
  */
-#include "../../kv/fixture.h"
+#include "../../../kv/fixture.h"
 #include "fault_vfs.h"
-#include "../store_test.h"
-#include "store/read_hook.h"
+#include "../../store_test.h"
+#include "store/sqlite/read_hook.h"
 
 #define PAGE  4096
 #define CHUNK ((size_t)128 << 10)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_snapshot.c: reads a frozen KV table (store/saved_pages.h) as the bytes of a file, and verifies its rows.
+ * kv_snapshot.c: reads a frozen KV table (store/sqlite/saved_pages.h) as the bytes of a file, and verifies its rows.
  *
  * The verification is a scan on a connection whose reads this module serves from the frozen image. The scan follows the
  * stream at a short distance, and takes its pages from the blocks that the stream has just read. So the file is read
- * once, and past the page cache (store/sweep.h). A scrub is the same, with a stream that comes from the disk and goes
+ * once, and past the page cache (sweep.h). A scrub is the same, with a stream that comes from the disk and goes
  * nowhere. By invariant 1, it also notices if a page that the scan took from the cache differs from the disk.
  *
  * Invariants
@@ -19,12 +19,12 @@
 #include "kv_snapshot.h"
 
 #include "kv_image.h"
-#include "kv_meta.h"
-#include "kv_scan.h"
-#include "kv_schema.h"
-#include "store/page_wipe.h"
-#include "store/saved_pages.h"
-#include "store/vfs_file.h"
+#include "store/kv/kv_meta.h"
+#include "kv_scrub.h"
+#include "store/kv/kv_schema.h"
+#include "store/sqlite/page_wipe.h"
+#include "store/sqlite/saved_pages.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -44,7 +44,7 @@ struct kv_snapshot {
     uint32_t *checksums;    /* for each page; 0: not read yet */
     uint64_t stream_offset; /* the furthest that kv_snapshot_read has come */
 
-    struct kv_scan *scan; /* NULL: it has passed */
+    struct kv_scrub *scan; /* NULL: it has passed */
 };
 
 /* ---- the files of a slot --------------------------------------------------------------------------- */
@@ -242,8 +242,8 @@ enum err kv_snapshot_open(const char *data_dir, const struct kv_frozen *frozen, 
         kv_snapshot_close(&s);
         return error;
     }
-    s->scan = kv_scan_on(&s->db, KV_STRUCTURE_FAST_BYTES);
-    kv_scan_use_sweep(s->scan, &s->sweep);
+    s->scan = kv_scrub_on(&s->db, KV_STRUCTURE_FAST_BYTES);
+    kv_scrub_use_sweep(s->scan, &s->sweep);
     *out = s;
     return OK;
 }
@@ -270,7 +270,7 @@ enum err kv_image_error(const struct kv_snapshot *s, enum err error)
 
 bool kv_snapshot_verify_is_due(const struct kv_snapshot *s)
 {
-    return s->scan != NULL && kv_scan_offset(s->scan) + SCAN_DISTANCE_BYTES < s->stream_offset;
+    return s->scan != NULL && kv_scrub_offset(s->scan) + SCAN_DISTANCE_BYTES < s->stream_offset;
 }
 
 enum err kv_snapshot_verify(struct kv_snapshot *s)
@@ -278,15 +278,15 @@ enum err kv_snapshot_verify(struct kv_snapshot *s)
     ASSERT(!s->facts.verified && s->sweep.error == OK);
     uint64_t bytes = 0;
     bool done = false;
-    enum err error = kv_scan_step(s->scan, &bytes, &done);
+    enum err error = kv_scrub_step(s->scan, &bytes, &done);
     if (s->sweep.error != OK) {
         return s->sweep.error;
     }
     s->facts.verified_bytes += bytes;
     if (done) {
         s->facts.verified = true;
-        s->facts.sums_differ = kv_scan_had_checksums(s->scan) && kv_scan_needs_lookups(s->scan);
-        kv_scan_close(&s->scan);
+        s->facts.sums_differ = kv_scrub_had_checksums(s->scan) && kv_scrub_needs_lookups(s->scan);
+        kv_scrub_close(&s->scan);
     }
     return error;
 }
@@ -296,9 +296,9 @@ void kv_snapshot_begin_scrub(struct kv_snapshot *s, uint64_t structure_bytes_max
     ASSERT(s->stream_offset == 0 && s->facts.verified_bytes == 0);
     sweep_insist_on_disk(&s->sweep);
     s->sweep.fills_cache = s->facts.bytes <= structure_bytes_max;
-    kv_scan_close(&s->scan);
-    s->scan = kv_scan_on(&s->db, structure_bytes_max);
-    kv_scan_use_sweep(s->scan, &s->sweep);
+    kv_scrub_close(&s->scan);
+    s->scan = kv_scrub_on(&s->db, structure_bytes_max);
+    kv_scrub_use_sweep(s->scan, &s->sweep);
 }
 
 enum err kv_snapshot_scrub(struct kv_snapshot *s, struct kv_scrub_progress *out)
@@ -317,10 +317,10 @@ enum err kv_snapshot_scrub(struct kv_snapshot *s, struct kv_scrub_progress *out)
         .permille = (uint32_t)(999 * s->stream_offset / s->facts.bytes),
         .done = error == OK && s->facts.verified && s->stream_offset == s->facts.bytes,
     };
-    if (error != OK || s->scan == NULL || !kv_scan_needs_lookups(s->scan)) {
+    if (error != OK || s->scan == NULL || !kv_scrub_needs_lookups(s->scan)) {
         return error;
     }
-    return kv_scan_had_checksums(s->scan) ? ERR_CORRUPT : ERR_INVALID;
+    return kv_scrub_had_checksums(s->scan) ? ERR_CORRUPT : ERR_INVALID;
 }
 
 void kv_snapshot_close(struct kv_snapshot **s)
@@ -330,7 +330,7 @@ void kv_snapshot_close(struct kv_snapshot **s)
     if (freed == NULL) {
         return;
     }
-    kv_scan_close(&freed->scan);
+    kv_scrub_close(&freed->scan);
     sweep_free(&freed->sweep);
     page_wipe_free(&freed->wipe);
     db_close(&freed->db);

@@ -4,11 +4,11 @@
  * are out of order or too long, if a bit was flipped, if the format is newer, or if the disk is full. The table in use
  * is never touched. Real files. Traps 46, 58.
  */
-#include "../../kv/fixture.h"
+#include "../../../kv/fixture.h"
 #include "base/sha256.h"
 #include "fault_vfs.h"
 #include "stream_digest.h"
-#include "../store_test.h"
+#include "../../store_test.h"
 
 /* A copy of a table with `keys` keys, as bytes. */
 static struct bytes copy_of(int keys)

@@ -4,7 +4,7 @@
 #define HOLDFAST_STORE_KV_IMAGE_H
 
 #include "kv_snapshot.h"
-#include "store/sweep.h"
+#include "store/sqlite/sweep.h"
 
 /* A read-only connection, borrowed until kv_snapshot_close. */
 struct db *kv_image_db(struct kv_snapshot *s);

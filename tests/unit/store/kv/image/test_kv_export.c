@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* An export has exactly the keys of a range at its revision, and reads the file in large blocks. Real files. */
-#include "../../kv/fixture.h"
-#include "../store_test.h"
+#include "../../../kv/fixture.h"
+#include "../../store_test.h"
 #include "kv_export.h"
-#include "store/read_hook.h"
+#include "store/sqlite/read_hook.h"
 
 #define PAGE 4096
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_writeback.c: large writes go to the disk in pieces, and no error of the disk is lost. */
-#include "store_test.h"
+#include "../store_test.h"
 
-#include "store/db.h"
-#include "store/writeback.h"
+#include "store/sqlite/db.h"
+#include "store/sqlite/writeback.h"
 
 #include <errno.h>
 #include <fcntl.h>

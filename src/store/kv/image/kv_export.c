@@ -15,9 +15,9 @@
 #include "kv_export.h"
 
 #include "kv_image.h"
-#include "kv_meta.h"
-#include "kv_schema.h"
-#include "store/table_leaves.h"
+#include "store/kv/kv_meta.h"
+#include "store/kv/kv_schema.h"
+#include "store/sqlite/table_leaves.h"
 
 #include <stdlib.h>
 

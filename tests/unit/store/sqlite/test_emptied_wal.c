@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A node empties its write-ahead logs when it starts and when it stops. The truncation must be synced (trap 64). */
-#include "store_test.h"
+#include "../store_test.h"
 
 #include "fault_vfs.h"
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * kv_scan.c: see kv_check.h. A scan has these phases:
+ * kv_scrub.c: see kv_check.h. A scan has these phases:
  *
  *   1. The file is read from the disk. Afterwards the kernel's cache has what the disk has.
  *   2. SQLite checks the small tables. The members and the numbers of leases and system rows are compared with `meta`.
  *   3. Each row of each table is read with its checksum.
  *   4. SQLite checks the structure of the whole file, unless it is large. If a large file does not change, phase 1
- *      checks that instead (store/page_audit.h), and SQLite only confirms a finding.
+ *      checks that instead (store/sqlite/page_audit.h), and SQLite only confirms a finding.
  *
  * A damaged page can hide a row that is sound itself. So phase 3 checks that the rows exist to which each visible row
  * refers:
@@ -26,16 +26,16 @@
  * and a slice that ends among them resumes in that next leaf. No row is lost then, but a read may fail. So if the pass
  * has met a malformed leaf, phase 4 checks a file of any size.
  */
-#include "kv_scan.h"
+#include "kv_scrub.h"
 
-#include "kv_damage.h"
+#include "store/kv/kv_damage.h"
 #include "kv_lookups.h"
-#include "kv_meta.h"
-#include "kv_references.h"
-#include "kv_schema.h"
-#include "store/page_audit.h"
-#include "store/page_cache.h"
-#include "store/table_leaves.h"
+#include "store/kv/kv_meta.h"
+#include "store/kv/kv_references.h"
+#include "store/kv/kv_schema.h"
+#include "store/sqlite/page_audit.h"
+#include "store/sqlite/page_cache.h"
+#include "store/sqlite/table_leaves.h"
 
 #include <string.h>
 
@@ -54,7 +54,7 @@
 enum phase { DISK, STRUCTURE, SYSTEM, LEASES, LEAVES, HISTORY, CURRENT, LEASE_INDEX, WHOLE_FILE, DONE };
 enum tree { TREE_HISTORY, TREE_CURRENT, TREE_LEASE_INDEX, TREE_COUNT };
 
-struct kv_scan {
+struct kv_scrub {
     struct db *db, own; /* db is &own, unless the caller has the connection */
     char *data_dir;
     uint32_t group;
@@ -82,7 +82,7 @@ struct kv_scan {
 
 /* ---- 1. the disk ----------------------------------------------------------------------------------- */
 
-static enum err read_disk(struct kv_scan *s, uint64_t *bytes)
+static enum err read_disk(struct kv_scrub *s, uint64_t *bytes)
 {
     sqlite3_file *file = NULL;
     sqlite3_int64 size = 0;
@@ -118,7 +118,7 @@ static enum err read_disk(struct kv_scan *s, uint64_t *bytes)
 
 /* ---- 2. the structure ------------------------------------------------------------------------------ */
 
-static enum err check_count(struct kv_scan *s, const char *sql, uint64_t wanted, const char *what)
+static enum err check_count(struct kv_scrub *s, const char *sql, uint64_t wanted, const char *what)
 {
     int64_t count = 0;
     enum err error = s->state.has_checksums ? db_number(s->db, sql, &count) : OK;
@@ -129,7 +129,7 @@ static enum err check_count(struct kv_scan *s, const char *sql, uint64_t wanted,
 }
 
 /* Checks the tables that phase 3 does not read. With sqlite_schema SQLite also checks the list of free pages. */
-static enum err check_small_tables(struct kv_scan *s)
+static enum err check_small_tables(struct kv_scrub *s)
 {
     static const char *const small[] = {"sqlite_schema",    "meta", "members", "removed_members",
                                         "declared_members", "wish"};
@@ -146,7 +146,7 @@ static enum err check_small_tables(struct kv_scan *s)
 }
 
 /* Whether the database file alone has all rows, and keeps them during the scan. */
-static bool is_unchanging(const struct kv_scan *s)
+static bool is_unchanging(const struct kv_scrub *s)
 {
     if (s->db != &s->own) {
         return true;
@@ -158,7 +158,7 @@ static bool is_unchanging(const struct kv_scan *s)
             (wal->pMethods->xFileSize(wal, &wal_bytes) == SQLITE_OK && wal_bytes <= DB_WAL_HEADER_BYTES));
 }
 
-static enum err check_structure(struct kv_scan *s)
+static enum err check_structure(struct kv_scrub *s)
 {
     int64_t format = 0, pages = 0;
     s->had_checksums = s->state.has_checksums && !s->state.lacks_checksums;
@@ -205,7 +205,7 @@ static enum err check_structure(struct kv_scan *s)
 
 /* Reports `missing` as damage unless the statement finds a row for this key and number. The checksum of that row is
  * checked when the scan reaches it. */
-static enum err exists(struct kv_scan *s, sqlite3_stmt **statement, const char *sql, struct view key, uint64_t number,
+static enum err exists(struct kv_scrub *s, sqlite3_stmt **statement, const char *sql, struct view key, uint64_t number,
                        const char *missing)
 {
     bool row = false;
@@ -219,13 +219,13 @@ static enum err exists(struct kv_scan *s, sqlite3_stmt **statement, const char *
     return error != OK || row ? error : db_damaged(s->db, "%s", missing);
 }
 
-static enum err has_history(struct kv_scan *s, struct view key, uint64_t change)
+static enum err has_history(struct kv_scrub *s, struct view key, uint64_t change)
 {
     return exists(s, &s->history_key, "SELECT 1 FROM history WHERE change = ?2 AND key = ?1", key, change,
                   "a revision of a key is missing in history");
 }
 
-static enum err check_current(struct kv_scan *s, const struct kv_current *row)
+static enum err check_current(struct kv_scrub *s, const struct kv_current *row)
 {
     enum err error = kv_bounds_have(&s->bounds, row->key) ? has_history(s, row->key, row->change) : OK;
     if (error != OK || row->lease == 0) {
@@ -236,7 +236,7 @@ static enum err check_current(struct kv_scan *s, const struct kv_current *row)
                   row->key, (uint64_t)row->lease, "a key is missing in the index of leases");
 }
 
-static enum err check_history(struct kv_scan *s, const struct kv_history *row)
+static enum err check_history(struct kv_scrub *s, const struct kv_history *row)
 {
     if (!kv_bounds_have(&s->bounds, row->key)) {
         return OK;
@@ -250,14 +250,14 @@ static enum err check_history(struct kv_scan *s, const struct kv_history *row)
 }
 
 /* Adds a row whose key and value have this size to the progress, and to the cost of the slice. */
-static void count_row(struct kv_scan *s, uint64_t size, uint64_t *bytes)
+static void count_row(struct kv_scrub *s, uint64_t size, uint64_t *bytes)
 {
     s->row_bytes += size + SCAN_ROW_BYTES;
     *bytes += size + SCAN_ROW_BYTES + (s->by_sums ? 0 : SCAN_SEARCH_BYTES);
 }
 
 /* Checks the cursor's row, and moves the start of the next slice behind it. *size: of the row's key and value. */
-static enum err take_row(struct kv_scan *s, const struct kv_cursor *c, uint64_t *size)
+static enum err take_row(struct kv_scrub *s, const struct kv_cursor *c, uint64_t *size)
 {
     if (c->table == TABLE_HISTORY) {
         const struct kv_history row = kv_cursor_history(c);
@@ -279,7 +279,7 @@ static enum err take_row(struct kv_scan *s, const struct kv_cursor *c, uint64_t 
 }
 
 /* ERR_NOT_FOUND: the table is done. */
-static enum err check_rows(struct kv_scan *s, enum kv_table table, uint64_t *bytes)
+static enum err check_rows(struct kv_scrub *s, enum kv_table table, uint64_t *bytes)
 {
     struct kv_cursor *c = &s->rows[table];
     const union kv_cell key = {.bytes = view_of(s->from_key.data, s->from_key.size)};
@@ -296,7 +296,7 @@ static enum err check_rows(struct kv_scan *s, enum kv_table table, uint64_t *byt
 
 /* The two searches do not filter what they find, so they return damaged entries, too. from_key: borrowed until
  * db_done. */
-static enum err seek_index(struct kv_scan *s, struct view from_key)
+static enum err seek_index(struct kv_scrub *s, struct view from_key)
 {
     enum err error = db_prepare_once(
         s->db,
@@ -312,7 +312,7 @@ static enum err seek_index(struct kv_scan *s, struct view from_key)
 }
 
 /* Reads the next entry, and moves the start of the next slice behind it. ERR_NOT_FOUND at the end. */
-static enum err next_indexed(struct kv_scan *s, struct view *key, int64_t *lease, uint64_t *bytes)
+static enum err next_indexed(struct kv_scrub *s, struct view *key, int64_t *lease, uint64_t *bytes)
 {
     bool row = false;
     enum err error = db_step(s->db, s->index_from, &row);
@@ -331,7 +331,7 @@ static enum err next_indexed(struct kv_scan *s, struct view *key, int64_t *lease
 }
 
 /* Checks the index of leases; errors are those of check_rows. */
-static enum err check_index(struct kv_scan *s, uint64_t *bytes)
+static enum err check_index(struct kv_scrub *s, uint64_t *bytes)
 {
     struct bytes from_key = bytes_copy(view_of(s->from_key.data, s->from_key.size));
     struct view key = {0};
@@ -351,7 +351,7 @@ static enum err check_index(struct kv_scan *s, uint64_t *bytes)
  * search. ERR_MALFORMED: SQLite does not see the leaf's rows. */
 
 /* Row ids in inner pages have no checksum, so the last row is searched, too. That reads no other pages. */
-static enum err sum_history(struct kv_scan *s, const struct table_leaf *leaf, uint64_t *bytes)
+static enum err sum_history(struct kv_scrub *s, const struct table_leaf *leaf, uint64_t *bytes)
 {
     struct kv_cursor *c = &s->rows[TABLE_HISTORY];
     enum err error = kv_cursor_seek(c, (union kv_cell){leaf->first_row_id});
@@ -372,7 +372,7 @@ static enum err sum_history(struct kv_scan *s, const struct table_leaf *leaf, ui
 }
 
 /* Also reads the row after the leaf, which is in an inner page. */
-static enum err sum_current(struct kv_scan *s, const struct table_leaf *leaf, uint64_t *bytes)
+static enum err sum_current(struct kv_scrub *s, const struct table_leaf *leaf, uint64_t *bytes)
 {
     struct kv_cursor *c = &s->rows[TABLE_CURRENT];
     uint32_t i = 0;
@@ -391,7 +391,7 @@ static enum err sum_current(struct kv_scan *s, const struct table_leaf *leaf, ui
 }
 
 /* Like sum_current. */
-static enum err sum_index(struct kv_scan *s, const struct table_leaf *leaf, uint64_t *bytes)
+static enum err sum_index(struct kv_scrub *s, const struct table_leaf *leaf, uint64_t *bytes)
 {
     struct view key = {0};
     int64_t lease = 0;
@@ -411,7 +411,7 @@ static enum err sum_index(struct kv_scan *s, const struct table_leaf *leaf, uint
     return error;
 }
 
-static enum err open_trees(struct kv_scan *s)
+static enum err open_trees(struct kv_scrub *s)
 {
     const char *const names[TREE_COUNT] = {kv_history_table(true), "current", "current_lease"};
     s->uncertain = (struct kv_lookups){.db = s->db, .table = names[TREE_HISTORY], .sweep = s->sweep};
@@ -426,7 +426,7 @@ static enum err open_trees(struct kv_scan *s)
 }
 
 /* The tree whose next leaf comes first in the file. TREE_COUNT: all are done. */
-static enum tree next_tree(const struct kv_scan *s)
+static enum tree next_tree(const struct kv_scrub *s)
 {
     enum tree next = TREE_COUNT;
     for (enum tree i = 0; i < TREE_COUNT; i++) {
@@ -438,7 +438,7 @@ static enum tree next_tree(const struct kv_scan *s)
     return next;
 }
 
-static enum err sum_next_leaf(struct kv_scan *s, enum tree tree, uint64_t *bytes)
+static enum err sum_next_leaf(struct kv_scrub *s, enum tree tree, uint64_t *bytes)
 {
     struct table_leaf leaf = {0};
     enum err error = table_leaves_next(s->leaves[tree], &leaf);
@@ -456,7 +456,7 @@ static enum err sum_next_leaf(struct kv_scan *s, enum tree tree, uint64_t *bytes
     return tree == TREE_CURRENT ? sum_current(s, &leaf, bytes) : sum_index(s, &leaf, bytes);
 }
 
-static enum err sum_next_uncertain(struct kv_scan *s, uint64_t *bytes)
+static enum err sum_next_uncertain(struct kv_scrub *s, uint64_t *bytes)
 {
     uint64_t change = 0;
     struct view key = {0};
@@ -469,7 +469,7 @@ static enum err sum_next_uncertain(struct kv_scan *s, uint64_t *bytes)
 }
 
 /* ERR_NOT_FOUND: the phase is done. If by_sums is still set then, no row is missing. */
-static enum err check_leaves(struct kv_scan *s, uint64_t *bytes)
+static enum err check_leaves(struct kv_scrub *s, uint64_t *bytes)
 {
     enum tree tree = next_tree(s);
     enum err error = OK;
@@ -495,7 +495,7 @@ static enum err check_leaves(struct kv_scan *s, uint64_t *bytes)
 
 /* Whether the audit and phase 3 have together shown all that SQLite's check would. Phase 3 does not search the rows of
  * `leases`, so it would miss a wrong row id in an inner page there. */
-static enum err check_audit(struct kv_scan *s, bool *is_intact)
+static enum err check_audit(struct kv_scrub *s, bool *is_intact)
 {
     *is_intact = false;
     if (s->audit == NULL || !s->by_sums || s->file_bytes <= KV_STRUCTURE_SLOW_BYTES) {
@@ -506,7 +506,7 @@ static enum err check_audit(struct kv_scan *s, bool *is_intact)
 }
 
 /* This comes last, because it reads in no useful order, and the kernel has cached a small file by now. */
-static enum err check_whole_file(struct kv_scan *s, uint64_t *bytes)
+static enum err check_whole_file(struct kv_scrub *s, uint64_t *bytes)
 {
     bool is_intact = false;
     enum err error = check_audit(s, &is_intact);
@@ -520,7 +520,7 @@ static enum err check_whole_file(struct kv_scan *s, uint64_t *bytes)
 }
 
 /* ERR_NOT_FOUND: the phase is done. */
-static enum err work(struct kv_scan *s, uint64_t *bytes)
+static enum err work(struct kv_scrub *s, uint64_t *bytes)
 {
     bool has_system = false;
     enum err error = OK;
@@ -552,14 +552,14 @@ static enum err work(struct kv_scan *s, uint64_t *bytes)
     return ERR_INVALID;
 }
 
-static void next_phase(struct kv_scan *s)
+static void next_phase(struct kv_scrub *s)
 {
     s->phase = s->phase == LEAVES && s->by_sums ? WHOLE_FILE : s->phase + 1;
     s->from_number = (uint64_t)INT64_MIN;
     s->from_key.size = 0;
 }
 
-static enum err read_slice(struct kv_scan *s, uint64_t *bytes)
+static enum err read_slice(struct kv_scrub *s, uint64_t *bytes)
 {
     enum err error = db_execute(s->db, "BEGIN");
     if (error != OK) {
@@ -580,7 +580,7 @@ static enum err read_slice(struct kv_scan *s, uint64_t *bytes)
     return error;
 }
 
-static enum err connect_own(struct kv_scan *s)
+static enum err connect_own(struct kv_scrub *s)
 {
     struct problem problem = {""};
     char *path = NULL;
@@ -592,7 +592,7 @@ static enum err connect_own(struct kv_scan *s)
     return error;
 }
 
-enum err kv_scan_step(struct kv_scan *s, uint64_t *bytes, bool *done)
+enum err kv_scrub_step(struct kv_scrub *s, uint64_t *bytes, bool *done)
 {
     *bytes = 0;
     enum err error = s->db->handle == NULL ? connect_own(s) : OK;
@@ -603,9 +603,9 @@ enum err kv_scan_step(struct kv_scan *s, uint64_t *bytes, bool *done)
     return error;
 }
 
-struct kv_scan *kv_scan_on(struct db *db, uint64_t structure_bytes_max)
+struct kv_scrub *kv_scrub_on(struct db *db, uint64_t structure_bytes_max)
 {
-    struct kv_scan *s = mem_zalloc(sizeof(*s));
+    struct kv_scrub *s = mem_zalloc(sizeof(*s));
     s->db = db != NULL ? db : &s->own;
     s->audit = structure_bytes_max == KV_STRUCTURE_STOPPED ? mem_zalloc(sizeof(*s->audit)) : NULL;
     s->phase = db != NULL && s->audit == NULL ? STRUCTURE : DISK;
@@ -618,16 +618,17 @@ struct kv_scan *kv_scan_on(struct db *db, uint64_t structure_bytes_max)
     return s;
 }
 
-struct kv_scan *kv_scan_create(const char *data_dir, uint32_t group, uint64_t generation, uint64_t structure_bytes_max)
+struct kv_scrub *kv_scrub_create(const char *data_dir, uint32_t group, uint64_t generation,
+                                 uint64_t structure_bytes_max)
 {
-    struct kv_scan *s = kv_scan_on(NULL, structure_bytes_max);
+    struct kv_scrub *s = kv_scrub_on(NULL, structure_bytes_max);
     s->data_dir = mem_strdup(data_dir);
     s->group = group;
     s->generation = generation;
     return s;
 }
 
-enum err kv_scan_file_bytes(struct kv_scan *s, uint64_t *out)
+enum err kv_scrub_file_bytes(struct kv_scrub *s, uint64_t *out)
 {
     int64_t pages = 0;
     enum err error = s->db->handle == NULL ? connect_own(s) : OK;
@@ -638,18 +639,18 @@ enum err kv_scan_file_bytes(struct kv_scan *s, uint64_t *out)
     return error;
 }
 
-void kv_scan_use_sweep(struct kv_scan *s, struct sweep *sweep)
+void kv_scrub_use_sweep(struct kv_scrub *s, struct sweep *sweep)
 {
     ASSERT(s->phase == STRUCTURE);
     s->sweep = sweep;
 }
 
-bool kv_scan_needs_lookups(const struct kv_scan *s)
+bool kv_scrub_needs_lookups(const struct kv_scrub *s)
 {
     return s->phase > STRUCTURE && !s->by_sums;
 }
 
-uint64_t kv_scan_offset(const struct kv_scan *s)
+uint64_t kv_scrub_offset(const struct kv_scrub *s)
 {
     if (s->phase < LEAVES || (s->phase == LEAVES && s->uncertain.db == NULL)) {
         return 0;
@@ -658,30 +659,30 @@ uint64_t kv_scan_offset(const struct kv_scan *s)
     return s->phase == LEAVES && tree != TREE_COUNT ? table_leaves_offset(s->leaves[tree]) : s->file_bytes;
 }
 
-uint32_t kv_scan_permille(const struct kv_scan *s)
+uint32_t kv_scrub_permille(const struct kv_scrub *s)
 {
     uint64_t done = s->disk_bytes + SCAN_ROWS_WEIGHT * s->row_bytes;
     return (uint32_t)MIN(1000 * done / ((1 + SCAN_ROWS_WEIGHT) * s->file_bytes + 1), UINT64_C(999));
 }
 
-uint64_t kv_scan_laps(const struct kv_scan *s)
+uint64_t kv_scrub_laps(const struct kv_scrub *s)
 {
     return s->row_bytes / (s->file_bytes + 1);
 }
 
-bool kv_scan_had_checksums(const struct kv_scan *s)
+bool kv_scrub_had_checksums(const struct kv_scrub *s)
 {
     return s->had_checksums;
 }
 
-const char *kv_scan_damage(const struct kv_scan *s)
+const char *kv_scrub_damage(const struct kv_scrub *s)
 {
     return s->db->damage;
 }
 
-void kv_scan_close(struct kv_scan **s)
+void kv_scrub_close(struct kv_scrub **s)
 {
-    struct kv_scan *freed = *s;
+    struct kv_scrub *freed = *s;
     *s = NULL;
     if (freed == NULL) {
         return;

@@ -6,12 +6,12 @@
  * The file has no journal, because the next start removes it after a crash.
  */
 #include "command.h"
-#include "kv_fill.h"
-#include "kv_schema.h"
+#include "store/kv/kv_fill.h"
+#include "store/kv/kv_schema.h"
 #include "kv_snapshot.h"
 #include "store/host_files.h"
-#include "store/page_wipe.h"
-#include "store/vfs_file.h"
+#include "store/sqlite/page_wipe.h"
+#include "store/sqlite/vfs_file.h"
 
 #include <errno.h>
 

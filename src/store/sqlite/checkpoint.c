@@ -15,7 +15,7 @@
  */
 #include "db.h"
 
-#include "host_files.h"
+#include "store/host_files.h"
 #include "writeback.h"
 
 #include <errno.h>

@@ -21,8 +21,8 @@
  */
 #include "kv_image.h"
 #include "kv_lookups.h"
-#include "kv_meta.h"
-#include "kv_schema.h"
+#include "store/kv/kv_meta.h"
+#include "store/kv/kv_schema.h"
 
 #include <stdio.h>
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_write_gather.c: commits and checkpoints take few reads and writes. Each write may find the disk full. */
 #include "fault_vfs.h"
-#include "store_test.h"
+#include "../store_test.h"
 
-#include "store/db.h"
-#include "store/writeback.h"
+#include "store/sqlite/db.h"
+#include "store/sqlite/writeback.h"
 
 #include <errno.h>
 #include <sys/stat.h>

@@ -3,14 +3,14 @@
  * Scrubs, hashes and streams of a frozen kv.db read it in large blocks, also after compactions have scattered its rows,
  * and leave the page cache as it was. Real files.
  */
-#include "../../kv/fixture.h"
-#include "../store_test.h"
+#include "../../../kv/fixture.h"
+#include "../../store_test.h"
 #include "kv_check.h"
 #include "long_run.h"
-#include "store/kv/kv_image.h"
+#include "store/kv/image/kv_image.h"
 #include "store/kv/kv_schema.h"
-#include "store/page_audit.h"
-#include "store/read_hook.h"
+#include "store/sqlite/page_audit.h"
+#include "store/sqlite/read_hook.h"
 
 #include <fcntl.h>
 
@@ -289,7 +289,7 @@ static void the_file_shrinks_during_a_scrub(void)
     struct stat file;
     char path[2 * TEST_PATH_MAX];
     start_scattered(&f, &LARGE_VALUES);
-    struct kv_snapshot *s = fixture_freeze(&f, KV_SCAN_SLOT);
+    struct kv_snapshot *s = fixture_freeze(&f, KV_SCRUB_SLOT);
     CU_ASSERT(fixture_delete(&f, "0", "1") > 0);
     fixture_put(&f, "last", "value");
     compact(&f, INT32_MAX);
@@ -313,16 +313,16 @@ static void a_stopped_table_is_read_in_order(void)
     uint64_t bytes = 0, file_bytes = 0, before_last_slice = 0;
     start_scattered(&f, &SMALL_VALUES);
     fixture_close(&f);
-    struct kv_scan *s = kv_scan_create(f.directory, 0, 0, KV_STRUCTURE_STOPPED);
-    CU_ASSERT_EQUAL(kv_scan_file_bytes(s, &file_bytes), OK);
+    struct kv_scrub *s = kv_scrub_create(f.directory, 0, 0, KV_STRUCTURE_STOPPED);
+    CU_ASSERT_EQUAL(kv_scrub_file_bytes(s, &file_bytes), OK);
     read_hook_set(count_read, &reads);
     for (bool done = false; !done;) {
         before_last_slice = reads.count;
-        CU_ASSERT_EQUAL_FATAL(kv_scan_step(s, &bytes, &done), OK);
+        CU_ASSERT_EQUAL_FATAL(kv_scrub_step(s, &bytes, &done), OK);
     }
     read_hook_set(NULL, NULL);
     CU_ASSERT(reads.count < 3 * file_bytes / PAGE && reads.count - before_last_slice < 100);
-    kv_scan_close(&s);
+    kv_scrub_close(&s);
     fixture_end(&f);
 }
 

@@ -5,7 +5,7 @@
  */
 #include "vfs_file.h"
 
-#include "host_files.h"
+#include "store/host_files.h"
 #include "read_hook.h"
 
 #include <errno.h>

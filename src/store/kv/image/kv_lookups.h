@@ -6,7 +6,7 @@
 #ifndef HOLDFAST_STORE_KV_LOOKUPS_H
 #define HOLDFAST_STORE_KV_LOOKUPS_H
 
-#include "store/table_leaves.h"
+#include "store/sqlite/table_leaves.h"
 
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define KV_LOOKUPS_MAX (((size_t)1 << 20) - DB_PAGE_BYTES) /* 8 MiB, with room for the rows of another leaf */
