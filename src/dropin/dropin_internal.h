@@ -89,7 +89,9 @@ struct setting *settings_get(struct dropin *d, const char *name);
 void settings_put(struct dropin *d, const struct flag *flag, const char *source, const char *value);
 void settings_reset(struct dropin *d);
 bool setting_is_default(const struct setting *s);
-/* Adds NAME=VALUE for each variable of the file. */
+/* Reads an unsigned integer as Go's flags do: 16, 0x10, 0o20, 020, 0b10000 or 1_6. False: the text is none. */
+bool settings_integer(const char *text, uint64_t *out);
+/* Adds NAME=VALUE for each variable of the file. Refuses a file that keeps etcd's settings in any other form. */
 void settings_read_variables(struct dropin *d, const char *path, struct texts *out);
 void settings_read_yaml(struct dropin *d, const char *path);
 

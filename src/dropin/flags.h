@@ -13,7 +13,7 @@ enum flag_use {
 };
 
 /* The values of ignored flags are not read, so they are texts or booleans. */
-enum flag_type { FLAG_TEXT, FLAG_BOOL, FLAG_PATH, FLAG_DURATION };
+enum flag_type { FLAG_TEXT, FLAG_BOOL, FLAG_PATH, FLAG_NUMBER, FLAG_DURATION };
 
 struct flag {
     const char *name;

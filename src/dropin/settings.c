@@ -7,6 +7,7 @@
 
 #include "config/config_internal.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -36,6 +37,28 @@ static const char *read_bool(struct dropin *d, const char *source, const char *v
         dropin_refuse(d, source, "\"%s\" is not a boolean; expected true or false", value);
     }
     return "";
+}
+
+bool settings_integer(const char *text, uint64_t *out)
+{
+    unsigned base = text[0] == '0' ? 8 : 10;
+    if (text[0] == '0' && text[1] != '\0' && strchr("bBoOxX", text[1]) != NULL) {
+        int letter = tolower((unsigned char)text[1]);
+        base = letter == 'x' ? 16 : letter == 'o' ? 8 : 2;
+        text += text[2] == '_' ? 3 : 2;
+    }
+    *out = 0;
+    for (;;) {
+        int digit = text_hex_digit((uint8_t)*text++);
+        if (digit < 0 || (unsigned)digit >= base || *out > (UINT64_MAX - (unsigned)digit) / base) {
+            return false;
+        }
+        *out = *out * base + (unsigned)digit;
+        if (*text == '\0') {
+            return true;
+        }
+        text += *text == '_';
+    }
 }
 
 void settings_put(struct dropin *d, const struct flag *flag, const char *source, const char *value)
@@ -179,14 +202,6 @@ static const char *read_variables(struct dropin *d, const char *path)
         const char *value = text_after(all.items[i], "DAEMON_ARGS=");
         if (value != NULL) {
             daemon_args = value;
-        }
-        const char *equals = strchr(all.items[i], '='), *start = equals + 1 + strspn(equals + 1, BLANKS);
-        bool has_flag =
-            start[0] == '-' && flag_find(dropin_next(d, &(const char *){start}, "= ") + strspn(start, "-")) != NULL;
-        if (value == NULL && (has_flag || text_after(start, "ETCD_") != NULL)) {
-            dropin_refuse(
-                d, dropin_format(d, "%.*s", (int)(equals - all.items[i]), all.items[i]),
-                "has settings in its value; expected each variable on a line of its own, and flags in DAEMON_ARGS");
         }
     }
     read_daemon_args(d, daemon_args);

@@ -3,6 +3,9 @@
  * settings_variables.c: reads a file such as /etc/default/etcd, as systemd reads an EnvironmentFile. A line may also
  * begin with "export", or be a heading. Nothing is run or expanded. Where a shell would read another value than
  * systemd, the line is refused.
+ *
+ * A systemd unit, an init script's options and an INI file also consist of NAME=VALUE lines. They are refused, because
+ * their settings would silently become etcd's defaults.
  */
 #include "dropin/dropin_internal.h"
 
@@ -66,13 +69,62 @@ static bool is_heading(const char *line)
     return line[0] == '[' && line[strcspn(line, "=" LINE_ENDS)] != '=';
 }
 
+/* The heading of a unit, or one of the directives that a fragment of a unit would pass settings in. */
+static bool is_of_unit(struct dropin *d, const char *line)
+{
+    const char *word = dropin_format(d, "%.*s", (int)strcspn(line, "=" BLANKS), line);
+    return usage_choice(word, "[Unit]|[Service]|[Container]|ExecStart|Environment|EnvironmentFile") >= 0;
+}
+
+/* Whether a word of the value is a flag or a variable of etcd. */
+static bool has_settings(struct dropin *d, const char *value)
+{
+    for (const char *word; (word = dropin_next(d, &value, BLANKS "\"'")) != NULL;) {
+        const char *name = word + strspn(word, "-");
+        bool is_flag = name > word && flag_find(dropin_format(d, "%.*s", (int)strcspn(name, "="), name)) != NULL;
+        if (is_flag || (text_after(word, "ETCD_") != NULL && strchr(word, '=') != NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The file's variables are those from `first` on. */
+static void check_variables(struct dropin *d, const char *path, const struct texts *variables, size_t first)
+{
+    bool any_is_read = false;
+    for (size_t i = first; i < variables->count; i++) {
+        char *value = dropin_format(d, "%s", variables->items[i]);
+        const char *name = strsep(&value, "=");
+        if (strcmp(name, "DAEMON_ARGS") == 0) {
+            any_is_read = true;
+        } else if (has_settings(d, value)) {
+            dropin_refuse(d, name,
+                          "has settings in its value; expected each variable on a line of its own, and flags in "
+                          "DAEMON_ARGS");
+        } else if (text_after(name, "ETCD_") != NULL || text_after(name, OWN_PREFIX) != NULL) {
+            any_is_read = true;
+        }
+    }
+    if (variables->count > first && !any_is_read) {
+        dropin_refuse(d, path, "sets no variable that etcd reads; expected lines such as ETCD_NAME=VALUE");
+    }
+}
+
 void settings_read_variables(struct dropin *d, const char *path, struct texts *out)
 {
     const char *at = dropin_read_file(d, path), *counted = at;
     unsigned line = 1;
+    size_t first = out->count;
     while (!d->failed && *(at += strspn(at, BLANKS)) != '\0') {
         for (; counted < at; counted++) {
             line += *counted == '\n';
+        }
+        if (is_of_unit(d, at)) {
+            dropin_refuse(d, dropin_format(d, "%s:%u", path, line),
+                          "this is a systemd unit; expected its EnvironmentFile instead, its Environment variables in "
+                          "the environment, and the flags of its ExecStart after --");
+            return;
         }
         if (*at == '#' || *at == ';' || is_heading(at)) {
             at += strcspn(at, LINE_ENDS);
@@ -88,4 +140,5 @@ void settings_read_variables(struct dropin *d, const char *path, struct texts *o
         }
         buffer_free(&variable);
     }
+    check_variables(d, path, out, first);
 }

@@ -6,6 +6,7 @@
  */
 #include "dropin/dropin_internal.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <yaml.h>
 
@@ -84,6 +85,39 @@ static bool has_item_with_comma(struct yaml_file *f, const yaml_node_t *node)
     return false;
 }
 
+/* etcd reads YAML 1.1, in which an unquoted number may have a sign, a base, underscores anywhere, a fraction and an
+ * exponent. Helm prints large numbers as 2.097152e+06. Returns a whole number in decimal, and other text as it is. */
+static const char *as_decimal(struct dropin *d, const char *value)
+{
+    char *bare = dropin_format(d, "%s", value + (value[0] == '+'));
+    for (char *at = bare; (at = strchr(at, '_')) != NULL;) {
+        memmove(at, at + 1, strlen(at));
+    }
+    uint64_t integer = 0;
+    if (settings_integer(bare, &integer)) {
+        return dropin_format(d, "%" PRIu64, integer);
+    }
+    char *end = NULL;
+    double real = strtod(bare, &end);
+    bool is_real = end > bare && *end == '\0' && bare[strspn(bare, "0123456789.eE+-")] == '\0';
+    bool is_whole = is_real && real >= 0 && real < 0x1p64 && real == (double)(uint64_t)real;
+    return is_whole ? dropin_format(d, "%" PRIu64, (uint64_t)real) : value;
+}
+
+/* The value as the command line would have it. is_plain: it has no quotes. */
+static const char *as_flag_value(struct dropin *d, const struct flag *flag, const char *value, bool is_plain)
+{
+    if (is_plain && (flag->type == FLAG_NUMBER || flag->type == FLAG_DURATION)) {
+        value = as_decimal(d, value);
+    }
+    if (flag->type == FLAG_DURATION && value[strspn(value, "0123456789")] == '\0') {
+        return dropin_format(d, "%sns", value); /* the only form that etcd reads here */
+    }
+    int word = flag->type == FLAG_BOOL ? usage_choice(dropin_lower(d, value), "n|y|no|yes|off|on") : -1;
+    const char *truth = word % 2 == 1 ? "true" : "false";
+    return word < 0 ? value : truth;
+}
+
 static const char *key_of(struct yaml_file *f, const yaml_node_pair_t *pair)
 {
     const char *key = scalar_of(yaml_document_get_node(&f->document, pair->key));
@@ -108,7 +142,8 @@ static void read_pair(struct yaml_file *f, const struct group *group, const yaml
     const char *key = key_of(f, pair);
     const char *source = dropin_format(d, "%s%s%s (%s:%zu)", group->name, group != &top ? "." : "", key, f->path,
                                        name->start_mark.line + 1);
-    const char *value = value_of(f, yaml_document_get_node(&f->document, pair->value));
+    const yaml_node_t *node = yaml_document_get_node(&f->document, pair->value);
+    const char *value = value_of(f, node);
     const struct flag *flag = flag_in(d, group, key);
     if (++f->key_count > KEYS_MAX) {
         dropin_refuse(d, f->path, "has too many keys; expected %d at most", KEYS_MAX);
@@ -122,17 +157,13 @@ static void read_pair(struct yaml_file *f, const struct group *group, const yaml
         texts_add(&d->unknown, source);
     } else if (value == NULL) {
         dropin_refuse(d, source, "expected a string or a list of strings of at most %d bytes", VALUE_BYTES_MAX);
-    } else if (strstr(key, "allowed-") != NULL &&
-               has_item_with_comma(f, yaml_document_get_node(&f->document, pair->value))) {
+    } else if (strstr(key, "allowed-") != NULL && has_item_with_comma(f, node)) {
         dropin_refuse(d, source, "has a name with a comma, which holdfast cannot match; expected names without one");
     } else if (flag->use != FLAG_IGNORED && d->settings[flag - flag_table].given) {
         dropin_refuse(d, source, "repeats %s; expected it once", d->settings[flag - flag_table].source);
-    } else if (flag->type == FLAG_DURATION && value[strspn(value, "0123456789")] == '\0') {
-        settings_put(d, flag, source, dropin_format(d, "%sns", value)); /* the only form that etcd reads here */
     } else {
-        int word = flag->type == FLAG_BOOL ? usage_choice(dropin_lower(d, value), "n|y|no|yes|off|on") : -1;
-        const char *truth = word % 2 == 1 ? "true" : "false";
-        settings_put(d, flag, source, word < 0 ? value : truth);
+        bool is_plain = node->type == YAML_SCALAR_NODE && node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
+        settings_put(d, flag, source, as_flag_value(d, flag, value, is_plain));
     }
 }
 

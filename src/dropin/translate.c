@@ -5,8 +5,6 @@
 #include "config/config_internal.h"
 
 #include <ctype.h>
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 static bool is_digits(const char *text)
@@ -16,10 +14,8 @@ static bool is_digits(const char *text)
 
 uint64_t translate_number(struct dropin *d, const struct setting *s)
 {
-    char *end = NULL;
-    errno = 0;
-    uint64_t number = strtoull(s->value, &end, 0); /* Go also takes 0x10 and 010 */
-    if (!isdigit((unsigned char)s->value[0]) || *end != '\0' || errno != 0) {
+    uint64_t number = 0;
+    if (!settings_integer(s->value, &number)) {
         dropin_refuse(d, s->source, "\"%s\" is malformed; expected a whole number without a sign or unit", s->value);
         return 0;
     }
@@ -79,11 +75,17 @@ static void translate_compaction(struct dropin *d)
 {
     struct setting *mode = settings_get(d, "auto-compaction-mode"),
                    *keep = settings_get(d, "auto-compaction-retention");
+    /* Unlike etcd's other numbers, this one is always decimal and may have a sign. */
+    int64_t count = 0;
+    bool is_count = usage_number(keep->value, 0, INT64_MAX, &count);
     if (strcmp(mode->value, "revision") == 0) {
+        if (!is_count) {
+            dropin_refuse(d, keep->source, "\"%s\" is malformed; expected a decimal number of revisions", keep->value);
+        }
         output_number(d, "compaction.keep_s", mode, 0);
-        set_at_most(d, "compaction.keep_revisions", keep, translate_number(d, keep));
+        set_at_most(d, "compaction.keep_revisions", keep, (uint64_t)count);
     } else if (setting_is_default(mode)) {
-        const char *time = is_digits(keep->value) ? dropin_format(d, "%sh", keep->value) : keep->value;
+        const char *time = is_count ? dropin_format(d, "%sh", keep->value) : keep->value;
         set_at_most(d, "compaction.keep_s", keep, (translate_duration_ms(d, keep, time) + 999) / 1000);
     } else {
         dropin_refuse(d, mode->source, "\"%s\" is not a mode; expected periodic or revision", mode->value);

@@ -163,13 +163,40 @@ class Settings(unittest.TestCase):
                    'ETCD_LISTEN_CLIENT_URLS="http://a:1,\\\nhttp://b:1"\nDAEMON_ARGS="--max-txn-ops 7 --debug"', ETCD_NAME="unit")
         for line in ("name: a", "ETCD_NAME='a", "ETCD_NAME=$(hostname)", "ETCD_NAME=a # first", "[member] ETCD_NAME=a"):
             self.refuses("file:2", ["file"], "\n" + line)
-        for line in ('Environment="ETCD_TRUSTED_CA_FILE=/ca"', 'ETCD_OPTS="--client-crl-file /crl"'):
-            self.refuses(line.split("=")[0], ["file"], line)
         self.gives({"node": "a", "data_dir": "/d"}, ["file"], "# old line ends\rETCD_NAME=a\rETCD_DATA_DIR=/d\rNICE=-5")
         self.refuses("ETCD_LISTEN_CLIENT_URLS", ["file"], "ETCD_LISTEN_CLIENT_URLS='unix:///a b'")
         self.refuses("file", ["file"], "#" * 200000)
         for path in ("missing", "."):
             self.refuses(path, [path])
+
+    def test_settings_in_another_form_do_not_become_defaults(self):
+        for text in ("[Unit]\nDescription=$1", "[Service]\nExecStart=/bin/etcd \\\n --name a", "ExecStart = /bin/etcd", "[Container]",
+                     "EnvironmentFile=-/etc/etcd.env", 'Environment="ETCD_TRUSTED_CA_FILE=/ca"'):
+            self.refuses("file:2", ["file"], "ETCD_NAME=a\n" + text)
+            self.assertIn("systemd unit", self.translate(["file"], text).stderr)
+        for line in ('ETCD_OPTS="--client-crl-file /crl"', "command='etcd -name=a'", 'ETCD_DEBUG=1 ETCD_NAME="a"',
+                     "A=\"B=1 'ETCD_NAME=a'\""):
+            self.refuses(line.split("=")[0], ["file"], line)
+        self.refuses("file", ["file"], '[member]\nname = "a"\ndata_dir = "/d"')
+        self.gives({"node": "default"}, ["file"], "# ETCD_NAME=a")
+
+    def test_numbers_are_read_as_etcd_reads_them(self):
+        """The expected values are those of etcd 3.4."""
+        both = {"16": "16", "0x1F": "31", "020": "16", "0o20": "16", "0B101": "5", "1_000": "1000", "0x_10": "16"}
+        only_yaml = {"1.024e+03": "1024", "1E3": "1000", "16.0": "16", "16.": "16", ".5e1": "5", "+16": "16", "09": "9", "1__0_": "10"}
+        for text, number in (both | only_yaml).items():
+            self.gives({"client.txn_ops_max": number}, YAML, f"max-txn-ops: {text}")
+        for text, number in both.items():
+            self.gives({"client.txn_ops_max": number}, "", ETCD_MAX_TXN_OPS=text)
+        for text in (*only_yaml, "_1", "0x", "0b2", str(2**64)):
+            self.refuses("--max-txn-ops", f"--max-txn-ops={text}")
+        for text in ("1.5", "-1e3", "1e30", ".inf", "nan", "0x1p4", "1e", "'1e3'"):
+            self.refuses("max-txn-ops (file:1)", YAML, f"max-txn-ops: {text}")
+        self.gives({"client.request_bytes_max": "2097152", "watch.progress_interval_ms": "5000", "auth.token_ttl_s": "300"}, YAML,
+                   "max-request-bytes: 2.097152e+06\nwatch-progress-notify-interval: 5e+09\nauth-token-ttl: 3e2")
+        self.gives({"compaction.keep_revisions": "10"}, "--auto-compaction-mode=revision --auto-compaction-retention=010")
+        self.gives({"compaction.keep_s": "7200"}, "--auto-compaction-retention=+2")
+        self.refuses("--auto-compaction-retention", "--auto-compaction-retention=0x10 --auto-compaction-mode=revision")
 
     def test_a_yaml_file(self):
         self.gives({"node": "7", "client_tls.name_is_user": "true", "peer_tls.ca_file": "/ca", "watch.progress_interval_ms": "5000"},
