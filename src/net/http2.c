@@ -4,6 +4,7 @@
  */
 #include "http2.h"
 
+#include "base/pacer.h"
 #include "grpc.h"
 #include "http2_header.h"
 
@@ -39,7 +40,7 @@ struct http2 {
     size_t out_limit;             /* ... and its limit */
     size_t connection_consumed;   /* body bytes of the current feed */
     uint64_t now_us;
-    uint64_t resets_free_at_us; /* leaky bucket: when the debt of the latest reset is paid */
+    struct pacer resets;
     bool feeding;
     bool goes_away; /* http2_go_away has named the last stream */
     bool broken;
@@ -258,12 +259,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
  * CVE-2023-44487), and those that it provokes by breaking a rule on the stream (CVE-2025-8671). */
 static void count_reset(struct http2 *h)
 {
-    uint64_t debt_max_us = (uint64_t)HTTP2_RESETS_BURST * RESET_CREDIT_US;
-    if (h->resets_free_at_us < h->now_us) {
-        h->resets_free_at_us = h->now_us;
-    }
-    h->resets_free_at_us += RESET_CREDIT_US;
-    if (h->resets_free_at_us - h->now_us > debt_max_us) {
+    pacer_charge(&h->resets, 1, HTTP2_RESETS_PER_SECOND, (struct pacer_limits){.debt_us = PACER_ANY_DEBT}, h->now_us);
+    if (pacer_due_us(&h->resets) - h->now_us > (uint64_t)HTTP2_RESETS_BURST * RESET_CREDIT_US) {
         nghttp2_session_terminate_session(h->session, NGHTTP2_ENHANCE_YOUR_CALM);
     }
 }

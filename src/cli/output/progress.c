@@ -81,9 +81,10 @@ static void pace(struct progress *p, uint64_t bytes)
 {
     if (p->bytes_per_second > 0) {
         uint64_t now_us = grpc_channel_clock_ms() * 1000;
-        p->free_us = MAX(p->free_us, now_us - BURST_US) + bytes * 1000000 / p->bytes_per_second;
-        if (p->free_us >= now_us + 1000) {
-            (void)poll(NULL, 0, (int)((p->free_us - now_us) / 1000));
+        const struct pacer_limits limits = {.credit_us = BURST_US, .debt_us = PACER_ANY_DEBT};
+        pacer_charge(&p->pacer, bytes, p->bytes_per_second, limits, now_us);
+        if (pacer_due_us(&p->pacer) >= now_us + 1000) {
+            (void)poll(NULL, 0, (int)((pacer_due_us(&p->pacer) - now_us) / 1000));
         }
     }
 }

@@ -4,7 +4,7 @@
 #ifndef HOLDFAST_CLI_PROGRESS_H
 #define HOLDFAST_CLI_PROGRESS_H
 
-#include "base.h"
+#include "base/pacer.h"
 
 struct progress {
     const char *what;          /* "restoring" */
@@ -14,7 +14,8 @@ struct progress {
     bool only_live;            /* it prints nothing but the live line */
 
     /* private to progress.c */
-    uint64_t began_ms, told_ms, free_us;
+    uint64_t began_ms, told_ms;
+    struct pacer pacer;
 };
 
 /* True once in CLI_PROGRESS_MS. *told_ms begins as 0, or as the time when the work began. */

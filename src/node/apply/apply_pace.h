@@ -14,7 +14,7 @@
 #ifndef HOLDFAST_NODE_APPLY_PACE_H
 #define HOLDFAST_NODE_APPLY_PACE_H
 
-#include "base.h"
+#include "base/pacer.h"
 
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define APPLY_PACE_STEP_BYTES (UINT64_C(64) << 10) /* applied without a pause */
@@ -29,7 +29,7 @@
 struct apply_pace {
     uint64_t batch_us; /* from sealing a batch until it is on disk */
     uint64_t unpaid_bytes;
-    uint64_t next_us; /* see apply_pace_due_us */
+    struct pacer pacer;
 };
 
 /* A batch also waits for the checkpoint and compaction of the one before. Without smoothing, large and small batches
@@ -42,7 +42,7 @@ static inline void apply_pace_on_flushed(struct apply_pace *p, uint64_t took_us)
 /* When an entry that arrived at this time may be applied. */
 static inline uint64_t apply_pace_due_us(const struct apply_pace *p, uint64_t arrived_us)
 {
-    return MIN(p->next_us, arrived_us + APPLY_PACE_WAIT_MAX_US);
+    return MIN(pacer_due_us(&p->pacer), arrived_us + APPLY_PACE_WAIT_MAX_US);
 }
 
 /* Counts an applied entry. True: call apply_pace_step. */
@@ -58,9 +58,9 @@ static inline void apply_pace_step(struct apply_pace *p, uint64_t free_bytes, ui
     ASSERT(p->unpaid_bytes >= APPLY_PACE_STEP_BYTES);
     uint64_t expected_us = MAX(p->batch_us, now_us - MIN(sealed_us, now_us));
     uint64_t span_us = MIN(2 * expected_us, APPLY_PACE_SPAN_MAX_US);
-    p->next_us = MAX(p->next_us, now_us - MIN(span_us / 8, now_us));
-    p->next_us += span_us * p->unpaid_bytes / (free_bytes + p->unpaid_bytes);
-    p->next_us = MIN(p->next_us, now_us + APPLY_PACE_WAIT_MAX_US);
+    uint64_t cost_us = span_us * p->unpaid_bytes / (free_bytes + p->unpaid_bytes);
+    const struct pacer_limits limits = {.credit_us = span_us / 8, .debt_us = APPLY_PACE_WAIT_MAX_US};
+    pacer_charge_ns(&p->pacer, cost_us * 1000, limits, now_us);
     p->unpaid_bytes = 0;
 }
 

@@ -21,7 +21,7 @@ static uint64_t bytes_per_second(const struct raft_actor *a)
 static bool is_closed(const struct raft_actor *a, uint64_t now_us)
 {
     const struct raft_throttle *t = &a->throttle;
-    return now_us < t->opens_at_us && bytes_per_second(a) != UINT64_MAX && a->seen.role == RAFT_LEADER &&
+    return now_us < pacer_due_us(&t->gate) && bytes_per_second(a) != UINT64_MAX && a->seen.role == RAFT_LEADER &&
            !a->stopping && t->waiting_bytes + a->proposals.bytes < a->config.raft.uncommitted_bytes_max / 2;
 }
 
@@ -45,10 +45,11 @@ static void close_gate(struct raft_actor *a, uint64_t now_us)
     struct raft_throttle *t = &a->throttle;
     uint64_t longest_us =
         UINT64_C(1000) * MIN(a->config.raft.election_timeout_ms, a->config.request_timeout_ms / REQUEST_TIMEOUT_PARTS);
-    uint64_t burst_us = spare_memory_is_low(&a->links->spare) ? 0 : longest_us;
-    uint64_t from_us = MAX(t->opens_at_us, now_us - MIN(now_us, burst_us));
-    longest_us *= raft_apply_lag_limit(a) != UINT64_MAX ? APPLY_LAG_TIMES : 1;
-    t->opens_at_us = MIN(from_us + t->unpaid_bytes * 1000000 / bytes_per_second(a), now_us + longest_us);
+    const struct pacer_limits limits = {
+        .credit_us = spare_memory_is_low(&a->links->spare) ? 0 : longest_us,
+        .debt_us = longest_us * (raft_apply_lag_limit(a) != UINT64_MAX ? APPLY_LAG_TIMES : 1),
+    };
+    pacer_charge(&t->gate, t->unpaid_bytes, bytes_per_second(a), limits, now_us);
 }
 
 void raft_throttle_flush(struct raft_actor *a, uint64_t now_us)
@@ -74,8 +75,8 @@ void raft_throttle_flush(struct raft_actor *a, uint64_t now_us)
 uint64_t raft_throttle_deadline_us(const struct raft_actor *a, uint64_t now_us)
 {
     const struct raft_throttle *t = &a->throttle;
-    bool waits = t->count > 0 || (a->proposals.count > 0 && t->opens_at_us > now_us);
-    return waits ? t->opens_at_us : UINT64_MAX;
+    bool waits = t->count > 0 || (a->proposals.count > 0 && pacer_due_us(&t->gate) > now_us);
+    return waits ? pacer_due_us(&t->gate) : UINT64_MAX;
 }
 
 void raft_throttle_free(struct raft_throttle *t)

@@ -16,13 +16,14 @@
 #ifndef HOLDFAST_RAFT_THROTTLE_H
 #define HOLDFAST_RAFT_THROTTLE_H
 
+#include "base/pacer.h"
 #include "raft.h"
 
 struct raft_actor;
 
 /* A zeroed struct is open. */
 struct raft_throttle {
-    uint64_t opens_at_us;
+    struct pacer gate;     /* open when it is due */
     uint64_t delayed_us;   /* when a write last had to wait; 0: never */
     uint64_t unpaid_bytes; /* appended since the gate last opened */
     struct raft_message *forwards;

@@ -8,10 +8,10 @@
 #define ALIKE_FRACTION  8      /* two numbers are alike if they differ by at most an eighth */
 #define RECENT_US       500000 /* after so long without a stall, earlier cycles no longer count */
 
-/* Idle time counts for this long. Such a burst and the paced reads of 100 ms together stay within the limit. */
-#define CREDIT_NS (UINT64_C(10) * 1000 * 1000)
-/* Reads that could not wait delay the others by at most this long. */
-#define DEBT_NS (UINT64_C(100) * 1000 * 1000)
+static const struct pacer_limits limits = {
+    .credit_us = 10000, /* such a burst and the paced reads of 100 ms together stay within the limit */
+    .debt_us = 100000,  /* reads that could not wait delay the others by at most this long */
+};
 
 static void read_pace_check(const struct read_pace *p)
 {
@@ -22,7 +22,7 @@ static void read_pace_check(const struct read_pace *p)
 
 uint64_t read_pace_due_us(const struct read_pace *p, uint64_t now_us)
 {
-    return now_us < p->ends_us ? MAX(now_us, p->next_ns / 1000) : now_us;
+    return now_us < p->ends_us ? MAX(now_us, pacer_due_us(&p->pacer)) : now_us;
 }
 
 void read_pace_started(struct read_pace *p, uint64_t now_us)
@@ -31,9 +31,7 @@ void read_pace_started(struct read_pace *p, uint64_t now_us)
         p->cycle_reads++;
         return;
     }
-    uint64_t now_ns = now_us * 1000;
-    uint64_t earliest_ns = now_ns - MIN(now_ns, CREDIT_NS);
-    p->next_ns = MIN(MAX(p->next_ns, earliest_ns) + p->gap_ns, now_ns + DEBT_NS);
+    pacer_charge_ns(&p->pacer, p->gap_ns, limits, now_us);
 }
 
 static bool are_alike(uint64_t a, uint64_t b)
@@ -74,7 +72,7 @@ bool read_pace_waited(struct read_pace *p, uint64_t began_us, uint64_t now_us)
     bool has_limit = is_cycle && note_cycle(p, length_us, reads);
     if (has_limit) {
         p->gap_ns = length_us * 1000 * 100 / READ_PACE_PERCENT / reads + 1;
-        p->next_ns = now_us * 1000;
+        p->pacer = (struct pacer){.due_ns = now_us * 1000};
         p->ends_us = now_us + READ_PACE_LIFE_US;
     }
     read_pace_check(p);

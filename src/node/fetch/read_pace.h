@@ -14,7 +14,7 @@
 #ifndef HOLDFAST_READ_PACE_H
 #define HOLDFAST_READ_PACE_H
 
-#include "base.h"
+#include "base/pacer.h"
 
 #define READ_PACE_PERCENT 90                           /* of the limit; the rest is for entries and other threads */
 #define READ_PACE_LIFE_US (UINT64_C(60) * 1000 * 1000) /* the limit is then measured again */
@@ -30,7 +30,7 @@ struct read_pace {
     uint32_t alike;               /* recent cycles like that one, itself included */
     uint64_t ends_us;             /* the pace applies before this time */
     uint64_t gap_ns;              /* between two reads */
-    uint64_t next_ns;             /* when the next read is due */
+    struct pacer pacer;
 };
 
 /* The earliest time for a read that can wait. It is now_us unless the read is ahead of the pace. */

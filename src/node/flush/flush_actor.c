@@ -27,6 +27,7 @@
  */
 #include "flush_actor.h"
 
+#include "base/pacer.h"
 #include "config.h"
 #include "kv_check.h"
 #include "node/apply/batch_size.h"
@@ -41,9 +42,10 @@
 /* A postponed checkpoint waits this long for the next batch. */
 #define FLUSH_NEXT_BATCH_US (BATCH_AGE_MAX_US + FLUSH_QUIET_US)
 
-/* The pause after a slice of background work: a minimum, plus this many times the duration of the slice. */
+/* Background work takes at most this share of the time, and pauses a little longer after each slice. */
+#define FLUSH_SLICE_PERCENT  25
+#define FLUSH_PURGE_PERCENT  50
 #define FLUSH_SLICE_PAUSE_US UINT64_C(1000)
-#define FLUSH_SLICE_SHARE    4
 #define FLUSH_DEBT_TURN_US   UINT64_C(1000000) /* owed slices keep the thread for about this long */
 #define FLUSH_PURGE_TURN_US  UINT64_C(200000)  /* the same for a purge */
 
@@ -234,7 +236,7 @@ static bool adds_checksums(const struct flush_actor *a)
 static void postpone_slices(struct flush_actor *a, uint64_t took_us, uint64_t now_us)
 {
     if (kv_writer_compacting(a->writer) && !adds_checksums(a)) {
-        a->slice_at_us = now_us + MIN(took_us * FLUSH_SLICE_SHARE, FLUSH_NEXT_BATCH_US);
+        a->slice_at_us = now_us + MIN(pacer_cycle_us(took_us, FLUSH_SLICE_PERCENT), FLUSH_NEXT_BATCH_US);
     }
 }
 
@@ -329,7 +331,7 @@ static bool work_some(struct flush_actor *a, uint64_t now_us)
         log_event(LOG_NOTICE, "all rows have checksums", "group=%" PRIu32, a->links->group);
     }
     uint64_t took_us = actor_stopwatch_us() - start_us;
-    a->slice_at_us = MAX(a->slice_at_us, now_us + FLUSH_SLICE_PAUSE_US + took_us * FLUSH_SLICE_SHARE);
+    a->slice_at_us = MAX(a->slice_at_us, now_us + FLUSH_SLICE_PAUSE_US + pacer_cycle_us(took_us, FLUSH_SLICE_PERCENT));
     a->wal_dirty = true;
     a->may_give_back = true;
     a->quiet_at_us = a->slice_at_us + FLUSH_QUIET_US;
@@ -359,7 +361,8 @@ static void give_back_some(struct flush_actor *a, uint64_t now_us)
     if (error != OK) {
         fail(a, error, "vacuum");
     }
-    a->slice_at_us = now_us + FLUSH_SLICE_PAUSE_US + (actor_stopwatch_us() - start_us) * FLUSH_SLICE_SHARE;
+    a->slice_at_us =
+        now_us + FLUSH_SLICE_PAUSE_US + pacer_cycle_us(actor_stopwatch_us() - start_us, FLUSH_SLICE_PERCENT);
     a->may_give_back = more;
 }
 
@@ -385,7 +388,7 @@ static void purge_some(struct flush_actor *a, uint64_t now_us)
         fail(a, error, "purge");
     }
     uint64_t pause_us = is_stall(error) ? FLUSH_RETRY_US : FLUSH_SLICE_PAUSE_US;
-    a->purge_slice_at_us = now_us + pause_us + 2 * (actor_stopwatch_us() - start_us);
+    a->purge_slice_at_us = now_us + pause_us + pacer_cycle_us(actor_stopwatch_us() - start_us, FLUSH_PURGE_PERCENT);
     if (done) {
         log_event(LOG_INFO, "kv.db defragmented", "group=%" PRIu32, a->links->group);
     }

@@ -24,6 +24,7 @@
  */
 #include "log_actor.h"
 
+#include "base/pacer.h"
 #include "recent_count.h"
 #include "node/groups/group_links.h"
 
@@ -40,9 +41,9 @@
 
 #define LOG_TRIM_ROWS_MAX 2000 /* of a group, in one commit */
 
-/* The pause after a slice of free pages was returned: a minimum, plus this many times the duration of the slice. */
+/* Returning free pages takes at most this share of the time, and pauses a little longer after each slice. */
+#define LOG_SLICE_PERCENT  25
 #define LOG_SLICE_PAUSE_US UINT64_C(1000)
-#define LOG_SLICE_SHARE    4
 
 /* A sound disk writes at least so many bytes in a microsecond. A large commit does not show that the disk is slow. */
 #define LOG_BYTES_PER_US 20
@@ -584,7 +585,7 @@ static void give_back(struct log_actor *a, uint64_t now_us)
         fail(a, error, "vacuum");
     }
     end_checkpoint(a, log_db_maintain(a->db, false, a->tight));
-    uint64_t pause_us = LOG_SLICE_PAUSE_US + (actor_stopwatch_us() - begun_us) * LOG_SLICE_SHARE;
+    uint64_t pause_us = LOG_SLICE_PAUSE_US + pacer_cycle_us(actor_stopwatch_us() - begun_us, LOG_SLICE_PERCENT);
     a->give_back_at_us = more ? now_us + pause_us : UINT64_MAX;
 }
 

@@ -3,6 +3,7 @@
 #include "snapshot_outgoing.h"
 
 #include "api/rpc/rpc_kv.h"
+#include "base/pacer.h"
 #include "kv_export.h"
 #include "node/request/answers.h"
 #include "snapshot_slots.h"
@@ -14,11 +15,12 @@
 #define EXPORT_ALIVE_US     UINT64_C(1000000) /* between two chunks without keys */
 #define CLIENT_CHUNK_BYTES  UINT64_C(32768)   /* as etcd */
 #define CLIENT_WINDOW_BYTES (UINT64_C(512) << 10)
-#define BURST_US            UINT64_C(100000) /* the rate limit lets this much time's bytes go at once */
-#define KEEP_ALIVE_US       UINT64_C(50000)  /* between two empty chunks for a member that waits */
+#define KEEP_ALIVE_US       UINT64_C(50000) /* between two empty chunks for a member that waits */
 
 _Static_assert(CLIENT_CHUNK_BYTES <= CLIENT_WINDOW_BYTES, "a window holds a chunk");
 _Static_assert(PEER_SNAPSHOT_CHUNK_BYTES <= SNAPSHOT_CHUNK_BYTES_MAX, "other nodes reject larger chunks");
+
+static const struct pacer_limits rate_limits = {.credit_us = 100000, .debt_us = PACER_ANY_DEBT};
 
 /* A client's call or a member. Free if both ids are 0. */
 struct receiver {
@@ -42,7 +44,7 @@ struct receiver {
         struct kv_export_settings settings; /* revision 0: the receiver gets the file */
         struct kv_export *keys;             /* once the table is frozen */
         uint64_t bytes_per_second;
-        uint64_t next_us; /* when the rate limit allows the next slice */
+        struct pacer pacer;
     } export;
 };
 
@@ -50,8 +52,8 @@ struct snapshot_outgoing {
     const struct node_actors *links;
     struct table_scan *scan;
     uint64_t bytes_per_second;
-    uint64_t allowed_bytes, allowed_at_us; /* bytes that the limit allowed at that time */
-    size_t turn;                           /* the receiver that goes first, so that members share the rate limit */
+    struct pacer members; /* all of them share bytes_per_second */
+    size_t turn;          /* the receiver that goes first, so that members share the rate limit */
     struct snapshot_slot slots[KV_SNAPSHOT_SLOTS];
     struct receiver receivers[RECEIVERS_MAX];
 };
@@ -233,10 +235,7 @@ static void export_slice(struct snapshot_outgoing *o, struct receiver *r, uint64
         slot_fail(o, r->slot, error);
         return;
     }
-    if (r->export.bytes_per_second > 0) {
-        r->export.next_us = MAX(r->export.next_us, now_us - MIN(now_us, BURST_US));
-        r->export.next_us += read_bytes * 1000000 / r->export.bytes_per_second;
-    }
+    pacer_charge(&r->export.pacer, read_bytes, r->export.bytes_per_second, rate_limits, now_us);
     if (pairs->kv_count > 0 || now_us >= r->told_us + EXPORT_ALIVE_US) {
         r->outstanding += export_send(o, r, pairs);
         r->told_us = now_us;
@@ -263,8 +262,8 @@ static uint64_t export_work(struct snapshot_outgoing *o, struct receiver *r, uin
 {
     if (kv_export_is_done(r->export.keys) && !waits_for_verification(r)) {
         export_end(o, r);
-    } else if (now_us < r->export.next_us) {
-        return r->export.next_us;
+    } else if (now_us < pacer_due_us(&r->export.pacer)) {
+        return pacer_due_us(&r->export.pacer);
     } else {
         export_slice(o, r, now_us);
     }
@@ -321,11 +320,10 @@ static void send_chunk(struct snapshot_outgoing *o, const struct receiver *r, st
     m->is_page_sum = r->digest.is_page_sum;
     m->content = content;
     m->done = last;
-    o->allowed_bytes -= MIN(content.size, o->allowed_bytes);
     ACTOR_SEND(o->links->raft, m);
 }
 
-static void send_next(struct snapshot_outgoing *o, struct receiver *r)
+static void send_next(struct snapshot_outgoing *o, struct receiver *r, uint64_t now_us)
 {
     struct bytes content = {0};
     /* A member may resume a transfer that began with an earlier snapshot of the same log index. The digest covers the
@@ -348,27 +346,10 @@ static void send_next(struct snapshot_outgoing *o, struct receiver *r)
         send_chunk(o, r, content, false);
         r->offset += content.size;
         r->outstanding += content.size;
+        if (r->member != 0) {
+            pacer_charge(&o->members, content.size, o->bytes_per_second, rate_limits, now_us);
+        }
     }
-}
-
-/* When the rate limit allows the next chunk for a member. Unused time counts up to BURST_US. */
-static uint64_t allowed_at_us(struct snapshot_outgoing *o, uint64_t now_us)
-{
-    if (o->bytes_per_second == 0) {
-        return now_us;
-    }
-    uint64_t burst = o->bytes_per_second * BURST_US / 1000000 + PEER_SNAPSHOT_CHUNK_BYTES;
-    uint64_t passed_us = now_us - MIN(o->allowed_at_us, now_us);
-    uint64_t more =
-        passed_us >= burst * 1000000 / o->bytes_per_second ? burst : o->bytes_per_second * passed_us / 1000000;
-    if (more > 0) {
-        o->allowed_at_us = now_us;
-        o->allowed_bytes = MIN(o->allowed_bytes + more, burst);
-    }
-    if (o->allowed_bytes >= PEER_SNAPSHOT_CHUNK_BYTES) {
-        return now_us;
-    }
-    return now_us + (PEER_SNAPSHOT_CHUNK_BYTES - o->allowed_bytes) * 1000000 / o->bytes_per_second + 1;
 }
 
 /* A member that waits for this node gets empty chunks, so that the transfer does not count as stalled. Returns when the
@@ -411,13 +392,13 @@ static uint64_t receiver_work(struct snapshot_outgoing *o, struct receiver *r, u
             (void)keep_alive(o, r, now_us);
             break;
         }
-        uint64_t at_us = r->member != 0 ? allowed_at_us(o, now_us) : now_us;
+        uint64_t at_us = r->member != 0 ? pacer_due_us(&o->members) : now_us;
         if (at_us > now_us) {
             uint64_t alive_at_us = keep_alive(o, r, now_us);
             return MIN(at_us, alive_at_us);
         }
         r->told_us = now_us;
-        send_next(o, r);
+        send_next(o, r, now_us);
         o->turn = (size_t)(r - o->receivers) + 1;
     }
     return now_us;
@@ -542,7 +523,6 @@ struct snapshot_outgoing *snapshot_outgoing_create(const struct node_actors *lin
     struct snapshot_outgoing *o = mem_zalloc(sizeof(*o));
     o->links = links;
     o->scan = scan;
-    o->allowed_bytes = PEER_SNAPSHOT_CHUNK_BYTES;
     for (uint32_t i = 0; i < KV_SNAPSHOT_SLOTS; i++) {
         o->slots[i] = (struct snapshot_slot){.links = links, .data_dir = data_dir, .number = i};
     }
@@ -551,6 +531,9 @@ struct snapshot_outgoing *snapshot_outgoing_create(const struct node_actors *lin
 
 void snapshot_outgoing_set_rate(struct snapshot_outgoing *o, uint64_t bytes_per_second)
 {
+    if (bytes_per_second != o->bytes_per_second) {
+        o->members = (struct pacer){0}; /* the debt from a very low rate would delay the new one */
+    }
     o->bytes_per_second = bytes_per_second;
 }
 

@@ -2,11 +2,13 @@
 /* table_scan.c: see table_scan.h. */
 #include "table_scan.h"
 
+#include "base/pacer.h"
 #include "node/damaged_table.h"
 
-#define SCAN_PAUSE_SHARE 19 /* the pause after a slice of a slow scan is at least so many times the slice */
-#define SCAN_TELL_US     UINT64_C(250000)   /* between two messages about the progress */
-#define SCAN_RETRY_US    UINT64_C(60000000) /* after the file could not be read */
+#define SCAN_SLOW_PERCENT  5                  /* a slow scan takes at most this share of the time */
+#define SCAN_HURRY_PERCENT 50                 /* the same while the saved pages grow too fast */
+#define SCAN_TELL_US       UINT64_C(250000)   /* between two messages about the progress */
+#define SCAN_RETRY_US      UINT64_C(60000000) /* after the file could not be read */
 /* A replica that waits for its turn tries again after one to two such times. */
 #define SLOW_TURN_LOOK_US UINT64_C(1000000)
 #define FAST_TURN_LOOK_US UINT64_C(20000)
@@ -169,9 +171,10 @@ static uint64_t pause_us(const struct table_scan *s, uint64_t bytes, uint64_t to
     if (s->fast || (s->stage == SCAN_LIVE && s->is_suspect)) {
         return 0;
     }
-    uint64_t paced_us = MAX(bytes * 1000000 / s->bytes_per_second, took_us * (1 + SCAN_PAUSE_SHARE));
-    if (s->stage == SCAN_OF_IMAGE) { /* even then, half of the time is left to clients */
-        return s->progress.saved_bytes * SAVED_SHARE > s->progress.read_bytes ? 2 * took_us : paced_us;
+    uint64_t paced_us = MAX(bytes * 1000000 / s->bytes_per_second, pacer_cycle_us(took_us, SCAN_SLOW_PERCENT));
+    if (s->stage == SCAN_OF_IMAGE) {
+        bool hurries = s->progress.saved_bytes * SAVED_SHARE > s->progress.read_bytes;
+        return hurries ? pacer_cycle_us(took_us, SCAN_HURRY_PERCENT) : paced_us;
     }
     /* At a fixed pace, it would never overtake a client that appends keys faster. So it accelerates with each lap. */
     return paced_us / MAX(kv_scrub_laps(s->live), UINT64_C(1));
