@@ -12,16 +12,16 @@ import cluster as e2e  # noqa: E402
 import document  # noqa: E402
 import isolation  # noqa: E402
 import netns  # noqa: E402
-import test_security_document  # noqa: E402
+import security_page  # noqa: E402
 
 
 @isolation.required
 @unittest.skipIf(netns.why_not(), netns.why_not())
-class Scrape(test_security_document.Page):
+class Scrape(security_page.Page):
     def test_all_three_targets_are_up(self):
         self.follow("Prometheus")
         folder = self.monitor.root / "etc/prometheus"
-        scrape, = document.listings(test_security_document.PAGE, "yaml")
+        scrape, = document.listings(security_page.PAGE, "yaml")
         (folder / "prometheus.yml").write_text("global: {scrape_interval: 2s}\n" + scrape)
         shutil.copy(pathlib.Path(e2e.ROOT, "etc/monitoring/alerts.yml"), folder)
         process = e2e.start_process(self.monitor.inside("prometheus", "--config.file=/etc/prometheus/prometheus.yml", "--log.level=warn",

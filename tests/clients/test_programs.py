@@ -15,7 +15,7 @@ import cluster as e2e  # noqa: E402
 import document  # noqa: E402
 import isolation  # noqa: E402
 import netns  # noqa: E402
-import test_security_document  # noqa: E402
+import security_page  # noqa: E402
 
 PAGE = os.path.join(e2e.ROOT, "docs", "clients.md")
 LIBRARIES = pathlib.Path(os.environ["CLIENT_LIBRARIES"])
@@ -30,7 +30,7 @@ def program(name):
 
 @isolation.required
 @unittest.skipIf(netns.why_not(), netns.why_not())
-class Programs(test_security_document.Page):
+class Programs(security_page.Page):
     def setUp(self):
         super().setUp()
         self.folder = self.prod / "certs/clients/web"

@@ -192,3 +192,12 @@ class CappedDisk(Disk):
         counts = [int(word) for word in pathlib.Path(f"/sys/dev/block/{self.device}/stat").read_text(encoding="ascii").split()]
         reads, merged_reads, sectors_read, _, writes, merged_writes, sectors_written, *_ = counts
         return Traffic(reads + merged_reads, sectors_read * SECTOR_BYTES), Traffic(writes + merged_writes, sectors_written * SECTOR_BYTES)
+
+
+def mount_tmpfs(place: str, size: int) -> None:
+    os.mkdir(place)
+    done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "holdfast-test", place],
+                          capture_output=True, text=True, timeout=e2e.LIMIT_S, check=False)
+    if done.returncode != 0:
+        os.rmdir(place)
+        raise unittest.SkipTest(f"no tmpfs can be mounted: {done.stderr.strip()}")

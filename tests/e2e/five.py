@@ -26,7 +26,7 @@ sys.path.insert(0, HERE)
 import cluster as e2e  # noqa: E402
 import load as loads  # noqa: E402
 import netns  # noqa: E402
-from test_members import ask, leader_name, members, voters  # noqa: E402
+from membership import ask, leader_name, members, voters  # noqa: E402
 
 UNPLANNED = "the leader dies for good"
 

@@ -51,3 +51,12 @@ def folders_by_sql(node: e2e.Node) -> list[tuple[Any, ...]]:
 def files(node: e2e.Node) -> dict[pathlib.Path, tuple[int, int]]:
     """Size and time of modification of everything in the data directory."""
     return {path: (path.stat().st_size, path.stat().st_mtime_ns) for path in pathlib.Path(node.data_dir).rglob("*")}
+
+
+def log_rows(node: e2e.Node) -> tuple[int, int]:
+    """The number of entries in raft.db, and their bytes."""
+    database = sqlite3.connect(f"file:{node.data_dir}/raft.db?mode=ro", uri=True)
+    try:
+        return database.execute("SELECT count(*), coalesce(sum(length(data)), 0) FROM log").fetchone()
+    finally:
+        database.close()

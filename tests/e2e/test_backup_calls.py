@@ -3,7 +3,6 @@
 import contextlib
 import json
 import os
-import re
 import sqlite3
 import struct
 import tempfile
@@ -12,41 +11,12 @@ import unittest
 import cluster as e2e
 import ctl
 import groups
-import metrics_reference
 import rpc
-import test_times
+import revision_times
 import users
+from backup_calls import backup_of, call, export, metrics, report
 
 ALL = (b"\0", b"\0")
-
-
-def call(client, method, **fields):
-    messages = rpc.proto("holdfast")
-    return client.call("/holdfast.v1.Cluster/" + method, getattr(messages, method + "Request")(**fields),
-                       getattr(messages, method + "Response"))
-
-
-def export(client, revision, **fields):
-    request = rpc.proto("holdfast").ExportKeysRequest(revision=revision, **fields)
-    return client.channel.unary_stream("/holdfast.v1.Cluster/ExportKeys", response_deserializer=client.rpc.RangeStreamResponse.FromString)(
-        request.SerializeToString(), timeout=120, metadata=getattr(client, "metadata", None))
-
-
-def report(client, service_id=1, **fields):
-    return call(client, "ReportBackup", service_id=service_id, report=fields)
-
-
-def backup_of(node, condition=lambda backup: True):
-    def look():
-        answer = call(node.client, "GetCluster")
-        assert answer.HasField("backup") and condition(answer.backup), answer.backup
-        return answer
-    return e2e.wait_until(look, f"{node.name} tells of the backup").backup
-
-
-def metrics(node):
-    text = metrics_reference.checked(e2e.http_get(node.client_address, "/metrics")[1])
-    return {name: float(value) for name, value in re.findall(r"^holdfast_backup_(\w+) (.*)$", text, re.M)}
 
 
 def compact(client, revision):
@@ -84,7 +54,7 @@ class Calls(unittest.TestCase):
         revision = self.client.put("z", "v", lease=lease).header.revision
         self.client.renew(lease)
         report(self.client, node="n")
-        test_times.mark_of(self.client, revision)
+        revision_times.mark_of(self.client, revision)
         for node in self.cluster:
             same = call(node.client, "GetBackupState", known_digest=state.digest)
             self.assertEqual((same.digest, len(same.rows), len(same.lease_ids)), (state.digest, 0, 0))
@@ -126,7 +96,7 @@ class Calls(unittest.TestCase):
 
     def test_the_age_of_what_is_not_archived(self):
         self.start()
-        archived, archived_ms = test_times.marked_put(self.client, "z")
+        archived, archived_ms = revision_times.marked_put(self.client, "z")
         report(self.client, archived_revision=archived, archived_ms=archived_ms)
         for node in self.cluster:
             backup = backup_of(node)
@@ -134,13 +104,13 @@ class Calls(unittest.TestCase):
         self.assertEqual([metrics(self.node)[n] for n in ("unarchived_seconds", "verified_age_seconds", "has_problem")],
                          [0, float("inf"), 0])
 
-        later = [test_times.marked_put(self.client, "z") for _ in range(3)]
+        later = [revision_times.marked_put(self.client, "z") for _ in range(3)]
         compact(self.client, later[2][0])
         report(self.client, archived_revision=archived, verified_ms=archived_ms, problem="no bucket")
         self.node.kill9()
         self.node.start()
         backup_of(self.node, lambda b: b.report.problem == "no bucket")
-        now_ms = e2e.wait_until(lambda: test_times.times(self.node.client), "an answer").now_ms
+        now_ms = e2e.wait_until(lambda: revision_times.times(self.node.client), "an answer").now_ms
         self.assertGreaterEqual(backup_of(self.node).unarchived_ms, now_ms - later[0][1] - 100)
         figures = metrics(self.node)
         self.assertTrue(figures["unarchived_seconds"] >= 1 and 1 <= figures["verified_age_seconds"] < float("inf"), figures)
@@ -154,7 +124,7 @@ class Calls(unittest.TestCase):
         revisions = [self.client.put("z", str(i)).header.revision for i in range(5)]
         e2e.wait_until(lambda: users.refusal(self.client.range, "z", revision=revisions[0]), "a compaction")
         for _ in range(3):
-            test_times.marked_put(self.client, "a")
+            revision_times.marked_put(self.client, "a")
         self.assertEqual(self.client.range("z", revision=revisions[1]).kvs[0].value, b"1")
         report(self.client, hold_revision=revisions[3])
         e2e.wait_until(lambda: users.refusal(self.client.range, "z", revision=revisions[2]), "the next compaction")
@@ -216,8 +186,8 @@ class Calls(unittest.TestCase):
         for client, expected in ((root, None), (saver, None), (app, users.DENIED)):
             self.assertEqual([users.refusal(one, client) for one in calls], [expected] * len(calls))
             self.assertEqual(watch(client).canceled, client is app)
-            test_times.times(client)
-        self.assertEqual(users.refusal(test_times.times, self.user()), users.NO_USER)
+            revision_times.times(client)
+        self.assertEqual(users.refusal(revision_times.times, self.user()), users.NO_USER)
         others = [lambda: saver.put("z", "w"), lambda: saver.delete(*ALL), lambda: compact(saver, revision),
                   lambda: saver.auth("UserList"), lambda: saver.auth("UserGrantRole", user="saver", role="root"),
                   lambda: saver.ask("Maintenance", "Defragment"), lambda: call(saver, "GetConfig")]

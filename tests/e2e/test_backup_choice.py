@@ -13,7 +13,7 @@ import archive
 import cluster as e2e
 import groups
 import odd_machine
-import test_times
+import revision_times
 import users
 
 MONTH_S = 30 * 86400
@@ -136,7 +136,7 @@ class Choice(unittest.TestCase):
         def jump(seconds):
             machine.add(wall_s=seconds)
             shown_s = time.time() + machine.values["wall_s"]
-            e2e.wait_until(lambda: abs(test_times.times(node.client).now_ms / 1000 - shown_s) < 3600, "the jump")
+            e2e.wait_until(lambda: abs(revision_times.times(node.client).now_ms / 1000 - shown_s) < 3600, "the jump")
 
         def next_second():
             second = int(time.time()) + 2

@@ -13,9 +13,9 @@ import archive
 import cluster as e2e
 import groups
 import s3_server
-import test_backup_calls
-import test_export_keys
-import test_times
+import backup_calls
+import kv_calls
+import revision_times
 import users
 
 
@@ -73,7 +73,7 @@ class Service(unittest.TestCase):
             node.wait_healthy()
             self.assertEqual((c.report().archived_ms, c.report().verified_ms), (0, 0))
             self.assertIn("another cluster",
-                          users.refusal(test_backup_calls.call, node.client, "ReportBackup", service_id=1, cluster_id=old_id))
+                          users.refusal(backup_calls.call, node.client, "ReportBackup", service_id=1, cluster_id=old_id))
             node.terminate()
         node.start()
         c.start_service(node)
@@ -215,7 +215,7 @@ class Service(unittest.TestCase):
             for value in "12":
                 revision = [client.put(f"k{i}", value) for i in range(400)][-1].header.revision
                 e2e.wait_until(lambda end=revision: list(c.archive.glob(f"*/changes/*-*-{end:013}-*")), "the changes")
-                test_export_keys.compact(client, revision)
+                kv_calls.compact(client, revision)
         c.wait_archived(revision)
         self.assertNotIn("the full backup has failed", c["n1"].log_text())
         empty = c.empty_node()
@@ -239,9 +239,9 @@ class Service(unittest.TestCase):
         good = self.put()
         c.stop_services()
         client = c["n1"].client
-        at_s = test_times.marked_put(client, "new")[1] // 1000 + 1
+        at_s = revision_times.marked_put(client, "new")[1] // 1000 + 1
         for _ in range(4):  # the compaction removes the mark of that time
-            revision, _ = test_times.marked_put(client, "other")
+            revision, _ = revision_times.marked_put(client, "other")
         self.ctl("compact", str(revision))
         code, _, err = e2e.run([e2e.HOLDFASTCTL, "-e", c.endpoints, "undo", "new", "-f", c["n1"].config_path,
                                 "--at", time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at_s))])

@@ -7,8 +7,8 @@ import cluster as e2e
 import ctl
 import groups
 import odd_machine
-import test_backup_calls as backups
-import test_times
+import backup_calls as backups
+import revision_times
 
 DAY_S = 86400
 LIMIT_MS = 600_000  # much less than the errors of the clocks, and more than a test takes
@@ -29,7 +29,7 @@ class Base(unittest.TestCase):
         for machine in self.machines.values():
             machine.add(wall_s=days * DAY_S - machine.values["wall_s"])
         for node in self.cluster.running():
-            e2e.wait_until(lambda: self.error_days(test_times.times(node.client).now_ms) == days, f"{node.name} has that time")
+            e2e.wait_until(lambda: self.error_days(revision_times.times(node.client).now_ms) == days, f"{node.name} has that time")
 
     def restart(self, days):
         self.assertEqual(self.node.terminate(), 0)
@@ -37,7 +37,7 @@ class Base(unittest.TestCase):
         self.cluster.start()
 
     def put(self, value):
-        return test_times.marked_put(self.node.client, "k", value)
+        return revision_times.marked_put(self.node.client, "k", value)
 
     def at(self, time_ms, *words):
         text = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time_ms // 1000)) + f".{time_ms % 1000:03}Z"
@@ -60,7 +60,7 @@ class Times(Base):
         wrong.start()
         self.put("second")
         for node in self.cluster.running():
-            times = e2e.wait_until(lambda: test_times.times(node.client), "an answer")
+            times = e2e.wait_until(lambda: revision_times.times(node.client), "an answer")
             self.assertEqual({(self.error_days(mark.time_ms), mark.jump) for mark in times.marks}, {(0, 0)})
             self.assertEqual(self.error_days(times.now_ms), 0)
 
@@ -74,7 +74,7 @@ class Times(Base):
         change_clock(0)
         after = self.put("new")
         self.put("mistake")
-        marks = test_times.times(self.node.client, after_revision=before[0]).marks
+        marks = revision_times.times(self.node.client, after_revision=before[0]).marks
         self.assertEqual([(self.error_days(mark.time_ms), mark.jump) for mark in marks], [(days, jumps[0]), (0, jumps[1]), (0, 0)])
 
         for words in (["get", "k"], ["undo", "k"]):
@@ -87,8 +87,8 @@ class Times(Base):
 
         self.assertEqual(self.node.terminate(), 0)
         text = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(after[1] // 1000))
-        self.assertIn((after[0], text, after[1]), test_times.rows(self.node, "SELECT * FROM times_readable"))
-        self.assertIn((text,), test_times.rows(self.node, "SELECT time_utc FROM history_times WHERE value = 'new'"))
+        self.assertIn((after[0], text, after[1]), revision_times.rows(self.node, "SELECT * FROM times_readable"))
+        self.assertIn((text,), revision_times.rows(self.node, "SELECT time_utc FROM history_times WHERE value = 'new'"))
         sql = f"SELECT time_utc FROM history WHERE revision = {after[0]}"
         self.assertIn(text, e2e.run([e2e.HOLDFASTCTL, "sql", "-f", self.node.config_path, sql])[1])
 

@@ -29,15 +29,6 @@ RESERVE = 4 * MIB
 EXCEEDED = "etcdserver: mvcc: database space exceeded"
 
 
-def mount(place, size=DISK):
-    os.mkdir(place)
-    done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "holdfast-test", place],
-                          capture_output=True, text=True, timeout=e2e.LIMIT_S, check=False)
-    if done.returncode != 0:
-        os.rmdir(place)
-        raise unittest.SkipTest(f"no tmpfs can be mounted: {done.stderr.strip()}")
-
-
 @unittest.skipUnless(os.geteuid() == 0, "mounting a small file system needs root")
 class FullDisk(unittest.TestCase):
     def setUp(self):
@@ -47,7 +38,7 @@ class FullDisk(unittest.TestCase):
             low = 1 << 40 if node.name == "n2" else LOW
             node.write_config(extra=f"store = {{ reserve_bytes = {RESERVE}; low_space_bytes = {low}L; }};")
         self.small = self.cluster["n3"]
-        mount(self.small.data_dir)
+        disks.mount_tmpfs(self.small.data_dir, DISK)
         self.addCleanup(self.unmount)
         self.cluster.start()
 
@@ -299,7 +290,7 @@ class Restore(unittest.TestCase):
         cluster.wait_archived(revision)
         cluster.stop_services()
         disk = f"{cluster.directory}/disk"
-        mount(disk, 94 * MIB)
+        disks.mount_tmpfs(disk, 94 * MIB)
         self.addCleanup(subprocess.run, ["umount", disk], check=True)
 
         def restore(name, temporary):

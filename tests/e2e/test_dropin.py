@@ -8,31 +8,17 @@ import re
 import shutil
 import signal
 import socket
-import subprocess
 import types
-import unittest
 
 import cluster as e2e
 import damage
 import etcd
 import netns
-from secured import Files, must
+from secured import must
+from dropin import Case, STAND_IN, etcdctl, flags, start
 
-STAND_IN = f"{e2e.BIN}/holdfast-etcd"
 EXIT_DATA = 65
 READY = "ready to serve client requests"
-
-
-def start(node, words, program=STAND_IN, **variables):
-    node.drop_client()
-    with open(node.log_path, "wb") as log:
-        node.process = e2e.start_process([program, *words], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                         cwd=node.cluster.directory, env=os.environ | variables)
-
-
-def etcdctl(node, *words):
-    return must("etcdctl", "--endpoints", node.client_address, "--dial-timeout=30s", "--command-timeout=30s",
-                *(node.tls.options if node.tls else ()), *words)
 
 
 def members(node):
@@ -49,40 +35,8 @@ def add(at, node, *more, scheme="http"):
     return json.loads(e2e.wait_until(lambda: etcdctl(at, *words), "the member is added", every_s=0.3))["member"]["ID"]
 
 
-def flags(node, listed, scheme="http"):
-    client, peer = f"{scheme}://{node.client_address}", f"{scheme}://{node.peer_address}"
-    return [f"--name={node.name}", f"--data-dir={node.data_dir}", f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
-            f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
-            "--initial-cluster=" + ",".join(f"{n.name}={scheme}://{n.peer_address}" for n in listed)]
-
-
 def contents(folder):
     return {path: path.stat().st_mtime_ns for path in (pathlib.Path(folder), *pathlib.Path(folder).rglob("*"))}
-
-
-class Case(unittest.TestCase):
-    def nodes(self, count):
-        self.cluster = e2e.Cluster(count)
-        self.addCleanup(self.cluster.close)
-        return list(self.cluster)
-
-    def serves(self):
-        self.cluster.wait_healthy()
-        running = self.cluster.running()
-        etcdctl(running[0], "put", "key", "a value to find")
-        for node in running:
-            self.assertEqual(etcdctl(node, "get", "key"), "key\na value to find\n")
-
-    def certificate(self, stem, name, hosts):
-        folder = self.cluster.directory
-        files = Files(folder, stem)
-        request = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes"]
-        if not os.path.exists(files.ca):
-            must(*request, "-subj", "/CN=etcd-ca", "-keyout", f"{folder}/ca.key", "-out", files.ca, "-addext", "keyUsage=keyCertSign")
-        must(*request, "-subj", f"/CN={name}", "-keyout", files.key, "-out", files.cert, "-CA", files.ca, "-CAkey", f"{folder}/ca.key",
-             "-addext", "basicConstraints=CA:FALSE", "-addext", "extendedKeyUsage=serverAuth,clientAuth",
-             "-addext", f"subjectAltName=DNS:localhost,IP:127.0.0.1,IP:127.0.0.2,{hosts}")
-        return files
 
 
 class Installers(Case):

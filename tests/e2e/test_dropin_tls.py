@@ -9,7 +9,7 @@ import ssl
 import cluster as e2e
 import secured
 from secured import must
-from test_dropin import Case, etcdctl, flags, start
+from dropin import Case, etcdctl, flags, start
 
 
 def status(address, context, path="/version"):

@@ -11,8 +11,8 @@ import unittest
 
 import cluster as e2e
 from flood import PREFACE, SETTINGS, h2_frame
-from test_limits import connect, read_all
-from test_members import ask
+from tcp import connect, read_all
+from membership import ask
 
 PING, GO_AWAY = 6, 7
 PUTS = 15  # etcdctl begins with any endpoint, so some of these begin with the one that does not serve

@@ -14,7 +14,8 @@ import cluster as e2e
 import ctl
 import damage
 import groups
-from test_backup_calls import export
+from backup_calls import export
+from kv_calls import compact
 
 PARTITIONS = 'partitions = ({ name = "a"; to = "k2"; nodes = ("n1"); }, { name = "b"; from = "k2"; to = "k3"; nodes = ("n2"); },' \
              ' { name = "c"; from = "k3"; });'
@@ -24,16 +25,6 @@ PATIENT = "client = { request_timeout_ms = 60000; };"  # an export waits this lo
 def pairs(responses):
     return [(kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version, kv.lease)
             for response in responses for kv in response.range_response.kvs]
-
-
-def compact(client, revision):
-    """Waits until the rows are deleted, unless the machine is so slow that the node's own timeout comes first."""
-    try:
-        client.call("/etcdserverpb.KV/Compact", client.rpc.CompactionRequest(revision=revision, physical=True),
-                    client.rpc.CompactionResponse, 120)
-    except grpc.RpcError as error:
-        if "request timed out" not in error.details():
-            raise
 
 
 class Export(unittest.TestCase):

@@ -5,38 +5,14 @@ import queue
 import re
 import socket
 import struct
-import unittest
 
 import cluster as e2e
 import watching
 import web
-from ctl import ctl
 from flood import DATA, HEADERS, PREFACE, SETTINGS, h2_frame, h2_header
-from users import User, password, refusal
+from users import refusal
+from tenants import OTHER_ADDRESS, Shared
 
-ROOT = ("--user", "root:" + password("root"))
-OTHER_ADDRESS = "127.0.0.2"
-
-
-class Shared(unittest.TestCase):
-    def start(self, count=1, extra="", with_users=True):
-        self.cluster = e2e.Cluster(count, election_timeout_ms=1000, heartbeat_ms=100, extra=extra)
-        self.addCleanup(self.cluster.close)
-        self.node = self.cluster.start()["n1"]
-        self.address = self.node.client_address
-        self.root, self.greedy, self.polite = (self.enterContext(User(self.address)) for _ in range(3))
-        self.login = ROOT if with_users else ()
-        if with_users:
-            self.root.add("flood")
-            self.root.add("polite")
-            self.root.enable()
-            self.greedy.log_in("flood")
-            self.polite.log_in("polite")
-
-    def ok(self, *words):
-        code, out, err = ctl(self.address, "--timeout", "50s", *self.login, *words)
-        self.assertEqual(code, 0, out + err)
-        return out
 
 
 class Pools(Shared):

@@ -16,7 +16,7 @@ import groups
 import pace
 import web
 from rpc import grpc
-from test_fairness import OTHER_ADDRESS, Shared
+from tenants import OTHER_ADDRESS, Shared
 
 TTL_S = 5
 

@@ -11,7 +11,7 @@ import cluster as e2e
 import ctl
 import groups
 import watching
-from test_partition_data import ALL, call, grant, puts
+from kv_calls import ALL, call, grant, puts
 
 THREADS = {"groups", "relay", "span", "apply-groups", "watch-groups", "flush-groups", "copy-groups"}
 

@@ -10,7 +10,7 @@ import unittest
 
 import cluster as e2e
 import groups
-import test_large
+import large_values
 
 import grpc
 
@@ -32,8 +32,8 @@ class LongReads(unittest.TestCase):
         def check():
             answer = json.load(response)
             self.assertEqual((int(answer["count"]), answer.get("more", False)), (whole.count, whole.more))
-            self.assertEqual(test_large.digest((base64.b64decode(kv["key"]), base64.b64decode(kv["value"])) for kv in answer["kvs"]),
-                             test_large.digest((kv.key, kv.value) for kv in whole.kvs), fields)
+            self.assertEqual(large_values.digest((base64.b64decode(kv["key"]), base64.b64decode(kv["value"])) for kv in answer["kvs"]),
+                             large_values.digest((kv.key, kv.value) for kv in whole.kvs), fields)
         return check
 
     def stream(self, node, **fields):
@@ -57,7 +57,7 @@ class LongReads(unittest.TestCase):
         cluster = e2e.Cluster(2, election_timeout_ms=1000, heartbeat_ms=100)
         self.addCleanup(cluster.close)
         node = cluster.start()["n1"]
-        test_large.fill(node.client, b"k/", COUNT)
+        large_values.fill(node.client, b"k/", COUNT)
         for change, emptied in (({"action": "SPLIT", "at": b"k/000010", "name": "high"}, None),
                                 ({"action": "MOVE", "name": "high", "nodes": ["n2"]}, "n1"),
                                 ({"action": "MERGE", "name": "high", "other": "main"}, "n2")):

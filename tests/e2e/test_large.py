@@ -14,38 +14,15 @@ import sqlite3
 import threading
 import unittest
 import urllib.request
-import zlib
 
 import cluster as e2e
 import rpc
 import watching
+from large_values import VALUE_BYTES, digest, fill, value_of
 
 import grpc
 
-VALUE_BYTES = 100 * 1024
 MIB = 1 << 20
-
-
-def value_of(number, size=VALUE_BYTES):
-    """Different for each key, so that nothing can stand in another's place."""
-    return (b"%08d" % number) * (size // 8)
-
-
-def fill(client, prefix, count, size=VALUE_BYTES):
-    call = client.channel.unary_unary("/etcdserverpb.KV/Put", request_serializer=lambda m: m.SerializeToString(),
-                                      response_deserializer=client.rpc.PutResponse.FromString)
-    for first in range(0, count, 16):
-        waiting = [call.future(client.rpc.PutRequest(key=b"%s%06d" % (prefix, i), value=value_of(i, size)),
-                               timeout=e2e.LIMIT_S) for i in range(first, min(count, first + 16))]
-        for future in waiting:
-            future.result()
-
-
-def digest(pairs):
-    count = checksum = 0
-    for key, value in pairs:
-        count, checksum = count + 1, zlib.crc32(value, zlib.crc32(b"\n" + key + b"=", checksum))
-    return count, checksum
 
 
 @functools.cache

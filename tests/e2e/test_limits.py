@@ -21,6 +21,7 @@ import grpc
 import cluster as e2e
 import rpc
 from flood import DATA, HEADERS, PREFACE, RESET, SETTINGS, h2_frame, h2_header
+from tcp import connect, read_all
 
 PUT = "/etcdserverpb.KV/Put"
 CONNECTIONS = 4000
@@ -34,10 +35,6 @@ def descriptors(node):
 def resident_kib(node):
     with open(f"/proc/{node.pid}/status", encoding="ascii") as file:
         return int(next(line for line in file if line.startswith("VmRSS:")).split()[1])
-
-
-def connect(port):
-    return socket.create_connection(("127.0.0.1", port), timeout=e2e.LIMIT_S)
 
 
 def curl(address, path, body, *words):
@@ -590,15 +587,6 @@ class StuckStderr(unittest.TestCase):
         stuck.client.put("with a closed stderr", "x")
         os.close(writer)
         cluster.stop()
-
-
-def read_all(channel):
-    parts = []
-    while True:
-        part = channel.recv(65536)
-        if not part:
-            return b"".join(parts)
-        parts.append(part)
 
 
 if __name__ == "__main__":

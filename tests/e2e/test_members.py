@@ -4,13 +4,11 @@ A cluster that changes while it runs: one node founds, others join; voters are s
 load; the lead moves; nodes are restarted one after the other. Writers go from node to node as clients do, and
 what is measured is the longest time in which one of them had no success.
 """
-import json
 import re
 import shutil
 import threading
 import time
 import unittest
-import urllib.request
 
 import grpc
 
@@ -18,6 +16,7 @@ import cluster as e2e
 import pace
 import rpc
 from clients import shows
+from membership import ask, leader_name, members, voters
 
 ETCDCTL = shutil.which("etcdctl")
 
@@ -27,37 +26,6 @@ GAP_MAX_S = 1.0 * (1 if e2e.BIN.endswith("release") else 8)
 
 def etcdctl(node, *words):
     return e2e.run([ETCDCTL, f"--endpoints={node.client_address}", "--command-timeout=20s", *words])
-
-
-def ask(node, path="cluster", **fields):
-    """holdfast.v1.Cluster as JSON."""
-    request = urllib.request.Request(f"http://{node.client_address}/holdfast/v1/{path}",
-                                     json.dumps(fields).encode(), {"Content-Type": "application/json"})
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with opener.open(request, timeout=20) as answer:
-        return json.loads(answer.read())
-
-
-def members(node):
-    """Name to role, of settled members only; None while they change."""
-    state = ask(node)
-    if state.get("change_pending"):
-        return None
-    return {m.get("name", ""): m["role"].removeprefix("ROLE_") for m in state.get("members", [])}
-
-
-def voters(node):
-    return {name for name, role in (members(node) or {}).items() if role == "VOTER"}
-
-
-def leader_name(nodes):
-    """The leader that says so itself, by name."""
-    for node in nodes:
-        if node.alive():
-            state = ask(node)
-            if state.get("from_leader"):
-                return node.name
-    return None
 
 
 class Writers:

@@ -7,7 +7,7 @@ import cluster as e2e
 import groups
 import users
 import web
-from test_partition_data import call, puts
+from kv_calls import call, puts
 
 ODD = [b"o/ +&%?#", b"o/../x", b"o//", b"o/\0", b"o/\xff", b"o/\xff/1", b"o/\xff/2", b"o/a", b"o/a/", b"o/a/b", b"o/a0", b"o/",
        "o/ü/1".encode(), b"o/>; rel=\"x\"\r\nA: b"]

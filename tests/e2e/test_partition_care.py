@@ -6,14 +6,15 @@ import os
 import subprocess
 import unittest
 
+import disks  # before gRPC starts threads
 import cluster as e2e
 import ctl
 import groups
 import rpc
 import watching
-from test_disk import MIB, mount
-from test_partition_data import ALL, FOUR, call, grant, keys_of, puts, refusal
+from kv_calls import ALL, FOUR, call, grant, keys_of, puts, refusal
 
+MIB = 1 << 20
 # The key that health checks once read is in "lost".
 LOST = ('partitions = ( { name = "a"; to = "g"; }, { name = "lost"; from = "g"; to = "t"; nodes = ("n3"); },'
         '{ name = "t"; from = "t"; nodes = ("n1"); } );')
@@ -68,7 +69,7 @@ class Care(unittest.TestCase):
         """Only n2 has a small disk, and n1 is asked."""
         one, two = cluster = self.make(2, 'partitions = ( { name = "a"; to = "x"; }, { name = "x"; from = "x"; nodes = ("n1"); } );'
                                        f"store = {{ reserve_bytes = 0; low_space_bytes = {32 * MIB}; }};")
-        mount(two.data_dir)
+        disks.mount_tmpfs(two.data_dir, 64 * MIB)
         self.addCleanup(subprocess.run, ["umount", "-l", two.data_dir], check=False)
         cluster.start()
         for i in range(40):
@@ -86,7 +87,7 @@ class Care(unittest.TestCase):
     def test_a_split_is_given_up_when_a_disk_fills(self):
         """The split waits for n3, which is down."""
         one, two, three = cluster = self.make(3, FOUR + f"store = {{ reserve_bytes = 0; low_space_bytes = {32 * MIB}; }};")
-        mount(two.data_dir)
+        disks.mount_tmpfs(two.data_dir, 64 * MIB)
         self.addCleanup(subprocess.run, ["umount", "-l", two.data_dir], check=False)
         groups.at_rest(cluster.start()["n1"])
         self.assertEqual(three.terminate(), 0)
@@ -102,7 +103,7 @@ class Care(unittest.TestCase):
         one, two, _ = cluster = self.make(3, 'partitions = ( { name = "a"; to = "x"; }, { name = "y"; from = "y"; nodes = ("n1"); },'
                                           '{ name = "x"; from = "x"; to = "y"; nodes = ("n1"); } );'
                                           f"store = {{ reserve_bytes = 0; low_space_bytes = {32 * MIB}; }};")
-        mount(two.data_dir)
+        disks.mount_tmpfs(two.data_dir, 64 * MIB)
         self.addCleanup(subprocess.run, ["umount", "-l", two.data_dir], check=False)
         cluster.start()
         for key in (f"{name}/{i:02}" for name in "xy" for i in range(12)):

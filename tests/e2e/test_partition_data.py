@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Leases, locks, compaction and backups in a cluster with partitions, and what happens to data in a split or merge."""
+"""Leases, compaction and backups in a cluster with partitions, and what happens to data in a split or merge."""
 import concurrent.futures
 import contextlib
 import os
@@ -10,51 +10,14 @@ import unittest
 import cluster as e2e
 import ctl
 import groups
-import rpc
-import test_locks
 import watching
+from kv_calls import ALL, FOUR, call, grant, keys_of, puts, refusal
 
-import grpc
-
-# The ids of leases begin with any digit, so the keys of the lock "one" are in two partitions.
-FOUR = ('partitions = ( { name = "a"; to = "g"; }, { name = "g"; from = "g"; to = "one/4"; },'
-        '{ name = "o"; from = "one/4"; to = "t"; }, { name = "t"; from = "t"; } );\n')
-ALL = (b"\0", b"\0")
-
-
-def call(client, path, kind=None, **fields):
-    kind = kind or path.partition("/")[2]
-    messages = rpc.proto("rpc")
-    return client.call("/etcdserverpb." + path, getattr(messages, kind + "Request")(**fields), getattr(messages, kind + "Response"))
-
-
-def grant(client, ttl_s=3600, **more):
-    return call(client, "Lease/LeaseGrant", TTL=ttl_s, **more).ID
-
-
-def puts(keys, value=b"v", lease=0):
-    return [{"request_put": {"key": key, "value": value, "lease": lease}} for key in keys]
-
-
-def keys_of(client, lease):
-    return list(call(client, "Lease/LeaseTimeToLive", ID=lease, keys=True).keys)
-
-
-def refusal(function, *words, **more):
-    try:
-        function(*words, **more)
-    except grpc.RpcError as error:
-        return error.details()
-    return ""
 
 
 def rows(node, group, sql):
     with contextlib.closing(sqlite3.connect(f"file:{node.data_dir}/group-{group}/kv.db?mode=ro", uri=True)) as db:
         return db.execute(sql).fetchall()
-
-
-class LocksInPartitions(test_locks.Locks):
-    extra = FOUR
 
 
 class Calls(e2e.ClusterTest):

@@ -7,7 +7,7 @@ import json
 import unittest
 
 import cluster as e2e
-import test_backup_calls
+import backup_calls
 
 
 def recover(node, *words):
@@ -61,7 +61,7 @@ class Recover(unittest.TestCase):
         self.assertEqual([(kv.key, kv.value) for kv in answer.kvs],
                          [(f"k{i:03}".encode(), f"v{i}".encode()) for i in range(200)])
         one.client.put("after", "x")
-        origin = test_backup_calls.call(one.client, "GetBackupState").origin
+        origin = backup_calls.call(one.client, "GetBackupState").origin
         self.assertEqual((origin.cluster_id, origin.revision), (old.cluster_id, old.revision))
         self.assertEqual([m.name for m in one.client.members().members], ["n1"])
 

@@ -8,7 +8,7 @@ import unittest
 import cluster as e2e
 import ctl
 import groups
-from test_partition_data import ALL, call, grant, keys_of, puts
+from kv_calls import ALL, call, grant, keys_of, puts
 
 THREE = ('partitions = ( { name = "a"; to = "g"; }, { name = "g"; from = "g"; to = "t"; },'
          '{ name = "t"; from = "t"; nodes = ("n2"); } );')

@@ -4,7 +4,6 @@ The commands of docs/security.md, on the operator's machine of machines.py.
 service/machines.sh runs the first block with the real programs. tests/apps/test_prometheus_tls.py lets Prometheus scrape.
 """
 import json
-import os
 import pathlib
 import shutil
 import unittest
@@ -12,42 +11,11 @@ import unittest
 import cluster as e2e
 import document
 import isolation
-import machines
 import netns
 import secured
+from security_page import PAGE, Page
 
-PAGE = os.path.join(e2e.ROOT, "docs", "security.md")
 SHOP = "--cacert /etc/shop/tls/ca.crt --cert /etc/shop/tls/client.crt --key /etc/shop/tls/client.key".split()
-
-
-class Page(unittest.TestCase):
-    """The cluster of the first section, and the other machines of the page."""
-
-    def setUp(self):
-        self.site = machines.Site(["host1", "host2", "host3"])
-        self.addCleanup(self.site.close)
-        self.prod = pathlib.Path(self.site.directory, "prod")
-        self.app, self.monitor = self.add_client_machine("app1", "shop"), self.add_client_machine("monitor", "prometheus")
-        self.done = document.shell_blocks(PAGE, "Creating a secure cluster")
-        out = self.site.run_at_desk(line for _, lines in self.done for line in lines)
-        self.assertEqual((out.count("hello"), out.count("permission denied")), (2, 1), out)
-        self.functions = ["cd prod"]
-
-    def add_client_machine(self, name, user):
-        machine = self.site.add(name)
-        del self.site.nodes[name]
-        with open(machine.root / "etc/passwd", "a", encoding="ascii") as users:
-            users.write(f"{user}:x:0:0::/:\n")
-        self.site.network.names_follow()
-        return machine
-
-    def follow(self, heading, after_block=lambda: None):
-        """Each block runs in a new shell, which knows the functions of the blocks before."""
-        for block in document.shell_blocks(PAGE, heading):
-            self.done.append(block)
-            self.site.run_at_desk([*self.functions, *block[1], f"declare -f copy copy_certificates trust >{self.prod}/functions || true"])
-            self.functions = ["cd prod", ". ./functions"]
-            after_block()
 
 
 @isolation.required

@@ -5,13 +5,13 @@ processes with a small log. It has all afterwards, also when either side is kill
 lose nothing, and the logs stay small (Raft §7; traps 46, 47, 48, 58).
 """
 import os
-import sqlite3
 import threading
 import time
 import unittest
 
 import cluster as e2e
 import rpc
+from inspecting import log_rows
 
 LOG_KEEP = 1 << 20
 SYNC_BYTES = 32 << 20  # KV_INCOMING_SYNC_BYTES: a receiver resumes from its last fsync
@@ -27,14 +27,6 @@ def hash_kv(node, revision):
 def revision_of(node):
     with rpc.Client(node.client_address) as client:
         return client.status().header.revision
-
-
-def log_rows(node):
-    database = sqlite3.connect(f"file:{node.data_dir}/raft.db?mode=ro", uri=True)
-    try:
-        return database.execute("SELECT count(*), coalesce(sum(length(data)), 0) FROM log").fetchone()
-    finally:
-        database.close()
 
 
 def incoming_bytes(node):

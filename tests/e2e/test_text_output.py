@@ -10,7 +10,7 @@ import subprocess
 
 import cluster as e2e
 import inspecting
-import test_backup_calls
+import backup_calls
 
 ODD = "\x1b[2J\x9b2J\x7f\u202e\rX"
 KEYS = ["app/\x9b2J", "app/\u202eb", "app/" + ODD + "\nforged"]
@@ -84,7 +84,7 @@ class Text(e2e.ClusterTest):
         self.assertEqual({kv["key"]: kv["value"] for kv in listed}, dict.fromkeys(KEYS, ODD))
 
     def test_the_report_of_a_backup_service(self):
-        test_backup_calls.report(self.node.client, node="\x1b[2J", problem=KEYS[2])
+        backup_calls.report(self.node.client, node="\x1b[2J", problem=KEYS[2])
         self.assert_text(self.piped("cluster", "status"))
 
     def test_plans(self):

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Revisions have a time: GetTimes and the views of kv.db, with and without partitions, after failures and after a restore."""
-import contextlib
 import os
-import sqlite3
 import time
 import unittest
 
@@ -11,33 +9,11 @@ import ctl
 import groups
 import rpc
 import web
+from revision_times import mark_of, marked_put, marks, rows, times
 
 ALL = (b"\0", b"\0")
 COMMAND_TIME = 22
 CLOCKS_APART_MS = 1000  # a node adds an offset to its steady clock, so its time is not exactly that of this test
-
-
-def times(client, **fields):
-    messages = rpc.proto("holdfast")
-    return client.call("/holdfast.v1.Cluster/GetTimes", messages.GetTimesRequest(**fields), messages.GetTimesResponse)
-
-
-def marks(client, **fields):
-    return [(m.revision, m.time_ms) for m in times(client, **fields).marks]
-
-
-def mark_of(client, revision):
-    """The first mark that is not below the revision, once there is one."""
-    return e2e.wait_until(lambda: marks(client, after_revision=revision - 1, limit=1), f"revision {revision} has a time")[0]
-
-
-def marked_put(client, key, value="v"):
-    return mark_of(client, e2e.wait_until(lambda: client.put(key, value), "a put").header.revision)
-
-
-def rows(node, sql, file="group-0/kv.db"):
-    with contextlib.closing(sqlite3.connect(f"file:{node.data_dir}/{file}?mode=ro", uri=True)) as db:
-        return db.execute(sql).fetchall()
 
 
 class Times(e2e.ClusterTest):

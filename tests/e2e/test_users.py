@@ -10,11 +10,12 @@ import unittest
 import cluster as e2e
 import rpc
 import secured
-import test_snapshot
+import inspecting
 import watching
 import web
 from users import BAD_TOKEN, DENIED, NO_USER, READ, WRITE, User, basic, password, refusal
 
+LOG_KEEP = 1 << 20
 FAST = "auth = { bcrypt_cost = 4; };\n"
 HASH_OF_HUGO = b"$2a$04$holdfastholdfastholdfuJrbyMcCboyrZTJ7sh2y/2GwHjVoy2I6"
 # It runs in a process of its own, because the library has its own copy of etcd's messages.
@@ -304,7 +305,7 @@ class Lifetime(unittest.TestCase):
         self.assertEqual(stream.error.code(), rpc.grpc.StatusCode.UNAVAILABLE)
 
     def test_a_node_gets_the_users_by_a_snapshot(self):
-        cluster = e2e.Cluster(3, extra=FAST, raft=f"log_keep_bytes = {test_snapshot.LOG_KEEP};")
+        cluster = e2e.Cluster(3, extra=FAST, raft=f"log_keep_bytes = {LOG_KEEP};")
         self.addCleanup(cluster.close)
         away = cluster.start().followers()[0]
         away.kill9()
@@ -312,7 +313,7 @@ class Lifetime(unittest.TestCase):
         root.add("ann")
         for _ in range(80):
             root.put("ann/k", "v" * 100_000)
-        e2e.wait_until(lambda: all(test_snapshot.log_rows(node)[1] < 4 * test_snapshot.LOG_KEEP for node in cluster.running()),
+        e2e.wait_until(lambda: all(inspecting.log_rows(node)[1] < 4 * LOG_KEEP for node in cluster.running()),
                        "the logs to be trimmed")
         away.start()
         away.wait_log("snapshot installed")

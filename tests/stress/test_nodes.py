@@ -12,7 +12,7 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
 
 import cluster as e2e  # noqa: E402
-from test_snapshot import log_rows  # noqa: E402
+from inspecting import log_rows  # noqa: E402
 
 LOG_KEEP_BYTES = 1 << 20
 POOLED_BYTES, LARGE_BYTES = 100, 64 << 10  # the pool keeps only small blocks

@@ -12,9 +12,9 @@ import cluster as e2e  # noqa: E402
 import ctl  # noqa: E402
 import odd_machine  # noqa: E402
 import released  # noqa: E402
-import test_backup_calls as backups  # noqa: E402
+import backup_calls as backups  # noqa: E402
 import test_clocks  # noqa: E402
-import test_times  # noqa: E402
+import revision_times  # noqa: E402
 import users  # noqa: E402
 
 
@@ -46,10 +46,10 @@ class Beside(unittest.TestCase):
         self.assertEqual((state.feature_level, state.origin.cluster_id, state.origin.revision), (3, last.cluster_id, last.revision))
         self.assertEqual(list(backups.call(n2.client, "GetBackupState").rows), [r for r in state.rows if r.name != b"saved_policy"])
         self.assertIn("archived_era must be 0", users.refusal(backups.report, n1.client, archived_ms=1000, archived_era=1))
-        revision, time_ms = test_times.marked_put(n2.client, "k")
+        revision, time_ms = revision_times.marked_put(n2.client, "k")
         backups.report(n1.client, archived_revision=revision, archived_ms=time_ms, verified_ms=time_ms + 10**9)
         backups.call(n1.client, "ReportBackup", verification=True, report={"verified_ms": 0})
-        test_times.marked_put(n1.client, "k")
+        revision_times.marked_put(n1.client, "k")
         self.assertEqual(ctl.ctl(n1.client_address, "check")[0], 0)
 
         self.restore(str(self.old / "holdfastctl"))  # it copies the row
@@ -77,7 +77,7 @@ class Spoiled(test_clocks.Base):
         self.assertEqual(self.at(right_ms, "get", "k", "--value-only")[:2], (0, "right\n"))
         self.assertEqual(self.at(spoiled_ms, "get", "k")[0], 1)
         self.assertEqual(self.node.terminate(), 0)
-        self.assertIn((right_ms,), test_times.rows(self.node, "SELECT time_ms FROM times_readable"))
+        self.assertIn((right_ms,), revision_times.rows(self.node, "SELECT time_ms FROM times_readable"))
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ import released  # noqa: E402
 import cluster as e2e  # noqa: E402
 import ctl  # noqa: E402
 import damage  # noqa: E402
-from test_backup_calls import export  # noqa: E402
+from backup_calls import export  # noqa: E402
 
 VALUE = b"the value that was written"
 

@@ -9,8 +9,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 import cluster as e2e  # noqa: E402
 import growing  # noqa: E402
 import released  # noqa: E402
-import test_backup_calls  # noqa: E402
-import test_times  # noqa: E402
+import backup_calls  # noqa: E402
+import revision_times  # noqa: E402
 import users  # noqa: E402
 
 
@@ -29,9 +29,9 @@ class Upgrade(growing.GrowingTest):
             self.run_with(e2e.HOLDFASTD, node)
         self.ctl("put", "a", "v")
         time.sleep(1.5)  # a mark would come in this time
-        self.assertIn("0.3", users.refusal(test_times.times, n1.client))
+        self.assertIn("0.3", users.refusal(revision_times.times, n1.client))
         self.run_with(old, n3)
-        self.wait("the report is refused", lambda: "older version" in users.refusal(test_backup_calls.report, n1.client))
+        self.wait("the report is refused", lambda: "older version" in users.refusal(backup_calls.report, n1.client))
         archive, config = pathlib.Path(self.cluster.directory, "archive"), pathlib.Path(self.cluster.directory, "service.conf")
         archive.mkdir()
         config.write_text(pathlib.Path(n3.config_path).read_text() + f'backup = {{ to = "{archive}"; }};')
@@ -42,8 +42,8 @@ class Upgrade(growing.GrowingTest):
         n3.wait_log("the service cannot use its node")
         self.run_with(e2e.HOLDFASTD, n3)
         n3.wait_log("restore verified")
-        revision, _ = test_times.marked_put(n3.client, "b")
-        self.wait("the view has the mark", lambda: (revision,) in test_times.rows(n3, "SELECT revision FROM times_readable"))
+        revision, _ = revision_times.marked_put(n3.client, "b")
+        self.wait("the view has the mark", lambda: (revision,) in revision_times.rows(n3, "SELECT revision FROM times_readable"))
 
 
 if __name__ == "__main__":
