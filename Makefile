@@ -241,7 +241,7 @@ deps:
 demo:
 	@.ci/deps demo
 	@$(MAKE) -j$(CORES) QUICK_LINK=1 all
-	@tests/e2e/demo
+	@tests/examples/demo
 
 # examples/golinks on five nodes, until Ctrl-C.
 .PHONY: demo-web
@@ -269,7 +269,7 @@ format:
 prove-five:
 	@.ci/deps hosts
 	@$(MAKE) -j$(CORES) all
-	@/usr/bin/python3 tests/e2e/five.py
+	@/usr/bin/python3 tests/e2e/members/five.py
 
 # Debian's zsh has its own folder below /usr; below /usr/local all zsh use the same one.
 ZSH_FOLDER := $(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)

@@ -138,4 +138,4 @@ test-etcd-files:
 	@$(MAKE) -j$(CORES) all
 	@tests/run $(call script_items,tests/etcd_files/test_kine.py,KINE=$(GO_PROGRAMS)/kine) \
 	    $(foreach etcd,$(GO_ETCDS),$(foreach t,test_etcd_files test_foreign_files,\
-	        "$(etcd)/$(t)=ETCD_PROGRAMS=$(GO_PROGRAMS)/$(etcd) /usr/bin/python3 tests/e2e/$(t).py"))
+	        "$(etcd)/$(t)=ETCD_PROGRAMS=$(GO_PROGRAMS)/$(etcd) /usr/bin/python3 tests/e2e/from_etcd/$(t).py"))

@@ -79,7 +79,7 @@ script_items  = $(foreach t,$(1),"$(t:tests/%.py=%)=$(2) /usr/bin/python3 $(t)")
 # $(1): build mode of the nodes, $(2): scripts
 sanitized_script_items = $(call script_items,$(2),HOLDFAST_BIN=$(BUILD)/$(1) $(call launcher,$(1)))
 # For a test that tests/run does not start
-ISOLATED := /usr/bin/python3 -S tests/e2e/isolation.py
+ISOLATED := /usr/bin/python3 -S tests/harness/isolation.py
 # The files $(2), with those that match the patterns $(1) at the front. No long test should run alone at the end.
 first = $(foreach pattern,$(1),$(filter $(pattern),$(2))) $(filter-out $(1),$(2))
 
@@ -99,24 +99,27 @@ TSAN_STRESS := $(call tests_in,tests/stress)
 # All but TSAN_ACTOR
 TSAN_ITEMS   = $(call sanitized_script_items,tsan,$(wildcard tests/stress/test_*.py)) $(call unit_items,tsan,$(TSAN_STRESS) $(TSAN_NODE))
 
+# The files of the end-to-end tests with the names $(1)
+e2e_tests    = $(foreach t,$(1),$(or $(wildcard $(patsubst %,tests/%/test_$(t).py,e2e/* diff)),$(error no test is named $(t))))
 # The end-to-end tests of `make test`: the cheapest ones of each feature, with the longest first. They need no browser
 # or released version. Every part of `make test-long` runs all those that are neither here nor in E2E_LONG.
-E2E_QUICK   := tests/upgrade/test_data.py $(patsubst %,tests/e2e/test_%.py,backup lease groups ctl watch users crash member_add \
+E2E_QUICK   := tests/upgrade/test_data.py $(call e2e_tests,backup lease groups ctl watch users crash member_add \
     no_leader ctl_cluster ctl_maintenance foreign_files documents listen pages inspect etcdctl recover locks ctl_txn tls_names reads \
     metrics_reference openapi harness runner)
 # The most expensive ones: long series of faults, large stores, browsers, and version 0.1. The longest stand first, so that the halves
 # of `make test-long` take a similar time.
-E2E_LONG    := $(patsubst %,tests/%.py,$(addprefix e2e/test_,promises five lost_files large snapshot catch_up groups_crash groups_limits \
-    groups_long_reads large_delete tls_peers damage_random backup_faults fleet autoscaling_many) web/test_console_cluster examples/test_golinks_browser \
-    upgrade/test_rolling upgrade/test_tls_fallback upgrade/test_export e2e/test_flood e2e/test_memory)
-E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(patsubst %,tests/e2e/test_%.py,doctor members groups lease repeats crash)
-E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade soak e2e)))
+E2E_LONG    := $(call e2e_tests,promises five lost_files large snapshot catch_up groups_crash groups_limits \
+    groups_long_reads large_delete tls_peers damage_random backup_faults fleet autoscaling_many) \
+    $(patsubst %,tests/%.py,web/test_console_cluster examples/test_golinks_browser \
+    upgrade/test_rolling upgrade/test_tls_fallback upgrade/test_export) $(call e2e_tests,flood memory)
+E2E_FIRST   := $(E2E_LONG) tests/diff/test_diff.py tests/web/test_console.py $(call e2e_tests,doctor members groups lease repeats crash)
+E2E_SCRIPTS := $(call first,$(E2E_FIRST),$(wildcard $(patsubst %,tests/%/test_*.py,web diff examples upgrade soak e2e/*)))
 # Its nodes run under AddressSanitizer.
-E2E_ASAN    := tests/e2e/test_partition_map.py
+E2E_ASAN    := tests/e2e/partitions/test_partition_map.py
 # These need more than `all`, such as the released versions.
-E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -l '^import conditions' $(E2E_SCRIPTS) /dev/null) $(E2E_ASAN)
+E2E_LATE    := $(filter tests/upgrade/%,$(E2E_SCRIPTS)) $(shell grep -lE '^from harness import .*\bconditions\b' $(E2E_SCRIPTS) /dev/null) $(E2E_ASAN)
 # These floods saturate the CPUs, so their latency would depend on the CPU time that other tests leave. pace.py does not measure that.
-E2E_ALONE   := tests/e2e/test_flood.py tests/e2e/test_memory.py
+E2E_ALONE   := tests/e2e/limits/test_flood.py tests/e2e/limits/test_memory.py
 shared_items = $(call script_items,$(filter-out $(E2E_ALONE) $(E2E_ASAN),$(1))) $(call sanitized_script_items,asan,$(filter $(E2E_ASAN),$(1)))
 alone_items  = --alone $(call script_items,$(filter $(E2E_ALONE),$(1)))
 E2E_ITEMS    = $(call shared_items,$(E2E_SCRIPTS)) $(call alone_items,$(E2E_SCRIPTS))
@@ -132,7 +135,7 @@ long-programs: released-programs
 	@$(MAKE) MODE=asan if-usable GOALS="unit-programs both-programs"
 	@$(MAKE) MODE=tsan if-usable GOALS=thread-programs
 released-programs:
-	@/usr/bin/python3 tests/upgrade/released.py
+	@/usr/bin/python3 tests/harness/released.py
 
 # Builds GOALS, unless the sanitizer of MODE does not work on this machine. Its tests then report a skip.
 if-usable:
@@ -199,7 +202,7 @@ test-long:
 	@$(MAKE) -j$(CORES) all simulators
 	@tests/run --jobs $(TEST_JOBS) --build "$(MAKE_COMMAND) -j$(CORES) long-programs" \
 	    $(call shared_items,$(filter-out $(E2E_LATE),$(LONG_SCRIPTS))) \
-	    $(call script_items,$(call in_half,tests/e2e/test_log_flips.py tests/e2e/test_crash.py),HOLDFAST_LONG=1) \
+	    $(call script_items,$(call in_half,tests/e2e/faults/test_log_flips.py tests/e2e/faults/test_crash.py),HOLDFAST_LONG=1) \
 	    $(if $(filter 16,$(PART)),$(call script_items,tests/diff/test_diff.py,HOLDFAST_LONG=1)) \
 	    --built $(ARCHIVE_LONG_ITEMS) $(call shared_items,$(call first,%/test_doctor.py,$(filter $(E2E_LATE),$(LONG_SCRIPTS)))) \
 	    $(TSAN_ITEMS) $(SIM_LONG_ITEMS) $(SIM_FIXED_ITEMS) \
@@ -214,7 +217,7 @@ test-long:
 test-fleet:
 	@.ci/deps e2e
 	@$(MAKE) -j$(CORES) all
-	HOLDFAST_BIN=$(OUT) HOLDFAST_LONG=1 $(ISOLATED) /usr/bin/python3 tests/e2e/test_fleet.py
+	HOLDFAST_BIN=$(OUT) HOLDFAST_LONG=1 $(ISOLATED) /usr/bin/python3 tests/e2e/members/test_fleet.py
 
 -include tests/external.mk
 -include tests/dist/dist.mk
@@ -259,4 +262,4 @@ diff:
 
 diff-docs:
 	@/usr/bin/python3 tests/diff/diff.py --docs
-	@/usr/bin/python3 tests/e2e/client_table.py
+	@/usr/bin/python3 tests/diff/client_table.py

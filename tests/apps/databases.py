@@ -21,7 +21,7 @@ from collections.abc import Iterator
 
 import psycopg2
 
-import cluster as e2e
+from harness import cluster as e2e
 
 LIMIT_S = 180.0  # initdb, base backups and Patroni's own time-outs come one after the other
 TTL_S = 20  # of the leader's key; Patroni takes no less

@@ -10,7 +10,7 @@ import urllib.parse
 from collections.abc import Iterable
 from typing import Any
 
-import cluster as e2e
+from harness import cluster as e2e
 
 FOLDER = pathlib.Path(e2e.ROOT, "etc", "monitoring")
 JOB = "stores"

@@ -5,14 +5,10 @@ store's leader killed, the primary killed, the store's majority lost and back. N
 """
 from __future__ import annotations
 
-import os
-import sys
 import unittest
 
-sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-import cluster as e2e  # noqa: E402
-import databases as postgres  # noqa: E402
+from harness import cluster as e2e
+import databases as postgres
 
 
 class Patroni(unittest.TestCase):

@@ -6,19 +6,12 @@ The rules of etc/monitoring fire for each condition and end with it, and each qu
 from __future__ import annotations
 
 import json
-import os
 import re
 import subprocess
-import sys
 
-sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-import conditions  # noqa: E402
-import archive  # noqa: E402
-import cluster as e2e  # noqa: E402
-import groups  # noqa: E402
-import prometheus  # noqa: E402
-import users  # noqa: E402
+from harness import conditions, archive, cluster as e2e, groups
+import prometheus
+from harness import users
 
 # Each has at least one sample from every node.
 ASKED_FOR = """

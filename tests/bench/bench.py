@@ -17,7 +17,6 @@ import shutil
 import signal
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -25,12 +24,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 import publish
 import results
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), "e2e"))
-
-import cluster as e2e  # noqa: E402
-import groups  # noqa: E402
-import rpc  # noqa: E402
+from harness import cluster as e2e, groups, rpc
 
 KEY = b"bench/one"
 VALUE = bytes(ord("a") + i % 26 for i in range(256))

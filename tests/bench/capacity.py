@@ -25,9 +25,7 @@ import drive
 from bench import e2e
 from results import Table
 
-import control_groups
-import groups
-import growing
+from harness import control_groups, groups, growing
 
 KEYS = 18000
 STREAMS = 400  # puts at a time for each node; with 100 the nodes do not use up their processor time

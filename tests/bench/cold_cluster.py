@@ -19,7 +19,7 @@ import slow_disk
 from bench import e2e
 from slow_disk import CLOUD, MIB, UNLIMITED
 
-import control_groups
+from harness import control_groups
 
 STORE = "store.db"  # in the root of an image
 IMAGE_RATIO, IMAGE_SPARE_BYTES = 6, 4 << 30  # an image is sparse, and has space for the temporary files of a restore

@@ -23,11 +23,8 @@ from bench import e2e, rpc
 from results import Table, number
 from scan import NO_SCANS
 
-import control_groups
-import expensive
-import groups
-import watching
-from expensive import BLOBS, BRANCH_OPS, MIB, key, nested, span
+from harness import control_groups, expensive, groups, watching
+from harness.expensive import BLOBS, BRANCH_OPS, MIB, key, nested, span
 
 MEMORY_MIB = 256
 KEYS = 1_000_000

@@ -12,10 +12,7 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-import cluster as e2e  # noqa: E402
-import etcd  # noqa: E402
-import users  # noqa: E402
+from harness import cluster as e2e, etcd, users
 
 TXN_KEYS = 100
 

@@ -20,8 +20,7 @@ import rented
 from comparison import Comparison, Figures
 from results import DISK, Table, number
 
-import control_groups
-import disks
+from harness import control_groups, disks
 
 KEYS = 1000
 CPU_PERCENT = 8

@@ -18,16 +18,11 @@ import os
 import re
 import statistics
 import subprocess
-import sys
 import time
 from collections.abc import Callable
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, HERE)
-
-import bench  # noqa: E402
-import etcd  # noqa: E402
-import rpc  # noqa: E402
+import bench
+from harness import etcd, rpc
 
 e2e = bench.e2e
 PAGE = 500

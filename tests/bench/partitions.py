@@ -20,13 +20,11 @@ import sys
 import time
 from collections.abc import Iterable, Iterator
 
-import bench  # puts tests/e2e on the path
+import bench
 
-import cluster as e2e
-import ctl
+from harness import cluster as e2e, ctl
 import drive
-import groups
-import rpc
+from harness import groups, rpc
 from results import Table
 
 KEYS = 6400

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 
 import bench
 import drive
-import web
+from harness import web
 from results import BURST, Table, number
 
 LOAD = os.path.join(bench.e2e.ROOT, "build", "web_load")

@@ -19,9 +19,7 @@ import plot
 import results
 from results import DISK, NETWORK, ROOT, SPREAD, Rows
 
-sys.path.insert(0, str(ROOT / "tests" / "e2e"))
-
-import document  # noqa: E402
+from harness import document
 
 SYSTEMS = ("holdfast", "etcd")
 COMPARED = " vs. etcd"  # ends the title of each table whose rows compare the two systems

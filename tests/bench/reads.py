@@ -20,14 +20,10 @@ import os
 import re
 import statistics
 import subprocess
-import sys
 from collections.abc import Sequence
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, HERE)
-
-import bench  # noqa: E402
-import rpc  # noqa: E402
+import bench
+from harness import rpc
 
 e2e = bench.e2e
 SHAPES = ((3, 1), (9, 10), (99, 10))

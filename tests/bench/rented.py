@@ -14,7 +14,6 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 import timeit
@@ -32,12 +31,9 @@ from comparison import BASELINE_COLUMNS, TARGET_COLUMNS, Comparison, Figures, bu
 from results import DISK, NETWORK, Table, number
 from scan import NO_SCANS
 
-import disks
-import weather
+from harness import disks, weather
 
-sys.path.insert(0, os.path.join(bench.e2e.ROOT, "tests", "upgrade"))
-
-import released  # noqa: E402
+from harness import released
 
 e2e = bench.e2e
 MIB = 1 << 20

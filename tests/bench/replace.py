@@ -31,7 +31,7 @@ from comparison import PAGE_ETCD, positive
 from results import DISK, Table, number
 from scan import NO_SCANS
 
-import control_groups
+from harness import control_groups
 
 MB = 10**6
 VALUE_BYTES = 8192

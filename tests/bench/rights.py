@@ -14,10 +14,9 @@ import os
 import statistics
 import sys
 
-import bench  # puts tests/e2e on the path
+import bench
 
-import cluster as e2e
-import users
+from harness import cluster as e2e, users
 
 REQUESTS = 10000
 PARTITIONS = 'partitions = ({ name = "low"; to = "b"; }, { name = "high"; from = "b"; });'

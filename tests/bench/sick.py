@@ -25,8 +25,7 @@ import drive
 from comparison import Comparison, Figures, positive
 from results import DISK, NETWORK, Table, number
 
-import disks
-import weather
+from harness import disks, weather
 
 e2e = bench.e2e
 STEADY = os.environ.get("HOLDFAST_STEADY", os.path.join(e2e.ROOT, "build", "steady"))

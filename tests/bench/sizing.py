@@ -19,7 +19,7 @@ import drive
 import rented
 from results import DISK, Table, number
 
-import weather
+from harness import weather
 
 RATES = {"small": 100, "medium": 1000, "large": 2000}
 OBJECT = rented.CAPPED_SIZES["capped-2k"]

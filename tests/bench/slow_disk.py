@@ -24,7 +24,7 @@ from typing import NamedTuple
 import drive
 from bench import e2e
 
-import disks
+from harness import disks
 
 MIB = 1 << 20
 SERVER = os.path.join(e2e.ROOT, "build", "slow_disk")

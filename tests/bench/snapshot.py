@@ -30,11 +30,8 @@ import threading
 import time
 from collections.abc import Sequence
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, HERE)
-
-import bench  # noqa: E402
-import rpc  # noqa: E402
+import bench
+from harness import rpc
 
 e2e = bench.e2e
 GIB = 1 << 30

@@ -16,7 +16,7 @@ import sick
 from comparison import Comparison, Figures
 from results import DISK, NETWORK, Table, number
 
-import weather
+from harness import weather
 
 HEALTHY_S = 10
 SYSTEMS = (sick.OneGroup, sick.Etcd)

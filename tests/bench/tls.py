@@ -17,15 +17,11 @@ import socket
 import ssl
 import statistics
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "e2e"))
-
-import bench  # noqa: E402
-import cluster as e2e  # noqa: E402
-import secured  # noqa: E402
+import bench
+from harness import cluster as e2e, secured
 
 OURS, ETCD, PLAIN = SYSTEMS = ("holdfast", "etcd", "holdfast without TLS")
 ELECTION_MS = 5000  # so that the leader stays on a busy machine

@@ -6,16 +6,9 @@ CLIENT_LIBRARIES names the folder that install.sh has filled.
 import os
 import pathlib
 import shutil
-import sys
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import cluster as e2e  # noqa: E402
-import document  # noqa: E402
-import isolation  # noqa: E402
-import netns  # noqa: E402
-import security_page  # noqa: E402
+from harness import cluster as e2e, document, isolation, netns, security_page
 
 PAGE = os.path.join(e2e.ROOT, "docs", "clients.md")
 LIBRARIES = pathlib.Path(os.environ["CLIENT_LIBRARIES"])

@@ -27,7 +27,7 @@ import time
 from collections.abc import Iterable
 
 import sides
-import document
+from harness import document
 from differences import as_text
 from generate import BOUNDS, FAMILIES, Generator
 from generate_auth import AuthGenerator

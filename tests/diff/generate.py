@@ -14,7 +14,7 @@ import random
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
-import rpc
+from harness import rpc
 from ops import METHODS, Op, pb
 
 if TYPE_CHECKING:

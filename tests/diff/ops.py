@@ -16,7 +16,7 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-import rpc
+from harness import rpc
 from google.protobuf import text_format
 
 pb = rpc.proto("rpc")

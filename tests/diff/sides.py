@@ -17,19 +17,14 @@ from __future__ import annotations
 import http.client
 import json
 import os
-import sys
 import tempfile
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "e2e"))
-
-import cluster as e2e  # noqa: E402
-import etcd  # noqa: E402
-import rpc  # noqa: E402
-import grpc  # noqa: E402  (after rpc, which sets its environment)
-from layout import partitions  # noqa: E402
-from ranks import Ranks  # noqa: E402
+from harness import cluster as e2e, etcd, rpc
+import grpc  # after rpc, which sets its environment
+from layout import partitions
+from ranks import Ranks
 
 if TYPE_CHECKING:
     from ops import Method

@@ -7,17 +7,15 @@ import os
 import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-
-import sides  # noqa: E402
-import diff  # noqa: E402
-import watches  # noqa: E402
-from compare import Difference  # noqa: E402
-from generate import FAMILIES, Generator  # noqa: E402
-from generate_auth import AuthGenerator  # noqa: E402
-from ops import Op, pb  # noqa: E402
-from ranks import Ranks  # noqa: E402
-from run import Failure, Run, replay, shrink  # noqa: E402
+import sides
+import diff
+import watches
+from compare import Difference
+from generate import FAMILIES, Generator
+from generate_auth import AuthGenerator
+from ops import Op, pb
+from ranks import Ranks
+from run import Failure, Run, replay, shrink
 
 SEED = 20
 LONG = "HOLDFAST_LONG" in os.environ  # make test-long
@@ -252,7 +250,7 @@ class Page(unittest.TestCase):
         self.assertEqual(page, wanted, "tests/diff/README.md is not what make diff-docs writes")
 
     def test_the_page_holds_the_table_of_clients(self):
-        script = os.path.join(sides.e2e.ROOT, "tests", "e2e", "client_table.py")
+        script = os.path.join(sides.e2e.ROOT, "tests", "diff", "client_table.py")
         code, _, err = sides.e2e.run([sys.executable, script, "--check"])
         self.assertEqual(code, 0, err)
 

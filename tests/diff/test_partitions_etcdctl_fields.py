@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tests/e2e/test_etcdctl.py on four partitions. Two bounds lie within the keys that its ranges read."""
+"""tests/diff/test_etcdctl.py on four partitions. Two bounds lie within the keys that its ranges read."""
 import sides
-import groups
+from harness import groups
 import test_etcdctl as plain
 from layout import partitions
 

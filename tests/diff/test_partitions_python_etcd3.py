@@ -1,12 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tests of python3-etcd3 on four partitions. Each bound lies between the keys that one test uses together."""
-import os
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-import test_python_etcd3 as plain  # noqa: E402
-from layout import partitions  # noqa: E402
+import test_python_etcd3 as plain
+from layout import partitions
 
 
 class PythonEtcd3(plain.PythonEtcd3):

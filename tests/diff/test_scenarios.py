@@ -7,15 +7,12 @@ whose watcher was cancelled. Each is done on etcd and on holdfast, and the same 
 HOLDFAST_AGAINST=etcd puts a second etcd in holdfast's place.
 """
 import os
-import sys
 import unittest
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-
-import sides  # noqa: E402
-import diff  # noqa: E402
-from ops import METHODS, pb  # noqa: E402
-from watches import Stream  # noqa: E402
+import sides
+import diff
+from ops import METHODS, pb
+from watches import Stream
 
 AGAINST = "etcd" if os.environ.get("HOLDFAST_AGAINST") == "etcd" else "holdfast"
 

@@ -31,7 +31,7 @@ test-dist-systems: unpack-dist minio
 test-arm64: unpack-dist
 	@.ci/deps arm64
 	@QEMU_LD_PREFIX=/usr/aarch64-linux-gnu ARM64_BIN=$(UNPACKED)/arm64/bin HOLDFAST_BIN=$(UNPACKED)/amd64/bin tests/run --jobs 1 \
-	    "dist/arm64=tests/dist/arm64.sh $(UNPACKED)/arm64/bin" $(call script_items,tests/dist/test_arm64.py)
+	    "dist/arm64=tests/dist/arm64.sh $(UNPACKED)/arm64/bin" $(call script_items,tests/e2e/faults/arm64.py)
 
 test-dist-e2e: E2E_ASAN :=
 test-dist-e2e: unpack-dist
@@ -53,7 +53,7 @@ TRIAL_UNITS := $(foreach folder,store files node/log node/flush node/snapshot no
         node/client/test_client_limits node/client/test_client_port net/test_http1 net/test_http1_strict)
 TRIAL_SCENARIOS := trap_30_all_lose_power receipts_outlive_power_cuts power_cuts_behind_a_disk failed_sync_then_power_cut \
     members_after_a_power_cut
-TRIAL_SCRIPTS := $(patsubst %,tests/e2e/test_%.py,backup crash limits web rest curl tls sql names resolv_conf)
+TRIAL_SCRIPTS := $(call e2e_tests,backup crash limits web rest curl tls sql names resolv_conf)
 
 # These links omit the system's SQLite and parser, so they cannot fall back to them.
 TRIAL_O    := $(TRIAL_OUT)/http1.o $(TRIAL_OUT)/sqlite_version.o
@@ -97,7 +97,7 @@ test-release-built:
 	@$(TRIAL)/unpacked/bin/holdfastd --version
 	@$(MAKE) -j$(CORES) trial-units trial-sim trial-fuzzer
 	@HOLDFAST_BIN=$(TRIAL)/unpacked/bin tests/run --jobs $(TEST_JOBS) \
-	    "e2e/test_promises power cuts=/usr/bin/python3 tests/e2e/test_promises.py -k power_cut" \
+	    "e2e/faults/test_promises power cuts=/usr/bin/python3 tests/e2e/faults/test_promises.py -k power_cut" \
 	    $(call script_items,$(TRIAL_SCRIPTS)) "dist/install=tests/dist/install.sh $(TRIAL)/dist" \
 	    "dist/upgrade=tests/dist/upgrade.sh $(TRIAL)/dist" \
 	    $(foreach name,$(TRIAL_SCENARIOS),$(call sim_item,--scenario $(name))) \

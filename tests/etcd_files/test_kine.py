@@ -4,12 +4,8 @@ import os
 import random
 import signal
 import subprocess
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-import cluster as e2e  # noqa: E402
-import moving  # noqa: E402
-import users  # noqa: E402
+from harness import cluster as e2e, moving, users
 
 
 def write_history(client, chance, revisions):

@@ -12,9 +12,7 @@ import sys
 import urllib.parse
 from typing import Any, NamedTuple
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "e2e"))
-
-import cluster as e2e  # noqa: E402
+from harness import cluster as e2e
 
 GOLINKS = os.path.join(e2e.ROOT, "examples", "golinks")
 HAPROXY = shutil.which("haproxy") or "/usr/sbin/haproxy"

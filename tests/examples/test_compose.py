@@ -12,7 +12,7 @@ import unittest
 import yaml
 
 from deployment import Visitor, e2e
-import netns
+from harness import netns
 
 EXAMPLES = pathlib.Path(e2e.ROOT, "examples")
 ENTRYPOINT = pathlib.Path(e2e.ROOT, "etc", "image", "start")

@@ -7,8 +7,8 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from deployment import Deployment, Visitor, e2e
-import web
-from web import b64
+from harness import web
+from harness.web import b64
 
 PATIENT = ("--timeout", str(e2e.LIMIT_S))
 

@@ -7,17 +7,14 @@ HOLDFAST_SCREENSHOTS names a directory for pictures of the pages.
 """
 import json
 import os
-import sys
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from deployment import Deployment, Visitor, e2e
 
-sys.path.insert(0, os.path.join(e2e.ROOT, "tests", "web"))
-
-import accessibility  # noqa: E402
-from browser import PHONE, WIDE, Browser  # noqa: E402
+from harness import accessibility
+from harness.browser import PHONE, WIDE, Browser
 
 BURST = 12
 

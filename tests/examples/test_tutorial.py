@@ -12,7 +12,7 @@ import re
 import unittest
 
 from deployment import e2e
-import isolation
+from harness import isolation
 
 
 @isolation.required

@@ -14,7 +14,7 @@ from typing import Any
 import yaml
 
 import kube
-import document  # after kube, which makes it available
+from harness import document
 from traffic import Traffic
 
 REPOSITORY, VERSION = kube.IMAGE.split(":")

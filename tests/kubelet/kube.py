@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """
-kube.py: kubectl and Helm for the tests that node.sh runs on a Kubernetes node. Importing it makes tests/e2e's modules available.
+kube.py: kubectl and Helm for the tests that node.sh runs on a Kubernetes node.
 
 All tests share one cluster, so each works in a namespace of its own (`TestCase.create_namespace`).
 """
@@ -14,9 +14,7 @@ import unittest
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-import cluster as e2e  # noqa: E402
+from harness import cluster as e2e
 
 if "HOLDFAST_IMAGE" not in os.environ or not os.path.exists("/enter"):  # elsewhere, kubectl might reach a real cluster
     sys.exit("run this test with `make test-kubelet` or tests/kubelet/node.sh")

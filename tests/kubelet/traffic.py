@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 import grpc
 
 import kube
-import rpc  # after kube, which makes it available
+from harness import rpc
 
 PORT = 2379
 TIMEOUT_S = 10

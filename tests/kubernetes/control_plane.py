@@ -19,7 +19,7 @@ from typing import Any
 
 import yaml
 
-import cluster as e2e
+from harness import cluster as e2e
 
 LIMIT_S = 240
 # Without leader election a controller outlasts a move of any duration.

@@ -4,15 +4,10 @@ import json
 import os
 import pathlib
 import shutil
-import sys
 import unittest
 
-sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-import cluster as e2e  # noqa: E402
-import document  # noqa: E402
-import isolation  # noqa: E402
-from control_plane import LIMIT_S, ControlPlane, must  # noqa: E402
+from harness import cluster as e2e, document, isolation
+from control_plane import LIMIT_S, ControlPlane, must
 
 PAGE = os.path.join(e2e.ROOT, "docs", "kubernetes.md")
 NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "worker"}, "status": {"capacity": {"pods": "100"}}}

@@ -8,18 +8,11 @@ import contextlib
 import http.client
 import json
 import os
-import sys
 import time
 import unittest
 
-sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-import cluster as e2e  # noqa: E402
-import isolation  # noqa: E402
-import rpc  # noqa: E402
-import secured  # noqa: E402
-import weather  # noqa: E402
-from control_plane import ControlPlane  # noqa: E402
+from harness import cluster as e2e, isolation, rpc, secured, weather
+from control_plane import ControlPlane
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 OBJECTS = 200  # in each phase

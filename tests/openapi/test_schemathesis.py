@@ -11,14 +11,11 @@ import unittest
 import schemathesis
 import schemathesis.specs.openapi.checks
 
+from harness import cluster as e2e
+import hooks
+from harness import isolation, web
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "e2e"))
-
-import cluster as e2e  # noqa: E402
-import hooks  # noqa: E402
-import isolation  # noqa: E402
-import web  # noqa: E402
-
 SCHEMATHESIS = str(pathlib.Path(sys.executable).with_name("schemathesis"))
 SEED, EXAMPLES = os.environ.get("SEED") or "1", os.environ.get("EXAMPLES") or "100"
 PASSWORD = "a password"

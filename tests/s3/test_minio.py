@@ -7,15 +7,10 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-import archive  # noqa: E402
-import cluster as e2e  # noqa: E402
-import document  # noqa: E402
+from harness import archive, cluster as e2e, document
 
 POLICY, LIFECYCLE = document.listings(os.path.join(e2e.ROOT, "docs", "backups.md"), "json")
 PROGRAMS = pathlib.Path(os.environ["MINIO"])

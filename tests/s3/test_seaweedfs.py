@@ -4,13 +4,10 @@ import json
 import os
 import pathlib
 import subprocess
-import sys
 import unittest
 
-sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-import cluster as e2e  # noqa: E402
-import rpc  # noqa: E402,F401  (lets wait_until know gRPC's errors)
+from harness import cluster as e2e
+from harness import rpc  # noqa: F401  (lets wait_until know gRPC's errors)
 
 PORTS = "master.port master.port.grpc volume.port volume.port.grpc filer.port filer.port.grpc s3.port s3.port.grpc".split()
 IDENTITY = {"name": "test", "credentials": [{"accessKey": "KEY", "secretKey": "SECRET"}], "actions": ["Admin", "Read", "Write", "List"]}

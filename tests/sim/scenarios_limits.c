@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * scenarios_limits.c: see scenarios.h. These scenarios check, in virtual time, the time limits that end-to-end tests can only
- * check on a quiet machine (tests/e2e/pace.py). Clients retry failed requests, and their wait includes the retries.
+ * check on a quiet machine (tests/harness/pace.py). Clients retry failed requests, and their wait includes the retries.
  */
 #include "scenarios.h"
 #include "whole.h"

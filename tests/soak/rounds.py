@@ -21,15 +21,9 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-import acknowledged
-import cluster as e2e
-import groups
+from harness import acknowledged, cluster as e2e, groups
 import leaks
-import promises
-import secured
-import uncaught
-import users
-import weather
+from harness import promises, secured, uncaught, users, weather
 
 NODES = 5
 STEADY = ("n1", "n4")  # n1 has a replica of partition b, and n4 relays its calls

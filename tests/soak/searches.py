@@ -21,7 +21,7 @@ import tempfile
 import threading
 import time
 
-import cluster as e2e
+from harness import cluster as e2e
 
 SIM_MODES = ("", "--users", "--whole", "--groups", "--whole --groups", "--damage", "--damage --whole --groups")
 FUZZ_S = 20  # for one seed. The next seed begins with the inputs that this one has found

@@ -24,13 +24,10 @@ import time
 import traceback
 from collections.abc import Mapping
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-import cluster as e2e  # noqa: E402
-import isolation  # noqa: E402
-import leaks  # noqa: E402
-import searches  # noqa: E402
-from searches import Failure  # noqa: E402
+from harness import cluster as e2e, isolation
+import leaks
+import searches
+from searches import Failure
 
 HOURS_MAX = 1000
 PROGRESS_S = 600  # between two lines of progress

@@ -11,9 +11,9 @@ import tempfile
 import threading
 import unittest
 
-import soak  # it puts tests/e2e on the path
+import soak
 
-import cluster as e2e
+from harness import cluster as e2e
 import leaks
 import searches
 

@@ -6,13 +6,10 @@ Three whole nodes have no data race under load and during a snapshot transfer, w
 import os
 import pathlib
 import re
-import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-
-import cluster as e2e  # noqa: E402
-from inspecting import log_rows  # noqa: E402
+from harness import cluster as e2e
+from harness.inspecting import log_rows
 
 LOG_KEEP_BYTES = 1 << 20
 POOLED_BYTES, LARGE_BYTES = 100, 64 << 10  # the pool keeps only small blocks

@@ -4,14 +4,7 @@ contents.py: requests of every kind, the same each time: puts, deletions, transa
 """
 from __future__ import annotations
 
-import pathlib
-import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import rpc  # noqa: E402
-import users  # noqa: E402
-import web  # noqa: E402
+from harness import rpc, users, web
 
 PARTITIONS = """partitions = ({ name = "a"; to = "ann/m"; }, { name = "b"; from = "ann/m"; to = "text/08"; },
                               { name = "c"; from = "text/08"; });"""

@@ -26,9 +26,7 @@ import sys
 import tarfile
 from collections.abc import Sequence
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-
-import released  # noqa: E402
+from harness import released
 
 RELEASES = (released.V0_1, released.V0_2, released.V0_3, released.V0_4, released.V0_5)
 RELEASE = {release.version: release for release in RELEASES}[sys.argv[1]]
@@ -37,9 +35,9 @@ os.environ["HOLDFAST_BIN"] = str(released.programs(RELEASE, names=("holdfastd", 
 import stored  # noqa: E402
 from contents import PARTITIONS, RECEIPT_FOLDERS, add_users, write, write_with_receipts  # noqa: E402
 
-import cluster as e2e  # noqa: E402
-from archive import Archived  # noqa: E402
-from users import User, password  # noqa: E402
+from harness import cluster as e2e  # noqa: E402
+from harness.archive import Archived  # noqa: E402
+from harness.users import User, password  # noqa: E402
 
 DATA = pathlib.Path(__file__).resolve().parent / "data"
 NO_RESERVE = "store = { reserve_bytes = 0; };"

@@ -19,12 +19,9 @@ import re
 import subprocess
 import sys
 
+from harness import archive, cluster as e2e
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "e2e"))
-
-import archive  # noqa: E402
-import cluster as e2e  # noqa: E402
-
 SCRIPT_LIMIT_S = 900
 PLACEHOLDERS = [
     (r"(127\.0\.0\.1|localhost):\d{4,5}", "ADDRESS"),
@@ -58,7 +55,7 @@ def record() -> str:
 
 
 def transcript_of(folder: str) -> list[str]:
-    words = [sys.executable, "-S", str(HERE.parent / "e2e" / "isolation.py"), sys.executable, __file__, "--record"]
+    words = [sys.executable, "-S", str(HERE / "harness" / "isolation.py"), sys.executable, __file__, "--record"]
     return subprocess.check_output(words, env=dict(os.environ, HOLDFAST_BIN=os.path.abspath(folder)), text=True).split("\n")
 
 

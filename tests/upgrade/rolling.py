@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 import json
-import pathlib
-import sys
 from collections.abc import Callable
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+from harness import released
 
-import released  # noqa: E402
-
-import cluster as e2e  # noqa: E402
-from acknowledged import AcknowledgedTest, Load  # noqa: E402
+from harness import cluster as e2e
+from harness.acknowledged import AcknowledgedTest, Load
 
 EXIT_DATA_FORMAT = 65
 

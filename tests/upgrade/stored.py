@@ -8,14 +8,10 @@ from __future__ import annotations
 import pathlib
 import shutil
 import sqlite3
-import sys
 import tempfile
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import rpc  # noqa: E402
-import users  # noqa: E402
+from harness import rpc, users
 
 ALL = b"\0"
 LEFT_OUT: dict[str, set[str]] = {

@@ -1,17 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """An archive that holdfast 0.3 has written, with partitions and a restore in it, is continued without a hole and restores whole."""
 import json
-import pathlib
-import sys
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import archive  # noqa: E402
-import cluster as e2e  # noqa: E402
-import groups  # noqa: E402
-import odd_machine  # noqa: E402
-import released  # noqa: E402
+from harness import archive, cluster as e2e, groups, odd_machine, released
 
 
 class Continued(unittest.TestCase):

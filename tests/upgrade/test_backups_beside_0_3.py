@@ -1,21 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Origins, eras and the cluster's clock beside holdfast 0.3, which knows none of them."""
 import os
-import pathlib
 import sys
 import time
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+from harness import cluster as e2e, ctl, odd_machine, released, backup_calls as backups
+from harness import revision_times, users
 
-import cluster as e2e  # noqa: E402
-import ctl  # noqa: E402
-import odd_machine  # noqa: E402
-import released  # noqa: E402
-import backup_calls as backups  # noqa: E402
+sys.path.append(f"{e2e.ROOT}/tests/e2e/backup")
 import test_clocks  # noqa: E402
-import revision_times  # noqa: E402
-import users  # noqa: E402
 
 
 class Beside(unittest.TestCase):

@@ -1,16 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Full backups when the service, its node, a relay server or the restoring holdfastctl is of 0.4.0, which has no ExportKeys."""
 import os
-import pathlib
-import sys
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import archive  # noqa: E402
-import cluster as e2e  # noqa: E402
-import groups  # noqa: E402
-import released  # noqa: E402
+from harness import archive, cluster as e2e, groups, released
 
 ON_N2 = 'partitions = ({ name = "a"; to = "k2"; }, { name = "b"; from = "k2"; nodes = ("n2"); });'
 

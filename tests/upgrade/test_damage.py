@@ -1,20 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes of the released holdfast 0.2.0 and 0.3.0 have damage that they do not know of. The upgrade finds and repairs it."""
-import pathlib
-import sys
 import unittest
 
 import grpc
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
+from harness import released
 
-import released  # noqa: E402
-
-import cluster as e2e  # noqa: E402
-import ctl  # noqa: E402
-import damage  # noqa: E402
-from backup_calls import export  # noqa: E402
+from harness import cluster as e2e, ctl, damage
+from harness.backup_calls import export
 
 VALUE = b"the value that was written"
 

@@ -8,18 +8,15 @@ from __future__ import annotations
 
 import json
 import pathlib
-import sys
 import tarfile
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+import contents
+from harness import released
+import stored
 
-import contents  # noqa: E402
-import released  # noqa: E402
-import stored  # noqa: E402
-
-import cluster as e2e  # noqa: E402
-from users import DENIED, NO_USER, User, refusal  # noqa: E402
+from harness import cluster as e2e
+from harness.users import DENIED, NO_USER, User, refusal
 
 DATA = pathlib.Path(__file__).resolve().parent / "data"
 

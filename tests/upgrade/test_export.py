@@ -1,14 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A running node of a released version, and its backup, become a snapshot of etcd."""
 import filecmp
-import os
 import random
-import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e"))
-import cluster as e2e  # noqa: E402
-import moving  # noqa: E402
-import released  # noqa: E402
+from harness import cluster as e2e, moving, released
 
 
 class Export(moving.MoveTest):

@@ -1,14 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Older versions ignore the first password of a user. So it is refused beside them, while other passwords can be changed."""
-import pathlib
-import sys
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import cluster as e2e  # noqa: E402
-import ctl  # noqa: E402
-import released  # noqa: E402
+from harness import cluster as e2e, ctl, released
 
 
 class Upgrade(unittest.TestCase):

@@ -2,16 +2,10 @@
 """`holdfastctl sql` on the files of released versions, and `holdfastctl du` beside a member of 0.2."""
 import json
 import pathlib
-import sys
 import tarfile
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import cluster as e2e  # noqa: E402
-import ctl  # noqa: E402
-import inspecting  # noqa: E402
-import released  # noqa: E402
+from harness import cluster as e2e, ctl, inspecting, released
 
 
 class Released(unittest.TestCase):

@@ -1,16 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A logout holds at members with holdfast 0.5, and the holdfastctl of 0.5 copes with today's defaults."""
-import pathlib
-import sys
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import cluster as e2e  # noqa: E402
-import groups  # noqa: E402
-import released  # noqa: E402
-import web  # noqa: E402
-from users import BAD_TOKEN, User, password, refusal  # noqa: E402
+from harness import cluster as e2e, groups, released, web
+from harness.users import BAD_TOKEN, User, password, refusal
 
 
 class Upgrade(unittest.TestCase):

@@ -1,14 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster that 0.2 has created keeps its dead members, and gets zones and `replicas` when all members are upgraded."""
 import pathlib
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import cluster as e2e  # noqa: E402
-import growing  # noqa: E402
-import groups  # noqa: E402
-import released  # noqa: E402
+from harness import cluster as e2e, growing, groups, released
 
 
 class Upgrade(growing.GrowingTest):

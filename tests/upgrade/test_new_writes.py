@@ -1,17 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keys with a TTL, counters and Idempotency-Key wait for the last member of holdfast 0.3.0. Pages and folders do not."""
-import pathlib
-import sys
 import unittest
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
+from harness import released
 
-import released  # noqa: E402
-
-import cluster as e2e  # noqa: E402
-import groups  # noqa: E402
-import web  # noqa: E402
+from harness import cluster as e2e, groups, web
 
 NEW_WRITES = (("PUT", "/kv/z/session?ttl=1000", {}), ("POST", "/kv/z/sum?add=1", {}), ("PUT", "/kv/z/once", {"Idempotency-Key": "1"}),
               ("DELETE", "/kv/?prefix", {"Idempotency-Key": "2"}))

@@ -3,19 +3,12 @@
 import os
 import pathlib
 import shutil
-import sys
 import unittest
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
+from harness import released
+import rolling
 
-import released  # noqa: E402
-import rolling  # noqa: E402
-
-import cluster as e2e  # noqa: E402
-import exposures  # noqa: E402
-import isolation  # noqa: E402
-import secured  # noqa: E402
+from harness import cluster as e2e, exposures, isolation, secured
 
 SCRIPT = f"{e2e.ROOT}/.ci/dist/upgrade-check.sh"
 ETC = pathlib.Path("/etc/holdfast")

@@ -2,17 +2,10 @@
 """A node of this version replaces a lost one of 0.4.0, and the reverse. Each installs the other's snapshot while clients write."""
 from __future__ import annotations
 
-import pathlib
-import sys
+from harness import released
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
-
-import released  # noqa: E402
-
-import cluster as e2e  # noqa: E402
-import replacing  # noqa: E402
-from puts import Puts  # noqa: E402
+from harness import cluster as e2e, replacing
+from harness.puts import Puts
 
 
 class Replace(replacing.Replacing):

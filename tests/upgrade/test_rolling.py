@@ -6,21 +6,16 @@ says what is checked). Once something new is in use, older programs are refused 
 """
 from __future__ import annotations
 
-import pathlib
-import sys
 import unittest
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
+import contents
+from harness import released
+import rolling
+import stored
 
-import contents  # noqa: E402
-import released  # noqa: E402
-import rolling  # noqa: E402
-import stored  # noqa: E402
-
-import cluster as e2e  # noqa: E402
-from acknowledged import Load  # noqa: E402
-from users import User, refusal  # noqa: E402
+from harness import cluster as e2e
+from harness.acknowledged import Load
+from harness.users import User, refusal
 
 
 class From0_1(rolling.Rolling):

@@ -6,18 +6,11 @@ nodes.
 """
 from __future__ import annotations
 
-import pathlib
-import sys
+from harness import released
+import rolling
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
-
-import released  # noqa: E402
-import rolling  # noqa: E402
-
-import clones  # noqa: E402
-import cluster as e2e  # noqa: E402
-from acknowledged import Load  # noqa: E402
+from harness import clones, cluster as e2e
+from harness.acknowledged import Load
 
 DOCTOR_FOUND_SOMETHING = 1
 _, CLUSTER_VERSION = released.todays_level()

@@ -6,23 +6,15 @@ logged in before writes, renews its lease and watches at every node all the whil
 from __future__ import annotations
 
 import itertools
-import pathlib
-import sys
 import threading
 import unittest
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "e2e")]
+import contents
+from harness import released
 
-import contents  # noqa: E402
-import released  # noqa: E402
-
-import cluster as e2e  # noqa: E402
-import rpc  # noqa: E402
-import watching  # noqa: E402
-import web  # noqa: E402
-from rpc import grpc  # noqa: E402
-from users import DENIED, User, basic, refusal  # noqa: E402
+from harness import cluster as e2e, rpc, watching, web
+from harness.rpc import grpc
+from harness.users import DENIED, User, basic, refusal
 
 KEYS = ("ann/a", "ann/z")  # in two partitions
 WRITES_PER_STEP = 12

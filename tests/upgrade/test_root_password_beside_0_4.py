@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Members with holdfast 0.4 apply what auth.root_password_file proposes, and accept the hash that it stores."""
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+from harness import cluster as e2e, released
 
-import cluster as e2e  # noqa: E402
-import released  # noqa: E402
+sys.path.append(f"{e2e.ROOT}/tests/e2e/auth")
 import test_root_password as managed  # noqa: E402
 
 

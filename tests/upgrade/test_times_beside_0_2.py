@@ -1,17 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Times of revisions never end the way back to 0.2. The first report of a backup service does, once all members are upgraded."""
 import pathlib
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
-
-import cluster as e2e  # noqa: E402
-import growing  # noqa: E402
-import released  # noqa: E402
-import backup_calls  # noqa: E402
-import revision_times  # noqa: E402
-import users  # noqa: E402
+from harness import cluster as e2e, growing, released, backup_calls, revision_times, users
 
 
 class Upgrade(growing.GrowingTest):

@@ -1,15 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node of 0.1.0 knows no TLS. Nodes with peer_tls.mode "accept" use plain text with it, and TLS with each other."""
-import os
 import re
-import sys
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "e2e"))
-
-import cluster as e2e  # noqa: E402
-import released  # noqa: E402
-import secured  # noqa: E402
+from harness import cluster as e2e, released, secured
 
 
 class Mixed(unittest.TestCase):

@@ -12,11 +12,10 @@ from typing import Any
 
 from selenium.webdriver.support.select import Select
 
-import accessibility
-from browser import PHONE, WIDE, Browser
+from harness import accessibility
+from harness.browser import PHONE, WIDE, Browser
 
-import cluster as e2e
-import web
+from harness import cluster as e2e, web
 
 SCREENSHOTS = os.environ.get("HOLDFAST_SCREENSHOTS")
 

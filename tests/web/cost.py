@@ -15,11 +15,9 @@ import sys
 import time
 from typing import Any
 
-from browser import Browser
+from harness.browser import Browser
 
-import cluster as e2e
-import rpc
-import web
+from harness import cluster as e2e, rpc, web
 
 CONSOLES = 10
 WINDOW_S = 20

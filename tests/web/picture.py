@@ -10,10 +10,9 @@ import pathlib
 import subprocess
 import time
 
-from browser import Browser
+from harness.browser import Browser
 
-import cluster as e2e
-import odd_machine
+from harness import cluster as e2e, odd_machine
 
 PICTURE = pathlib.Path(e2e.ROOT, "docs", "images", "console.png")
 WIDTH = 1200

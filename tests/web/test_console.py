@@ -9,13 +9,11 @@ import urllib.parse
 
 from selenium.webdriver import ActionChains, Keys
 
-import accessibility
+from harness import accessibility
 from console import ConsoleTest
 
-import cluster as e2e
-import odd_machine
-import web
-from web import b64, unb64
+from harness import cluster as e2e, odd_machine, web
+from harness.web import b64, unb64
 
 NAMES = "#list tbody th"
 

@@ -7,22 +7,14 @@ import os
 import pathlib
 import re
 import socket
-import sys
 
-from browser import Browser
+from harness.browser import Browser
 from console import ConsoleTest
 
-import cluster as e2e
-import conditions
-import damage
-import groups
-import secured
-import web
-from web import b64
+from harness import cluster as e2e, conditions, damage, groups, secured, web
+from harness.web import b64
 
-sys.path.append(os.path.join(e2e.ROOT, "tests", "upgrade"))
-
-import released  # noqa: E402
+from harness import released
 
 ROLES = "tbody td[data-title=Role]"
 STATES = "tbody td[data-title=State]"

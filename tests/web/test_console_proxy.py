@@ -4,12 +4,10 @@
 import pathlib
 import shlex
 
-from browser import Browser
+from harness.browser import Browser
 from console import ConsoleTest
 
-import cluster as e2e
-import proxies
-import users
+from harness import cluster as e2e, proxies, users
 
 STATES = "tbody td[data-title=State]"
 ALIAS = "alias.example"

@@ -2,21 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The console's graphs show what happened before the page was opened."""
 import itertools
-import os
 import re
-import sys
 
 from console import ConsoleTest
 from selenium.webdriver import ActionChains, Keys
 
-import cluster as e2e
-import conditions
-import odd_machine
-import users
+from harness import cluster as e2e, conditions, odd_machine, users
 
-sys.path.append(os.path.join(e2e.ROOT, "tests", "upgrade"))
-
-import released  # noqa: E402
+from harness import released
 
 HOUR_S = 3600
 UNITS_MS = {"µs": 0.001, "ms": 1, "s": 1000}

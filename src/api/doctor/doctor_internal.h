@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * doctor_internal.h: what the checks of doctor.h share. A new finding needs a call of doctor_report, a row in
- * docs/monitoring.md, and a condition in tests/e2e/conditions.py. An alert of the same name in
+ * docs/monitoring.md, and a condition in tests/harness/conditions.py. An alert of the same name in
  * etc/monitoring/alerts.yml should have the same limits.
  */
 #ifndef HOLDFAST_API_DOCTOR_INTERNAL_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * test_metrics.c: metrics as Prometheus text: the names that dashboards need, the sums of histograms, and that unknown
- * values are omitted. tests/e2e/test_web.py checks the whole format on real nodes.
+ * values are omitted. tests/e2e/http/test_web.py checks the whole format on real nodes.
  */
 #include "base.h"
 #include "suite.h"

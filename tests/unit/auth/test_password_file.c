@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_password_file.c: which files hold a password. tests/e2e/test_root_password.py has the effect on a cluster. */
+/* test_password_file.c: which files hold a password. tests/e2e/auth/test_root_password.py has the effect on a cluster. */
 #include "suite.h"
 
 #include "auth/password_file.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_token.c: tokens and passwords. tests/e2e/test_tokens.py has keys from files, and another library's view of a JWT. */
+/* test_token.c: tokens and passwords. tests/e2e/auth/test_tokens.py has keys from files, and another library's view of a JWT. */
 #include "suite.h"
 
 #include "auth/logouts.h"

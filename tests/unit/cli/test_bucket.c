@@ -30,7 +30,7 @@ static void begin(void)
     CU_ASSERT_EQUAL_FATAL(bucket_open(&settings, &bucket, &problem), OK);
 }
 
-/* Starts tests/e2e/s3_server.py with the bucket "place". origin: scheme and host. */
+/* Starts tests/harness/s3_server.py with the bucket "place". origin: scheme and host. */
 static void begin_s3(const char *origin, const char *to)
 {
     int port = 0, ends[2];
@@ -46,7 +46,8 @@ static void begin_s3(const char *origin, const char *to)
     if (server == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         dup2(ends[1], STDOUT_FILENO);
-        execl("/usr/bin/python3", "/usr/bin/python3", "tests/e2e/s3_server.py", scratch, "0", (char *)NULL);
+        setenv("PYTHONPATH", "tests", 1);
+        execl("/usr/bin/python3", "/usr/bin/python3", "-m", "harness.s3_server", scratch, "0", (char *)NULL);
         _exit(1);
     }
     close(ends[1]);

@@ -138,7 +138,7 @@ static void members_may_leave_out_keys(void)
     CU_ASSERT_TRUE(refused(HEAD "members = (\"b\", \"a:2380\");", 6, "members.name \"a:2380\" is malformed"));
 }
 
-/* 192.0.2.1 is reserved for documents, so no machine has it. tests/e2e/test_one_file.py tries host names. */
+/* 192.0.2.1 is reserved for documents, so no machine has it. tests/e2e/node/test_one_file.py tries host names. */
 static void only_ports_that_need_a_certificate_listen_everywhere(void)
 {
 #define TWO       "cluster = \"x\"; members = (\"192.0.2.1\", { name = \"own\"; peer = \"127.0.0.2:7\"; });"

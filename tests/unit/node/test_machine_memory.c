@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_machine_memory.c: the memory limit in each layout of /proc and /sys. tests/e2e/test_memory.py uses the real
+/* test_machine_memory.c: the memory limit in each layout of /proc and /sys. tests/e2e/limits/test_memory.py uses the real
  * one. */
 #include "../store/store_test.h"
 

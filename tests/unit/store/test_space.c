@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The reserve file and the watermark, on a file system with plenty of room: when the reserve is made, and when space
- * counts as low. tests/e2e/test_disk.py has a file system that fills up.
+ * counts as low. tests/e2e/faults/test_disk.py has a file system that fills up.
  */
 #include "store_test.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * test_json.c: messages as JSON and back: an example for each rule, and every known message with random content in both
- * directions. tests/e2e/test_web.py checks that etcd's own gateway agrees.
+ * directions. tests/e2e/http/test_web.py checks that etcd's own gateway agrees.
  */
 #include "base.h"
 #include "suite.h"

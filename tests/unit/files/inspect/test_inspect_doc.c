@@ -10,7 +10,7 @@
 
 #include <unistd.h>
 
-#define ISOLATION_MARK "/run/holdfast-test-is-isolated" /* as in tests/e2e/isolation.py */
+#define ISOLATION_MARK "/run/holdfast-test-is-isolated" /* as in tests/harness/isolation.py */
 
 #define COMMANDS_EXPECTED 13
 

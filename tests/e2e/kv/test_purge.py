@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Compacted keys and values, and old password hashes, are in no snapshot. After defrag they are in no kv.db either."""
+import json
+import pathlib
+import re
+import threading
+import unittest
+
+from harness import cluster as e2e, groups
+from harness.users import User, refusal
+
+SIZES = (30, 500, 2100, 4300, 7000, 8500, 30000)
+
+
+class Purge(unittest.TestCase):
+    extra = ""
+
+    def setUp(self):
+        self.cluster = e2e.Cluster(3, extra="auth = { bcrypt_cost = 4; };" + self.extra)
+        self.addCleanup(self.cluster.close)
+        self.cluster.start()
+        self.node = self.cluster["n1"]
+        self.client = self.enterContext(User(self.node.client_address))
+        if self.extra:
+            groups.at_rest(self.node, 1)
+
+    def ctl(self, *words, code=0):
+        got, out, err = e2e.run([e2e.HOLDFASTCTL, "-e", self.node.client_address, *words])
+        self.assertEqual(got, code, out + err)
+        return out
+
+    def snapshot(self):
+        path = pathlib.Path(self.cluster.directory, "snapshot.db")
+        path.unlink(missing_ok=True)
+        self.ctl("snapshot", "save", str(path))
+        self.ctl("snapshot", "status", str(path))
+        return path.read_bytes()
+
+    def bury(self):
+        """Returns a pattern for all that is dead after a compaction, and the revision for that."""
+        for name in "ann", "bob", "eve":
+            self.client.add(name)
+        for n in range(140):
+            for prefix in "az":
+                self.client.put(f"{prefix}/{n}/gone/SECRET", "SECRET" * (SIZES[n % 7] // 6))
+                self.client.put(f"{prefix}/{n}/kept", "SECRET" * (SIZES[n % 5] // 6))
+                self.client.put(f"{prefix}/{n}/other", "x" * SIZES[n % 3])
+        before = self.snapshot()
+        self.assertIn(b"SECRET", before)
+        hashes = set(re.findall(rb"\$2b\$04\$([./\w]{53})", before))
+        self.assertEqual(len(hashes), 3)
+        self.client.auth("UserDelete", name="ann")
+        self.client.auth("UserDelete", name="eve")
+        self.client.auth("UserChangePassword", name="bob", password="another")
+        for n in range(140):
+            for prefix in "az":
+                self.client.delete(f"{prefix}/{n}/gone/SECRET")
+                revision = self.client.put(f"{prefix}/{n}/kept", "new").header.revision
+        return re.compile(b"|".join([b"SECRET", *map(re.escape, hashes)])), revision
+
+    def files_with(self, dead):
+        files = [path for node in self.cluster for path in pathlib.Path(node.data_dir).glob("group-*/kv-*")]
+        return [path for path in files if dead.search(path.read_bytes())]
+
+    def test_a_snapshot_needs_neither_physical_nor_defrag(self):
+        dead, revision = self.bury()
+        self.ctl("compact", str(revision))
+        self.assertIsNone(dead.search(self.snapshot()))
+
+    def test_defrag_purges_all_members_while_they_write(self):
+        dead, revision = self.bury()
+        self.ctl("compact", str(revision), "--physical")
+        self.assertTrue(self.files_with(dead))
+        ended = threading.Event()
+
+        def write():
+            while not ended.is_set():
+                self.client.put("a/busy", "y" * 3000)
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            answer = json.loads(self.ctl("defrag", "-o", "json"))
+        finally:
+            ended.set()
+            writer.join()
+        self.assertEqual([member["result"] for member in answer["members"]], ["done"] * 3)
+        self.assertEqual(self.files_with(dead), [])
+        self.cluster["n2"].kill9()
+        self.cluster["n2"].start()
+        self.cluster.wait_healthy()
+        self.ctl("hash")
+        self.ctl("check")
+        self.assertEqual(self.client.prefix("a/", count_only=True).count, 281)
+
+    def test_defrag_names_a_member_that_it_cannot_reach(self):
+        self.cluster["n3"].terminate()
+        self.cluster.leader()
+        results = {member["name"]: member["result"] for member in json.loads(self.ctl("defrag", "-o", "json", code=1))["members"]}
+        self.assertEqual([name for name, result in results.items() if result != "done"], ["n3"])
+
+
+class PurgeInPartitions(Purge):
+    extra = groups.listed(["m"])
+
+
+class PurgeWithoutAllReplicas(Purge):
+    extra = 'partitions = ({ name = "p0"; to = "m"; }, { name = "p1"; from = "m"; nodes = ["n2"]; });'
+
+
+class PurgeOfALaggingReplica(unittest.TestCase):
+    def test_it_waits_for_the_compaction_that_group_0_has(self):
+        """p1 has no quorum, so n2 learns of the compaction there only after n3 is back."""
+        cluster = e2e.Cluster(3, extra=PurgeWithoutAllReplicas.extra.replace('"n2"', '"n2", "n3"'))
+        self.addCleanup(cluster.close)
+        node = cluster.start()["n2"]
+        groups.at_rest(node, 1)
+        client = self.enterContext(User(node.client_address))
+        client.put("z", "SECRET")
+        client.put("z", "new")
+        revision = client.put("a", "new").header.revision
+        cluster["n3"].terminate()
+        cluster.leader()
+        compaction = client.rpc.CompactionRequest(revision=revision)
+        self.assertIsNotNone(refusal(client.call, "/etcdserverpb.KV/Compact", compaction, client.rpc.CompactionResponse))
+        defrag = client.begin("/etcdserverpb.Maintenance/Defragment", client.rpc.DefragmentRequest(),
+                              client.rpc.DefragmentResponse)
+        node.wait_log("kv.db defragmented")
+        cluster["n3"].start()
+        defrag.result()
+        files = pathlib.Path(node.data_dir).glob("group-*/kv-*")
+        self.assertEqual([path for path in files if b"SECRET" in path.read_bytes()], [])
+
+
+if __name__ == "__main__":
+    e2e.main()
