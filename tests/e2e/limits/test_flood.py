@@ -14,6 +14,7 @@ from harness.rpc import grpc
 from harness.tenants import OTHER_ADDRESS, Shared
 
 TTL_S = 5
+RENEW_EVERY_S = 1
 
 
 class Late(Exception):
@@ -29,8 +30,8 @@ class Flood(Shared):
             try:
                 self.run_flood(source, calls, value_bytes)
             except Late as late:
-                e2e.say(str(late))
-                self.fail(f"a client with a lease of {machine.limit_s(TTL_S)} s was served too late")
+                # The exact delay is unknown, so stalls must account for at least one renewal interval.
+                machine.check(self, TTL_S + RENEW_EVERY_S, TTL_S, str(late))
 
     def run_flood(self, source, calls, value_bytes):
         for first in range(0, 4000, 100):
@@ -45,7 +46,7 @@ class Flood(Shared):
             over = threading.Event()
 
             def keep_alive():  # as etcd's clients do, it does not wait for the last answer
-                while not over.wait(TTL_S / 5):
+                while not over.wait(RENEW_EVERY_S):
                     renewals.append(pool.submit(self.renew, lease))
 
             keeper = pool.submit(keep_alive)

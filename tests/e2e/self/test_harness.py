@@ -101,9 +101,11 @@ class Checkers(unittest.TestCase):
         self.assertEqual(Summary(attempts, 0, 10).longest_failing_s, 8)
 
     def test_a_stall_never_turns_a_missed_limit_into_a_pass(self):
-        for stall_s, took_s, failures, skips in (0.8, 0.9, 0, 0), (0.04, 1.1, 1, 0), (0.8, 1.1, 0, 1), (0.1, 10, 1, 0):
+        close, apart = [(0, 0.15), (1, 1.15)], [(0, 0.15), (9, 9.15)]
+        for stalls, took_s, failures, skips in ((close, 0.9, 0, 0), ([], 1.0, 1, 0), ([(0, 0.06)], 1.2, 1, 0), ([(0, 0.8)], 1.2, 0, 1),
+                                                (close, 1.2, 0, 1), (apart, 1.2, 1, 0), (close, 10, 1, 0)):
             machine = pace.Pace()
-            machine.longest_s = stall_s
+            machine.stalls = stalls
             test = unittest.FunctionTestCase(lambda: machine.check(test, took_s, 1, "a pause"))
             result = test.run()
             self.assertEqual((result.errors, len(result.failures), len(result.skipped)), ([], failures, skips))

@@ -43,8 +43,8 @@ class ScriptTest(unittest.TestCase):
         path.chmod(0o755)
         return str(path)
 
-    def run_items(self, *items, expected=""):
-        return e2e.run([RUN, *items], env=dict(os.environ, EXPECTED_SKIPS=expected))[:2]
+    def run_items(self, *items, in_ci=False):
+        return e2e.run([RUN, *items], env=dict(os.environ, FAIL_ON_SKIP="1" if in_ci else ""))[:2]
 
 
 class Skips(ScriptTest):
@@ -58,12 +58,23 @@ class Skips(ScriptTest):
         self.assertEqual(re.findall("^skipped: .*", out, re.M), ["skipped: it's not root (1 in sample)", "skipped: no fish (1 in sample)"])
         self.assertRegex(out.splitlines()[-1], "^1 passed, 0 failed, 1 skipped. To run .*make quick T=")
 
-    def test_only_expected_skips_pass_in_ci(self):
-        self.assertEqual(self.run_items(self.sample + " -v", expected="root|fish")[0], 0)
-        for options, reason in (" -v", "no fish"), ("", "2 tests, without a reason"):
-            code, out = self.run_items("true", self.sample + options, expected="root")
-            self.assertEqual((code, out.splitlines()[-2:]),
-                             (1, [f"failed: sample  unexpected skip: {reason}", "1 passed, 1 failed, 0 skipped"]))
+    def test_a_skip_fails_in_ci(self):
+        for options, reason in (" -v", "it's not root"), ("", "2 tests, without a reason"):
+            code, out = self.run_items("true", self.sample + options, in_ci=True)
+            self.assertEqual((code, out.splitlines()[-2:]), (1, [f"failed: sample  skipped: {reason}", "1 passed, 1 failed, 0 skipped"]))
+
+    def test_a_test_that_cannot_judge_runs_once_more_and_alone(self):
+        trace, stalled = self.directory / "trace", "echo \"skipped 'cannot judge this'\""
+        other = f"other=until [ -s {trace} ]; do :; done; echo other >>{trace}"
+        for again, in_ci, wanted in (("true", True, (0, "3 passed, 0 failed, 0 skipped")),
+                                     ("false", False, (1, "2 passed, 1 failed, 0 skipped")),
+                                     (stalled, True, (1, "2 passed, 1 failed, 0 skipped")),
+                                     (stalled, False, (0, "2 passed, 0 failed, 1 skipped"))):
+            trace.write_text("")
+            timed = f"timed=if [ -s {trace} ]; then echo again >>{trace}; {again}; else echo first >>{trace}; {stalled}; fi"
+            code, out = self.run_items("--jobs", "2", timed, other, "--alone", f"last=echo last >>{trace}", in_ci=in_ci)
+            self.assertEqual((code, out.splitlines()[-1].partition(".")[0]), wanted, out)
+            self.assertEqual(trace.read_text().split(), ["first", "other", "last", "again"])
 
     def test_a_skip_does_not_hide_a_failure(self):
         code, out = self.run_items(self.sample + " -v; false")
