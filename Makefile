@@ -148,8 +148,21 @@ $(OUT)/layers/store-without-%: $(call folder_objects,store) $(filter-out %/libst
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS_ALL) -s -nostartfiles -Wl,--entry=0 -o $@ $(filter-out $(OUT)/src/store/$*/%,$^) $(PKG_LIBS)
 
+# The interface of src/store/sqlite (docs/sqlite.md). Other code includes no other header of it, also not indirectly, and calls
+# nothing that leads to SQLite's files or WAL.
+SQLITE_PUBLIC  := db cold_reads file_format vfs_file io_hooks frozen_file saved_pages purge page_wipe page_audit table_leaves wal_scan
+SQLITE_PRIVATE := $(filter-out $(SQLITE_PUBLIC:%=src/store/sqlite/%.h),$(wildcard src/store/sqlite/*.h))
+SQLITE_IO      := sqlite3_(vfs_\w+|wal_\w+|file_control|database_file_object|db_cacheflush|(de)?serialize)
+OUTSIDE_SQLITE := $(patsubst src/%.c,$(OUT)/src/%.o,$(wildcard src/*.c)) \
+    $(filter-out $(OUT)/src/store/sqlite/%,$(foreach name,$(LIBRARIES) cli manual,$(call folder_objects,$(name))))
+
 .PHONY: layers
-layers: $(addprefix $(OUT)/layers/,$(LIBRARIES) store-without-log store-without-kv)
+layers: $(addprefix $(OUT)/layers/,$(LIBRARIES) store-without-log store-without-kv) $(OUTSIDE_SQLITE)
+	@grep -oF $(SQLITE_PRIVATE:src/store/%=-e %:) $(OUTSIDE_SQLITE:.o=.d); [ $$? = 1 ] || \
+	    { echo "these headers are private to src/store/sqlite (docs/sqlite.md)" >&2; exit 1; }
+	@readelf -sW $(OUTSIDE_SQLITE) >$(OUT)/layers/symbols
+	@! grep -E '^File: | UND $(SQLITE_IO)$$' $(OUT)/layers/symbols | grep -B1 ' UND ' || \
+	    { echo "only src/store/sqlite may use SQLite's VFS and WAL (docs/sqlite.md)" >&2; exit 1; }
 
 # For --version. The file changes only when its text does. A copy of the tree without git needs COMMIT=.
 COMMIT ?= $(shell test -e .git && git describe --always --abbrev=12 --exclude='*' --dirty=-modified 2>/dev/null)

@@ -40,10 +40,9 @@
 #include "data_dir.h"
 #include "former_members.h"
 #include "recover.h"
-#include "store/sqlite/writeback.h"
+#include "store/sqlite/io_hooks.h"
 #include "usage/holdfastd.h"
 #include "node/fetch/fetch_actor.h"
-#include "store/sqlite/read_hook.h"
 
 #include <dirent.h>
 #include <errno.h>

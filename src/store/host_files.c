@@ -21,10 +21,6 @@
 #define LOCK_LINE_MAX       256
 #define LOCK_LINE_COUNT_MAX 65536 /* lines of /proc/locks looked at */
 
-/* Byte offsets in the -shm file that SQLite locks for its five read marks (SQLite's file format, "WAL-Index Locks"). */
-#define SHM_READ_LOCK_FIRST 123
-#define SHM_READ_LOCK_LAST  127
-
 static enum err errno_error(void)
 {
     return errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO;
@@ -279,7 +275,7 @@ static void process_name(int64_t pid, char *out, size_t size)
 }
 
 /* Parses a line of /proc/locks: "1: POSIX  ADVISORY  READ 123 fe:01:4711 124 124". */
-static bool line_names_reader(char *line, const struct stat *shm, int64_t *pid)
+static bool line_names_reader(char *line, const struct stat *shm, long first_byte, long last_byte, int64_t *pid)
 {
     char *fields[8];
     size_t count = 0;
@@ -307,14 +303,14 @@ static bool line_names_reader(char *line, const struct stat *shm, int64_t *pid)
     }
     long first = strtol(fields[6], NULL, 10);
     long last = strtol(fields[7], &at, 10);
-    if (*at != '\0' || last < SHM_READ_LOCK_FIRST || first > SHM_READ_LOCK_LAST) {
+    if (*at != '\0' || last < first_byte || first > last_byte) {
         return false;
     }
     *pid = strtoll(fields[4], NULL, 10);
     return true;
 }
 
-void host_find_reader(const char *shm_path, struct host_reader *out)
+void host_find_reader(const char *shm_path, long first_byte, long last_byte, struct host_reader *out)
 {
     memset(out, 0, sizeof(*out));
     struct stat shm;
@@ -328,7 +324,7 @@ void host_find_reader(const char *shm_path, struct host_reader *out)
     char line[LOCK_LINE_MAX];
     for (size_t i = 0; i < LOCK_LINE_COUNT_MAX && fgets(line, sizeof(line), locks) != NULL; i++) {
         int64_t pid = 0;
-        if (!line_names_reader(line, &shm, &pid)) {
+        if (!line_names_reader(line, &shm, first_byte, last_byte, &pid)) {
             continue;
         }
         out->pid = pid;

@@ -63,9 +63,9 @@ struct host_reader {
     bool self;   /* it is this process */
     char name[32];
 };
-/* Finds the process that holds a shared lock on a read mark of the database whose -shm has this path. Prefers another
- * process to this one. Reads /proc/locks. */
-void host_find_reader(const char *shm_path, struct host_reader *out);
+/* Finds the process that holds a shared lock on one of these bytes of a -shm file. Prefers another process to this one.
+ * Reads /proc/locks. */
+void host_find_reader(const char *shm_path, long first_byte, long last_byte, struct host_reader *out);
 /* Describes the reader in words. Its name may be hidden from a service, for example by systemd's ProtectProc. */
 #define HOST_READER_TEXT_MAX 96
 void host_reader_text(const struct host_reader *reader, char out[HOST_READER_TEXT_MAX]);

@@ -12,7 +12,7 @@
 #include "cli/output/wall_time.h"
 #include "drill.h"
 #include "service.h"
-#include "store/sqlite/writeback.h"
+#include "store/sqlite/io_hooks.h"
 #include "verify.h"
 
 #include <stdlib.h>

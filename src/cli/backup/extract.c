@@ -8,7 +8,7 @@
 #include "kv_snapshot.h"
 #include "scratch.h"
 #include "store/host_files.h"
-#include "store/sqlite/read_hook.h"
+#include "store/sqlite/io_hooks.h"
 
 #include <stdio.h>
 #include <string.h>

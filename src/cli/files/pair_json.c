@@ -11,6 +11,7 @@
 #include "cli/output/escape.h"
 #include "cli/output/listing.h"
 #include "text.h"
+#include "store/sqlite/file_format.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -22,7 +23,6 @@
 #define VALUE_PARTS_MAX 1024
 /* A mistake so close to the end of an incomplete text may be a word or character that was cut. */
 #define CUT_BYTES_MAX   64
-#define SQLITE_MAGIC    "SQLite format 3"
 #define END             (-1)
 #define FIRST_LINE_MARK " \t }"
 #define LAST_LINE_MARK  "\t \t}"
@@ -210,7 +210,7 @@ static enum err unexpected(struct reading *r, const char *expected)
     if (next == END) {
         return pair_mistake(r->problem, r->at, "the text ends; expected %s", expected);
     }
-    if (continues_with(r, SQLITE_MAGIC)) {
+    if (continues_with(r, FILE_HEADER_MAGIC)) {
         return pair_mistake(r->problem, r->at,
                             "this is an SQLite database; for a snapshot, use snapshot restore --prefix");
     }

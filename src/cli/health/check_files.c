@@ -12,7 +12,7 @@
 #include "log_db.h"
 #include "data_dir.h"
 #include "cli/output/progress.h"
-#include "store/sqlite/read_hook.h"
+#include "store/sqlite/io_hooks.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -9,6 +9,7 @@
 #include "cli/output/listing.h"
 #include "cli/output/local_zone.h"
 #include "config_dev.h"
+#include "store/sqlite/file_format.h"
 
 #include <editline/readline.h>
 #include <errno.h>
@@ -279,15 +280,14 @@ static bool is_folder(const char *path)
 
 static bool is_database(const char *path)
 {
-    static const char magic[] = "SQLite format 3";
-    char head[sizeof(magic)];
+    uint8_t head[FILE_HEADER_BYTES];
     int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0) {
         return false;
     }
-    bool found = pread(fd, head, sizeof(head), 0) == (ssize_t)sizeof(head) && memcmp(head, magic, sizeof(head)) == 0;
+    ssize_t size = pread(fd, head, sizeof(head), 0);
     (void)close(fd);
-    return found;
+    return size > 0 && file_header_has_magic(view_of(head, (size_t)size));
 }
 
 /* Returns the path of the data directory; free it with mem_free. NULL: the reason has been printed. */

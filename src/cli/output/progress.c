@@ -5,7 +5,7 @@
 #include "base/amount.h"
 #include "cli/cli.h"
 #include "cli/connection/grpc_channel.h"
-#include "store/sqlite/read_hook.h"
+#include "store/sqlite/io_hooks.h"
 
 #include <poll.h>
 #include <stdlib.h>

@@ -24,14 +24,14 @@
 #include "cli/output/table.h"
 #include "net/grpc.h"
 #include "source.h"
+#include "store/sqlite/file_format.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
-#define SQLITE_PAGE_BYTES 4096
-#define FILE_READ_BYTES   (256 * 1024)
+#define FILE_READ_BYTES (256 * 1024)
 
 /* A digest of all added bytes except the last SHA256_BYTES, which are kept for comparison. */
 struct tail_digest {
@@ -290,11 +290,7 @@ int command_snapshot_save(const struct cli_arguments *arguments)
 
 static const char *kind_of(const uint8_t *start, size_t size)
 {
-    static const char sqlite_magic[] = "SQLite format 3"; /* with its NUL */
-    if (size >= sizeof(sqlite_magic) && memcmp(start, sqlite_magic, sizeof(sqlite_magic)) == 0) {
-        return "holdfast (SQLite)";
-    }
-    return "unknown";
+    return file_header_has_magic(view_of(start, size)) ? "holdfast (SQLite)" : "unknown";
 }
 
 /* Read the whole file, to compute its digest and find its format. */
@@ -382,7 +378,7 @@ static enum cli_exit status_of_backup(const struct cli_arguments *arguments, con
     if (code != CLI_OK) {
         return code;
     }
-    bool has_digest = error == ERR_INVALID || (digest.summed_bytes + SHA256_BYTES) % SQLITE_PAGE_BYTES != 0;
+    bool has_digest = error == ERR_INVALID || (digest.summed_bytes + SHA256_BYTES) % DB_PAGE_BYTES != 0;
     if (error == OK && !right) { /* a copy made by SQLite has no digest */
         print_status(arguments, kind, backup_facts(store)->bytes, "none", backup_facts(store));
     } else {

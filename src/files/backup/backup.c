@@ -26,44 +26,33 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HEADER_BYTES       100 /* SQLite's file format, "The Database Header" */
-#define HEADER_PAGE_SIZE   16
-#define HEADER_WRITE_MODE  18 /* 2: write-ahead log */
-#define HEADER_PAGES       28
-#define HEADER_FORMAT      60
-#define HEADER_APPLICATION 68
-#define HEADER_MODE_WAL    2
-#define BOLT_MAGIC_AT      16 /* bbolt's first page, which begins every etcd snapshot */
-#define BACKUP_READ_BYTES  ((size_t)1 << 20)
-#define BACKUP_CACHE_KIB   65536 /* integrity_check looks at indexes in their own order */
-
-static uint32_t big_endian(const uint8_t *at)
-{
-    return (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3];
-}
+#define BOLT_MAGIC_AT     16 /* bbolt's first page, which begins every etcd snapshot */
+#define BACKUP_READ_BYTES ((size_t)1 << 20)
+#define BACKUP_CACHE_KIB  65536 /* integrity_check looks at indexes in their own order */
 
 /* ---- 1. whose file it is ------------------------------------------------------------------------- */
 
-static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES], uint64_t size, struct problem *problem)
+static enum err check_kind(struct backup *b, const uint8_t header[FILE_HEADER_BYTES], uint64_t size,
+                           struct problem *problem)
 {
-    static const char sqlite_magic[] = "SQLite format 3"; /* with its NUL */
     static const uint8_t bolt_magic[] = {0xed, 0xda, 0x0c, 0xed};
     if (memcmp(header + BOLT_MAGIC_AT, bolt_magic, sizeof(bolt_magic)) == 0) {
         problem_set(problem, "%s is a snapshot of etcd; expected one of holdfast", b->path);
         return ERR_INVALID;
     }
-    if (size < HEADER_BYTES || memcmp(header, sqlite_magic, sizeof(sqlite_magic)) != 0) {
+    if (size < FILE_HEADER_BYTES || !file_header_has_magic(view_of(header, FILE_HEADER_BYTES))) {
         problem_set(problem, "%s is not a backup: it is %s", b->path, size == 0 ? "empty" : "no SQLite database");
         return ERR_INVALID;
     }
-    uint32_t application = big_endian(header + HEADER_APPLICATION);
-    if (application != DB_APPLICATION_KV) {
+    const struct file_header fields = file_header_read(header);
+    if (fields.application_id != DB_APPLICATION_KV) {
         problem_set(problem, "%s is not a backup: it is %s", b->path,
-                    application == DB_APPLICATION_RAFT ? "raft.db, the log of a node; the keys are in group-0/kv.db"
-                                                       : "a database of another program");
+                    fields.application_id == DB_APPLICATION_RAFT
+                        ? "raft.db, the log of a node; the keys are in group-0/kv.db"
+                        : "a database of another program");
         return ERR_INVALID;
     }
-    uint32_t format = big_endian(header + HEADER_FORMAT);
+    uint32_t format = fields.user_version;
     if (format < DB_FORMAT_0_1) {
         problem_set(problem, "%s is not a backup: it has format %" PRIu32 ", which no release of holdfast wrote",
                     b->path, format);
@@ -76,17 +65,16 @@ static enum err check_kind(struct backup *b, const uint8_t header[HEADER_BYTES],
                     b->path, format, KV_DB_FORMAT);
         return ERR_NEWER_FORMAT;
     }
-    uint32_t page = (uint32_t)header[HEADER_PAGE_SIZE] << 8 | header[HEADER_PAGE_SIZE + 1];
-    if (page != DB_PAGE_BYTES) {
+    if (fields.page_bytes != DB_PAGE_BYTES) {
         problem_set(problem,
                     "%s has pages of %" PRIu32 " bytes, holdfast uses %d; make the copy again without PRAGMA page_size",
-                    b->path, page, DB_PAGE_BYTES);
+                    b->path, fields.page_bytes, DB_PAGE_BYTES);
         return ERR_INVALID;
     }
     b->db.format = (int)format;
     b->db.settings = (struct db_settings){.name = "backup", .application_id = DB_APPLICATION_KV};
-    b->facts.plain_copy = header[HEADER_WRITE_MODE] == HEADER_MODE_WAL;
-    b->facts.bytes = (uint64_t)big_endian(header + HEADER_PAGES) * DB_PAGE_BYTES;
+    b->facts.plain_copy = fields.uses_wal;
+    b->facts.bytes = (uint64_t)fields.page_count * DB_PAGE_BYTES;
     return OK;
 }
 
@@ -422,7 +410,7 @@ static enum err open_database(struct backup *b, struct problem *problem)
 
 static enum err open_file(struct backup *b, const char *path, struct problem *problem)
 {
-    uint8_t header[HEADER_BYTES] = {0};
+    uint8_t header[FILE_HEADER_BYTES] = {0};
     uint64_t size = 0;
     char *full = realpath(path, NULL); /* resolve links: the -wal file has the name of the real file */
     if (full == NULL) {
@@ -436,7 +424,7 @@ static enum err open_file(struct backup *b, const char *path, struct problem *pr
         error = vfs_file_size(b->file, &size);
     }
     if (error == OK && size > 0) {
-        error = vfs_file_read(b->file, 0, header, size < HEADER_BYTES ? (size_t)size : HEADER_BYTES);
+        error = vfs_file_read(b->file, 0, header, size < FILE_HEADER_BYTES ? (size_t)size : FILE_HEADER_BYTES);
     }
     if (error != OK && error != ERR_NOT_FOUND) { /* the VFS reports an empty file as missing */
         problem_set(problem, "%s cannot be read: %s", b->path, err_text(error));

@@ -40,7 +40,7 @@ static int connect_to(const char *path, sqlite3 **db)
     bool has_wal = true;
     bool known = vfs_file_exists(wal, &has_wal) == OK;
     mem_free(wal);
-    int rc = known && !has_wal ? db_open_immutable(path, db) : db_open_read_only(path, "vfs=unix-none", db);
+    int rc = known && !has_wal ? db_open_immutable(path, db) : db_open_read_only(path, DB_WITHOUT_LOCKS, db);
     if (rc != SQLITE_OK) {
         return rc;
     }

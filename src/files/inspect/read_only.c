@@ -22,7 +22,7 @@ static int begin(struct read_only *file)
 {
     bool has_wal = exists(file->path, "-wal");
     file->locked = has_wal && exists(file->path, "-shm");
-    const char *without_locks = has_wal ? "vfs=unix-none" : "immutable=1";
+    const char *without_locks = has_wal ? DB_WITHOUT_LOCKS : "immutable=1";
     int rc = db_open_read_only(file->path, file->locked ? "readonly_shm=1" : without_locks, &file->handle);
     if (rc != SQLITE_OK) {
         return rc;

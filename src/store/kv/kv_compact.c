@@ -295,7 +295,7 @@ typedef enum err change_fn(struct kv_compact *c, uint64_t change);
 static enum err delete_least(struct kv_compact *c, struct change_list *l, change_fn *prefetch, change_fn *delete_row)
 {
     ASSERT(l->next_at < l->next_count);
-    bool prefetches = l->next_at == 0 && cold_reads_are_likely(&c->rows.db->shim->cold);
+    bool prefetches = l->next_at == 0 && cold_reads_are_likely(&c->rows.db->cold);
     enum err error = OK;
     for (size_t i = 0; prefetches && error == OK && i < l->next_count; i++) {
         error = prefetch(c, l->next[i]);

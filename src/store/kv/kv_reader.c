@@ -48,7 +48,7 @@ enum err kv_reader_open(const char *data_dir, uint32_t group, uint64_t generatio
     if (error != OK) {
         goto out;
     }
-    r->db.shim->cold.is_enabled = true;
+    r->db.cold.is_enabled = true;
     error = db_prepare(&r->db, "BEGIN", &r->begin);
     if (error != OK) {
         goto out;
@@ -137,14 +137,14 @@ enum err kv_reader_mark_damaged(const struct kv_reader *r, const char **reason)
 
 enum on_miss kv_reader_on_miss(struct kv_reader *r, enum on_miss on_miss)
 {
-    enum on_miss before = r->db.shim->cold.on_miss;
-    r->db.shim->cold.on_miss = on_miss;
+    enum on_miss before = r->db.cold.on_miss;
+    r->db.cold.on_miss = on_miss;
     return before;
 }
 
 void kv_reader_begin_attempt(struct kv_reader *r, uint32_t waits, size_t misses_wanted)
 {
-    struct cold_reads *cold = &r->db.shim->cold;
+    struct cold_reads *cold = &r->db.cold;
     ASSERT(cold->on_miss == MISS_WAITS && cold->noted.count == 0);
     ASSERT(misses_wanted > 0);
     cold->on_miss = MISS_IS_NOTED;
@@ -155,7 +155,7 @@ void kv_reader_begin_attempt(struct kv_reader *r, uint32_t waits, size_t misses_
 
 struct extents kv_reader_end_attempt(struct kv_reader *r)
 {
-    struct cold_reads *cold = &r->db.shim->cold;
+    struct cold_reads *cold = &r->db.cold;
     const struct extents noted = cold->noted;
     cold->on_miss = MISS_WAITS;
     cold->noted = (struct extents){0};
@@ -164,23 +164,23 @@ struct extents kv_reader_end_attempt(struct kv_reader *r)
 
 bool kv_reader_has_missed(const struct kv_reader *r)
 {
-    return r->db.shim->cold.noted.count > 0;
+    return r->db.cold.noted.count > 0;
 }
 
 bool kv_reader_has_enough_misses(const struct kv_reader *r)
 {
-    const struct cold_reads *cold = &r->db.shim->cold;
+    const struct cold_reads *cold = &r->db.cold;
     return cold->on_miss == MISS_IS_NOTED && (cold->noted.count >= cold->misses_wanted || cold_reads_are_full(cold));
 }
 
 bool kv_reader_is_cold(const struct kv_reader *r)
 {
-    return cold_reads_are_likely(&r->db.shim->cold);
+    return cold_reads_are_likely(&r->db.cold);
 }
 
 uint64_t kv_reader_misses(const struct kv_reader *r)
 {
-    return r->db.shim->cold.misses;
+    return r->db.cold.misses;
 }
 
 const char *kv_reader_path(const struct kv_reader *r)
@@ -479,9 +479,9 @@ static enum err count(struct kv_reader *r, sqlite3_stmt **s, const char *sql, st
     if (values > 2) {
         db_bind_blob(*s, 3, end);
     }
-    r->db.shim->cold.is_scanning = true;
+    r->db.cold.is_scanning = true;
     error = db_step(&r->db, *s, &row);
-    r->db.shim->cold.is_scanning = false;
+    r->db.cold.is_scanning = false;
     *out = error == OK && row ? db_column_u64(*s, 0) : 0;
     db_done(*s);
     return error;

@@ -202,12 +202,12 @@ enum err kv_cursor_seek(struct kv_cursor *c, union kv_cell start)
 
 static enum err step(struct kv_cursor *c, bool *row)
 {
-    if (c->at_start || c->db->shim == NULL) {
+    if (c->at_start) {
         return db_step(c->db, c->from, row);
     }
-    c->db->shim->cold.is_scanning = true;
+    c->db->cold.is_scanning = true;
     enum err error = db_step(c->db, c->from, row);
-    c->db->shim->cold.is_scanning = false;
+    c->db->cold.is_scanning = false;
     return error;
 }
 

@@ -203,7 +203,7 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     if (error != OK) {
         goto out;
     }
-    w->db.shim->cold.is_enabled = true;
+    w->db.cold.is_enabled = true;
     error = prepare_all(w);
     if (error != OK) {
         goto out;
@@ -283,22 +283,21 @@ static bool is_frozen(const struct kv_writer *w)
     return frozen;
 }
 
-static enum err on_frame(void *context, const uint8_t *frame_header)
+static enum err on_write(void *context, struct db_page_write write)
 {
     struct kv_writer *w = context;
     enum err error = OK;
-    purge_on_frame(&w->purge, frame_header);
+    purge_on_write(&w->purge, write);
     for (size_t slot = 0; error == OK && slot < KV_FROZEN_SLOTS; slot++) {
-        error = w->frozen[slot] != NULL ? saved_pages_on_frame(w->frozen[slot], frame_header) : OK;
+        error = w->frozen[slot] != NULL ? saved_pages_on_write(w->frozen[slot], write) : OK;
     }
     return error;
 }
 
 /* Call it when a freeze or a purge has begun or ended. At other times, commits pay nothing for either. */
-static void follow_frames(struct kv_writer *w)
+static void follow_writes(struct kv_writer *w)
 {
-    w->db.shim->gather.on_frame = is_frozen(w) || w->purge.stage == PURGE_WIPES ? on_frame : NULL;
-    w->db.shim->gather.context = w;
+    db_follow_writes(&w->db, is_frozen(w) || w->purge.stage == PURGE_WIPES ? on_write : NULL, w);
 }
 
 enum err kv_writer_freeze(struct kv_writer *w, const char *data_dir, uint32_t slot, struct kv_frozen *out)
@@ -311,7 +310,7 @@ enum err kv_writer_freeze(struct kv_writer *w, const char *data_dir, uint32_t sl
         error = saved_pages_begin(&w->db, path, &w->frozen[slot], &out->page_count);
     }
     mem_free(path);
-    follow_frames(w);
+    follow_writes(w);
     return error;
 }
 
@@ -319,7 +318,7 @@ void kv_writer_thaw(struct kv_writer *w, uint32_t slot)
 {
     ASSERT(slot < KV_FROZEN_SLOTS);
     saved_pages_end(&w->frozen[slot]);
-    follow_frames(w);
+    follow_writes(w);
 }
 
 void kv_writer_set_scarce(struct kv_writer *w, bool scarce)
@@ -375,7 +374,7 @@ static enum err write_current(struct kv_writer *w, const struct kv_batch *batch)
     enum err error = OK;
     kv_batch_current_start(batch, &at);
     while (error == OK && kv_batch_current_next(&at, &row)) {
-        if (at.left % EXTENTS_IN_FLIGHT == 0 && cold_reads_are_likely(&w->db.shim->cold)) {
+        if (at.left % EXTENTS_IN_FLIGHT == 0 && cold_reads_are_likely(&w->db.cold)) {
             error = prefetch_current(w, at);
         }
         if (error == OK) {
@@ -777,7 +776,7 @@ enum err kv_writer_purge_slice(struct kv_writer *w, bool *done)
     if (error == OK) {
         error = purge_slice(&w->purge, &w->db, done);
     }
-    follow_frames(w);
+    follow_writes(w);
     return error;
 }
 

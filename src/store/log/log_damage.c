@@ -32,22 +32,15 @@ static enum err check_room(const char *data_dir, uint64_t file_bytes)
 
 /* ---- a copy before a repair ------------------------------------------------------------------------ */
 
-/* Copies the database or its WAL, as the SQLITE_FCNTL_ code `pointer` says. It reads through SQLite's own descriptor
- * (trap 57). */
-static enum err copy_file(struct db *db, int pointer, const char *to_path, const char *data_dir)
+static enum err copy_file(struct db *db, enum db_file from, const char *to_path, const char *data_dir)
 {
-    sqlite3_file *from = NULL;
     struct vfs_file *to = NULL;
-    sqlite3_int64 size = 0;
-    int rc = sqlite3_file_control(db->handle, "main", pointer, &from);
-    if (rc != SQLITE_OK || from == NULL || from->pMethods == NULL) {
-        return ERR_IO;
-    }
-    enum err error = vfs_error(from->pMethods->xFileSize(from, &size));
+    uint64_t size = 0;
+    enum err error = db_file_size(db, from, &size);
     if (error != OK) {
         return error;
     }
-    error = check_room(data_dir, (uint64_t)size);
+    error = check_room(data_dir, size);
     if (error != OK) {
         return error;
     }
@@ -56,13 +49,13 @@ static enum err copy_file(struct db *db, int pointer, const char *to_path, const
     if (error != OK) {
         goto out;
     }
-    for (sqlite3_int64 at = 0; at < size; at += COPY_PIECE_BYTES) {
-        int count = (int)MIN(size - at, COPY_PIECE_BYTES);
-        error = vfs_error(from->pMethods->xRead(from, piece, count, at));
+    for (uint64_t at = 0; at < size; at += COPY_PIECE_BYTES) {
+        size_t count = MIN(size - at, (uint64_t)COPY_PIECE_BYTES);
+        error = db_file_read(db, from, at, piece, count);
         if (error != OK) {
             goto out;
         }
-        error = vfs_file_write(to, (uint64_t)at, piece, (size_t)count);
+        error = vfs_file_write(to, at, piece, count);
         if (error != OK) {
             goto out;
         }
@@ -81,11 +74,11 @@ static enum err copy_with_wal(struct log_db *db, const char *kept)
     if (error != OK) {
         goto out;
     }
-    error = copy_file(&db->db, SQLITE_FCNTL_FILE_POINTER, kept, db->data_dir);
+    error = copy_file(&db->db, DB_FILE_MAIN, kept, db->data_dir);
     if (error != OK) {
         goto out;
     }
-    error = copy_file(&db->db, SQLITE_FCNTL_JOURNAL_POINTER, kept_wal, db->data_dir);
+    error = copy_file(&db->db, DB_FILE_WAL, kept_wal, db->data_dir);
 out:
     mem_free(kept_wal);
     if (error != OK && db_files_remove(kept) != OK) {

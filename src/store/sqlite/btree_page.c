@@ -6,12 +6,7 @@
 
 enum { BTREE_INDEX_INNER = 2, BTREE_TABLE_INNER = 5, BTREE_INDEX_LEAF = 10, BTREE_TABLE_LEAF = 13 };
 enum { FIRST_FREE_AT = 1, CELL_COUNT_AT = 3, CONTENT_AT = 5, FRAGMENTS_AT = 7, RIGHT_CHILD_AT = 8 };
-enum { LEAF_HEADER_BYTES = 8, INNER_HEADER_BYTES = 12, FILE_HEADER_BYTES = 100, CELL_BYTES_MIN = 4 };
-
-/* How much of a row stays in its page. */
-#define TABLE_LOCAL_MAX (DB_PAGE_BYTES - 35)
-#define INDEX_LOCAL_MAX ((DB_PAGE_BYTES - 12) * 64 / 255 - 23)
-#define LOCAL_MIN       ((DB_PAGE_BYTES - 12) * 32 / 255 - 23)
+enum { LEAF_HEADER_BYTES = 8, INNER_HEADER_BYTES = 12, CELL_BYTES_MIN = 4 };
 
 uint32_t btree_number(const uint8_t *at, size_t size)
 {
@@ -72,10 +67,8 @@ enum err btree_cell_read(const struct btree_page *page, size_t index, struct btr
     out->row_bytes = page->is_leaf || page->is_index ? btree_varint(&at) : 0;
     out->row_id = page->is_index ? 0 : btree_varint(&at);
 
-    uint64_t local_max = page->is_index ? INDEX_LOCAL_MAX : TABLE_LOCAL_MAX;
-    bool overflows = out->row_bytes > local_max;
-    uint64_t local = overflows ? LOCAL_MIN + (out->row_bytes - LOCAL_MIN) % BTREE_OVERFLOW_BYTES : out->row_bytes;
-    local = local <= local_max ? local : LOCAL_MIN;
+    size_t local = row_local_bytes(DB_PAGE_BYTES, page->is_index, out->row_bytes);
+    bool overflows = local < out->row_bytes;
     size_t end = (size_t)(at - page->data) + local + (overflows ? BTREE_PAGE_NUMBER_BYTES : 0);
     out->bytes = MAX(end - out->at, (size_t)CELL_BYTES_MIN);
     if (out->at + out->bytes > DB_PAGE_BYTES) {

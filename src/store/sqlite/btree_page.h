@@ -3,7 +3,7 @@
 #ifndef HOLDFAST_STORE_BTREE_PAGE_H
 #define HOLDFAST_STORE_BTREE_PAGE_H
 
-#include "db.h"
+#include "file_format.h"
 
 #define BTREE_VARINT_BYTES_MAX  9
 #define BTREE_PAGE_NUMBER_BYTES 4
@@ -13,13 +13,9 @@
 
 #define BTREE_LOCK_PAGE ((1U << 30) / DB_PAGE_BYTES + 1) /* SQLite never uses it */
 
-/* Fields of the file's header (section 1.3), and of a trunk page of the free list (section 1.5). */
-enum {
-    BTREE_HEADER_PAGE_SIZE_AT = 16,
-    BTREE_HEADER_RESERVED_AT = 20,
-    BTREE_HEADER_FIRST_TRUNK_AT = 32,
-    BTREE_HEADER_LAST_ROOT_AT = 52, /* 0: the file has no pointer map */
-};
+/* The write and read versions, a byte each in the file's header (section 1.3). */
+enum { BTREE_VERSIONS_AT = 18, BTREE_VERSION_JOURNAL = 1, BTREE_VERSION_WAL = 2 };
+/* Fields of a trunk page of the free list (section 1.5). */
 enum { BTREE_TRUNK_LEAF_COUNT_AT = 4, BTREE_TRUNK_LEAVES_AT = 8 };
 
 struct btree_page {

@@ -16,6 +16,7 @@
 #include "db.h"
 
 #include "store/host_files.h"
+#include "vfs_shim.h"
 #include "writeback.h"
 
 #include <errno.h>
@@ -24,9 +25,13 @@
 
 #define SLICES_WAL_PART 16 /* the WAL file keeps this part more, for the commits between the slices */
 
+/* Byte offsets in the -shm file that SQLite locks for its five read marks (SQLite's file format, "WAL-Index Locks"). */
+#define SHM_READ_LOCK_FIRST 123
+#define SHM_READ_LOCK_LAST  127
+
 static uint64_t wal_bytes(const struct db *db)
 {
-    return db->wal_frames == 0 ? 0 : DB_WAL_HEADER_BYTES + db->wal_frames * DB_WAL_FRAME_BYTES;
+    return db->wal_frames == 0 ? 0 : WAL_HEADER_BYTES + db->wal_frames * WAL_FRAME_BYTES;
 }
 
 static void count_blocked(struct db *db)
@@ -39,7 +44,7 @@ static void count_blocked(struct db *db)
     }
     struct host_reader reader;
     char *shm_path = db_path_with(db->path, "-shm");
-    host_find_reader(shm_path, &reader);
+    host_find_reader(shm_path, SHM_READ_LOCK_FIRST, SHM_READ_LOCK_LAST, &reader);
     mem_free(shm_path);
     char who[HOST_READER_TEXT_MAX];
     host_reader_text(&reader, who);

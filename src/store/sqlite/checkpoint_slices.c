@@ -2,12 +2,10 @@
 /* checkpoint_slices.c: see checkpoint_slices.h. */
 #include "checkpoint_slices.h"
 
-#include "db.h"
-
 #include <limits.h>
 #include <string.h>
 
-#define FIRST_PAGE_AT (DB_WAL_HEADER_BYTES + DB_WAL_FRAME_BYTES - DB_PAGE_BYTES) /* the offset in the WAL */
+#define FIRST_PAGE_AT (WAL_HEADER_BYTES + WAL_FRAME_HEADER_BYTES) /* the offset in the WAL */
 
 static bool is_copied(const struct checkpoint_slices *s, size_t frame)
 {
@@ -45,14 +43,14 @@ int checkpoint_slices_on_read(struct checkpoint_slices *s, const sqlite3_file *f
         s->disabled = true;
         return CHECKPOINT_SLICE_ENDED;
     }
-    if (file != s->wal || size != DB_PAGE_BYTES || offset % DB_WAL_FRAME_BYTES != FIRST_PAGE_AT) {
+    if (file != s->wal || size != DB_PAGE_BYTES || offset % WAL_FRAME_BYTES != FIRST_PAGE_AT) {
         return SQLITE_OK;
     }
     int rc = s->header_compared ? SQLITE_OK : compare_header(s);
     if (rc != SQLITE_OK) {
         return rc;
     }
-    s->frame = (size_t)(offset / DB_WAL_FRAME_BYTES);
+    s->frame = (size_t)(offset / WAL_FRAME_BYTES);
     bool skips = is_copied(s, s->frame);
     if (!skips && s->pages_left == 0) {
         return CHECKPOINT_SLICE_ENDED;

@@ -22,11 +22,7 @@
 #ifndef HOLDFAST_STORE_CHECKPOINT_SLICES_H
 #define HOLDFAST_STORE_CHECKPOINT_SLICES_H
 
-#include "base.h"
-
-#include <sqlite3.h>
-
-#define DB_WAL_HEADER_BYTES 32
+#include "wal_frame.h"
 
 #define CHECKPOINT_SLICE_ENDED SQLITE_INTERRUPT /* the result of a checkpoint that this module has ended early */
 #define CHECKPOINT_SLICE_SKIP  SQLITE_DONE      /* report success to SQLite without doing the I/O */
@@ -40,7 +36,7 @@ struct checkpoint_slices {
     const void *page;     /* the buffer that SQLite must write next; NULL: none */
     size_t frame;         /* of `page` */
     struct buffer copied; /* a bit for each frame */
-    uint8_t header[DB_WAL_HEADER_BYTES];
+    uint8_t header[WAL_HEADER_BYTES];
 };
 
 /* Call before a checkpoint that is not PASSIVE. Does nothing if `wal` is NULL or slicing is disabled. */

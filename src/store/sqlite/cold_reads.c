@@ -3,6 +3,7 @@
 #include "cold_reads.h"
 
 #include "btree_page.h"
+#include "vfs_shim.h"
 
 #define CAREFUL_READS       1024                          /* after a miss */
 #define GAP_BYTES_MAX       (UINT64_C(4) * DB_PAGE_BYTES) /* reading such a gap is cheaper than a second read */
@@ -15,6 +16,7 @@
 struct guess {
     struct extent items[GUESSED_EXTENTS_MAX];
     size_t count, count_max;
+    struct page_cache *database;
 };
 
 /* On some kernels a failed attempt starts a read of just that page, outside of any limit. Asking first avoids that,
@@ -64,7 +66,7 @@ static bool peek(struct cold_reads *c, struct guess *g, uint64_t page, uint8_t *
     if (page == 0) {
         return false;
     }
-    int rc = try_read(c, &c->database, out, DB_PAGE_BYTES, (page - 1) * DB_PAGE_BYTES);
+    int rc = try_read(c, g->database, out, DB_PAGE_BYTES, (page - 1) * DB_PAGE_BYTES);
     if (rc == PAGE_CACHE_MISS) {
         add_page(g, page);
     }
@@ -143,6 +145,7 @@ static void handle_miss(struct cold_reads *c, struct page_cache *cache, struct e
     bool is_noted = c->on_miss == MISS_IS_NOTED;
     struct guess g = {.items = {missed}, .count = 1, .count_max = is_noted ? GUESSED_EXTENTS_MAX : EXTENTS_IN_FLIGHT};
     if (!missed.in_wal) {
+        g.database = cache;
         add_related(c, &g, missed.offset / DB_PAGE_BYTES + 1);
     }
     c->misses += g.count;
@@ -155,9 +158,11 @@ static void handle_miss(struct cold_reads *c, struct page_cache *cache, struct e
     }
 }
 
-int cold_reads_read(struct cold_reads *c, sqlite3_file *file, bool is_wal, void *out, int size, uint64_t offset)
+int cold_reads_read(struct vfs_shim *s, sqlite3_file *file, void *out, int size, uint64_t offset)
 {
-    struct page_cache *cache = is_wal ? &c->wal : &c->database;
+    struct cold_reads *c = s->cold;
+    bool is_wal = file == s->wal;
+    struct page_cache *cache = is_wal ? &s->wal_cache : &s->database_cache;
     if (cache->file == NULL) {
         *cache = page_cache_of(file);
     }
@@ -173,9 +178,9 @@ int cold_reads_read(struct cold_reads *c, sqlite3_file *file, bool is_wal, void 
     return c->on_miss == MISS_WAITS ? file->pMethods->xRead(file, out, size, (sqlite3_int64)offset) : PAGE_CACHE_MISS;
 }
 
-void cold_reads_on_close(struct cold_reads *c)
+void cold_reads_on_close(struct vfs_shim *s)
 {
-    c->database.file = c->wal.file = NULL;
-    mem_free(c->noted.items);
-    c->noted = (struct extents){0};
+    s->database_cache.file = s->wal_cache.file = NULL;
+    mem_free(s->cold->noted.items);
+    s->cold->noted = (struct extents){0};
 }

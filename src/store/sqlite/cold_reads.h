@@ -12,7 +12,6 @@
 #define HOLDFAST_STORE_COLD_READS_H
 
 #include "extents.h"
-#include "page_cache.h"
 
 #ifndef HOLDFAST_SMALL_BOUNDS
 #define COLD_HITS_UNTIL_WARM 65536
@@ -34,13 +33,7 @@ struct cold_reads {
     struct extents noted;
     uint64_t misses; /* extents that were noted or fetched */
     uint32_t hits_until_warm;
-    struct page_cache database, wal;
 };
-
-/* The xRead of the base VFS's database or WAL. It may return PAGE_CACHE_MISS, unless on_miss is MISS_WAITS. */
-int cold_reads_read(struct cold_reads *c, sqlite3_file *file, bool is_wal, void *out, int size, uint64_t offset);
-/* Call it when either file is closed. */
-void cold_reads_on_close(struct cold_reads *c);
 
 /* Whether a read has missed lately, so that looking ahead is worth its CPU time. */
 static inline bool cold_reads_are_likely(const struct cold_reads *c)

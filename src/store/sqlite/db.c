@@ -3,6 +3,7 @@
 #include "db.h"
 
 #include "vfs_file.h"
+#include "vfs_shim.h"
 #include "writeback.h"
 
 #include <errno.h>
@@ -75,7 +76,7 @@ enum err db_damaged(struct db *db, const char *format, ...)
 
 enum err db_error(struct db *db, int rc, const char *what)
 {
-    if (rc == PAGE_CACHE_MISS && db->shim != NULL && db->shim->cold.on_miss != MISS_WAITS) {
+    if (rc == PAGE_CACHE_MISS && db->cold.on_miss != MISS_WAITS) {
         return ERR_COLD;
     }
     enum err error = vfs_no_room(rc) ? ERR_DISK_FULL : error_of(rc);
@@ -176,7 +177,7 @@ enum err db_step(struct db *db, sqlite3_stmt *statement, bool *row)
 
 enum err db_prefetch(struct db *db, sqlite3_stmt *statement)
 {
-    struct cold_reads *cold = &db->shim->cold;
+    struct cold_reads *cold = &db->cold;
     bool row = false;
     ASSERT(sqlite3_stmt_readonly(statement)); /* a miss in any other statement would end the transaction */
     ASSERT(cold->on_miss == MISS_WAITS);
@@ -438,8 +439,8 @@ static int on_commit(void *context, sqlite3 *handle, const char *name, int frame
 
 static int open_handle(struct db *db)
 {
-    db->shim = vfs_shim_create(db->settings.image);
-    if (db->settings.image.read == NULL) {
+    db->shim = vfs_shim_create(db->settings.image, &db->cold);
+    if (db->settings.image == NULL) {
         int flags = db->settings.schema != NULL ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY;
         return sqlite3_open_v2(db->path, &db->handle, flags | SQLITE_OPEN_NOMUTEX, db->shim->name);
     }
@@ -633,6 +634,12 @@ enum err db_begin(struct db *db)
     return error;
 }
 
+void db_follow_writes(struct db *db, db_page_write_fn *on_write, void *context)
+{
+    db->shim->gather.on_frame = on_write;
+    db->shim->gather.context = context;
+}
+
 enum err db_spill(struct db *db)
 {
     ASSERT(db->in_transaction);
@@ -728,21 +735,6 @@ static enum err check_structure_once(struct db *db, const char *sql)
     }
     (void)sqlite3_finalize(check);
     return error;
-}
-
-#define HEADER_WRITE_VERSION 18 /* the offset of a byte in SQLite's header */
-#define WRITE_VERSION_MAX    2  /* SQLite does not write a file with a greater value there */
-
-enum err db_check_header(struct db *db)
-{
-    sqlite3_file *file = NULL;
-    uint8_t version = 0;
-    bool known = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_FILE_POINTER, &file) == SQLITE_OK &&
-                 file->pMethods->xRead(file, &version, 1, HEADER_WRITE_VERSION) == SQLITE_OK;
-    if (known && version > WRITE_VERSION_MAX) {
-        return db_damaged(db, "its header says that SQLite must not write it");
-    }
-    return OK;
 }
 
 static enum err check_structure(struct db *db, const char *sql)

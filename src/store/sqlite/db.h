@@ -28,13 +28,12 @@
 #define HOLDFAST_STORE_DB_H
 
 #include "base.h"
+#include "cold_reads.h"
+#include "file_format.h"
 #include "store.h"
-#include "vfs_shim.h"
 
 #include <sqlite3.h>
 
-#define DB_PAGE_BYTES       4096
-#define DB_WAL_FRAME_BYTES  (DB_PAGE_BYTES + 24)
 #define DB_WAL_SCARCE_BYTES (8 << 20) /* db_shorten_wal truncates a longer WAL file */
 #define DB_WAL_SHRINK_BYTES (2 << 20) /* the WAL file shrinks by so much at each checkpoint */
 #define DB_SLICE_PER_COMMIT 3         /* a slice of a checkpoint also copies so many times the last commit */
@@ -73,7 +72,7 @@ struct db_settings {
     uint64_t warn_bytes;  /* log a reader that pins the WAL once it is this long */
     bool urgent;          /* clients wait for commits and checkpoints (writeback.h, and the zeros of write_gather.h) */
 
-    struct vfs_image image; /* with an image, the file is opened as immutable */
+    struct sweep *image; /* set by frozen_file.h: SQLite opens the file as immutable, and sees these pages instead */
 };
 
 /*
@@ -105,6 +104,7 @@ struct db {
     size_t statement_count;
     sqlite3_stmt *begin, *commit, *rollback, *version, *page_count, *free_count;
 
+    struct cold_reads cold;
     struct vfs_shim *shim; /* NULL unless db_open has opened the handle */
     uint64_t commit_pages; /* written by the newest commit */
     uint64_t wal_frames;
@@ -152,6 +152,8 @@ void db_release_idle(struct db *db);
 /* Opens a file without its WAL and without locks, for reading. Returns a result code of SQLite. Close *out also after
  * an error. */
 int db_open_immutable(const char *path, sqlite3 **out);
+/* A parameter for db_open_read_only: SQLite takes no locks, but it does read the WAL. */
+#define DB_WITHOUT_LOCKS "vfs=unix-none"
 /* Opens a file for reading, with a parameter of SQLite's URIs such as "immutable=1". The result is as above. */
 int db_open_read_only(const char *path, const char *parameter, sqlite3 **out);
 /* path + suffix, such as "-wal"; free with mem_free. */
@@ -256,5 +258,28 @@ MUST_USE enum err db_check_header(struct db *db);
 /* Lets SQLite check the structure of one table with its indexes, or of the whole file (NULL). ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err db_check_structure(struct db *db, const char *table);
 void db_figures(struct db *db, struct db_figures *out);
+
+struct db_page_write {
+    uint32_t page;       /* counts from 1 */
+    uint32_t page_count; /* of the database after the commit; 0 unless this is its last page */
+};
+typedef enum err db_page_write_fn(void *context, struct db_page_write write);
+/* on_write sees each page before it goes to the WAL, and an error fails the commit. NULL: none. Call it between
+ * transactions. */
+void db_follow_writes(struct db *db, db_page_write_fn *on_write, void *context);
+
+/* ---- the files of a connection as bytes, through SQLite's own descriptors (trap 57) ---- */
+
+enum db_file { DB_FILE_MAIN, DB_FILE_WAL };
+
+/* ERR_NOT_FOUND: the connection has no such file open. ERR_IO. */
+MUST_USE enum err db_file_size(struct db *db, enum db_file which, uint64_t *out);
+/* The file must be open. ERR_TRUNCATED: it ends earlier, and the rest of `out` is zero. ERR_CORRUPT: the
+ * disk cannot read a sector. ERR_IO. */
+MUST_USE enum err db_file_read(struct db *db, enum db_file which, uint64_t offset, void *out, size_t size);
+/* Replaces these bytes of the main file in the kernel's cache by what the disk has. Only after db_open. */
+void db_file_reload(struct db *db, uint64_t offset, uint64_t size);
+/* Whether the main file alone is known to have all commits. */
+bool db_wal_is_empty(struct db *db);
 
 #endif

@@ -97,7 +97,7 @@ static bool add_mapped_page(struct page_audit *a, const uint8_t *page)
     return true;
 }
 
-void page_audit_add(struct page_audit *a, const uint8_t page[DB_PAGE_BYTES])
+static void add_page(struct page_audit *a, const uint8_t page[DB_PAGE_BYTES])
 {
     uint32_t number = ++a->page_count;
     if (a->has_failed || number == BTREE_LOCK_PAGE) {
@@ -105,14 +105,22 @@ void page_audit_add(struct page_audit *a, const uint8_t page[DB_PAGE_BYTES])
     }
     if (number == 1) {
         uint8_t used[DB_PAGE_BYTES];
-        a->last_root = btree_number(page + BTREE_HEADER_LAST_ROOT_AT, BTREE_PAGE_NUMBER_BYTES);
-        a->has_failed = a->last_root == 0 || page[BTREE_HEADER_RESERVED_AT] != 0 || !add_tree_page(a, page, used);
+        const struct file_header header = file_header_read(page);
+        a->last_root = header.last_root;
+        a->has_failed = header.last_root == 0 || header.reserved_bytes != 0 || !add_tree_page(a, page, used);
         return;
     }
     if (btree_map_page(number) == number) {
         memcpy(a->map, page, DB_PAGE_BYTES);
     } else {
         a->has_failed = !add_mapped_page(a, page);
+    }
+}
+
+void page_audit_add(struct page_audit *a, struct view pages)
+{
+    for (size_t at = 0; at + DB_PAGE_BYTES <= pages.size; at += DB_PAGE_BYTES) {
+        add_page(a, pages.data + at);
     }
 }
 

@@ -26,7 +26,7 @@ struct page_audit {
 };
 
 /* Call it with all pages of the file, in order. */
-void page_audit_add(struct page_audit *a, const uint8_t page[DB_PAGE_BYTES]);
+void page_audit_add(struct page_audit *a, struct view pages);
 /* Call it once, last. db: a connection to that file. *is_intact false proves no corruption: the file may lack a pointer
  * map. Errors are those of db_number. */
 MUST_USE enum err page_audit_finish(struct page_audit *a, struct db *db, bool *is_intact);

@@ -30,11 +30,10 @@ static enum err read_header(struct page_wipe *w)
     if (error != OK) {
         return error;
     }
+    const struct file_header header = file_header_read(page);
     w->knows_header = true;
-    w->has_map = btree_number(page + BTREE_HEADER_PAGE_SIZE_AT, 2) == DB_PAGE_BYTES &&
-                 page[BTREE_HEADER_RESERVED_AT] == 0 &&
-                 btree_number(page + BTREE_HEADER_LAST_ROOT_AT, BTREE_PAGE_NUMBER_BYTES) != 0;
-    w->first_trunk = btree_number(page + BTREE_HEADER_FIRST_TRUNK_AT, BTREE_PAGE_NUMBER_BYTES);
+    w->has_map = header.page_bytes == DB_PAGE_BYTES && header.reserved_bytes == 0 && header.last_root != 0;
+    w->first_trunk = header.first_trunk;
     w->maps = mem_zalloc(map_count(w) * sizeof(*w->maps));
     return OK;
 }

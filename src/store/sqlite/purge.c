@@ -2,9 +2,8 @@
 /* purge.c: see purge.h. */
 #include "purge.h"
 
-#include "btree_page.h"
-#include "page_cache.h"
 #include "page_wipe.h"
+#include "vfs_shim.h"
 
 #include <errno.h>
 #include <string.h>
@@ -12,16 +11,15 @@
 #define SLICE_PAGES DB_VACUUM_PAGES_MAX
 #define WRITTEN_MAX (1 << 20) /* if a stalled purge misses more frames, step 2 starts over */
 
-void purge_on_frame(struct purge *p, const uint8_t *frame_header)
+void purge_on_write(struct purge *p, struct db_page_write write)
 {
-    uint32_t number = btree_number(frame_header, BTREE_PAGE_NUMBER_BYTES);
     if (p->written_count == WRITTEN_MAX) {
         p->written_count = 0;
         p->wiped_count = 0;
     }
-    if (number <= p->wiped_count) {
+    if (write.page <= p->wiped_count) {
         ARRAY_RESERVE(p->written, p->written_capacity, p->written_count + 1);
-        p->written[p->written_count++] = number;
+        p->written[p->written_count++] = write.page;
     }
 }
 

@@ -34,8 +34,8 @@ struct purge {
  * ERR_INVALID: the file has no pointer map, and no purge was started. ERR_IO, ERR_CORRUPT, ERR_FOREIGN_WRITE.
  */
 MUST_USE enum err purge_slice(struct purge *p, struct db *db, bool *done);
-/* Call it for each frame that the writer commits, as write_gather.on_frame. */
-void purge_on_frame(struct purge *p, const uint8_t *frame_header);
+/* Call it for each page that the writer commits (db_follow_writes). */
+void purge_on_write(struct purge *p, struct db_page_write write);
 void purge_free(struct purge *p);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "btree_page.h"
 #include "vfs_file.h"
+#include "vfs_shim.h"
 
 #include <endian.h>
 #include <limits.h>
@@ -24,8 +25,7 @@ _Static_assert(DB_PAGE_BYTES % sizeof(struct record) == 0, "the reader stores of
 /* The size of an abandoned side file tells the reason. */
 enum { ABANDONED_FULL_BYTES = 1, ABANDONED_IO_BYTES = 2, ABANDONED_STOPPED_BYTES = 3 };
 
-#define FRAME_PAGE_COUNT_AT 4 /* in a frame header, after the page number; 0 unless the frame ends a commit */
-#define TRUNK_LEAVES_MAX    ((DB_PAGE_BYTES - BTREE_TRUNK_LEAVES_AT) / sizeof(uint32_t))
+#define TRUNK_LEAVES_MAX ((DB_PAGE_BYTES - BTREE_TRUNK_LEAVES_AT) / sizeof(uint32_t))
 
 /* ---- the writer ------------------------------------------------------------------------------------ */
 
@@ -96,13 +96,13 @@ static enum err save(struct saved_pages *s, uint32_t page, sqlite3_file *from, u
 /* A reader has kept the checkpoint from copying these frames. The newest frame of a page counts. */
 static enum err save_frames(struct saved_pages *s, sqlite3_file *wal, uint64_t first, uint64_t end)
 {
-    uint8_t header[DB_WAL_FRAME_BYTES - DB_PAGE_BYTES];
+    uint8_t header[WAL_FRAME_HEADER_BYTES];
     enum err error = OK;
     for (uint64_t frame = end; error == OK && frame > first; frame--) {
-        uint64_t offset = DB_WAL_HEADER_BYTES + (frame - 1) * DB_WAL_FRAME_BYTES;
+        uint64_t offset = WAL_HEADER_BYTES + (frame - 1) * WAL_FRAME_BYTES;
         error = read_at(wal, offset, header, sizeof(header));
         if (error == OK) {
-            error = save(s, number_at(header) - 1, wal, offset + sizeof(header));
+            error = save(s, wal_frame_read(header).page - 1, wal, offset + sizeof(header));
         }
     }
     return error;
@@ -113,7 +113,7 @@ static enum err save_free_list(struct saved_pages *s)
 {
     uint8_t page[DB_PAGE_BYTES];
     enum err error = read_at(s->database, 0, page, sizeof(page));
-    uint32_t trunk = error == OK ? number_at(page + BTREE_HEADER_FIRST_TRUNK_AT) : 0;
+    uint32_t trunk = error == OK ? file_header_read(page).first_trunk : 0;
     for (uint64_t listed = 0; error == OK && trunk != 0; trunk = number_at(page)) {
         error = read_at(s->database, (uint64_t)(trunk - 1) * DB_PAGE_BYTES, page, sizeof(page));
         uint32_t leaf_count = number_at(page + BTREE_TRUNK_LEAF_COUNT_AT);
@@ -183,10 +183,9 @@ enum err saved_pages_begin(struct db *db, const char *path, struct saved_pages *
     return OK;
 }
 
-static enum err save_for_frame(struct saved_pages *s, const uint8_t *frame_header)
+static enum err save_for_write(struct saved_pages *s, struct db_page_write write)
 {
-    uint32_t page = number_at(frame_header) - 1;
-    uint32_t page_count = number_at(frame_header + FRAME_PAGE_COUNT_AT);
+    uint32_t page = write.page - 1, page_count = write.page_count;
     enum err error = save(s, page, s->database, (uint64_t)page * DB_PAGE_BYTES);
     if (error != OK || page_count == 0) {
         return error;
@@ -209,9 +208,9 @@ enum err saved_pages_abandon(struct saved_pages *s)
     return s->file != NULL ? abandon(s, ABANDONED_STOPPED_BYTES) : OK;
 }
 
-enum err saved_pages_on_frame(struct saved_pages *s, const uint8_t *frame_header)
+enum err saved_pages_on_write(struct saved_pages *s, struct db_page_write write)
 {
-    enum err error = s->file != NULL ? save_for_frame(s, frame_header) : OK;
+    enum err error = s->file != NULL ? save_for_write(s, write) : OK;
     if (error == OK) {
         return OK;
     }

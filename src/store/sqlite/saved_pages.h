@@ -31,9 +31,9 @@ struct saved_pages;
  * ERR_IO, ERR_CORRUPT.
  */
 MUST_USE enum err saved_pages_begin(struct db *db, const char *path, struct saved_pages **out, uint32_t *page_count);
-/* Call it for each frame of each later commit, as write_gather.on_frame. ERR_IO: the page could not be saved and the
- * reader could not be told, so the commit must fail. */
-MUST_USE enum err saved_pages_on_frame(struct saved_pages *s, const uint8_t *frame_header);
+/* Call it for each page of each later commit (db_follow_writes). ERR_IO: the page could not be saved and the reader
+ * could not be told, so the commit must fail. */
+MUST_USE enum err saved_pages_on_write(struct saved_pages *s, struct db_page_write write);
 /* Abandons the image with ERR_STOPPED, and drops the saved pages. ERR_IO: the reader could not be told. */
 MUST_USE enum err saved_pages_abandon(struct saved_pages *s);
 /* The image is abandoned with ERR_DISK_FULL when the side file would grow beyond this size. */
@@ -41,7 +41,7 @@ void saved_pages_set_limit(struct saved_pages *s, uint64_t bytes_max);
 /* Stops saving; the side file stays. The image is valid until the next commit. NULL is fine. */
 void saved_pages_end(struct saved_pages **s);
 
-/* ---- the reader ------------------------------------------------------------------------------------ */
+/* ---- the reader, for frozen_file.h ----------------------------------------------------------------- */
 
 struct saved_pages_reader;
 

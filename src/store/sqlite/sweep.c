@@ -2,6 +2,8 @@
 /* sweep.c: see sweep.h. */
 #include "sweep.h"
 
+#include "vfs_shim.h"
+
 #include <string.h>
 
 #define STRAY_RUN_MAX 8 /* more adjacent stray pages are a large value, whose rest is loaded in blocks */
@@ -38,7 +40,7 @@ static enum err finish_read(struct sweep *s, int rc, uint64_t offset, uint64_t s
 
 static struct sweep_block *block_for(struct sweep *s, uint64_t offset)
 {
-    return &s->blocks[offset / SWEEP_BLOCK_BYTES % SWEEP_BLOCKS_KEPT];
+    return &s->blocks[offset / FROZEN_BLOCK_BYTES % FROZEN_BLOCKS_KEPT];
 }
 
 static bool block_has(const struct sweep_block *b, uint64_t offset, uint64_t size)
@@ -53,9 +55,9 @@ static uint8_t *block_data(const struct sweep_block *b)
 
 static enum err load_block(struct sweep *s, struct sweep_block *b, uint64_t offset, uint64_t size)
 {
-    ASSERT(offset % SWEEP_BLOCK_BYTES + size <= SWEEP_BLOCK_BYTES);
+    ASSERT(offset % FROZEN_BLOCK_BYTES + size <= FROZEN_BLOCK_BYTES);
     struct page_cache *cache = cache_of(s);
-    b->memory = b->memory != NULL ? b->memory : mem_alloc(SWEEP_BLOCK_BYTES + PAGE_CACHE_ALIGNMENT);
+    b->memory = b->memory != NULL ? b->memory : mem_alloc(FROZEN_BLOCK_BYTES + PAGE_CACHE_ALIGNMENT);
     b->offset = offset;
     b->size = size;
     s->read_bytes += size;
@@ -73,7 +75,7 @@ enum err sweep_load(struct sweep *s, uint64_t offset, uint64_t size)
     ASSERT(offset % DB_PAGE_BYTES == 0 && size % DB_PAGE_BYTES == 0);
     uint64_t end = MIN(offset + size, s->bytes);
     for (uint64_t at = offset; s->error == OK && at < end;) {
-        uint64_t piece = MIN(end - at, SWEEP_BLOCK_BYTES - at % SWEEP_BLOCK_BYTES);
+        uint64_t piece = MIN(end - at, FROZEN_BLOCK_BYTES - at % FROZEN_BLOCK_BYTES);
         struct sweep_block *b = block_for(s, at);
         if (!block_has(b, at, piece) && load_block(s, b, at, piece) != OK) {
             break;
@@ -86,7 +88,7 @@ enum err sweep_load(struct sweep *s, uint64_t offset, uint64_t size)
 void sweep_insist_on_disk(struct sweep *s)
 {
     s->reads_disk = true;
-    for (size_t i = 0; i < SWEEP_BLOCKS_KEPT; i++) {
+    for (size_t i = 0; i < FROZEN_BLOCKS_KEPT; i++) {
         s->blocks[i].size = 0;
     }
 }
@@ -180,7 +182,7 @@ enum err sweep_read(struct sweep *s, uint64_t offset, void *out, size_t size)
             }
             return s->error;
         }
-        s->stray_end = page_at - page_at % SWEEP_BLOCK_BYTES + SWEEP_BLOCK_BYTES;
+        s->stray_end = page_at - page_at % FROZEN_BLOCK_BYTES + FROZEN_BLOCK_BYTES;
         s->error = sweep_load(s, page_at, s->stray_end - page_at);
     }
     if (s->error == OK) {
@@ -194,7 +196,7 @@ void sweep_free(struct sweep *s)
     for (size_t i = 0; s->db->handle != NULL && i < SWEEP_FETCHED_MAX; i++) {
         evict_later(s, 0, 0);
     }
-    for (size_t i = 0; i < SWEEP_BLOCKS_KEPT; i++) {
+    for (size_t i = 0; i < FROZEN_BLOCKS_KEPT; i++) {
         mem_free(s->blocks[i].memory);
     }
 }

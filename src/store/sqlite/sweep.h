@@ -11,18 +11,10 @@
 #ifndef HOLDFAST_STORE_SWEEP_H
 #define HOLDFAST_STORE_SWEEP_H
 
-#include "db.h"
+#include "frozen_file.h"
 #include "page_cache.h"
 
-#ifndef HOLDFAST_SMALL_BOUNDS
-#define SWEEP_BLOCK_PAGES 64 /* the most that cloud disks count as one I/O */
-#define SWEEP_BLOCKS_KEPT 16
-#else /* the simulator: small files */
-#define SWEEP_BLOCK_PAGES 1
-#define SWEEP_BLOCKS_KEPT 4
-#endif
-#define SWEEP_BLOCK_BYTES ((uint64_t)SWEEP_BLOCK_PAGES * DB_PAGE_BYTES)
-#define SWEEP_FETCHED_MAX (8 * SWEEP_BLOCK_PAGES + 64) /* a leaf has at most 8 rows with overflow pages */
+#define SWEEP_FETCHED_MAX (8 * FROZEN_BLOCK_PAGES + 64) /* a leaf has at most 8 rows with overflow pages */
 
 /* A part of one aligned block of the file. */
 struct sweep_block {
@@ -43,7 +35,7 @@ struct sweep {
     uint64_t read_bytes; /* so far, without the stray pages that were cached */
     bool reads_disk;
     struct page_cache cache;
-    struct sweep_block blocks[SWEEP_BLOCKS_KEPT];
+    struct sweep_block blocks[FROZEN_BLOCKS_KEPT];
     uint64_t stray_end; /* of the last stray page ... */
     uint32_t stray_run; /* ... and how many adjacent ones came just before it */
     struct {

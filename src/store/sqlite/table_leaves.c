@@ -3,6 +3,7 @@
 #include "table_leaves.h"
 
 #include "btree_page.h"
+#include "sweep.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -237,7 +238,7 @@ static void fetch_overflow(struct table_leaves *t)
     for (size_t i = 0; i < t->expected_count;) {
         uint64_t first = t->expected[i], last = first;
         while (i < t->expected_count && t->expected[i] <= last + 1 + EXPECTED_GAP_PAGES &&
-               t->expected[i] < first + SWEEP_BLOCK_PAGES) {
+               t->expected[i] < first + FROZEN_BLOCK_PAGES) {
             last = t->expected[i++];
         }
         if (t->sweep != NULL) {
@@ -252,14 +253,14 @@ static void fetch_overflow(struct table_leaves *t)
 /* Loads the block whose first leaf this is. A pass over all rows also needs the pages around its leaves. */
 static enum err load_block(struct table_leaves *t, uint32_t first)
 {
-    uint32_t before = (first - 1) / SWEEP_BLOCK_PAGES * SWEEP_BLOCK_PAGES;
-    uint32_t last = t->loaded_count = before + MIN((uint32_t)SWEEP_BLOCK_PAGES, t->page_count - before);
+    uint32_t before = (first - 1) / FROZEN_BLOCK_PAGES * FROZEN_BLOCK_PAGES;
+    uint32_t last = t->loaded_count = before + MIN((uint32_t)FROZEN_BLOCK_PAGES, t->page_count - before);
     while (!is_leaf(t, last)) {
         last--;
     }
     ASSERT(last >= first);
     uint64_t offset = offset_of(t->ids != NULL ? first : before + 1);
-    uint64_t size = t->ids != NULL ? offset_of(last) + DB_PAGE_BYTES - offset : 2 * SWEEP_BLOCK_BYTES;
+    uint64_t size = t->ids != NULL ? offset_of(last) + DB_PAGE_BYTES - offset : 2 * FROZEN_BLOCK_BYTES;
     if (t->sweep == NULL) {
         page_cache_fetch(&t->cache, offset, size);
     } else if (sweep_load(t->sweep, offset, size) != OK) {
@@ -306,11 +307,6 @@ uint64_t table_leaves_offset(const struct table_leaves *t)
     return (uint64_t)t->done_count * DB_PAGE_BYTES;
 }
 
-void table_leaves_use_sweep(struct table_leaves *t, struct sweep *sweep)
-{
-    t->sweep = sweep;
-}
-
 void table_leaves_select(struct table_leaves *t, const uint64_t *row_ids, size_t count, bool reads_values)
 {
     ASSERT(t->child_count == 1 && t->stack_count == 1 && (count > 0) == (row_ids != NULL));
@@ -338,8 +334,10 @@ enum err table_leaves_open(struct db *db, const char *table, struct table_leaves
     t->leaf_depth = DEPTH_UNKNOWN;
     t->is_leaf = mem_zalloc(t->page_count / CHAR_BIT + 1);
     t->reads_values = true;
-    t->cache =
-        db->settings.image.read == NULL ? page_cache_of(t->file) : (struct page_cache){.file = t->file, .fd = -1};
+    t->sweep = db->settings.image;
+    if (t->sweep == NULL) {
+        t->cache = page_cache_of(t->file);
+    }
     push(t, (struct tree_page){.number = (uint32_t)root});
     *out = t;
     return OK;

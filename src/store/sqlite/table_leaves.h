@@ -11,7 +11,7 @@
 #ifndef HOLDFAST_STORE_TABLE_LEAVES_H
 #define HOLDFAST_STORE_TABLE_LEAVES_H
 
-#include "sweep.h"
+#include "db.h"
 
 struct table_leaves;
 
@@ -27,8 +27,6 @@ struct table_leaf {
 
 /* db is borrowed until table_leaves_close. Errors are those of db_number. */
 MUST_USE enum err table_leaves_open(struct db *db, const char *table, struct table_leaves **out);
-/* Call it first if the connection reads from a sweep, which is borrowed. The leaves are then loaded into it. */
-void table_leaves_use_sweep(struct table_leaves *t, struct sweep *sweep);
 /* Call it first to list only the leaves where these rows would be. row_ids: ascending, borrowed; NULL: all rows.
  * reads_values: the caller will need their overflow pages. */
 void table_leaves_select(struct table_leaves *t, const uint64_t *row_ids, size_t count, bool reads_values);

@@ -2,6 +2,8 @@
 /* vfs_shim.c: see vfs_shim.h. */
 #include "vfs_shim.h"
 
+#include "sweep.h"
+
 #include <stdio.h>
 
 /* The base's file follows this struct in memory. */
@@ -28,11 +30,19 @@ static int flush(sqlite3_file *file)
     return gather->file == base_of(file) ? write_gather_flush(gather) : SQLITE_OK;
 }
 
+static int read_image(struct sweep *image, void *out, size_t size, uint64_t offset)
+{
+    if (offset >= image->bytes || offset % DB_PAGE_BYTES + size > DB_PAGE_BYTES) {
+        return SQLITE_CORRUPT; /* the header has a wrong page size or page count */
+    }
+    return sweep_read(image, offset, out, size) == OK ? SQLITE_OK : SQLITE_IOERR_READ;
+}
+
 static int shim_read(sqlite3_file *file, void *out, int size, sqlite3_int64 offset)
 {
     struct vfs_shim *s = shim_of(file);
-    if (s->image.read != NULL) {
-        return s->image.read(s->image.context, out, size, offset);
+    if (s->image != NULL) {
+        return read_image(s->image, out, (size_t)size, (uint64_t)offset);
     }
     int rc = flush(file);
     if (rc == SQLITE_OK) {
@@ -44,8 +54,8 @@ static int shim_read(sqlite3_file *file, void *out, int size, sqlite3_int64 offs
     if (s->ahead.file == base_of(file)) {
         return read_ahead_read(&s->ahead, out, size, offset);
     }
-    if (s->cold.is_enabled) {
-        return cold_reads_read(&s->cold, base_of(file), base_of(file) == s->wal, out, size, (uint64_t)offset);
+    if (s->cold->is_enabled) {
+        return cold_reads_read(s, base_of(file), out, size, (uint64_t)offset);
     }
     return CALL_BASE(xRead, file, out, size, offset);
 }
@@ -78,8 +88,8 @@ static int shim_sync(sqlite3_file *file, int flags)
 
 static int shim_size(sqlite3_file *file, sqlite3_int64 *out)
 {
-    if (shim_of(file)->image.read != NULL) {
-        *out = (sqlite3_int64)shim_of(file)->image.bytes;
+    if (shim_of(file)->image != NULL) {
+        *out = (sqlite3_int64)shim_of(file)->image->bytes;
         return SQLITE_OK;
     }
     int rc = flush(file);
@@ -112,7 +122,7 @@ static int shim_close(sqlite3_file *file)
     struct vfs_shim *s = shim_of(file);
     ASSERT(s->gather.file == NULL && s->slices.wal == NULL);
     read_ahead_end(&s->ahead);
-    cold_reads_on_close(&s->cold);
+    cold_reads_on_close(s);
     sqlite3_file **slot = base_of(file) == s->wal ? &s->wal : &s->database;
     *slot = NULL;
     return base_of(file)->pMethods->xClose(base_of(file));
@@ -185,7 +195,7 @@ static int shim_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
     if ((flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL)) == 0 || *slot != NULL) { /* or the target of VACUUM INTO */
         return s->base->xOpen(s->base, name, file, flags, flags_out);
     }
-    ASSERT(s->image.read == NULL || slot == &s->database);
+    ASSERT(s->image == NULL || slot == &s->database);
     *(struct shim_file *)file = (struct shim_file){.shim = s};
     base_of(file)->pMethods = NULL;
     int rc = s->base->xOpen(s->base, name, base_of(file), flags, flags_out);
@@ -196,10 +206,11 @@ static int shim_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
     return rc;
 }
 
-struct vfs_shim *vfs_shim_create(struct vfs_image image)
+struct vfs_shim *vfs_shim_create(struct sweep *image, struct cold_reads *cold)
 {
     struct vfs_shim *s = mem_zalloc(sizeof(*s));
     s->image = image;
+    s->cold = cold;
     s->base = sqlite3_vfs_find(NULL);
     ASSERT(s->base != NULL && s->base->iVersion >= 2 && s->base->xOpen != shim_open);
     (void)snprintf(s->name, sizeof(s->name), "holdfast-%p", (void *)s);

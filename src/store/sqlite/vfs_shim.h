@@ -10,32 +10,31 @@
 #define HOLDFAST_STORE_VFS_SHIM_H
 
 #include "checkpoint_slices.h"
-#include "cold_reads.h"
+#include "page_cache.h"
 #include "read_ahead.h"
 #include "write_gather.h"
-
-/* Contents that SQLite sees instead of the database file's. */
-struct vfs_image {
-    int (*read)(void *context, void *out, int size, sqlite3_int64 offset); /* like xRead; NULL: no image */
-    void *context;
-    uint64_t bytes;
-};
 
 struct vfs_shim {
     sqlite3_vfs vfs; /* must be first */
     sqlite3_vfs *base;
     char name[32];                /* for sqlite3_open_v2 */
     sqlite3_file *database, *wal; /* the base's files; NULL: not open */
-    struct vfs_image image;
+    struct sweep *image;          /* as in db_settings */
     struct checkpoint_slices slices;
-    struct cold_reads cold;
+    struct cold_reads *cold;
+    struct page_cache database_cache, wal_cache; /* for cold reads */
     struct read_ahead ahead;
     struct write_gather gather;
 };
 
-/* Registers a VFS with SQLite under a unique name. image.context is borrowed until vfs_shim_free. */
-struct vfs_shim *vfs_shim_create(struct vfs_image image);
+/* Registers a VFS with SQLite under a unique name. The arguments are borrowed until vfs_shim_free. */
+struct vfs_shim *vfs_shim_create(struct sweep *image, struct cold_reads *cold);
 /* Call after closing the connection. NULL is fine. */
 void vfs_shim_free(struct vfs_shim *shim);
+
+/* The xRead of a file of the base (cold_reads.c). It may return PAGE_CACHE_MISS, unless on_miss is MISS_WAITS. */
+int cold_reads_read(struct vfs_shim *s, sqlite3_file *file, void *out, int size, uint64_t offset);
+/* Call it when either file is closed. */
+void cold_reads_on_close(struct vfs_shim *s);
 
 #endif

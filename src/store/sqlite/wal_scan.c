@@ -3,12 +3,11 @@
 #include "wal_scan.h"
 
 #include "vfs_file.h"
+#include "wal_frame.h"
 
 #include <string.h>
 
 #define WAL_MAGIC          0x377f0682u /* with the lowest bit set, checksums use big-endian words */
-#define WAL_HEADER_BYTES   32
-#define WAL_FRAME_HEADER   24
 #define WAL_PAGE_BYTES_MIN 512
 #define WAL_PAGE_BYTES_MAX 65536
 
@@ -79,7 +78,7 @@ static void pass_frame(struct pass *p, const uint8_t *frame, uint64_t number, st
     bool own = memcmp(frame + 8, p->salts, sizeof(p->salts)) == 0;
     bool ends = own && big_endian(frame + 4) != 0;
     struct sum computed = sum_on(p->chain, p->big, frame, 8);
-    computed = sum_on(computed, p->big, frame + WAL_FRAME_HEADER, p->page_bytes);
+    computed = sum_on(computed, p->big, frame + WAL_FRAME_HEADER_BYTES, p->page_bytes);
     p->chain = sum_stored(frame + 16);
     bool whole = own && big_endian(frame) != 0 && sum_equal(computed, p->chain);
 
@@ -126,7 +125,7 @@ enum err wal_scan_file(const char *wal_path, struct wal_scan *out)
     if (error != OK || !whole) {
         goto out;
     }
-    size_t frame_bytes = WAL_FRAME_HEADER + p.page_bytes;
+    size_t frame_bytes = WAL_FRAME_HEADER_BYTES + p.page_bytes;
     found.frame_count = (size - WAL_HEADER_BYTES) / frame_bytes;
     frame = mem_alloc(frame_bytes);
     for (uint64_t i = 0; i < found.frame_count; i++) {

@@ -2,13 +2,10 @@
 /* write_gather.c: see write_gather.h. */
 #include "write_gather.h"
 
+#include "wal_frame.h"
 #include "writeback.h"
 
 #include <errno.h>
-#include <string.h>
-
-#define FRAME_HEADER_BYTES 24
-#define FRAME_COMMIT_AT    4 /* four bytes: the pages of the database in a commit frame, 0 in all others */
 
 #define SMALL_COMMIT_BYTES (WRITEBACK_BYTES / 8)
 /* The kernel caches one write as one large page, and each commit into that page would count as a write of all of it. */
@@ -97,7 +94,7 @@ static void write_zeros_ahead(struct write_gather *g)
 
 int write_gather_frame(struct write_gather *g, const void *data, int size, sqlite3_int64 offset)
 {
-    if (g->on_frame != NULL && size == FRAME_HEADER_BYTES && g->on_frame(g->context, data) != OK) {
+    if (g->on_frame != NULL && size == WAL_FRAME_HEADER_BYTES && g->on_frame(g->context, wal_frame_read(data)) != OK) {
         return SQLITE_IOERR;
     }
     int rc = write_gather_add(g, data, size, offset);
@@ -116,7 +113,7 @@ int write_gather_frame(struct write_gather *g, const void *data, int size, sqlit
         g->file = NULL;
         return rc;
     }
-    g->last_frame = size == FRAME_HEADER_BYTES && memcmp((const uint8_t *)data + FRAME_COMMIT_AT, "\0\0\0", 4) != 0;
+    g->last_frame = size == WAL_FRAME_HEADER_BYTES && wal_frame_read(data).page_count != 0;
     return SQLITE_OK;
 }
 

@@ -27,9 +27,7 @@
 #ifndef HOLDFAST_STORE_WRITE_GATHER_H
 #define HOLDFAST_STORE_WRITE_GATHER_H
 
-#include "base.h"
-
-#include <sqlite3.h>
+#include "db.h"
 
 /* A zeroed struct is ready for use. */
 struct write_gather {
@@ -42,8 +40,7 @@ struct write_gather {
     size_t commit_bytes;              /* that SQLite has written in this commit */
     int unreported, unreported_errno; /* a write of a checkpoint or spill failed, and SQLite does not know yet */
 
-    /* Set by the owner, or NULL: sees the header of each frame before it is written. An error fails the commit. */
-    enum err (*on_frame)(void *context, const uint8_t *frame_header);
+    db_page_write_fn *on_frame; /* as in db_follow_writes */
     void *context;
 };
 

@@ -12,13 +12,10 @@
 #ifndef HOLDFAST_STORE_WRITEBACK_H
 #define HOLDFAST_STORE_WRITEBACK_H
 
-#include "base.h"
+#include "io_hooks.h"
 
 #define WRITEBACK_BYTES (256 << 10)
 
-/* Turns it on for all files of SQLite's unix VFS. Call it before the process has threads. Does nothing if the system
- * forbids sync_file_range, or if SQLite does not write with pwrite64. */
-void writeback_install(void);
 /* While it is suspended, the calling thread's writes are left to the next sync. For writes that clients wait for:
  * each piece would add a round trip to the disk. */
 void writeback_suspend(bool suspend);

@@ -6,7 +6,7 @@
 #include "long_run.h"
 #include "store/kv/image/kv_scrub.h"
 #include "store/kv/kv_schema.h"
-#include "store/sqlite/read_hook.h"
+#include "store/sqlite/io_hooks.h"
 
 #include <fcntl.h>
 

@@ -152,7 +152,6 @@ static enum err begin_pass(struct kv_export *e)
 {
     enum err error = table_leaves_open(e->db, kv_history_table(true), &e->leaves);
     if (error == OK) {
-        table_leaves_use_sweep(e->leaves, kv_image_sweep(e->snapshot));
         table_leaves_select(e->leaves, NULL, 0, e->pass == EMIT);
     }
     return error;
@@ -175,10 +174,9 @@ static void next_pass(struct kv_export *e)
 
 static enum err next_leaf(struct kv_export *e, uint64_t *read_bytes)
 {
-    const struct sweep *sweep = kv_image_sweep(e->snapshot);
-    uint64_t swept_before = sweep->read_bytes;
+    uint64_t swept_before = frozen_file_read_bytes(kv_image_file(e->snapshot));
     enum err error = table_leaves_next(e->leaves, &e->leaf);
-    *read_bytes += sweep->read_bytes - swept_before; /* distant overflow pages */
+    *read_bytes += frozen_file_read_bytes(kv_image_file(e->snapshot)) - swept_before; /* distant overflow pages */
     if (error == ERR_NOT_FOUND) {
         next_pass(e);
         return OK;
@@ -222,7 +220,7 @@ enum err kv_export_step(struct kv_export *e, struct result *pairs, uint64_t *rea
     }
     (void)sqlite3_exec(e->db->handle, "COMMIT", NULL, NULL, NULL); /* a read transaction has nothing to lose */
     if (error != OK) {
-        return kv_image_error(e->snapshot, error == ERR_MALFORMED ? ERR_CORRUPT : error);
+        return frozen_file_error(kv_image_file(e->snapshot), error == ERR_MALFORMED ? ERR_CORRUPT : error);
     }
     kv_export_check(e);
     return OK;
@@ -245,7 +243,7 @@ static enum err begin(struct kv_export *e, const struct kv_export_settings *sett
     }
     kv_cursor_free(&system);
     if (error != OK) {
-        return kv_image_error(e->snapshot, error);
+        return frozen_file_error(kv_image_file(e->snapshot), error);
     }
     if (!state.has_checksums || state.lacks_checksums) {
         return ERR_NOT_AGREED;
@@ -271,7 +269,7 @@ enum err kv_export_open(struct kv_snapshot *snapshot, const struct kv_export_set
     ASSERT(settings->revision > 0 && settings->superseded_max >= 2);
     struct kv_export *e = mem_zalloc(sizeof(*e));
     e->snapshot = snapshot;
-    e->db = kv_image_db(snapshot);
+    e->db = frozen_file_db(kv_image_file(snapshot));
     e->rows = (struct kv_cursor){.db = e->db, .table = TABLE_HISTORY};
     e->count_max = settings->superseded_max;
     e->scratch = mem_alloc(SLICE_BYTES);

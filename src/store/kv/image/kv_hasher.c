@@ -53,7 +53,7 @@ static struct kv_hasher *create(struct kv_snapshot *snapshot)
 {
     struct kv_hasher *h = mem_zalloc(sizeof(*h));
     h->snapshot = snapshot;
-    h->db = snapshot != NULL ? kv_image_db(snapshot) : &h->own;
+    h->db = snapshot != NULL ? frozen_file_db(kv_image_file(snapshot)) : &h->own;
     h->meta = (struct kv_cursor){.db = h->db, .table = TABLE_META};
     h->system = (struct kv_cursor){.db = h->db, .table = TABLE_SYSTEM};
     h->rows = h->row = (struct kv_cursor){.db = h->db, .table = TABLE_HISTORY};
@@ -64,7 +64,7 @@ static struct kv_hasher *create(struct kv_snapshot *snapshot)
 struct kv_hasher *kv_hasher_of_snapshot(struct kv_snapshot *snapshot)
 {
     ASSERT(snapshot != NULL);
-    kv_image_sweep(snapshot)->fills_cache = false; /* SQLite will not check the file */
+    frozen_file_fill_cache(kv_image_file(snapshot), false); /* SQLite will not check the file */
     return create(snapshot);
 }
 
@@ -154,12 +154,7 @@ static enum err begin_reading(struct kv_hasher *h, int64_t revision, bool at_wat
         return kv_cursor_seek(&h->rows, (union kv_cell){0});
     }
     h->superseded.table = kv_history_table(state.has_checksums);
-    h->superseded.sweep = kv_image_sweep(h->snapshot);
-    error = table_leaves_open(h->db, h->superseded.table, &h->leaves);
-    if (error == OK) {
-        table_leaves_use_sweep(h->leaves, h->superseded.sweep);
-    }
-    return error;
+    return table_leaves_open(h->db, h->superseded.table, &h->leaves);
 }
 
 enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermark, enum kv_hash_form form)
@@ -307,7 +302,7 @@ enum err kv_hasher_step(struct kv_hasher *h, uint64_t rows_max, bool *done)
     if (error == ERR_MALFORMED) {
         error = db_damaged(h->db, "a page of history does not fit into its tree");
     }
-    error = h->snapshot != NULL ? kv_image_error(h->snapshot, error) : error;
+    error = h->snapshot != NULL ? frozen_file_error(kv_image_file(h->snapshot), error) : error;
     *done = error == OK;
     return error;
 }

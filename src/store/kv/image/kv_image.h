@@ -4,13 +4,9 @@
 #define HOLDFAST_STORE_KV_IMAGE_H
 
 #include "kv_snapshot.h"
-#include "store/sqlite/sweep.h"
+#include "store/sqlite/frozen_file.h"
 
-/* A read-only connection, borrowed until kv_snapshot_close. */
-struct db *kv_image_db(struct kv_snapshot *s);
-/* What that connection reads from; also borrowed. */
-struct sweep *kv_image_sweep(struct kv_snapshot *s);
-/* The cause of an error on that connection. SQLite reports a lost image as an I/O error or as corruption. */
-enum err kv_image_error(const struct kv_snapshot *s, enum err error);
+/* Borrowed until kv_snapshot_close. */
+struct frozen_file *kv_image_file(struct kv_snapshot *s);
 
 #endif

@@ -24,7 +24,6 @@ static enum err begin(struct kv_lookups *l)
     l->last_change = l->table != NULL ? 0 : UINT64_MAX;
     enum err error = l->table != NULL ? table_leaves_open(l->db, l->table, &l->leaves) : OK;
     if (l->leaves != NULL) {
-        table_leaves_use_sweep(l->leaves, l->sweep);
         table_leaves_select(l->leaves, l->changes, l->count, l->reads_values);
     }
     return error;

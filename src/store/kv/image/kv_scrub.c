@@ -34,7 +34,6 @@
 #include "store/kv/kv_references.h"
 #include "store/kv/kv_schema.h"
 #include "store/sqlite/page_audit.h"
-#include "store/sqlite/page_cache.h"
 #include "store/sqlite/table_leaves.h"
 
 #include <string.h>
@@ -72,7 +71,6 @@ struct kv_scrub {
     struct kv_references references;
     struct table_leaves *leaves[TREE_COUNT]; /* NULL: not begun, or done */
     struct kv_lookups uncertain;             /* rows that compaction may have deleted */
-    struct sweep *sweep;                     /* of the connection, or NULL */
 
     struct kv_state state; /* read again for each slice, as are the bounds */
     struct kv_bounds bounds;
@@ -84,36 +82,29 @@ struct kv_scrub {
 
 static enum err read_disk(struct kv_scrub *s, uint64_t *bytes)
 {
-    sqlite3_file *file = NULL;
-    sqlite3_int64 size = 0;
-    int rc = sqlite3_file_control(s->db->handle, "main", SQLITE_FCNTL_FILE_POINTER, &file);
-    if (rc == SQLITE_OK) {
-        rc = file->pMethods->xFileSize(file, &size);
-    }
+    uint64_t size = 0;
+    enum err error = db_file_size(s->db, DB_FILE_MAIN, &size);
     if (s->disk_bytes == 0) { /* the scan covers the size that the file has at its first slice */
-        s->file_bytes = (uint64_t)size;
+        s->file_bytes = size;
     }
     *bytes = MIN(s->file_bytes - s->disk_bytes, (uint64_t)SCAN_DISK_BYTES);
-    if (rc == SQLITE_OK && *bytes > 0) {
+    if (error == OK && *bytes > 0) {
         uint8_t *room = mem_alloc(*bytes);
         if (s->db == &s->own) {
-            struct page_cache cache = page_cache_of(s->db->shim->database);
-            page_cache_drop(&cache, s->disk_bytes, *bytes);
-            page_cache_fetch(&cache, s->disk_bytes, *bytes); /* otherwise the kernel would read the next slice, too */
+            db_file_reload(s->db, s->disk_bytes, *bytes);
         }
-        rc = file->pMethods->xRead(file, room, (int)*bytes, (sqlite3_int64)s->disk_bytes);
-        for (uint64_t at = 0; s->audit != NULL && rc == SQLITE_OK && at + DB_PAGE_BYTES <= *bytes;
-             at += DB_PAGE_BYTES) {
-            page_audit_add(s->audit, room + at);
+        error = db_file_read(s->db, DB_FILE_MAIN, s->disk_bytes, room, *bytes);
+        if (error == OK && s->audit != NULL) {
+            page_audit_add(s->audit, view_of(room, *bytes));
         }
         mem_free(room);
     }
-    if (rc == SQLITE_IOERR_CORRUPTFS) {
+    if (error == ERR_CORRUPT) {
         return db_damaged(s->db, "the disk cannot read the file after byte %" PRIu64, s->disk_bytes);
     }
     s->disk_bytes += *bytes;
     s->phase = s->disk_bytes < s->file_bytes ? DISK : STRUCTURE;
-    return rc == SQLITE_OK || rc == SQLITE_IOERR_SHORT_READ ? OK : ERR_IO; /* the file may have shrunk */
+    return error == OK || error == ERR_TRUNCATED ? OK : ERR_IO; /* the file may have shrunk */
 }
 
 /* ---- 2. the structure ------------------------------------------------------------------------------ */
@@ -148,14 +139,7 @@ static enum err check_small_tables(struct kv_scrub *s)
 /* Whether the database file alone has all rows, and keeps them during the scan. */
 static bool is_unchanging(const struct kv_scrub *s)
 {
-    if (s->db != &s->own) {
-        return true;
-    }
-    sqlite3_file *wal = s->db->shim->wal;
-    sqlite3_int64 wal_bytes = 0;
-    return s->structure_bytes_max == KV_STRUCTURE_STOPPED &&
-           (wal == NULL ||
-            (wal->pMethods->xFileSize(wal, &wal_bytes) == SQLITE_OK && wal_bytes <= DB_WAL_HEADER_BYTES));
+    return s->db != &s->own || (s->structure_bytes_max == KV_STRUCTURE_STOPPED && db_wal_is_empty(s->db));
 }
 
 static enum err check_structure(struct kv_scrub *s)
@@ -414,13 +398,12 @@ static enum err sum_index(struct kv_scrub *s, const struct table_leaf *leaf, uin
 static enum err open_trees(struct kv_scrub *s)
 {
     const char *const names[TREE_COUNT] = {kv_history_table(true), "current", "current_lease"};
-    s->uncertain = (struct kv_lookups){.db = s->db, .table = names[TREE_HISTORY], .sweep = s->sweep};
+    s->uncertain = (struct kv_lookups){.db = s->db, .table = names[TREE_HISTORY]};
     for (size_t i = 0; i < TREE_COUNT; i++) {
         enum err error = table_leaves_open(s->db, names[i], &s->leaves[i]);
         if (error != OK) {
             return error;
         }
-        table_leaves_use_sweep(s->leaves[i], s->sweep);
     }
     return OK;
 }
@@ -637,12 +620,6 @@ enum err kv_scrub_file_bytes(struct kv_scrub *s, uint64_t *out)
     }
     *out = (uint64_t)pages * DB_PAGE_BYTES;
     return error;
-}
-
-void kv_scrub_use_sweep(struct kv_scrub *s, struct sweep *sweep)
-{
-    ASSERT(s->phase == STRUCTURE);
-    s->sweep = sweep;
 }
 
 bool kv_scrub_needs_lookups(const struct kv_scrub *s)

@@ -6,7 +6,7 @@
 #include "kv_check.h"
 #include "restore.h"
 #include "store/sqlite/db.h"
-#include "store/sqlite/read_hook.h"
+#include "store/sqlite/io_hooks.h"
 
 #define VALUE_BYTES ((size_t)1 << 20)
 #define KEYS        ((int64_t)(KV_STRUCTURE_FAST_BYTES / VALUE_BYTES) + 2)

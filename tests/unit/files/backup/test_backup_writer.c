@@ -3,7 +3,7 @@
 #include "../../store/store_test.h"
 #include "backup_writer.h"
 #include "restore.h"
-#include "store/sqlite/read_hook.h"
+#include "store/sqlite/io_hooks.h"
 
 #define KEYS        40000 /* more than fit into a sorter or into SQLite's cache */
 #define VALUE_BYTES 1000

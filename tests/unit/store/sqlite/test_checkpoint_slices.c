@@ -4,7 +4,8 @@
 #include "../store_test.h"
 
 #include "store/sqlite/db.h"
-#include "store/sqlite/read_hook.h"
+#include "store/sqlite/io_hooks.h"
+#include "store/sqlite/vfs_shim.h"
 
 #include <errno.h>
 
@@ -182,7 +183,7 @@ static int read_copied_frame(struct db *db, uint8_t *page)
 {
     sqlite3_file *wal = file_of(db, SQLITE_FCNTL_JOURNAL_POINTER);
     return wal->pMethods->xRead(wal, page, DB_PAGE_BYTES,
-                                DB_WAL_HEADER_BYTES + SLICE_PAGES / 2 * DB_WAL_FRAME_BYTES - DB_PAGE_BYTES);
+                                WAL_HEADER_BYTES + SLICE_PAGES / 2 * WAL_FRAME_BYTES - DB_PAGE_BYTES);
 }
 
 /* The test plays a future SQLite. A skipped read leaves garbage in its buffer, which must never reach the database. */

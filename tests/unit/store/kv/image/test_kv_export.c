@@ -3,7 +3,7 @@
 #include "../../../kv/fixture.h"
 #include "../../store_test.h"
 #include "kv_export.h"
-#include "store/sqlite/read_hook.h"
+#include "store/sqlite/io_hooks.h"
 
 #define PAGE 4096
 

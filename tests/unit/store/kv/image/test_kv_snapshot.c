@@ -6,7 +6,7 @@
 #include "../../../kv/fixture.h"
 #include "fault_vfs.h"
 #include "../../store_test.h"
-#include "store/sqlite/read_hook.h"
+#include "store/sqlite/io_hooks.h"
 
 #define PAGE  4096
 #define CHUNK ((size_t)128 << 10)

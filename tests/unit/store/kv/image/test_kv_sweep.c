@@ -11,6 +11,8 @@
 #include "store/kv/kv_schema.h"
 #include "store/sqlite/page_audit.h"
 #include "store/sqlite/read_hook.h"
+#include "store/sqlite/sweep.h"
+#include "store/sqlite/vfs_shim.h"
 
 #include <fcntl.h>
 
@@ -109,7 +111,7 @@ static enum err stream(struct kv_snapshot *s)
 {
     uint8_t page[PAGE];
     enum err error = OK;
-    kv_image_sweep(s)->fills_cache = false;
+    frozen_file_fill_cache(kv_image_file(s), false);
     for (uint64_t at = 0; error == OK && at < kv_snapshot_facts(s)->bytes;) {
         bool is_due = kv_snapshot_verify_is_due(s);
         error = is_due ? kv_snapshot_verify(s) : kv_snapshot_read(s, at, page, PAGE);
@@ -178,7 +180,7 @@ static void the_page_cache_stays_as_it_is(void)
     start_on_disk(&f);
     for (size_t i = 0; i < ARRAY_COUNT(JOBS); i++) {
         struct kv_snapshot *s = fixture_freeze(&f, 1), *other = fixture_freeze(&f, 2);
-        struct page_cache cache = page_cache_of(kv_image_db(other)->shim->database);
+        struct page_cache cache = page_cache_of(frozen_file_db(kv_image_file(other))->shim->database);
         uint64_t pages = kv_snapshot_facts(s)->bytes / PAGE, lost = 0, added = 0;
         CU_ASSERT_EQUAL(fdatasync(cache.fd), 0);
         page_cache_drop(&cache, 0, pages * PAGE);
@@ -211,7 +213,7 @@ static void a_miss_is_known_without_cachestat(void)
     uint8_t page[PAGE];
     start_on_disk(&f);
     struct kv_snapshot *s = fixture_freeze(&f, 1);
-    struct page_cache cache = page_cache_of(kv_image_db(s)->shim->database);
+    struct page_cache cache = page_cache_of(frozen_file_db(kv_image_file(s))->shim->database);
     cache.lacks_cachestat = true;
     CU_ASSERT_EQUAL(fdatasync(cache.fd), 0);
     page_cache_drop(&cache, 0, kv_snapshot_facts(s)->bytes);
@@ -241,11 +243,12 @@ static void a_scrub_reads_cached_pages_from_the_disk(void)
     struct fixture f;
     start_scattered(&f, &LONG_KEYS);
     struct kv_snapshot *s = fixture_freeze(&f, 1);
-    struct direct_reads reads = {.fd = read_hook_descriptor(kv_image_db(s)->shim->database)};
+    struct direct_reads reads = {.fd = read_hook_descriptor(frozen_file_db(kv_image_file(s))->shim->database)};
     read_hook_set(count_direct_read, &reads);
     CU_ASSERT_EQUAL(scrub(s), OK);
     read_hook_set(NULL, NULL);
-    CU_ASSERT(reads.bytes >= kv_snapshot_facts(s)->bytes || kv_image_sweep(s)->cache.lacks_direct);
+    CU_ASSERT(reads.bytes >= kv_snapshot_facts(s)->bytes ||
+              frozen_file_db(kv_image_file(s))->settings.image->cache.lacks_direct);
     kv_snapshot_close(&s);
     fixture_end(&f);
 }
@@ -335,9 +338,7 @@ static bool passes_audit(const struct fixture *f, const struct bytes *file, bool
     char path[2 * TEST_PATH_MAX];
     bool is_intact = false;
     test_file_write(f->directory, "group-0/kv-0.db", bytes_view(file));
-    for (size_t at = 0; at < file->size; at += PAGE) {
-        page_audit_add(&audit, file->data + at);
-    }
+    page_audit_add(&audit, bytes_view(file));
     (void)snprintf(path, sizeof(path), "%s/group-0/kv-0.db", f->directory);
     is_intact = kv_connect(&db, path, "kv.db", 1024, &problem) == OK &&
                 page_audit_finish(&audit, &db, &is_intact) == OK && is_intact &&
