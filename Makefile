@@ -13,11 +13,11 @@ VERSION := $(shell sed -n '1p' VERSION 2>/dev/null || echo 0.0.0)
 
 PKGS := sqlite3 libconfig libnghttp2 libprotobuf-c jansson libcares libxxhash libssl libcrypto libxcrypt libjwt zlib yaml-0.1
 PKG_CONFIG ?= pkg-config
-# Where llhttp is missing, as on Debian 12, http-parser replaces it (src/net/http1_parser.h).
-LLHTTP     := $(shell $(PKG_CONFIG) --exists 'libllhttp >= 9.2' 2>/dev/null && echo libllhttp)
-PKGS       += $(LLHTTP)
-PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null) $(if $(LLHTTP),-DHOLDFAST_LLHTTP)
-PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(if $(LLHTTP),,-lhttp_parser)
+# Debian 12 has no libllhttp, only its source in the package node-llhttp.
+LLHTTP_SOURCES := $(shell $(PKG_CONFIG) --exists libllhttp 2>/dev/null || ls /usr/share/llhttp/*.c 2>/dev/null)
+PKGS       += $(if $(LLHTTP_SOURCES),,libllhttp)
+PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
+PKG_LIBS   := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) $(if $(LLHTTP_SOURCES),-L$(OUT)/llhttp -lllhttp)
 # Only holdfastctl has these. It loads a shared libcurl when it needs it (src/cli/backup/storage/s3_http.c), so only a static one is linked.
 CTL_PKGS     := libzstd expat libedit
 PKG_CFLAGS   += $(shell $(PKG_CONFIG) --cflags $(CTL_PKGS) libcurl 2>/dev/null)
@@ -26,7 +26,7 @@ CTL_PKG_LIBS := $(shell $(PKG_CONFIG) --libs $(CTL_PKGS) $(if $(filter -DCURL_ST
 # With some older versions the build would succeed, and the programs would fail later. SQLite 3.34 lacks syntax of the views,
 # xxHash 0.7 computes other checksums, and libjwt 2 would refuse every token.
 VERSIONS := 'sqlite3 >= 3.35' 'libssl >= 3.0' 'libxxhash >= 0.8' 'libcares >= 1.16' 'libconfig >= 1.5' 'libjwt >= 1.10' 'libjwt < 2' \
-	'libzstd >= 1.4'
+	'libzstd >= 1.4' $(if $(LLHTTP_SOURCES),,'libllhttp >= 8.1')
 
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wredundant-decls -Wvla -Wcast-qual -Wformat=2 -Wundef -Wwrite-strings \
@@ -235,11 +235,18 @@ $(OUT)/gen/web_files.o: src/web/embed.sh src/api/web/web_console.h $(WEB_FILES) 
 	$(Q)src/web/embed.sh $(WEB_FILES) >$(@:.o=.c)
 	$(Q)$(CC) $(CPPFLAGS_ALL) $(CFLAGS_ALL) -c -o $@ $(@:.o=.c)
 
-# Installing or removing llhttp rebuilds the file that uses it.
-PARSER_STAMP := $(OUT)/gen/parser-$(or $(LLHTTP),http-parser)
-$(OUT)/src/net/http1.o: $(PARSER_STAMP)
-$(PARSER_STAMP):
-	@mkdir -p $(@D) && rm -f $(@D)/parser-* && touch $@
+# Version 9 has only the strict mode. All programs link this archive, and all objects wait for the generated headers.
+ifneq ($(LLHTTP_SOURCES),)
+LLHTTP_INCLUDE := -isystem /usr/share/include/llhttp
+$(OUT)/llhttp/libllhttp.a: $(LLHTTP_SOURCES) | library-versions
+	@mkdir -p $(@D)
+	$(Q)for file in $^; do $(CC) $(CPPFLAGS) $(MODE_release) $(CFLAGS) -w -DLLHTTP_STRICT_MODE=1 $(LLHTTP_INCLUDE) \
+	    -c -o $(@D)/$$(basename $$file .c).o $$file || exit; done
+	$(Q)$(AR) rcs $@ $(patsubst %.c,$(@D)/%.o,$(^F))
+$(PROTO_H): | $(OUT)/llhttp/libllhttp.a
+$(OUT)/src/net/http1.o: $(OUT)/llhttp/libllhttp.a
+$(OUT)/src/net/http1.o: CPPFLAGS_ALL += $(LLHTTP_INCLUDE)
+endif
 
 $(OUT)/src/%.o: src/%.c | $(PROTO_H)
 	@mkdir -p $(@D)

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * http1.c: see http1.h. A library parses RFC 9112 (http1_parser.h).
+ * http1.c: see http1.h. llhttp parses RFC 9112.
  *
  * http1_strict stops at the end of every request, so one run of the parser sees at most one. `request` and `data` are
  * called inside a run, `ended` after it.
  */
 #include "http1.h"
 
-#include "http1_parser.h"
 #include "http1_strict.h"
 #include "text.h"
 
+#include <llhttp.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -28,7 +28,7 @@ enum output {
 };
 
 struct http1 {
-    http1_parser parser;
+    llhttp_t parser;
     struct http1_strict strict; /* checks each byte before the parser gets it */
     const struct http1_callbacks *callbacks;
     void *context;
@@ -51,14 +51,14 @@ struct http1 {
     bool over;
 };
 
-static struct http1 *self_of(http1_parser *parser)
+static struct http1 *self_of(llhttp_t *parser)
 {
     return parser->data;
 }
 
 /* ---- what the parser finds -------------------------------------------------------------------------- */
 
-static int on_message_begin(http1_parser *parser)
+static int on_message_begin(llhttp_t *parser)
 {
     struct http1 *h = self_of(parser);
     if (h->input != INPUT_IDLE) {
@@ -76,7 +76,7 @@ static int on_message_begin(http1_parser *parser)
     return 0;
 }
 
-static int on_url(http1_parser *parser, const char *at, size_t size)
+static int on_url(llhttp_t *parser, const char *at, size_t size)
 {
     struct http1 *h = self_of(parser);
     if (h->target.size + size > HTTP1_TARGET_MAX) {
@@ -87,7 +87,7 @@ static int on_url(http1_parser *parser, const char *at, size_t size)
     return 0;
 }
 
-static int on_header_field(http1_parser *parser, const char *at, size_t size)
+static int on_header_field(llhttp_t *parser, const char *at, size_t size)
 {
     struct http1 *h = self_of(parser);
     if (h->input != INPUT_HEADER) {
@@ -102,7 +102,7 @@ static int on_header_field(http1_parser *parser, const char *at, size_t size)
     return 0;
 }
 
-static int on_header_value(http1_parser *parser, const char *at, size_t size)
+static int on_header_value(llhttp_t *parser, const char *at, size_t size)
 {
     struct http1 *h = self_of(parser);
     if (h->input == INPUT_HEADER) {
@@ -113,12 +113,12 @@ static int on_header_value(http1_parser *parser, const char *at, size_t size)
 }
 
 /* Bytes of body that the header announces. */
-static uint64_t body_size(const http1_parser *parser)
+static uint64_t body_size(const llhttp_t *parser)
 {
     if ((parser->flags & F_CHUNKED) != 0) {
         return HTTP1_LENGTH_UNKNOWN;
     }
-    return (parser->flags & HTTP1_PARSER_HAS_LENGTH) != 0 ? parser->content_length : 0;
+    return (parser->flags & F_CONTENT_LENGTH) != 0 ? parser->content_length : 0;
 }
 
 /* The status of the answer if the header does not say clearly where the request ends; else 0. */
@@ -137,12 +137,12 @@ static int look_at_framing(const struct http1 *h)
     if (coded && !text_equal_ignoring_case(coding, "chunked")) {
         return HTTP_STATUS_NOT_IMPLEMENTED;
     }
-    if ((h->parser.flags & HTTP1_PARSER_HAS_LENGTH) != 0 && h->parser.content_length > INT64_MAX) {
+    if ((h->parser.flags & F_CONTENT_LENGTH) != 0 && h->parser.content_length > INT64_MAX) {
         return HTTP_STATUS_BAD_REQUEST; /* llhttp accepts even UINT64_MAX, which stands for a chunked body here */
     }
     /* Other programs may read a bare line feed as part of the line and see different fields. That is harmless only if
      * the request has no body. */
-    if (h->strict.bare_line_feed && (coded || (h->parser.flags & HTTP1_PARSER_HAS_LENGTH) != 0)) {
+    if (h->strict.bare_line_feed && (coded || (h->parser.flags & F_CONTENT_LENGTH) != 0)) {
         return HTTP_STATUS_BAD_REQUEST;
     }
     return 0;
@@ -154,7 +154,7 @@ static int look_at_header(struct http1 *h)
     struct view value;
     size_t at = 0;
     if (h->parser.method > HTTP_SOURCE) {
-        return HTTP_STATUS_BAD_REQUEST; /* only llhttp knows the later methods */
+        return HTTP_STATUS_BAD_REQUEST; /* llhttp also knows the methods of RTSP */
     }
     if (h->parser.http_major != 1) {
         return HTTP_STATUS_HTTP_VERSION_NOT_SUPPORTED;
@@ -179,7 +179,7 @@ static int look_at_header(struct http1 *h)
     return 0;
 }
 
-static int on_headers_complete(http1_parser *parser)
+static int on_headers_complete(llhttp_t *parser)
 {
     static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
     struct http1 *h = self_of(parser);
@@ -194,7 +194,7 @@ static int on_headers_complete(http1_parser *parser)
     h->keep_alive = parser->http_minor > 0 && (parser->flags & F_CONNECTION_CLOSE) == 0 && !h->strict.bare_line_feed;
     h->head = parser->method == HTTP_HEAD;
     struct http1_request request = {
-        .method = http1_parser_method(parser),
+        .method = llhttp_method_name((llhttp_method_t)parser->method),
         .target = view_of(h->target.data, h->target.size),
         .fields = &h->fields,
         .body_size = body_size(parser),
@@ -212,7 +212,7 @@ static int on_headers_complete(http1_parser *parser)
     return 0;
 }
 
-static int on_body(http1_parser *parser, const char *at, size_t size)
+static int on_body(llhttp_t *parser, const char *at, size_t size)
 {
     struct http1 *h = self_of(parser);
     if (size > 0 && h->output != OUTPUT_FINISHED) {
@@ -221,14 +221,14 @@ static int on_body(http1_parser *parser, const char *at, size_t size)
     return h->over ? -1 : 0;
 }
 
-static int on_message_complete(http1_parser *parser)
+static int on_message_complete(llhttp_t *parser)
 {
     struct http1 *h = self_of(parser);
     h->input = INPUT_ENDED;
     return 0;
 }
 
-static const http1_parser_settings parser_settings = {
+static const llhttp_settings_t parser_settings = {
     .on_message_begin = on_message_begin,
     .on_url = on_url,
     .on_header_field = on_header_field,
@@ -244,7 +244,8 @@ static void next_request(struct http1 *h)
 {
     h->input = INPUT_IDLE;
     h->header_bytes = 0;
-    http1_parser_init(&h->parser, &parser_settings);
+    llhttp_init(&h->parser, HTTP_REQUEST, &parser_settings);
+    h->parser.lenient_flags = LENIENT_VERSION; /* an unknown version gets 505; llhttp 8 has no setter for this */
     h->parser.data = h;
 }
 
@@ -479,7 +480,7 @@ static bool parse(struct http1 *h, struct view bytes, enum http1_bytes kind)
     case HTTP1_BYTES_EXTENSION:
         return true;
     }
-    return http1_parser_run(&h->parser, &parser_settings, bytes);
+    return llhttp_execute(&h->parser, (const char *)bytes.data, bytes.size) == HPE_OK;
 }
 
 void http1_feed(struct http1 *h, struct view *in)

@@ -99,7 +99,7 @@ static bool take_text(struct http1_strict *s, uint8_t byte)
         return !is_blank(byte);
     case HTTP1_AT_REQUEST_LINE:
         if (s->spaces == 2 && s->line_size < sizeof protocol - 1) {
-            return byte == protocol[s->line_size++]; /* llhttp also knows RTSP, and http-parser checks only the H */
+            return byte == protocol[s->line_size++]; /* llhttp also knows RTSP */
         }
         s->spaces = (uint8_t)(s->spaces + (byte == ' '));
         return byte != '\t' && s->spaces <= 2;

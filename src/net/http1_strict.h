@@ -2,8 +2,9 @@
 /*
  * http1_strict.h: checks that a request's lines and framing follow RFC 9112 before the parser sees them.
  *
- * Both parsers accept some malformed requests. A proxy in front of the node may read them differently, and then the two
- * disagree about where a request ends ("request smuggling"). After this check there is only one way to read a request.
+ * Each version of llhttp accepts some malformed requests. A proxy in front of the node may read them differently, and
+ * then the two disagree about where a request ends ("request smuggling"). After this check there is only one way to
+ * read a request.
  *
  * In: the bytes that a client sent, and the size of the body that the header announces. Out: how many of the bytes the
  * parser may have.
@@ -34,7 +35,7 @@ enum http1_place {
     HTTP1_AT_HEADER_END,
 };
 
-/* The two parsers treat all but plain bytes differently, so http1.c handles the others itself. */
+/* Whether llhttp accepts more than plain bytes depends on its version, so http1.c handles the others itself. */
 enum http1_bytes {
     HTTP1_BYTES_PLAIN,
     HTTP1_BYTES_LINE_FEED,  /* one, without a carriage return */

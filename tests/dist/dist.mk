@@ -57,11 +57,11 @@ TRIAL_SCRIPTS := $(call e2e_tests,backup crash limits web rest curl tls sql name
 
 # These links omit the system's SQLite and parser, so they cannot fall back to them.
 TRIAL_O    := $(TRIAL_OUT)/http1.o $(TRIAL_OUT)/sqlite_version.o
-TRIAL_LIBS := $(TRIAL_LIB)/libsqlite3.a $(TRIAL_LIB)/libllhttp.a -lm $(filter-out -lsqlite3 -lhttp_parser -lllhttp,$(PKG_LIBS))
+TRIAL_LIBS := $(TRIAL_LIB)/libsqlite3.a $(TRIAL_LIB)/libllhttp.a -lm $(filter-out -lsqlite3 -lllhttp,$(PKG_LIBS))
 
 $(TRIAL_OUT)/http1.o: src/net/http1.c
 	@mkdir -p $(@D)
-	$(Q)$(CC) -DHOLDFAST_LLHTTP -isystem $(TRIAL_LLHTTP)/include $(CPPFLAGS_ALL) $(CFLAGS_ALL) -c -o $@ $<
+	$(Q)$(CC) -isystem $(TRIAL_LLHTTP)/include $(CPPFLAGS_ALL) $(CFLAGS_ALL) -c -o $@ $<
 
 $(TRIAL_OUT)/sqlite_version.o: tests/dist/sqlite_version.c
 	@mkdir -p $(@D)

@@ -107,7 +107,7 @@ class Dependencies(ScriptTest):
         for name in "cc", "make", "protoc", "protoc-gen-c", "pkg-config":
             self.program(name, "true")
         self.assertEqual(e2e.run([DEPS, "build"], env=self.env), (0, "", ""))
-        self.program("pkg-config", '[ "$2" != libjwt ] && [ "$2" != libllhttp ]')
+        self.program("pkg-config", '[ "$2" != libjwt ]')
         code, _, err = e2e.run([DEPS, "demo"], env=self.env)
         self.assertEqual((code, re.findall(r"^  (\w+ \w+)", err, re.M)), (1, ["library libjwt", "program python3", "program sqlite3"]))
 

@@ -66,7 +66,7 @@ install_holdfast() {
     # shellcheck disable=SC2016  # the inner shell expands it
     env -u TMPDIR chroot "$root" /bin/sh -c 'export DEBIAN_FRONTEND=noninteractive
         apt-get update -qq && apt-get install -y -qq --no-install-recommends systemd systemd-sysv dbus libsqlite3-0 libconfig9 \
-            libnghttp2-14 libhttp-parser2.9 libprotobuf-c1 libjansson4 libc-ares2 libxxhash0 libssl3 libjwt0 \
+            libnghttp2-14 libprotobuf-c1 libjansson4 libc-ares2 libxxhash0 libssl3 libjwt0 \
             libzstd1 libcurl4 libexpat1 libedit2 libyaml-0-2 "$@" &&
         apt-get clean' sh "${@:2}" >"$WORK/apt.log" 2>&1 || { tail -n 20 "$WORK/apt.log" >&2; fail "apt-get in the root"; }
     # shellcheck disable=SC2086  # HOLDFAST_MAKE holds several words
