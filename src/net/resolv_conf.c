@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* resolv_conf.c: parses the system's resolver configuration. */
+/* resolv_conf.c: see resolv_conf.h. */
 #include "resolv_conf.h"
 
-#include <netdb.h>
+#include <resolv.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,146 +10,111 @@
 #define SEPARATORS       " \t\r\n,"
 #define LABEL_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 #define LABEL_MAX        63 /* RFC 1035 §2.3.4 */
-#define NDOTS_MAX        15
-#define WORD_SIZE        (RESOLV_CONF_DOMAIN_MAX + 1)
 
-/* Copies the next word and advances *text. Overlong words are skipped. Returns false at the end or at a comment. */
-static bool next_word(const char **text, char word[WORD_SIZE])
+_Static_assert(RESOLV_CONF_SERVERS_MAX == MAXNS, "each of glibc's servers has a place");
+
+/* A query to the unspecified address is answered from loopback, and c-ares drops responses from other senders. */
+static void add_v4(struct resolv_conf *conf, struct sockaddr_in server)
 {
-    size_t size;
-    do {
-        *text += strspn(*text, SEPARATORS);
-        size = strcspn(*text, SEPARATORS "#;");
-        *text += size;
-    } while (size >= WORD_SIZE);
-    memcpy(word, *text - size, size);
-    word[size] = '\0';
-    return size > 0;
+    if (server.sin_addr.s_addr == htonl(INADDR_ANY)) {
+        server.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    }
+    conf->servers[conf->server_count++] = (struct socket_address){.v4 = server, .size = sizeof(server)};
 }
 
-static void add_server(struct resolv_conf *conf, const char *text)
+static void add_v6(struct resolv_conf *conf, struct sockaddr_in6 server)
 {
-    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV, .ai_socktype = SOCK_DGRAM};
-    struct addrinfo *found = NULL;
-    if (conf->server_count == RESOLV_CONF_SERVERS_MAX || getaddrinfo(text, "53", &hints, &found) != 0) {
-        return;
+    if (IN6_IS_ADDR_UNSPECIFIED(&server.sin6_addr)) {
+        server.sin6_addr = in6addr_loopback;
     }
-    struct socket_address server = {.size = found->ai_addrlen};
-    ASSERT(server.size <= sizeof(server.v6));
-    memcpy(&server.v6, found->ai_addr, server.size);
-    freeaddrinfo(found);
-
-    /* A query to the unspecified address is answered from loopback, and c-ares drops responses from other senders. */
-    if (server.any.sa_family == AF_INET) {
-        if (server.v4.sin_addr.s_addr == htonl(INADDR_ANY)) {
-            server.v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-        }
-    } else if (!IN6_IS_ADDR_LINKLOCAL(&server.v6.sin6_addr)) {
-        server.v6.sin6_scope_id = 0;
-        if (IN6_IS_ADDR_UNSPECIFIED(&server.v6.sin6_addr)) {
-            server.v6.sin6_addr = in6addr_loopback;
-        }
-    } else if (server.v6.sin6_scope_id == 0) {
+    if (!IN6_IS_ADDR_LINKLOCAL(&server.sin6_addr)) {
+        server.sin6_scope_id = 0;
+    } else if (server.sin6_scope_id == 0) {
         return; /* unreachable without an interface */
     }
-    conf->servers[conf->server_count++] = server;
+    conf->servers[conf->server_count++] = (struct socket_address){.v6 = server, .size = sizeof(server)};
 }
 
-/* glibc ignores a zone that does not apply, as in 2001:db8::1%eth0, whereas getaddrinfo rejects it. */
-static void add_servers(struct resolv_conf *conf, const char *text)
+static void ask_glibc(struct resolv_conf *conf)
 {
-    char word[WORD_SIZE];
-    while (next_word(&text, word)) {
-        size_t before = conf->server_count;
-        add_server(conf, word);
-        if (conf->server_count == before) {
-            word[strcspn(word, "%")] = '\0';
-            add_server(conf, word);
+    struct __res_state state = {0};
+    if (res_ninit(&state) != 0) {
+        return;
+    }
+    for (int i = 0; i < state.nscount; i++) {
+        if (state.nsaddr_list[i].sin_family == AF_INET) {
+            add_v4(conf, state.nsaddr_list[i]);
+        } else {
+            add_v6(conf, *state._u._ext.nsaddrs[i]);
         }
     }
+    conf->ndots = state.ndots;
+    conf->tcp_only = (state.options & RES_USEVC) != 0;
+    res_nclose(&state);
 }
 
 /* c-ares aborts the whole lookup when it reaches a malformed search domain. */
-static bool is_domain(const char *text)
+static bool is_domain(struct view name)
 {
-    while (*text != '\0') {
-        size_t size = strspn(text, LABEL_CHARACTERS);
-        if (size == 0 || size > LABEL_MAX) {
+    for (size_t at = 0; at < name.size; at++) {
+        size_t size = strspn((const char *)name.data + at, LABEL_CHARACTERS);
+        at += size;
+        if (size == 0 || size > LABEL_MAX || (at < name.size && name.data[at] != '.')) {
             return false;
         }
-        text += text[size] == '.' ? size + 1 : size;
     }
-    return true;
+    return name.size <= RESOLV_CONF_DOMAIN_MAX;
 }
 
+/* Replaces the search list, unless the text has no words. */
 static void set_domains(struct resolv_conf *conf, const char *text, size_t limit)
 {
     ASSERT(limit <= RESOLV_CONF_DOMAINS_MAX);
-    char word[WORD_SIZE];
-    size_t count = 0;
-    while (count < limit && next_word(&text, word)) {
-        const char *domain = word[0] == '.' ? word + 1 : word;
-        if (is_domain(domain)) {
-            memcpy(conf->domains[count++], domain, strlen(domain) + 1);
+    for (size_t count = 0; count < limit;) {
+        text += strspn(text, SEPARATORS);
+        size_t size = strcspn(text, SEPARATORS "#;"), dot = text[0] == '.';
+        if (size == 0) {
+            return;
         }
-        conf->domain_count = count; /* inside the loop, because a line without words keeps the previous list */
+        if (is_domain(view_of(text + dot, size - dot))) {
+            (void)snprintf(conf->domains[count++], sizeof(conf->domains[0]), "%.*s", (int)(size - dot), text + dot);
+        }
+        conf->domain_count = count;
+        text += size;
     }
 }
 
-static void set_options(struct resolv_conf *conf, const char *text)
+static void read_search_list(struct resolv_conf *conf)
 {
-    static const char prefix[] = "ndots:";
-    char word[WORD_SIZE];
-    while (next_word(&text, word)) {
-        if (strncmp(word, prefix, strlen(prefix)) == 0) {
-            unsigned long ndots = strtoul(word + strlen(prefix), NULL, 10);
-            conf->ndots = (int)MIN(ndots, NDOTS_MAX);
-        } else if (strcmp(word, "use-vc") == 0) {
-            conf->tcp_only = true;
+    FILE *file = fopen(_PATH_RESCONF, "re");
+    if (file == NULL) {
+        return;
+    }
+    char *line = NULL;
+    size_t capacity = 0;
+    while (getline(&line, &capacity, file) > 0) {
+        struct view keyword = view_of(line, strcspn(line, SEPARATORS));
+        if (view_equal(keyword, view_of_text("search"))) {
+            set_domains(conf, line + keyword.size, RESOLV_CONF_DOMAINS_MAX);
+        } else if (view_equal(keyword, view_of_text("domain"))) {
+            set_domains(conf, line + keyword.size, 1);
         }
     }
-}
-
-static void parse_line(struct resolv_conf *conf, const char *line)
-{
-    char keyword[WORD_SIZE];
-    if (strspn(line, SEPARATORS) > 0 || !next_word(&line, keyword)) {
-        return; /* a keyword must start its line */
-    }
-    if (strcmp(keyword, "nameserver") == 0) {
-        add_servers(conf, line);
-    } else if (strcmp(keyword, "search") == 0) {
-        set_domains(conf, line, RESOLV_CONF_DOMAINS_MAX);
-    } else if (strcmp(keyword, "domain") == 0) {
-        set_domains(conf, line, 1);
-    } else if (strcmp(keyword, "options") == 0) {
-        set_options(conf, line);
-    }
+    free(line);
+    (void)fclose(file);
 }
 
 void resolv_conf_read(struct resolv_conf *out)
 {
     *out = (struct resolv_conf){.ndots = 1};
-    FILE *file = fopen("/etc/resolv.conf", "re");
-    if (file != NULL) {
-        char *line = NULL;
-        size_t capacity = 0;
-        while (getline(&line, &capacity, file) > 0) {
-            parse_line(out, line);
-        }
-        free(line);
-        (void)fclose(file);
+    ask_glibc(out);
+    if (out->server_count == 0) {
+        add_v4(out, (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(NAMESERVER_PORT)});
     }
-    const char *domains = getenv("LOCALDOMAIN"), *options = getenv("RES_OPTIONS");
+    const char *domains = getenv("LOCALDOMAIN");
     if (domains != NULL) {
         set_domains(out, domains[0] != '\0' ? domains : ".", RESOLV_CONF_DOMAINS_MAX);
-    }
-    if (options != NULL) {
-        set_options(out, options);
-    }
-    if (out->server_count == 0) {
-        out->servers[out->server_count++] = (struct socket_address){
-            .v4 = {.sin_family = AF_INET, .sin_port = htons(53), .sin_addr = {htonl(INADDR_LOOPBACK)}},
-            .size = sizeof(struct sockaddr_in)};
+    } else {
+        read_search_list(out);
     }
 }

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * resolv_conf.h: parses /etc/resolv.conf and its overrides LOCALDOMAIN and RES_OPTIONS, following resolv.conf(5).
+ * resolv_conf.h: the system's resolver configuration, from /etc/resolv.conf, LOCALDOMAIN and RES_OPTIONS.
  *
- * c-ares has a parser of its own, but version 1.18 misreads files that glibc accepts, such as those with "search ." or
- * a link-local name server. glibc's res_ninit is no substitute, because it exposes only six search domains.
+ * c-ares can read it too, but misreads files that glibc accepts (docs/decisions/0051). So glibc's res_ninit supplies
+ * the servers and options. Only the search list is read here, because res_ninit exposes at most six of its domains.
  */
 #ifndef HOLDFAST_NET_RESOLV_CONF_H
 #define HOLDFAST_NET_RESOLV_CONF_H
 
 #include "socket.h"
 
-#define RESOLV_CONF_SERVERS_MAX 8  /* glibc uses three */
+#define RESOLV_CONF_SERVERS_MAX 3  /* the limit of glibc */
 #define RESOLV_CONF_DOMAINS_MAX 32 /* the limit of Kubernetes */
 #define RESOLV_CONF_DOMAIN_MAX  253
 
