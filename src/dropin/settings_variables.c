@@ -96,15 +96,13 @@ static void check_variables(struct dropin *d, const char *path, const struct tex
     for (size_t i = first; i < variables->count; i++) {
         char *value = dropin_format(d, "%s", variables->items[i]);
         const char *name = strsep(&value, "=");
-        if (strcmp(name, "DAEMON_ARGS") == 0) {
-            any_is_read = true;
-        } else if (has_settings(d, value)) {
-            dropin_refuse(d, name,
-                          "has settings in its value; expected each variable on a line of its own, and flags in "
-                          "DAEMON_ARGS");
-        } else if (text_after(name, "ETCD_") != NULL || text_after(name, OWN_PREFIX) != NULL) {
-            any_is_read = true;
+        bool is_flags = strcmp(name, "DAEMON_ARGS") == 0;
+        if (!is_flags && has_settings(d, value)) {
+            dropin_refuse(
+                d, name,
+                "has settings in its value; expected each variable on a line of its own, and flags in DAEMON_ARGS");
         }
+        any_is_read |= is_flags || text_after(name, "ETCD_") != NULL || text_after(name, OWN_PREFIX) != NULL;
     }
     if (variables->count > first && !any_is_read) {
         dropin_refuse(d, path, "sets no variable that etcd reads; expected lines such as ETCD_NAME=VALUE");
