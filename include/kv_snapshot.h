@@ -15,20 +15,18 @@
 struct kv_hash {
     uint32_t hash;
     int64_t revision;         /* the hashed revision */
-    int64_t compact_revision; /* at that time; if there is none: -1, or 0 in KV_HASH_HISTORY */
+    int64_t compact_revision; /* at that time; -1: there is none */
     uint64_t sum, row_count;  /* of the hashed rows, for kv_hash_join */
     uint64_t bounds;          /* a checksum of the range of keys that the table served; it is not sent */
 };
 
-/* The forms cover different data. Members can be compared only if they use the same form. */
+/* Both forms cover the keys as of a revision, so no compaction changes them. The numbers are sent to other nodes. */
 enum kv_hash_form {
-    KV_HASH_STATE, /* the keys as of the revision; a compaction up to it does not change the hash */
-    /* used by holdfast 0.1: also the remaining history up to the revision; every compaction changes it */
-    KV_HASH_HISTORY,
-    /* since 0.3: as KV_HASH_STATE, but without the order of the keys within a revision, which a backup does not keep */
-    KV_HASH_REVISIONS,
+    KV_HASH_STATE = 0,     /* for the comparison of replicas */
+    KV_HASH_REVISIONS = 2, /* for clients: without the order of the keys within a revision, which a backup lacks */
 };
 
+/* A hasher of the live table. Its read transaction lasts from kv_hasher_begin to kv_hasher_close. */
 struct kv_hasher;
 MUST_USE enum err kv_hasher_open(const char *data_dir, uint32_t group, uint64_t generation, struct kv_hasher **out,
                                  struct problem *problem);
@@ -37,23 +35,21 @@ struct kv_snapshot;
 struct kv_hasher *kv_hasher_of_snapshot(struct kv_snapshot *snapshot);
 void kv_hasher_close(struct kv_hasher **h);
 /*
- * Starts to hash the committed data, up to a revision (0: all). A read transaction stays open until the last step.
+ * Starts to hash the committed data, up to a revision (0: all). Call it once.
  *
  * at_watermark  the store is one group of a cluster with partitions, and has all changes that it will ever have up to
  *               this revision. So the revision may be later than the store's own.
  *
  * ERR_MOVED: the store is such a group, and `at_watermark` is false. ERR_FUTURE_REVISION, ERR_COMPACTED, ERR_IO,
- * ERR_CORRUPT. After an error nothing was started.
+ * ERR_CORRUPT. After an error, only close.
  */
 MUST_USE enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermark, enum kv_hash_form form);
-/* Reads at most rows_max rows of history. An error ends the hash. */
-MUST_USE enum err kv_hasher_step(struct kv_hasher *h, uint64_t rows_max, bool *done);
+/* Reads a slice. ERR_IO, ERR_CORRUPT, and the errors of a snapshot; after them, only close. */
+MUST_USE enum err kv_hasher_step(struct kv_hasher *h, bool *done);
 /* Call it after the last step. */
 void kv_hasher_result(const struct kv_hasher *h, struct kv_hash *out);
-/* The hash of all keys, from the hashes of all groups at one revision, in a form other than KV_HASH_HISTORY. */
+/* The hash of all keys, from the hashes of all groups at one revision. */
 void kv_hash_join(const struct kv_hash *parts, size_t count, struct kv_hash *out);
-/* Ends a hash that is not complete; harmless if there is none. */
-void kv_hasher_abandon(struct kv_hasher *h);
 
 /* ---- snapshots to send ------------------------------------------------------------------------------ */
 

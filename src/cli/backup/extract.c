@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define HASH_ROWS 256
 /*
  * Temporary files are cheaper to read than the archive. So their speed limit is this multiple of
  * backup.bytes_per_second.
@@ -198,7 +197,7 @@ static enum err hash_file(struct extraction *x, const char *folder, struct kv_ha
     }
     error = kv_hasher_begin(hasher, 0, false, KV_HASH_REVISIONS);
     for (bool done = false; error == OK && !done;) {
-        error = kv_hasher_step(hasher, HASH_ROWS, &done);
+        error = kv_hasher_step(hasher, &done);
     }
     if (error == OK) {
         kv_hasher_result(hasher, out);

@@ -8,8 +8,7 @@
 
 #include <string.h>
 
-#define HASH_ROWS_PER_SLICE 1000
-#define HASH_PACED_PERCENT  20 /* a paced hash takes this share of the time */
+#define HASH_PACED_PERCENT 20 /* a paced hash takes this share of the time */
 
 static void respond(const struct table_hash *h, const struct snapshot_request *request, struct client_snapshot *m)
 {
@@ -114,7 +113,7 @@ static uint64_t hash_slice(struct table_hash *h, uint64_t now_us)
     }
     bool done = false;
     uint64_t begun_us = actor_stopwatch_us();
-    enum err error = kv_hasher_step(h->hasher, HASH_ROWS_PER_SLICE, &done);
+    enum err error = kv_hasher_step(h->hasher, &done);
     h->next_us = now_us + pacer_cycle_us(actor_stopwatch_us() - begun_us, HASH_PACED_PERCENT);
     if (error != OK || done) {
         finish(h, error);

@@ -28,7 +28,7 @@ struct table_leaves {
     uint32_t page_count;
     uint64_t child_count; /* ends a cycle */
     const uint64_t *ids;  /* NULL: all rows */
-    size_t id_count;
+    uint64_t first_id;
     bool reads_values;
 
     /* First the tree is walked. All leaves have the same depth, so only the first one is read for that. */
@@ -96,7 +96,7 @@ static enum err push_children(struct table_leaves *t, const struct tree_page *pa
         while (child.ids_end < parent->ids_end && t->ids[child.ids_end] <= cell.row_id) {
             child.ids_end++;
         }
-        if (t->ids == NULL || child.ids_at < child.ids_end) {
+        if (t->ids != NULL ? child.ids_at < child.ids_end : cell.row_id >= t->first_id) {
             push(t, child);
         }
     }
@@ -208,8 +208,7 @@ static void note_overflow(struct table_leaves *t, uint32_t number, bool skips_fi
         return;
     }
     for (size_t i = 0; i < t->page.cell_count && btree_cell_read(&t->page, i, &cell) == OK; i++) {
-        if (cell.overflow_page == 0 ||
-            (t->ids != NULL && bsearch(&cell.row_id, t->ids, t->id_count, sizeof(*t->ids), db_compare_u64) == NULL)) {
+        if (cell.overflow_page == 0) {
             continue;
         }
         if (skips_first) {
@@ -307,12 +306,19 @@ uint64_t table_leaves_offset(const struct table_leaves *t)
     return (uint64_t)t->done_count * DB_PAGE_BYTES;
 }
 
-void table_leaves_select(struct table_leaves *t, const uint64_t *row_ids, size_t count, bool reads_values)
+void table_leaves_select(struct table_leaves *t, const uint64_t *row_ids, size_t count)
 {
-    ASSERT(t->child_count == 1 && t->stack_count == 1 && (count > 0) == (row_ids != NULL));
+    ASSERT(count > 0);
+    table_leaves_select_from(t, row_ids[0]);
     t->ids = row_ids;
-    t->id_count = t->stack[0].ids_end = count;
-    t->reads_values = reads_values;
+    t->stack[0].ids_end = count;
+}
+
+void table_leaves_select_from(struct table_leaves *t, uint64_t row_id)
+{
+    ASSERT(t->child_count == 1 && t->stack_count == 1);
+    t->first_id = row_id;
+    t->reads_values = false;
 }
 
 enum err table_leaves_open(struct db *db, const char *table, struct table_leaves **out)

@@ -27,9 +27,10 @@ struct table_leaf {
 
 /* db is borrowed until table_leaves_close. Errors are those of db_number. */
 MUST_USE enum err table_leaves_open(struct db *db, const char *table, struct table_leaves **out);
-/* Call it first to list only the leaves where these rows would be. row_ids: ascending, borrowed; NULL: all rows.
- * reads_values: the caller will need their overflow pages. */
-void table_leaves_select(struct table_leaves *t, const uint64_t *row_ids, size_t count, bool reads_values);
+/* Either of these may be called first, for a table with row ids whose values the caller does not read. They list only
+ * the leaves where these rows would be (ascending, borrowed), or where the rows from this one on would be. */
+void table_leaves_select(struct table_leaves *t, const uint64_t *row_ids, size_t count);
+void table_leaves_select_from(struct table_leaves *t, uint64_t row_id);
 /* Reads one page. An inner page gives a row_count of 0. ERR_NOT_FOUND at the end; ERR_MALFORMED: the page does not
  * fit into the tree; ERR_IO. */
 MUST_USE enum err table_leaves_next(struct table_leaves *t, struct table_leaf *out);

@@ -146,10 +146,9 @@ enum err kv_hasher_begin(struct kv_hasher *h, int64_t revision, bool at_watermar
     return OK;
 }
 
-enum err kv_hasher_step(struct kv_hasher *h, uint64_t rows_max, bool *done)
+enum err kv_hasher_step(struct kv_hasher *h, bool *done)
 {
     UNUSED(h);
-    UNUSED(rows_max);
     *done = true;
     return OK;
 }

@@ -39,15 +39,6 @@ static struct actor *keeper_of_requests(const struct client_actor *a)
     return routes_find(&a->routes, ROUTE_MULTI)->apply;
 }
 
-/* Hashes are compared between members, so each uses the newest form that all of them know. */
-static enum kv_hash_form hash_form_of(const struct client_actor *a)
-{
-    if (a->state.feature_level >= FEATURE_LEVEL_0_3) {
-        return KV_HASH_REVISIONS;
-    }
-    return a->state.feature_level >= FEATURE_LEVEL_0_2 ? KV_HASH_STATE : KV_HASH_HISTORY;
-}
-
 static void send_request(struct client_actor *a, struct client_call *call)
 {
     struct snapshot_state *state = call->state;
@@ -61,7 +52,7 @@ static void send_request(struct client_actor *a, struct client_call *call)
     m->number = call_stream_number(a, call);
     m->snapshot = state->snapshot;
     m->hash_revision = state->hash_revision;
-    m->hash_form = hash_form_of(a);
+    m->hash_form = KV_HASH_REVISIONS;
     m->bytes_per_second = state->bytes_per_second;
     ACTOR_SEND(keeper_of_requests(a), m);
 }

@@ -11,11 +11,13 @@
  *
  * A round covers the changes in [from, to). If pass 1 runs out of memory, it lowers `to` and leaves the rest to the
  * next round.
+ *
+ * The live table may have rows in its WAL, where table_leaves.h does not look. So it is read in the order of the
+ * changes instead, and a "leaf" is simply the next LIVE_LEAF_ROWS rows.
  */
 #include "kv_export.h"
 
 #include "kv_image.h"
-#include "store/kv/kv_meta.h"
 #include "store/kv/kv_schema.h"
 #include "store/sqlite/table_leaves.h"
 
@@ -27,15 +29,18 @@
 #define SLICE_BYTES ((uint64_t)DB_PAGE_BYTES)
 #endif
 /* The file is read this far beyond the current leaf, because overflow pages follow their leaf. */
-#define AHEAD_BYTES (4 * SLICE_BYTES)
+#define AHEAD_BYTES    (4 * SLICE_BYTES)
+#define LIVE_LEAF_ROWS 32
 
 enum pass { COLLECT, EMIT, DONE };
 
 /* Invariants: from < to <= end until DONE. `superseded` has only changes in [from, to), sorted during EMIT. */
 struct kv_export {
-    struct kv_snapshot *snapshot;
     struct db *db;
-    struct kv_bounds bounds;
+    struct frozen_file *file;     /* NULL: the live table */
+    struct kv_snapshot *snapshot; /* its verification follows the export; NULL: there is none */
+    const char *table;
+    struct kv_export_scope scope;
     uint64_t compact_progress;
     uint64_t end; /* the first change after the revision */
 
@@ -44,7 +49,8 @@ struct kv_export {
     size_t count, capacity, count_max;
 
     enum pass pass;
-    struct table_leaves *leaves; /* NULL: the pass has not begun */
+    bool has_begun;              /* the pass */
+    struct table_leaves *leaves; /* of a frozen table */
     struct table_leaf leaf;      /* the rows that are left of the current leaf */
     uint64_t read_offset;
     uint8_t *scratch;
@@ -94,65 +100,89 @@ static enum err add_superseded(struct kv_export *e, uint64_t change)
 
 /* ---- leaves ---------------------------------------------------------------------------------------- */
 
-/* Reads no values, and therefore checks no checksums. The snapshot's verification does that. */
+/* The table has ended in the middle of a leaf. */
+static enum err end_of_rows(struct kv_export *e)
+{
+    e->leaf = (struct table_leaf){.first_row_id = UINT64_MAX};
+    return e->file == NULL ? OK : ERR_MALFORMED;
+}
+
+/* Reads no values, and therefore checks no checksums. EMIT does that. */
 static enum err collect_leaf(struct kv_export *e)
 {
-    enum err error = db_prepare_once(
-        e->db, "SELECT change, previous_change FROM history_rows WHERE change >= ?1 ORDER BY change", &e->links);
+    enum err error = db_prepare_formatted(
+        e->db, &e->links, "SELECT change, previous_change FROM %s WHERE change >= ?1 ORDER BY change", e->table);
     if (error != OK) {
         return error;
     }
     db_bind_u64(e->links, 1, e->leaf.first_row_id);
-    for (; error == OK && e->leaf.row_count > 0; e->leaf.row_count--) {
+    while (error == OK && e->leaf.row_count > 0) {
         bool row = false;
         error = db_step(e->db, e->links, &row);
-        if (error == OK && !row) {
-            error = ERR_MALFORMED;
-        }
-        if (error != OK) {
+        if (error != OK || !row) {
+            error = error != OK ? error : end_of_rows(e);
             break;
         }
         uint64_t change = db_column_u64(e->links, 0), previous = db_column_u64(e->links, 1);
-        if (change > e->compact_progress && change < e->end && is_in_round(e, previous)) {
+        if ((int64_t)change < (int64_t)e->leaf.first_row_id) {
+            error = ERR_MALFORMED;
+        } else if (change > e->compact_progress && change < e->end && is_in_round(e, previous)) {
             error = add_superseded(e, previous);
         }
+        e->leaf.first_row_id = change + 1;
+        e->leaf.row_count--;
     }
     db_done(e->links);
     return error;
 }
 
+struct slice {
+    kv_export_row_fn *on_row;
+    void *context;
+    uint64_t read_bytes, row_bytes;
+};
+
 /* A leaf may have many large values, so this can stop in the middle. */
-static enum err emit_leaf(struct kv_export *e, struct result *pairs, uint64_t *row_bytes)
+static enum err emit_leaf(struct kv_export *e, struct slice *slice)
 {
     enum err error = kv_cursor_seek(&e->rows, (union kv_cell){e->leaf.first_row_id});
-    while (error == OK && e->leaf.row_count > 0 && (error = kv_cursor_next(&e->rows)) == OK) {
+    for (bool is_first = true; error == OK && e->leaf.row_count > 0; is_first = false) {
+        error = kv_cursor_next(&e->rows);
+        if (error != OK) {
+            break;
+        }
         const struct kv_history row = kv_cursor_history(&e->rows);
-        if (*row_bytes >= SLICE_BYTES) {
+        if (is_first && e->file != NULL && row.change != e->leaf.first_row_id) {
+            error = ERR_MALFORMED; /* an inner page hides the leaf from a search */
+            break;
+        }
+        if (slice->row_bytes >= SLICE_BYTES) {
             e->leaf.first_row_id = row.change;
             break;
         }
+        e->leaf.first_row_id = row.change + 1;
         e->leaf.row_count--;
-        *row_bytes += row.key.size + row.value.size;
+        slice->row_bytes += row.key.size + row.value.size;
         if (!row.deleted && is_in_round(e, row.change) && !is_superseded(e, row.change) &&
-            kv_bounds_have(&e->bounds, row.key)) {
-            const struct key_value pair = {.key = row.key,
-                                           .value = row.value,
-                                           .create_revision = row.create_revision,
-                                           .mod_revision = change_revision(row.change),
-                                           .version = row.version,
-                                           .lease = row.lease};
-            result_add(pairs, &pair, false);
+            kv_bounds_have(&e->scope.bounds, row.key)) {
+            slice->on_row(slice->context, &row);
         }
     }
     kv_cursor_end(&e->rows);
-    return error == ERR_NOT_FOUND ? ERR_MALFORMED : error;
+    return error == ERR_NOT_FOUND ? end_of_rows(e) : error;
 }
 
 static enum err begin_pass(struct kv_export *e)
 {
-    enum err error = table_leaves_open(e->db, kv_history_table(true), &e->leaves);
-    if (error == OK) {
-        table_leaves_select(e->leaves, NULL, 0, e->pass == EMIT);
+    uint64_t first = e->pass == COLLECT ? MAX(e->from, e->compact_progress) : e->from;
+    e->has_begun = true;
+    e->leaf = (struct table_leaf){.first_row_id = first};
+    if (e->file == NULL) {
+        return OK;
+    }
+    enum err error = table_leaves_open(e->db, e->table, &e->leaves);
+    if (error == OK && e->pass == COLLECT) {
+        table_leaves_select_from(e->leaves, first);
     }
     return error;
 }
@@ -160,6 +190,7 @@ static enum err begin_pass(struct kv_export *e)
 static void next_pass(struct kv_export *e)
 {
     table_leaves_close(&e->leaves);
+    e->has_begun = false;
     e->read_offset = 0;
     if (e->pass == COLLECT) {
         sort_superseded(e);
@@ -172,58 +203,95 @@ static void next_pass(struct kv_export *e)
     e->pass = e->from < e->end ? COLLECT : DONE;
 }
 
-static enum err next_leaf(struct kv_export *e, uint64_t *read_bytes)
+static enum err next_leaf(struct kv_export *e, struct slice *slice)
 {
-    uint64_t swept_before = frozen_file_read_bytes(kv_image_file(e->snapshot));
-    enum err error = table_leaves_next(e->leaves, &e->leaf);
-    *read_bytes += frozen_file_read_bytes(kv_image_file(e->snapshot)) - swept_before; /* distant overflow pages */
+    uint64_t end = e->pass == COLLECT ? e->end : e->to;
+    enum err error = OK;
+    if (e->file != NULL) {
+        uint64_t read_before = frozen_file_read_bytes(e->file);
+        error = table_leaves_next(e->leaves, &e->leaf);
+        slice->read_bytes += frozen_file_read_bytes(e->file) - read_before; /* what `work` has not read ahead */
+    } else {
+        e->leaf.row_count = LIVE_LEAF_ROWS;
+        error = e->leaf.first_row_id < end ? OK : ERR_NOT_FOUND;
+    }
     if (error == ERR_NOT_FOUND) {
         next_pass(e);
         return OK;
     }
-    if (e->leaf.row_count == 0) {
-        *read_bytes += DB_PAGE_BYTES; /* an inner page, read out of order */
+    /* An inner page is read out of order. A leaf counts here unless `work` has counted it. */
+    if (e->leaf.row_count == 0 || e->snapshot == NULL) {
+        slice->read_bytes += DB_PAGE_BYTES;
     }
-    if (e->leaf.first_row_id >= (e->pass == COLLECT ? e->end : e->to)) {
+    if (e->leaf.first_row_id >= end || (e->file != NULL && e->leaf.last_row_id < e->from)) {
         e->leaf.row_count = 0;
     }
     return error;
 }
 
-/* The snapshot keeps the last few megabytes that were read, and serves the connection's pages from them. */
-static enum err work(struct kv_export *e, struct result *pairs, uint64_t *read_bytes, uint64_t *row_bytes)
+/* A snapshot keeps the last few megabytes that were read, and serves the connection's pages from them. */
+static enum err work(struct kv_export *e, struct slice *slice)
 {
-    uint64_t file_bytes = kv_snapshot_facts(e->snapshot)->bytes;
-    if (e->leaves == NULL) {
+    if (!e->has_begun) {
         return begin_pass(e);
     }
-    if (e->read_offset < MIN(table_leaves_offset(e->leaves) + AHEAD_BYTES, file_bytes)) {
+    uint64_t file_bytes = e->snapshot != NULL ? kv_snapshot_facts(e->snapshot)->bytes : 0;
+    if (e->read_offset < file_bytes && e->read_offset < table_leaves_offset(e->leaves) + AHEAD_BYTES) {
         uint64_t offset = e->read_offset, size = MIN(file_bytes - offset, SLICE_BYTES);
         e->read_offset += size;
-        *read_bytes += size;
+        slice->read_bytes += size;
         return kv_snapshot_read(e->snapshot, offset, e->scratch, size);
     }
     if (e->leaf.row_count == 0) {
-        return next_leaf(e, read_bytes);
+        return next_leaf(e, slice);
     }
-    return e->pass == COLLECT ? collect_leaf(e) : emit_leaf(e, pairs, row_bytes);
+    return e->pass == COLLECT ? collect_leaf(e) : emit_leaf(e, slice);
+}
+
+static enum err cause_of(const struct kv_export *e, enum err error)
+{
+    enum err cause = error == ERR_MALFORMED ? ERR_CORRUPT : error;
+    return e->file != NULL ? frozen_file_error(e->file, cause) : cause;
+}
+
+enum err kv_export_rows(struct kv_export *e, kv_export_row_fn *on_row, void *context, uint64_t *read_bytes)
+{
+    struct slice slice = {.on_row = on_row, .context = context};
+    ASSERT(e->pass != DONE);
+    enum err error = e->file != NULL ? db_execute(e->db, "BEGIN") : OK;
+    while (error == OK && e->pass != DONE && slice.read_bytes < SLICE_BYTES && slice.row_bytes < SLICE_BYTES) {
+        error = work(e, &slice);
+    }
+    if (e->file != NULL) {
+        (void)sqlite3_exec(e->db->handle, "COMMIT", NULL, NULL, NULL); /* a read transaction has nothing to lose */
+    }
+    *read_bytes = slice.read_bytes;
+    if (error != OK) {
+        return cause_of(e, error);
+    }
+    kv_export_check(e);
+    return OK;
+}
+
+static void add_pair(void *pairs, const struct kv_history *row)
+{
+    const struct key_value pair = {.key = row->key,
+                                   .value = row->value,
+                                   .create_revision = row->create_revision,
+                                   .mod_revision = change_revision(row->change),
+                                   .version = row->version,
+                                   .lease = row->lease};
+    result_add(pairs, &pair, false);
 }
 
 enum err kv_export_step(struct kv_export *e, struct result *pairs, uint64_t *read_bytes)
 {
-    uint64_t row_bytes = 0;
-    ASSERT(e->pass != DONE);
-    *read_bytes = 0;
-    enum err error = db_execute(e->db, "BEGIN");
-    while (error == OK && e->pass != DONE && *read_bytes < SLICE_BYTES && row_bytes < SLICE_BYTES) {
-        error = work(e, pairs, read_bytes, &row_bytes);
-    }
-    (void)sqlite3_exec(e->db->handle, "COMMIT", NULL, NULL, NULL); /* a read transaction has nothing to lose */
-    if (error != OK) {
-        return frozen_file_error(kv_image_file(e->snapshot), error == ERR_MALFORMED ? ERR_CORRUPT : error);
-    }
-    kv_export_check(e);
-    return OK;
+    return kv_export_rows(e, add_pair, pairs, read_bytes);
+}
+
+const struct kv_export_scope *kv_export_scope(const struct kv_export *e)
+{
+    return &e->scope;
 }
 
 bool kv_export_is_done(const struct kv_export *e)
@@ -239,40 +307,45 @@ static enum err begin(struct kv_export *e, const struct kv_export_settings *sett
     struct kv_state state = {0};
     enum err error = kv_state_read(&meta, &state);
     if (error == OK) {
-        error = kv_bounds_read(&system, &state, &e->bounds);
+        error = kv_bounds_read(&system, &state, &e->scope.bounds);
     }
     kv_cursor_free(&system);
     if (error != OK) {
-        return frozen_file_error(kv_image_file(e->snapshot), error);
+        return cause_of(e, error);
     }
-    if (!state.has_checksums || state.lacks_checksums) {
+    if (e->snapshot != NULL && (!state.has_checksums || state.lacks_checksums)) {
         return ERR_NOT_AGREED;
     }
-    if (e->bounds.partitioned && !settings->at_watermark) {
+    if (e->scope.bounds.partitioned && !settings->at_watermark) {
         return ERR_MOVED;
     }
     if (settings->revision > state.revision && !settings->at_watermark) {
         return ERR_FUTURE_REVISION;
     }
-    if (settings->revision < state.compact_revision) {
+    e->scope.revision = settings->revision > 0 ? settings->revision : state.revision;
+    if (e->scope.revision < state.compact_revision) {
         return ERR_COMPACTED;
     }
+    e->scope.compact_revision = state.compact_revision;
+    e->table = kv_history_table(state.has_checksums);
     e->compact_progress = state.compact_progress;
     e->from = 1; /* a previous_change of 0 names no row */
-    e->to = e->end = change_id(settings->revision + 1, 0);
+    e->to = e->end = change_id(e->scope.revision + 1, 0);
     kv_export_check(e);
     return OK;
 }
 
-enum err kv_export_open(struct kv_snapshot *snapshot, const struct kv_export_settings *settings, struct kv_export **out)
+static enum err create(struct db *db, struct frozen_file *file, struct kv_snapshot *snapshot,
+                       const struct kv_export_settings *settings, struct kv_export **out)
 {
-    ASSERT(settings->revision > 0 && settings->superseded_max >= 2);
+    ASSERT(settings->superseded_max >= 2);
     struct kv_export *e = mem_zalloc(sizeof(*e));
+    e->db = db;
+    e->file = file;
     e->snapshot = snapshot;
-    e->db = frozen_file_db(kv_image_file(snapshot));
-    e->rows = (struct kv_cursor){.db = e->db, .table = TABLE_HISTORY};
+    e->rows = (struct kv_cursor){.db = db, .table = TABLE_HISTORY};
     e->count_max = settings->superseded_max;
-    e->scratch = mem_alloc(SLICE_BYTES);
+    e->scratch = snapshot != NULL ? mem_alloc(SLICE_BYTES) : NULL;
     enum err error = begin(e, settings);
     if (error != OK) {
         kv_export_close(&e);
@@ -280,6 +353,19 @@ enum err kv_export_open(struct kv_snapshot *snapshot, const struct kv_export_set
     }
     *out = e;
     return OK;
+}
+
+enum err kv_export_open(struct kv_snapshot *snapshot, const struct kv_export_settings *settings, struct kv_export **out)
+{
+    ASSERT(settings->revision > 0);
+    struct frozen_file *file = kv_image_file(snapshot);
+    return create(frozen_file_db(file), file, snapshot, settings, out);
+}
+
+enum err kv_export_open_unverified(struct db *db, struct frozen_file *file, const struct kv_export_settings *settings,
+                                   struct kv_export **out)
+{
+    return create(db, file, NULL, settings, out);
 }
 
 void kv_export_close(struct kv_export **e)
@@ -291,7 +377,7 @@ void kv_export_close(struct kv_export **e)
     }
     table_leaves_close(&freed->leaves);
     kv_cursor_free(&freed->rows);
-    kv_bounds_free(&freed->bounds);
+    kv_bounds_free(&freed->scope.bounds);
     mem_free(freed->superseded);
     mem_free(freed->scratch);
     mem_free(freed);

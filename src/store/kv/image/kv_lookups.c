@@ -21,10 +21,10 @@ static enum err begin(struct kv_lookups *l)
     qsort(l->changes, l->count, sizeof(*l->changes), db_compare_u64);
     l->is_running = true;
     l->at = 0;
-    l->last_change = l->table != NULL ? 0 : UINT64_MAX;
-    enum err error = l->table != NULL ? table_leaves_open(l->db, l->table, &l->leaves) : OK;
-    if (l->leaves != NULL) {
-        table_leaves_select(l->leaves, l->changes, l->count, l->reads_values);
+    l->last_change = 0;
+    enum err error = table_leaves_open(l->db, l->table, &l->leaves);
+    if (error == OK) {
+        table_leaves_select(l->leaves, l->changes, l->count);
     }
     return error;
 }
@@ -46,7 +46,7 @@ static size_t count_below(const struct kv_lookups *l, uint64_t change)
 static enum err next_leaf(struct kv_lookups *l)
 {
     struct table_leaf leaf = {0};
-    enum err error = l->leaves != NULL ? table_leaves_next(l->leaves, &leaf) : ERR_NOT_FOUND;
+    enum err error = table_leaves_next(l->leaves, &leaf);
     l->at = count_below(l, leaf.first_row_id);
     l->last_change = leaf.last_row_id;
     if (error == ERR_NOT_FOUND) {

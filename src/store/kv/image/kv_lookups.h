@@ -17,8 +17,7 @@
 /* Set the fields of the first paragraph, and zero the rest. */
 struct kv_lookups {
     struct db *db;
-    const char *table; /* for table_leaves_open. NULL: the WAL may have rows, so use the order of the changes */
-    bool reads_values; /* the caller reads the rows that are found */
+    const char *table; /* for table_leaves_open */
 
     uint64_t *changes;
     size_t count, capacity;

@@ -63,7 +63,7 @@ static enum err expected(struct multi_harness *h, int64_t revision, struct kv_ha
     CU_ASSERT_EQUAL_FATAL(kv_hasher_open(h->reference.folder, 0, 0, &hasher, &problem), OK);
     enum err error = kv_hasher_begin(hasher, revision, true, KV_HASH_STATE);
     while (error == OK && !done) {
-        error = kv_hasher_step(hasher, 100, &done);
+        error = kv_hasher_step(hasher, &done);
     }
     if (error == OK) {
         kv_hasher_result(hasher, out);

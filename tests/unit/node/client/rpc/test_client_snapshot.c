@@ -36,35 +36,4 @@ static void a_cancel_follows_its_request(void)
     }
 }
 
-/* Members can be compared during an upgrade: all use the old way of hashing until the cluster has agreed on the new
- * one. */
-static void hashes_in_the_clusters_way(void)
-{
-    static const unsigned levels[] = {FEATURE_LEVEL_0_1, FEATURE_LEVEL_0_2};
-    struct port p;
-    port_prepare(&p);
-    p.actors.snapshot = harness_receiver();
-    port_start(&p);
-    struct caller c = caller_open(&p);
-    for (size_t i = 0; i < ARRAY_COUNT(levels); i++) {
-        struct client_state *state = MSG_NEW(struct client_state, CLIENT_STATE, NULL);
-        state->leader_id = 20;
-        state->feature_level = levels[i];
-        ACTOR_SEND(p.client, state);
-        port_run(&p);
-        (void)caller_unary(&c, "/etcdserverpb.Maintenance/HashKV", VIEW(""), NULL);
-        struct snapshot_request *asked = (struct snapshot_request *)harness_take(p.actors.apply);
-        CU_ASSERT_PTR_NOT_NULL_FATAL(asked);
-        CU_ASSERT_EQUAL(asked->hash_form, levels[i] == FEATURE_LEVEL_0_1 ? KV_HASH_HISTORY : KV_HASH_STATE);
-        MSG_FREE(asked);
-    }
-    caller_close(&c);
-    for (struct msg *cancel; (cancel = harness_take(p.actors.apply)) != NULL;) {
-        CU_ASSERT_EQUAL(cancel->kind, APPLY_SNAPSHOT_CANCEL);
-        msg_free_base(&cancel);
-    }
-    port_end(&p);
-    actor_destroy(p.actors.snapshot);
-}
-
-SUITE("node: copies for clients", TEST(a_cancel_follows_its_request), TEST(hashes_in_the_clusters_way))
+SUITE("node: copies for clients", TEST(a_cancel_follows_its_request))

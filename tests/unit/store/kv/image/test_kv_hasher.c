@@ -29,8 +29,7 @@ static void live(struct fixture *f, uint64_t seed, uint64_t flush_every)
     fixture_flush(f);
 }
 
-static enum err hash_form(const char *directory, int64_t revision, uint64_t slice, enum kv_hash_form form,
-                          struct kv_hash *out)
+static enum err hash_form(const char *directory, int64_t revision, enum kv_hash_form form, struct kv_hash *out)
 {
     struct kv_hasher *h = NULL;
     struct problem problem = {""};
@@ -38,7 +37,7 @@ static enum err hash_form(const char *directory, int64_t revision, uint64_t slic
     CU_ASSERT_EQUAL_FATAL(kv_hasher_open(directory, 0, 0, &h, &problem), OK);
     enum err error = kv_hasher_begin(h, revision, false, form);
     while (error == OK && !done) {
-        error = kv_hasher_step(h, slice, &done);
+        error = kv_hasher_step(h, &done);
     }
     if (error == OK) {
         kv_hasher_result(h, out);
@@ -47,9 +46,9 @@ static enum err hash_form(const char *directory, int64_t revision, uint64_t slic
     return error;
 }
 
-static enum err hash_of(const char *directory, int64_t revision, uint64_t slice, struct kv_hash *out)
+static enum err hash_of(const char *directory, int64_t revision, struct kv_hash *out)
 {
-    return hash_form(directory, revision, slice, KV_HASH_STATE, out);
+    return hash_form(directory, revision, KV_HASH_STATE, out);
 }
 
 static void sql(const struct fixture *f, const char *text)
@@ -74,28 +73,28 @@ static void same_log_same_hash(void)
     live(&other, 8, 33);
     int64_t newest = kv_revision(a.kv);
     for (int64_t revision = 1; revision <= newest; revision += 13) {
-        CU_ASSERT_EQUAL(hash_of(a.directory, revision, 1, &one), OK);
-        CU_ASSERT_EQUAL(hash_of(b.directory, revision, 1000, &two), OK);
+        CU_ASSERT_EQUAL(hash_of(a.directory, revision, &one), OK);
+        CU_ASSERT_EQUAL(hash_of(b.directory, revision, &two), OK);
         CU_ASSERT_EQUAL(one.hash, two.hash);
         CU_ASSERT_EQUAL(one.revision, revision);
     }
-    CU_ASSERT_EQUAL(hash_of(a.directory, 0, 10, &one), OK);
+    CU_ASSERT_EQUAL(hash_of(a.directory, 0, &one), OK);
     CU_ASSERT_EQUAL(one.revision, newest);
-    CU_ASSERT_EQUAL(hash_of(b.directory, newest, 10, &two), OK);
+    CU_ASSERT_EQUAL(hash_of(b.directory, newest, &two), OK);
     CU_ASSERT_EQUAL(one.hash, two.hash);
-    CU_ASSERT_EQUAL(hash_of(b.directory, newest - 1, 10, &two), OK);
+    CU_ASSERT_EQUAL(hash_of(b.directory, newest - 1, &two), OK);
     CU_ASSERT_NOT_EQUAL(one.hash, two.hash);
-    CU_ASSERT_EQUAL(hash_of(other.directory, 0, 10, &two), OK);
+    CU_ASSERT_EQUAL(hash_of(other.directory, 0, &two), OK);
     CU_ASSERT_NOT_EQUAL(one.hash, two.hash);
-    CU_ASSERT_EQUAL(hash_of(a.directory, newest + 1, 10, &two), ERR_FUTURE_REVISION);
+    CU_ASSERT_EQUAL(hash_of(a.directory, newest + 1, &two), ERR_FUTURE_REVISION);
     fixture_end(&a);
     fixture_end(&b);
     fixture_end(&other);
 }
 
-/* Compacted at `at`: nothing removed yet, half removed, or everything. The rules are those of the state machine. A hash
- * of the state is even equal to the one from before the compaction. */
-static void compaction_does_not_matter(enum kv_hash_form form)
+/* Compacted at `at`: nothing removed yet, half removed, or everything. The rules are those of the state machine. The
+ * hash is even equal to the one from before the compaction. */
+static void how_far_removal_has_come_does_not_matter(void)
 {
     static const char superseded[] =
         "DELETE FROM history WHERE change IN (SELECT h.previous_change FROM history h WHERE "
@@ -112,9 +111,9 @@ static void compaction_does_not_matter(enum kv_hash_form form)
             fixture_start(&f);
             live(&f, 21, 17);
             struct kv_hash before[2];
-            CU_ASSERT_EQUAL(hash_form(f.directory, at + 30, 7, form, &before[0]), OK);
-            CU_ASSERT_EQUAL(hash_form(f.directory, at, 7, form, &before[1]), OK);
-            CU_ASSERT_EQUAL(before[0].compact_revision, form == KV_HASH_STATE ? -1 : 0);
+            CU_ASSERT_EQUAL(hash_of(f.directory, at + 30, &before[0]), OK);
+            CU_ASSERT_EQUAL(hash_of(f.directory, at, &before[1]), OK);
+            CU_ASSERT_EQUAL(before[0].compact_revision, -1);
             fixture_close(&f);
             (void)snprintf(text, sizeof(text), "UPDATE meta SET compact_revision = %d", at);
             sql(&f, text);
@@ -123,25 +122,19 @@ static void compaction_does_not_matter(enum kv_hash_form form)
                 (void)snprintf(text, sizeof(text), superseded, at, progress, at, progress, progress);
                 sql(&f, text);
             }
-            CU_ASSERT_EQUAL(hash_form(f.directory, at + 30, 7, form, &hashes[stage]), OK);
+            CU_ASSERT_EQUAL(hash_of(f.directory, at + 30, &hashes[stage]), OK);
             CU_ASSERT_EQUAL(hashes[stage].compact_revision, at);
             CU_ASSERT_EQUAL(hashes[stage].hash, hashes[0].hash);
-            CU_ASSERT_EQUAL(hashes[stage].hash == before[0].hash, form == KV_HASH_STATE);
-            CU_ASSERT_EQUAL(hash_form(f.directory, at, 7, form, &oldest[stage]), OK);
+            CU_ASSERT_EQUAL(hashes[stage].hash, before[0].hash);
+            CU_ASSERT_EQUAL(hash_of(f.directory, at, &oldest[stage]), OK);
             CU_ASSERT_EQUAL(oldest[stage].hash, oldest[0].hash);
-            CU_ASSERT_EQUAL(oldest[stage].hash == before[1].hash, form == KV_HASH_STATE);
+            CU_ASSERT_EQUAL(oldest[stage].hash, before[1].hash);
             CU_ASSERT_NOT_EQUAL(oldest[stage].hash, hashes[0].hash);
-            CU_ASSERT_EQUAL(hash_form(f.directory, at - 1, 7, form, &oldest[stage]), ERR_COMPACTED);
+            CU_ASSERT_EQUAL(hash_of(f.directory, at - 1, &oldest[stage]), ERR_COMPACTED);
             fixture_open(&f);
             fixture_end(&f);
         }
     }
-}
-
-static void how_far_removal_has_come_does_not_matter(void)
-{
-    compaction_does_not_matter(KV_HASH_STATE);
-    compaction_does_not_matter(KV_HASH_HISTORY);
 }
 
 /* The hashed data does not change while the table is written, and an abandoned hash keeps no snapshot open. */
@@ -155,28 +148,51 @@ static void others_write_on(void)
     bool done = false;
     fixture_start(&f);
     live(&f, 3, 50);
-    CU_ASSERT_EQUAL(hash_of(f.directory, 0, 100, &before), OK);
+    for (int i = 0; i < 3000; i++) { /* several slices */
+        fixture_put(&f, "often", "changed");
+    }
+    fixture_flush(&f);
+    CU_ASSERT_EQUAL(hash_of(f.directory, 0, &before), OK);
     CU_ASSERT_EQUAL_FATAL(kv_hasher_open(f.directory, 0, 0, &h, &problem), OK);
     CU_ASSERT_EQUAL(kv_hasher_begin(h, 0, false, KV_HASH_STATE), OK);
     while (!done) {
-        CU_ASSERT_EQUAL_FATAL(kv_hasher_step(h, 20, &done), OK);
+        CU_ASSERT_EQUAL_FATAL(kv_hasher_step(h, &done), OK);
         fixture_put(&f, "key-00", "changed");
         fixture_flush(&f);
     }
     kv_hasher_result(h, &during);
     CU_ASSERT_EQUAL(during.hash, before.hash);
     CU_ASSERT_EQUAL(during.revision, before.revision);
+    kv_hasher_close(&h);
+    CU_ASSERT_EQUAL_FATAL(kv_hasher_open(f.directory, 0, 0, &h, &problem), OK);
     CU_ASSERT_EQUAL(kv_hasher_begin(h, 0, false, KV_HASH_STATE), OK);
-    CU_ASSERT_EQUAL(kv_hasher_step(h, 1, &done), OK);
+    CU_ASSERT_EQUAL(kv_hasher_step(h, &done), OK);
     CU_ASSERT_FALSE(done);
-    kv_hasher_abandon(h);
+    fixture_put(&f, "key-00", "again");
+    fixture_flush(&f);
+    kv_hasher_close(&h);
     struct db_figures figures;
     CU_ASSERT_EQUAL(kv_writer_maintain(f.writer, true), OK);
     kv_writer_figures(f.writer, &figures);
     CU_ASSERT_EQUAL(figures.checkpoint_blocked_count, 0);
-    kv_hasher_close(&h);
     fixture_end(&f);
 }
 
-SUITE("store: hash of kv.db", TEST(same_log_same_hash), TEST(how_far_removal_has_come_does_not_matter),
-      TEST(others_write_on))
+/* Members of two releases compare these values, and archives record them. */
+static void the_values_are_those_of_0_5(void)
+{
+    struct fixture f;
+    struct kv_hash state, revisions;
+    fixture_start(&f);
+    live(&f, 5, 50);
+    CU_ASSERT(fixture_delete(&f, "key-00", "key-05") > 1);
+    fixture_flush(&f);
+    CU_ASSERT_EQUAL(hash_form(f.directory, 0, KV_HASH_STATE, &state), OK);
+    CU_ASSERT_EQUAL(hash_form(f.directory, 200, KV_HASH_REVISIONS, &revisions), OK);
+    CU_ASSERT_EQUAL(state.hash, 2819710766);
+    CU_ASSERT_EQUAL(revisions.hash, 3645623203);
+    fixture_end(&f);
+}
+
+SUITE("store: hash of kv.db", TEST(the_values_are_those_of_0_5), TEST(same_log_same_hash),
+      TEST(how_far_removal_has_come_does_not_matter), TEST(others_write_on))

@@ -93,7 +93,7 @@ static uint64_t finish_hash(struct kv_hasher *h, int64_t revision, enum kv_hash_
     struct kv_hash result;
     CU_ASSERT_EQUAL_FATAL(kv_hasher_begin(h, revision, false, form), OK);
     for (bool done = false; !done;) {
-        CU_ASSERT_EQUAL_FATAL(kv_hasher_step(h, 100, &done), OK);
+        CU_ASSERT_EQUAL_FATAL(kv_hasher_step(h, &done), OK);
     }
     kv_hasher_result(h, &result);
     kv_hasher_close(&h);
@@ -272,7 +272,7 @@ static void the_order_of_reading_changes_no_result(void)
             fixture_flush(&f);
             struct kv_hasher *by_change = NULL;
             struct kv_snapshot *s = fixture_freeze(&f, 1);
-            enum kv_hash_form form = (enum kv_hash_form)(stage % 3);
+            enum kv_hash_form form = stage % 3 == 0 ? KV_HASH_STATE : KV_HASH_REVISIONS;
             int64_t revision = kv_revision(f.kv) - stage % 2;
             CU_ASSERT_EQUAL_FATAL(kv_hasher_open(f.directory, 0, 0, &by_change, &problem), OK);
             CU_ASSERT_EQUAL(finish_hash(kv_hasher_of_snapshot(s), revision, form),
