@@ -22,7 +22,7 @@ from collections.abc import Iterable, Iterator
 
 import bench
 
-from harness import cluster as e2e, ctl
+from harness import acknowledged, cluster as e2e, ctl
 import drive
 from harness import groups, rpc
 from results import Table
@@ -166,7 +166,7 @@ def pauses() -> None:
         load(cluster, cluster.endpoints, "put", 3 * KEYS, "--key-count", KEYS, "--connections", 6, "--streams", 50)
         for words in (("split", key(KEYS // 2), "--name", "new"), ("move", "new", "--to", "n1"), ("move", "new", "--to", "n2,n3"),
                       ("merge", "new", "p1")):
-            writers = [groups.Writer(list(cluster), i, ["z/"], 0.005) for i in range(3)]
+            writers = [acknowledged.Writer(list(cluster), i, ["z/"], 0.005) for i in range(3)]
             for writer in writers:
                 writer.start()
                 writer.wait_for_more()
@@ -177,7 +177,7 @@ def pauses() -> None:
                 writer.wait_for_more()
                 writer.end()
             row(" ".join(words[:1] + words[2:]) if words[0] == "move" else words[0], 1000 * took_s,
-                1000 * max(w.longest_s for w in writers), sum(w.tried - len(w.acknowledged) for w in writers))
+                1000 * max(w.longest_gap_s() for w in writers), sum(len(w.errors) for w in writers))
 
 
 def main() -> None:

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+from collections.abc import Sequence
 from typing import Any, Self
 
 from harness import cluster
@@ -56,7 +57,8 @@ def prefix_end(key: bytes) -> bytes:
 class Client:
     """One gRPC channel to one address. Raises grpc.RpcError on anything but OK."""
 
-    def __init__(self, address: str, timeout_s: float = 20.0, credentials: Any = None, server_name: str = "") -> None:
+    def __init__(self, address: str, timeout_s: float = 20.0, credentials: Any = None, server_name: str = "",
+                 more_options: Sequence[tuple[str, Any]] = ()) -> None:
         self.address = address
         self.timeout_s = timeout_s
         self.wait_for_ready = False  # True: calls wait for a connection
@@ -69,7 +71,8 @@ class Client:
             ("grpc.max_reconnect_backoff_ms", 300),
             ("grpc.max_receive_message_length", -1),
             ("grpc.max_send_message_length", -1),
-            *([("grpc.ssl_target_name_override", server_name)] if server_name else [])]
+            *([("grpc.ssl_target_name_override", server_name)] if server_name else []),
+            *more_options]
         self.channel = grpc.secure_channel(address, credentials, options) if credentials else grpc.insecure_channel(address, options)
         self._methods: dict[str, Any] = {}
 

@@ -233,7 +233,7 @@ class Rounds:
             if refusal is not None and name == "long":  # on a slow machine the short lease may be over already
                 self.ask("KV", "Put", key=b"b/2/with-lease/long", lease=self.leases[name])
         self.streams = [promises.Watchers(self.connect, node, WATCHED, self.draw.random() < 0.5) for node in self.cluster]
-        self.writers = [groups.Writer(list(self.cluster), number, [f"{place}txn/{self.number}/" for place in places], 0.05, self.connect)
+        self.writers = [acknowledged.Writer(self.cluster, number, [f"{place}txn/{self.number}/" for place in places], 0.05, self.connect)
                         for number, places in enumerate(TRANSACTIONS)]
         self.load = acknowledged.Load(self.cluster, f"b/2/z/{self.number}", inspects=False)
         everyone: list[Any] = [*self.streams, *self.writers, self.load]
@@ -271,7 +271,7 @@ class Rounds:
         assert not self.load.problems, self.load.problems[:3]
         answer = self.ask("KV", "Range", key=ALL_KEYS[0], range_end=ALL_KEYS[1], keys_only=True)
         for writer in self.writers:
-            writer.check({kv.key: kv for kv in answer.kvs})
+            writer.check(self.root)
         assert self.load.reads > 0, "no linearizable read has succeeded"
         self.operations["revisions read back"] += self.load.check_history()
         for stream in self.streams:

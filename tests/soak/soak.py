@@ -32,7 +32,7 @@ from searches import Failure
 HOURS_MAX = 1000
 PROGRESS_S = 600  # between two lines of progress
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-LOST_WRITE = "was acknowledged, and is None"  # the check that must find the planted fault
+LOST_WRITE = "was acknowledged and lost"  # the check that must find the planted fault
 WHAT_CHARACTERS_MAX = 300
 
 

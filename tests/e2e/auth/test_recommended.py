@@ -4,7 +4,7 @@ import json
 import os
 import unittest
 
-from harness import cluster as e2e, document, groups, isolation, machines, netns, rpc, secured
+from harness import acknowledged, cluster as e2e, document, isolation, machines, netns, rpc, secured
 
 
 @isolation.required
@@ -58,15 +58,14 @@ class Recommended(unittest.TestCase):
         self.check_output("operations.md", "status")
         self.check_output("members.md", "cluster status")
 
-        writer = groups.Writer(list(self.site), 0, ["a/"], connect=self.connect)
+        writer = acknowledged.Writer(list(self.site), 0, ["a/"], connect=self.connect)
         writer.start()
         self.addCleanup(writer.end)
         writer.wait_for_more()
         self.follow("partitions.md", "When to partition")
         writer.wait_for_more()
         writer.end()
-        client = self.connect(self.site["host2"].client_address)
-        writer.check({kv.key: kv for kv in client.range("a/", "a0").kvs})
+        writer.check(self.connect(self.site["host2"].client_address))
         for machine in self.site:
             e2e.wait_until(lambda: "colour" in self.query(machine, "group-1/kv.db", "SELECT key FROM kv_readable"), "group 1 has the keys")
         self.assertEqual(self.ctl("get", "colour", "--rev", str(first), "--value-only"), "red\n")

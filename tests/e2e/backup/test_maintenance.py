@@ -4,16 +4,17 @@ HashKV and Snapshot of a real cluster under load: all members agree at equal rev
 database that the stock sqlite3 opens, ends with the digest of its contents and holds every write that was
 acknowledged before the request. A client that does not read its snapshot does not slow down others.
 """
+import contextlib
 import hashlib
+import itertools
 import os
 import sqlite3
 import subprocess
 import tempfile
-import threading
 
 import grpc
 
-from harness import cluster as e2e, rpc
+from harness import acknowledged, cluster as e2e, rpc
 
 KEYS = 3000
 VALUE = b"v" * 500
@@ -25,38 +26,9 @@ def hash_kv(node, revision=0):
                            client.rpc.HashKVResponse)
 
 
-class Load:
-    """Puts from a thread until told to stop; `acknowledged` is the newest revision answered."""
-
-    def __init__(self, cluster):
-        self.cluster = cluster
-        self.acknowledged = 0
-        self.count = 0
-        self.error = None
-        self._stop = threading.Event()
-        self._thread = threading.Thread(target=self._run)
-
-    def _run(self):
-        try:
-            with rpc.Client(self.cluster["n1"].client_address) as client:
-                while not self._stop.is_set():
-                    answer = client.put(f"load/{self.count % 500:04d}", VALUE)
-                    self.acknowledged = answer.header.revision
-                    self.count += 1
-        except grpc.RpcError as problem:
-            self.error = problem
-
-    def __enter__(self):
-        self._thread.start()
-        e2e.wait_until(lambda: self.count > 20, "the load to run")
-        return self
-
-    def __exit__(self, *_):
-        self._stop.set()
-        self._thread.join()
-
-
 class Maintenance(e2e.ClusterTest):
+    writer_numbers = itertools.count()
+
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
@@ -75,16 +47,24 @@ class Maintenance(e2e.ClusterTest):
             for future in waiting:
                 future.result()
 
+    @contextlib.contextmanager
+    def load(self):
+        node = self.cluster["n1"]
+        writer = acknowledged.Writer([node], next(self.writer_numbers), "load/", 0, keys=500, value_bytes=len(VALUE))
+        with acknowledged.writing(node, writer):
+            writer.wait_for_more(20)
+            yield writer
+        self.assertEqual(writer.errors, [])
+
     def test_members_agree_at_equal_revisions(self):
-        with Load(self.cluster) as load:
+        with self.load() as load:
             for _ in range(5):
-                revision = load.acknowledged
+                revision = load.revision()
                 for node in self.cluster:
                     e2e.wait_until(lambda n=node: _status(n).header.revision >= revision, f"{node.name} to apply")
                 answers = [hash_kv(node, revision) for node in self.cluster]
                 self.assertEqual(1, len({answer.hash for answer in answers}), answers)
                 self.assertEqual({revision}, {answer.hash_revision for answer in answers})
-        self.assertIsNone(load.error)
         one = hash_kv(self.cluster["n1"], revision)
         self.assertEqual(one.hash, answers[0].hash)
         self.assertNotEqual(one.hash, hash_kv(self.cluster["n1"], revision - 1).hash)
@@ -95,8 +75,8 @@ class Maintenance(e2e.ClusterTest):
 
     def test_snapshot_under_load(self):
         for node in self.cluster:
-            with Load(self.cluster) as load, tempfile.TemporaryDirectory() as place:
-                e2e.wait_until(lambda: _status(node).header.revision >= load.acknowledged - 5, "the node to follow")
+            with self.load() as load, tempfile.TemporaryDirectory() as place:
+                e2e.wait_until(lambda: _status(node).header.revision >= load.revision() - 5, "the node to follow")
                 before = _status(node).header.revision
                 path = os.path.join(place, "snapshot.db")
                 digest = hashlib.sha256()
@@ -120,7 +100,6 @@ class Maintenance(e2e.ClusterTest):
                     "SELECT count(*) FROM kv_readable WHERE key GLOB 'key/*'").fetchone()[0])
                 self.assertEqual(revision, database.execute("SELECT max(change >> 20) FROM history").fetchone()[0])
                 database.close()
-            self.assertIsNone(load.error)
 
     def test_who_does_not_read_delays_nobody(self):
         node = self.cluster["n2"]

@@ -7,11 +7,8 @@ the nodes do not notice, and the answers agree with what the API says.
 import os
 import re
 import subprocess
-import threading
 
-import grpc
-
-from harness import cluster as e2e, isolation
+from harness import acknowledged, cluster as e2e, isolation
 
 DOCUMENT = os.path.join(e2e.ROOT, "docs", "inspect.md")
 SCHEMA = os.path.join(e2e.ROOT, "docs", "schema.sql")
@@ -71,26 +68,13 @@ class Inspect(e2e.ClusterTest):
                     client.rpc.LeaseGrantResponse)
         client.put("leased", "1", lease=lease)
         client.put(b"app/\xff\x00binary", b"\x00\x01\x02")
-        cls.stop = threading.Event()
-        cls.written = 0
-        cls.writer = threading.Thread(target=cls._write)
+        cls.writer = acknowledged.Writer([cls.cluster["n2"]], 0, "load/", 0.001, keys=100, value_bytes=200)
         cls.writer.start()
 
     @classmethod
-    def _write(cls):
-        number = 0
-        while not cls.stop.wait(0.001):
-            try:
-                cls.cluster["n2"].client.put(f"load/{number % 100}", "x" * 200)
-                number += 1
-                cls.written = number
-            except grpc.RpcError:
-                pass
-
-    @classmethod
     def tearDownClass(cls):
-        cls.stop.set()
-        cls.writer.join()
+        cls.writer.end()
+        cls.writer.check(*(node.client for node in cls.cluster))
         for node in cls.cluster:
             for bad in ("written by another process", "stalled", "fatal"):
                 assert bad not in node.log_text(), f"log of {node.name} has {bad!r}"
@@ -109,11 +93,10 @@ class Inspect(e2e.ClusterTest):
         for node in self.cluster:
             for command in found:
                 with self.subTest(command=command, node=node.name):
-                    before = self.written
                     out = shell(node, command)
                     if "INTO" not in command and ".backup" not in command:
                         self.assertNotEqual(out.strip(), "", "it shows something")
-                    e2e.wait_until(lambda b=before: self.written > b, "writing goes on")
+                    self.writer.wait_for_more(1)
             copy = os.path.join(node.data_dir, "kv-copy.db")
             if os.path.exists(copy):
                 self.assertEqual(shell(node, "sqlite3 kv-copy.db 'PRAGMA integrity_check'").strip(), "ok")

@@ -14,7 +14,7 @@ import sqlite3
 import subprocess
 import unittest
 
-from harness import cluster as e2e, groups, isolation, users
+from harness import acknowledged, cluster as e2e, groups, isolation, users
 from harness.inspecting import command, files, plain, rows, sql
 
 DOCUMENT = pathlib.Path(e2e.ROOT, "docs", "inspect.md").read_text(encoding="utf-8")
@@ -335,10 +335,8 @@ class OwnNode(unittest.TestCase):
 
     def test_saved_files_agree_with_the_api_under_load(self):
         node = self.start(["g", "m"])
-        writers = [groups.Writer([node], i, prefixes, 0.005) for i, prefixes in enumerate((["a/", "h/", "z/"], ["h/"]))]
-        for writer in writers:
-            writer.start()
-            self.addCleanup(writer.end)
+        writers = [acknowledged.Writer([node], i, prefixes, 0.005) for i, prefixes in enumerate((["a/", "h/", "z/"], ["h/"]))]
+        self.enterContext(acknowledged.writing(node, *writers))
         copy, revisions = f"{node.cluster.directory}/copy.db", set()
         while len(revisions) < 6:
             writers[0].wait_for_more()

@@ -33,8 +33,7 @@ class Crash(AcknowledgedTest):
         finally:
             load.end()
         self.assertEqual(load.problems, [])
-        e2e.say(f"    unknown outcomes: {load.unknown}; refused for sure: {len(load.refused)}")
-        e2e.say(f"    failed reads: {load.failed_reads}")
+        e2e.say(f"    {load.failures()}")
         e2e.say(f"    looks into files of dead nodes that failed: {load.inspections_missed}")
         self.cluster.wait_healthy()
         self.check_history(load)

@@ -168,7 +168,9 @@ class Random(unittest.TestCase):
         clients.end()
         for node in cluster:
             node.drop_client()
-            self.assertEqual([kv.key for kv in node.client.range(*ALL).kvs], sorted(KEYS))
+            stored = node.client.range(*ALL).kvs
+            self.assertEqual([kv.key for kv in stored], sorted(KEYS))
+            self.assertEqual([kv.key for kv in stored if kv.version < clients.versions[kv.key]], [], "acknowledged and lost")
         cluster.check_logs()
         e2e.say(f"{dict(outcomes)}; repaired {len(self.repairs_s)}, the longest in {max(self.repairs_s, default=0):.2f} s; "
                 f"{clients.answers} answers, {clients.events} events")

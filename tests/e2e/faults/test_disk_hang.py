@@ -6,57 +6,17 @@ hangs, even if another member leaves, and is a full member again once it is thaw
 """
 import os
 import shutil
-import threading
 import time
 import unittest
 
 import grpc
 
-from harness import cluster as e2e, pace, rpc
+from harness import acknowledged, cluster as e2e, pace, rpc
 from harness.disks import PROGRAMS, Disk
 
 MIB = 1 << 20
 SLOW = 4  # for machines that are much slower than ours
 GIVES_WAY_S = 2.0
-
-
-class Puts:
-    """Puts numbered keys through the nodes named, one after the other; what was acknowledged is counted."""
-
-    def __init__(self, nodes):
-        self.nodes = list(nodes)
-        self.acknowledged = []  # (when, number)
-        self.stopped = threading.Event()
-        self.thread = threading.Thread(target=self.work, daemon=True)
-
-    def work(self):
-        at, number = 0, 0
-        client = None
-        while not self.stopped.is_set():
-            try:
-                client = client or rpc.Client(self.nodes[at % len(self.nodes)].client_address)
-                client.put(f"acknowledged/{number:06d}", str(number), timeout_s=0.5)
-                self.acknowledged.append((time.monotonic(), number))
-            except grpc.RpcError:
-                client.close()
-                client = None
-                at += 1
-            number += 1  # a number that failed may be there or not; it is not used again
-            time.sleep(0.002)
-        if client is not None:
-            client.close()
-
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.stopped.set()
-        self.thread.join(e2e.LIMIT_S)
-
-    def longest_gap_s(self, since):
-        times = [since] + [when for when, _ in self.acknowledged if when >= since]
-        return max(b - a for a, b in zip(times, times[1:]))
 
 
 @unittest.skipUnless(os.geteuid() == 0, "mounting a file system needs root")
@@ -96,15 +56,16 @@ class HangingDisk(unittest.TestCase):
     def test_the_leaders_disk_hangs(self):
         hung = self.cluster.leader()
         others = [n for n in self.cluster if n is not hung]
-        with Puts(others) as puts, pace.Pace() as machine:
-            e2e.wait_until(lambda: len(puts.acknowledged) > 20, "puts go on")
+        writer = acknowledged.Writer(others, 0, "acknowledged/", 0.002, lambda address: rpc.Client(address, 0.5))
+        with acknowledged.writing(hung, writer), pace.Pace() as machine:
+            writer.wait_for_more(20)
             began = time.monotonic()
             self.disks[hung.name].freeze()
             second = self.wait_leader(others)
             took_s = time.monotonic() - began
-            e2e.wait_until(lambda: puts.acknowledged[-1][0] > began + took_s, "puts go on with another leader")
+            writer.wait_for_more()
             e2e.say(f"    {second.name} leads {took_s:.2f} s after the leader's disk began to hang; "
-                    f"longest gap of a writer {puts.longest_gap_s(began):.2f} s")
+                    f"longest gap of a writer {writer.longest_gap_s(began):.2f} s")
             machine.check(self, took_s, GIVES_WAY_S * SLOW, "another node leads")
             self.assertIn("disk hangs", hung.log_text())
 
@@ -128,13 +89,9 @@ class HangingDisk(unittest.TestCase):
             hung.wait_log("disk works again")
             e2e.say(f"    back {timed(hung.healthy):.2f} s after the thaw")
             e2e.wait_until(lambda: self.moved_to(hung, list(self.cluster)), f"{hung.name} leads again when it is asked to", every_s=0.1)
-        revision = self.cluster.wait_equal_revision()
-        for node in self.cluster:
-            keys = {kv.key for kv in node.client.prefix("acknowledged/", keys_only=True, serializable=True,
-                                                        revision=revision).kvs}
-            lost = [n for _, n in puts.acknowledged if f"acknowledged/{n:06d}".encode() not in keys]
-            self.assertEqual(lost, [], node.name)
-        e2e.say(f"    {len(puts.acknowledged)} puts were acknowledged, none is lost")
+        for node in others:
+            writer.check(node.client)
+        e2e.say(f"    {len(writer.acknowledged)} puts were acknowledged, none is lost")
         self.cluster.check_logs()
         self.cluster.stop()
 

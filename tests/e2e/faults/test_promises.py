@@ -8,7 +8,7 @@ import pathlib
 import unittest
 from unittest import mock
 
-from harness import cluster as e2e, disks, groups, promises, secured, users
+from harness import acknowledged, cluster as e2e, disks, groups, promises, secured, users
 from harness.rpc import grpc
 
 PARTITIONS = """partitions = ( { name = "a"; to = "b"; },
@@ -68,7 +68,7 @@ class Promises(unittest.TestCase):
         return client
 
     def write(self, *prefixes):
-        writer = groups.Writer(list(self.cluster), len(self.writers), prefixes, 0.05, self.by_password)
+        writer = acknowledged.Writer(list(self.cluster), len(self.writers), prefixes, 0.05, self.by_password)
         self.writers.append(self.begin(writer))
         return writer
 
@@ -99,9 +99,8 @@ class Promises(unittest.TestCase):
         for writer in self.writers:
             writer.end()
         self.cluster.wait_healthy()
-        stored = {kv.key: kv for kv in self.stored()}
         for writer in self.writers:
-            writer.check(stored)
+            writer.check(self.root)
 
     def check(self):
         self.check_writes()
@@ -177,10 +176,10 @@ class Promises(unittest.TestCase):
             e2e.wait_until(lambda: not node.healthy(), f"{node.name} is not healthy")
         crossing = self.write("b/1/", "c/")
         for _ in range(2):
-            goal = crossing.tried + 1
-            e2e.wait_until(lambda: crossing.tried > goal, "a transaction with keys of c fails")
+            before = len(crossing.errors)
+            e2e.wait_until(lambda: len(crossing.errors) > before + 1, "a transaction with keys of c fails")
             self.writers[0].wait_for_more()
-        self.assertEqual(crossing.acknowledged, {})
+        self.assertEqual(crossing.acknowledged, [])
         for node in dead:
             node.start()
         self.cluster.wait_healthy()
@@ -227,7 +226,7 @@ class Promises(unittest.TestCase):
         self.write("b/1/", "c/").wait_for_more()
         self.cut_power(list(self.cluster))
         # The kernel may have written some pages by itself. Then the files are torn, and a node ends or a group has no majority.
-        lost, torn = "was acknowledged, and is|do not rise|a part of", "ended with exit|is healthy"
+        lost, torn = "was acknowledged and lost|do not rise|a part of", "ended with exit|is healthy"
         with self.assertRaisesRegex((AssertionError, e2e.NodeEnded), f"{lost}|{torn}") as raised:
             for node in self.cluster:
                 node.wait_healthy()  # check_writes would pass over a node that has ended already

@@ -7,11 +7,9 @@ import json
 import os
 import re
 import subprocess
-import threading
 import unittest
 
-from harness import clients, cluster as e2e, disks, rpc, secured
-from harness.rpc import grpc
+from harness import acknowledged, clients, cluster as e2e, disks, rpc, secured
 
 MIB = 1 << 20
 EXCEEDED = "etcdserver: mvcc: database space exceeded"
@@ -21,42 +19,9 @@ MOVABLE_WATCHES = 8
 WATCHERS_MAX = 100
 
 
-class Writer(threading.Thread):
-    """Puts new keys through one channel that uses all its nodes, and never sends a put again by itself."""
-
-    def __init__(self, nodes, prefix):
-        super().__init__(daemon=True)
-        options = [("grpc.lb_policy_name", "round_robin"), ("grpc.enable_http_proxy", 0),
-                   ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_retries", 0)]
-        self.channel = grpc.insecure_channel("ipv4:" + ",".join(node.client_address for node in nodes), options)
-        self.prefix = prefix
-        self.ended = threading.Event()
-        self.keys, self.members, self.errors = [], [], set()
-        self.start()
-
-    def run(self):
-        pb = rpc.proto("rpc")
-        put = self.channel.unary_unary("/etcdserverpb.KV/Put", response_deserializer=pb.PutResponse.FromString)
-        while not self.ended.wait(0.01):
-            key = f"{self.prefix}{len(self.keys)}"
-            try:
-                answer = put(pb.PutRequest(key=key.encode()).SerializeToString(), timeout=e2e.LIMIT_S)
-            except grpc.RpcError as error:
-                self.errors.add(error.details())
-                continue
-            self.members.append(answer.header.member_id)
-            self.keys.append(key)
-
-    def next_members(self):
-        """The members that answer the next puts."""
-        start = len(self.members)
-        e2e.wait_until(lambda: len(self.members) >= start + IN_A_ROW, "more puts are answered")
-        return set(self.members[start:])
-
-    def end(self):
-        self.ended.set()
-        self.join(e2e.LIMIT_S)
-        self.channel.close()
+def next_members(writer):
+    """The members that answer the next puts."""
+    return {write.header.member_id for write in writer.wait_for_more(IN_A_ROW)}
 
 
 def watchers_at(node):
@@ -79,7 +44,11 @@ def wait_until_it_sends_away(node, context=None):
 
 class SendAway(unittest.TestCase):
     def write(self, nodes, prefix):
-        writer = Writer(nodes, prefix)
+        """Through one channel that uses all the nodes, and never sends a put again by itself."""
+        client = rpc.Client("ipv4:" + ",".join(node.client_address for node in nodes), e2e.LIMIT_S,
+                            more_options=[("grpc.lb_policy_name", "round_robin"), ("grpc.enable_retries", 0)])
+        writer = acknowledged.Writer(acknowledged.Route(client), 0, prefix, 0.01)
+        writer.start()
         self.addCleanup(writer.end)
         return writer
 
@@ -108,30 +77,29 @@ class SendAway(unittest.TestCase):
         while watchers_at(sick) < 1 + MOVABLE_WATCHES:  # etcdctl chooses one of its endpoints
             self.assertLess(len(watchers), WATCHERS_MAX)
             watchers.append(self.watch(cluster.endpoints))
-        e2e.wait_until(lambda: sick_id in with_all.next_members(), "the client uses all nodes")
+        e2e.wait_until(lambda: sick_id in next_members(with_all), "the client uses all nodes")
 
         disks.fill(sick.data_dir, 24 * MIB)
         wait_until_it_sends_away(sick)
-        self.assertIn(sick_id, with_all.next_members())
+        self.assertIn(sick_id, next_members(with_all))
         for endpoints in [cluster.endpoints, sick.client_address] * 5:
             for words in ["put", "other", "v"], ["get", "other"]:
                 secured.must("etcdctl", f"--dial-timeout={e2e.LIMIT_S}s", f"--command-timeout={e2e.LIMIT_S}s",
                              "--endpoints", endpoints, *words)
-        self.assertEqual(with_one.next_members(), {sick_id})
+        self.assertEqual(next_members(with_one), {sick_id})
         e2e.wait_until(lambda: watches_moved_by(sick) == 1 + MOVABLE_WATCHES, "the node has closed each of its watches once")
         e2e.wait_until(lambda: sum(map(watchers_at, cluster)) == len(watchers), "all watches are open again")
         self.assertLess(watchers_at(sick), 1 + MOVABLE_WATCHES, "no watch has left the node")
 
         disks.empty(sick.data_dir)
         e2e.wait_until(lambda: not sends_away(sick), "the node stops shedding clients")
-        e2e.wait_until(lambda: sick_id in with_all.next_members(), "the recovered node serves the client")
-        with_all.end()
-        with_one.end()
-        self.assertLessEqual(with_all.errors | with_one.errors, {EXCEEDED})  # until the node has stepped aside
+        e2e.wait_until(lambda: sick_id in next_members(with_all), "the recovered node serves the client")
+        for writer in with_all, with_one:
+            writer.end()
+            self.assertLessEqual(set(writer.errors), {EXCEEDED})  # until the node has stepped aside
+            self.assertEqual(writer.check(cluster["n1"].client), len(writer.acknowledged))
         stored = sorted(cluster["n1"].client.prefix("k/").kvs, key=lambda kv: kv.mod_revision)
         keys = [kv.key.decode() for kv in stored]
-        self.assertEqual({kv.version for kv in stored}, {1})
-        self.assertCountEqual(keys, with_all.keys + with_one.keys)
         for watcher in watchers:
             self.assertEqual(watcher.wait_lines(3 * len(keys)).split("\n")[1::3], keys)
             self.assertEqual(watcher.err, "")

@@ -3,10 +3,9 @@
 import json
 import pathlib
 import re
-import threading
 import unittest
 
-from harness import cluster as e2e, groups
+from harness import acknowledged, cluster as e2e, groups
 from harness.users import User, refusal
 
 SIZES = (30, 500, 2100, 4300, 7000, 8500, 30000)
@@ -71,18 +70,10 @@ class Purge(unittest.TestCase):
         dead, revision = self.bury()
         self.ctl("compact", str(revision), "--physical")
         self.assertTrue(self.files_with(dead))
-        ended = threading.Event()
-
-        def write():
-            while not ended.is_set():
-                self.client.put("a/busy", "y" * 3000)
-        writer = threading.Thread(target=write)
-        writer.start()
-        try:
+        node = self.cluster["n1"]
+        with acknowledged.writing(node, acknowledged.Writer([node], 0, "a/busy", 0, keys=1, value_bytes=3000)) as writer:
             answer = json.loads(self.ctl("defrag", "-o", "json"))
-        finally:
-            ended.set()
-            writer.join()
+        self.assertEqual(writer.errors, [])
         self.assertEqual([member["result"] for member in answer["members"]], ["done"] * 3)
         self.assertEqual(self.files_with(dead), [])
         self.cluster["n2"].kill9()

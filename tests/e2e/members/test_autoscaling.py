@@ -5,7 +5,7 @@ import os
 import pathlib
 import re
 
-from harness import cluster as e2e, groups, growing, puts, rpc
+from harness import acknowledged, cluster as e2e, groups, growing, puts, rpc
 
 
 class Removal(growing.GrowingTest):
@@ -73,7 +73,7 @@ class Removal(growing.GrowingTest):
 class Replicas(growing.GrowingTest):
     def test_replicas_spread_over_new_members_unless_paused(self):
         self.begin(growing.automatic(["m"]))
-        writers = [groups.Writer(list(self.cluster), i, prefixes) for i, prefixes in enumerate((["a/"], ["a/", "z/"]))]
+        writers = [acknowledged.Writer(list(self.cluster), i, prefixes) for i, prefixes in enumerate((["a/"], ["a/", "z/"]))]
         for writer in writers:
             writer.start()
             self.addCleanup(writer.end)
@@ -89,7 +89,7 @@ class Replicas(growing.GrowingTest):
         for writer in writers:
             writer.wait_for_more()
             writer.end()
-            writer.check({kv.key: kv for kv in new[0].client.range(b"\0", b"\0").kvs})
+            writer.check(new[0].client)
 
     def test_a_file_without_members_changes_the_rest_and_keeps_splits(self):
         self.begin(growing.automatic([]))

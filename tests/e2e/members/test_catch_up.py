@@ -88,7 +88,7 @@ class CatchUp(replacing.Replacing):
         self.fill(cluster, 48 * MIB)
         expected = client.prefix(b"bench/")
         file = pathlib.Path(cluster.directory, "saved")
-        with Puts(list(cluster), *replacing.LOAD):
+        with Puts(list(cluster), *replacing.LOAD, keys_stay=False):
             save = self.enterContext(e2e.start_process(
                 [e2e.HOLDFASTCTL, "-e", cluster.endpoints, "--timeout", "60s", "snapshot", "save", "-"], stdout=subprocess.PIPE))
             first = save.stdout.read(1)

@@ -13,7 +13,7 @@ import subprocess
 import time
 import unittest
 
-from harness import cluster as e2e, groups, machines, netns, rpc, secured
+from harness import acknowledged, cluster as e2e, machines, netns, rpc, secured
 
 LONG = bool(os.environ.get("HOLDFAST_LONG"))
 ZONES = ("east", "west", "north")
@@ -56,7 +56,7 @@ class Group(unittest.TestCase):
         self.network.pool = list(self.site.nodes)
         self.network.names_follow()
         for writer in self.writers:
-            writer.addresses = [machine.client_address for machine in self.site]
+            writer.route.addresses = [machine.client_address for machine in self.site]
 
     def destroy(self, machine):
         machine.kill9()
@@ -86,7 +86,7 @@ class Group(unittest.TestCase):
         for machine in [self.launch(zone) for zone in 2 * ZONES]:
             self.settle(machine)
         self.desk.must("sh", "prod/operator.sh")
-        self.writers = [groups.Writer(list(self.site), i, prefixes, connect=self.connect)
+        self.writers = [acknowledged.Writer(self.site, i, prefixes, connect=self.connect)
                         for i, prefixes in enumerate((["a/"], ["b/"], ["c/"], ["a/", "c/"]))]
         for writer in self.writers:
             writer.start()
@@ -98,12 +98,11 @@ class Group(unittest.TestCase):
             writer.end()
         with self.connect(next(iter(self.site)).client_address) as client:
             client.timeout_s = e2e.LIMIT_S
-            stored = {kv.key: kv for kv in e2e.wait_until(lambda: client.range(b"\0", b"\0").kvs, "all keys are read")}
-        for writer in self.writers:
-            writer.check(stored)
+            for writer in self.writers:
+                writer.check(client)
         self.site.check_logs()
-        e2e.say(f"    {sum(len(w.acknowledged) for w in self.writers)} of {sum(w.tried for w in self.writers)} writes were "
-                f"acknowledged, and none is lost; longest pause {max(w.longest_s for w in self.writers):.1f} s")
+        e2e.say(f"    {sum(len(w.acknowledged) for w in self.writers)} writes were acknowledged, and none is lost; "
+                f"longest pause {max(w.longest_gap_s() for w in self.writers):.1f} s")
 
     def test_machines_are_replaced_under_load(self):
         self.start_six_under_load()

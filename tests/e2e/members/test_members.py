@@ -5,14 +5,14 @@ load; the lead moves; nodes are restarted one after the other. Writers go from n
 what is measured is the longest time in which one of them had no success.
 """
 import re
+import contextlib
 import shutil
-import threading
 import time
 import unittest
 
 import grpc
 
-from harness import cluster as e2e, pace, rpc
+from harness import acknowledged, cluster as e2e, pace, rpc
 from harness.clients import shows
 from harness.membership import ask, leader_name, members, voters
 
@@ -24,68 +24,6 @@ GAP_MAX_S = 1.0 * (1 if e2e.BIN.endswith("release") else 8)
 
 def etcdctl(node, *words):
     return e2e.run([ETCDCTL, f"--endpoints={node.client_address}", "--command-timeout=20s", *words])
-
-
-class Writers:
-    """Threads that put, each going on with the next node when one fails; knows the longest gap of each: one
-    writer that is stuck is not hidden by others that are not."""
-
-    def __init__(self, nodes, count=3):
-        self.nodes = list(nodes)
-        self.stopped = threading.Event()
-        self.lock = threading.Lock()
-        self.successes = [[] for _ in range(count)]
-        self.failures = 0
-        self.pace = pace.Pace()
-        self.threads = [threading.Thread(target=self.work, args=(i,), daemon=True) for i in range(count)]
-
-    def work(self, number):
-        clients = {}
-        at = number
-        turn = 0
-        while not self.stopped.is_set():
-            node = self.nodes[at % len(self.nodes)]
-            client = clients.setdefault(node.name, rpc.Client(node.client_address))
-            try:
-                client.put(f"w{number}", str(turn), timeout_s=0.5)
-                turn += 1
-                with self.lock:
-                    self.successes[number].append(time.monotonic())
-                time.sleep(0.005)
-            except grpc.RpcError:
-                client.close()
-                clients.pop(node.name)
-                with self.lock:
-                    self.failures += 1
-                at += 1
-                time.sleep(0.01)
-        for client in clients.values():
-            client.close()
-
-    def __enter__(self):
-        for thread in self.threads:
-            thread.start()
-        e2e.wait_until(lambda: all(len(own) > 3 for own in self.successes), "all writers write")
-        self.pace.start()
-        self.began = time.monotonic()
-        return self
-
-    def __exit__(self, *_):
-        self.ended = time.monotonic()
-        self.pace.stop()
-        self.stopped.set()
-        for thread in self.threads:
-            thread.join(30)
-
-    def longest_gap_s(self):
-        longest = 0
-        for own in self.successes:
-            times = [self.began, *(t for t in own if self.began <= t <= self.ended), self.ended]
-            longest = max(longest, *(b - a for a, b in zip(times, times[1:])))
-        return longest
-
-    def count(self):
-        return sum(len(own) for own in self.successes)
 
 
 class WithCluster(unittest.TestCase):
@@ -103,11 +41,19 @@ class WithCluster(unittest.TestCase):
         cluster.check_logs()
         cluster.stop()
 
-    def report(self, what, writers):
-        gap = writers.longest_gap_s()
-        e2e.say(f"  {what}: {writers.count()} puts, {writers.failures} tried again elsewhere, "
+    @contextlib.contextmanager
+    def writing(self, nodes, what):
+        """Limits the gap of each writer, so that one that is stuck is not hidden by the others."""
+        nodes = list(nodes)
+        writers = [acknowledged.Writer(nodes, i, "w", 0.005, lambda address: rpc.Client(address, 0.5), keys=1) for i in range(3)]
+        with acknowledged.writing(nodes[0], *writers), pace.Pace() as machine:
+            began = time.monotonic()
+            yield
+            ended = time.monotonic()
+        gap = max(writer.longest_gap_s(began, ended) for writer in writers)
+        e2e.say(f"  {what}: {sum(len(w.acknowledged) for w in writers)} puts, {sum(len(w.errors) for w in writers)} failed, "
                 f"longest gap of a writer {gap * 1000:.0f} ms")
-        writers.pace.check(self, gap, GAP_MAX_S, what)
+        machine.check(self, gap, GAP_MAX_S, what)
 
 
 class Growing(WithCluster):
@@ -161,12 +107,11 @@ class Growing(WithCluster):
         """Part 7: 3 -> 5 -> 3 voters by one command, under load."""
         cluster = self.cluster_of(5, voters=3)
         members_of(cluster, 3)
-        with Writers(cluster) as writers:
+        with self.writing(cluster, "3 -> 5 -> 3"):
             ask(cluster["n4"], "cluster/wish", set_voters=True, voters=5)
             self.wait_voters(cluster["n1"], ["n1", "n2", "n3", "n4", "n5"])
             ask(cluster["n5"], "cluster/wish", set_voters=True, voters=3)
             e2e.wait_until(lambda: len(voters(cluster["n1"])) == 3, "three vote again", e2e.LIMIT_S, 0.1)
-        self.report("3 -> 5 -> 3", writers)
         self.finish(cluster)
 
 
@@ -191,13 +136,12 @@ class Healing(WithCluster):
         leader = e2e.wait_until(lambda: leader_name(cluster), "there is a leader")
         dead = next(name for name, role in first.items() if role == "VOTER" and name != leader)
         alive = [node for node in cluster if node.name != dead]
-        with Writers(alive) as writers:
+        with self.writing(alive, "healing"):
             began = time.monotonic()
             cluster[dead].kill9()
             e2e.wait_until(lambda: standby in voters(cluster[leader]) and dead not in voters(cluster[leader]),
                            f"{standby} votes instead of {dead}", e2e.LIMIT_S, 0.1)
             e2e.say(f"  healed {time.monotonic() - began:.1f} s after kill -9, heal_after_s = 1")
-        self.report("healing", writers)
         state = ask(cluster[leader])
         self.assertIn(f"replace {dead}", state["autopilot"]["last_change"])
 
@@ -238,7 +182,7 @@ class Leading(WithCluster):
         members_of(cluster, 3)
         ids = {m["name"]: f"{int(m['id']):x}" for m in ask(cluster["n1"])["members"]}
         leader = e2e.wait_until(lambda: leader_name(cluster), "there is a leader")
-        with Writers(cluster) as writers:
+        with self.writing(cluster, "move-leader"):
             for name in sorted(ids) * 2:
                 if name == leader:
                     continue
@@ -247,7 +191,6 @@ class Leading(WithCluster):
                 e2e.wait_until(lambda: leader_name(cluster) == name, f"{name} leads")
                 leader = name
                 time.sleep(0.2)
-        self.report("move-leader", writers)
         follower = next(n for n in cluster if n.name != leader)
         with self.assertRaises(grpc.RpcError) as refused:
             request = follower.client.rpc.MoveLeaderRequest(targetID=int(ids[follower.name], 16))
@@ -260,12 +203,11 @@ class Leading(WithCluster):
         """Part 4: SIGTERM to one after the other, the leader hands over first."""
         cluster = self.cluster_of(3, voters=3)
         members_of(cluster, 3)
-        with Writers(cluster) as writers:
+        with self.writing(cluster, "rolling restart"):
             for name in ("n1", "n2", "n3"):
                 self.assertEqual(cluster[name].terminate(), 0)
                 cluster[name].start()
                 cluster[name].wait_healthy()
-        self.report("rolling restart", writers)
         self.assertTrue(any("leadership handed over" in n.log_text() for n in cluster))
         self.finish(cluster)
 
@@ -276,11 +218,10 @@ class Leading(WithCluster):
         leader = e2e.wait_until(lambda: leader_name(cluster), "there is a leader")
         rest = [n for n in cluster if n.name != leader]
         own_id = f"{cluster[leader].client.status().header.member_id:x}"
-        with Writers(rest) as writers:
+        with self.writing(rest, "removal of the leader"):
             code, _, err = etcdctl(rest[0], "member", "remove", own_id)
             self.assertEqual(code, 0, err)
             self.wait_voters(rest[0], [n.name for n in rest])
-        self.report("removal of the leader", writers)
         cluster[leader].wait_log("removed from the cluster")
         with self.assertRaises(grpc.RpcError) as refused:
             cluster[leader].client.put("a", "1", timeout_s=20)

@@ -6,10 +6,9 @@ lose nothing, and the logs stay small (Raft §7; traps 46, 47, 48, 58).
 """
 import os
 import threading
-import time
 import unittest
 
-from harness import cluster as e2e, rpc
+from harness import acknowledged, cluster as e2e, rpc
 from harness.inspecting import log_rows
 
 LOG_KEEP = 1 << 20
@@ -152,27 +151,12 @@ class Snapshot(unittest.TestCase):
         away.kill9()
         write(other, 6000)
         e2e.wait_until(lambda: log_rows(leader)[1] < 4 * LOG_KEEP, "the leader's log to be trimmed")
-        stop = threading.Event()
-        gaps = []
-
-        def load():
-            with rpc.Client(other.client_address) as client:
-                before = time.monotonic()
-                while not stop.is_set():
-                    client.put("load", VALUE)
-                    now = time.monotonic()
-                    gaps.append(now - before)
-                    before = now
-
-        thread = threading.Thread(target=load)
-        thread.start()
-        try:
+        with acknowledged.writing(leader, acknowledged.Writer([other], 0, "load", 0, keys=1, value_bytes=len(VALUE))) as writer:
+            before = len(writer.acknowledged)
             away.start()
             away.wait_log("snapshot installed")
-        finally:
-            stop.set()
-            thread.join()
-        self.assertGreater(len(gaps), 10)
+        self.assertEqual(writer.errors, [])
+        self.assertGreater(len(writer.acknowledged), before + 10)
         self.check_equal(revision_of(leader))
 
 

@@ -12,7 +12,7 @@ import unittest
 
 import grpc
 
-from harness import cluster as e2e, groups, rpc
+from harness import acknowledged, cluster as e2e, groups, rpc
 
 
 def daemon(*words, timeout_s=e2e.LIMIT_S):
@@ -441,37 +441,14 @@ class Stopping(WithCluster):
     def test_under_load(self):
         """Every call gets an answer from the server, or certainly did not reach it."""
         self.cluster.start()
-        stop = threading.Event()
-        strange = []
-        done = [0]
-
-        def load(node, number):
-            with rpc.Client(node.client_address, e2e.LIMIT_S) as client:
-                count = 0
-                while not stop.is_set():
-                    try:
-                        client.put(f"load/{number}", str(count))
-                        done[0] += 1
-                    except grpc.RpcError as problem:
-                        text = problem.details()
-                        if not (text.startswith("etcdserver:") or "onnect" in text and "refused" in text.lower()
-                                or "Failed to connect" in text):
-                            strange.append(text)
-                        if not node.alive():
-                            return
-                    count += 1
-
-        target = self.cluster.followers()[0]
-        clients = [threading.Thread(target=load, args=(target, i)) for i in range(4)]
-        for client in clients:
-            client.start()
-        e2e.wait_until(lambda: done[0] > 100, "load runs")
-        code = target.terminate()
-        stop.set()
-        for client in clients:
-            client.join(e2e.LIMIT_S)
-        self.assertEqual(code, 0)
-        self.assertEqual(strange, [])
+        target, other = self.cluster.followers()
+        writers = [acknowledged.Writer(acknowledged.Route(rpc.Client(target.client_address, e2e.LIMIT_S)), i, "load/", 0, keys=1)
+                   for i in range(4)]
+        with acknowledged.writing(other, *writers):
+            e2e.wait_until(lambda: sum(len(writer.acknowledged) for writer in writers) > 100, "load runs")
+            self.assertEqual(target.terminate(), 0)
+        for text in {error for writer in writers for error in writer.errors}:
+            self.assertRegex(text, "^etcdserver:|onnect.*(?i:refused)|Failed to connect")
         target.start()
         target.wait_healthy()
         self.finish()

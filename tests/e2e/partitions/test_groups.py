@@ -5,7 +5,7 @@ import os
 import unittest
 import urllib.request
 
-from harness import cluster as e2e, ctl, groups, rpc, watching
+from harness import acknowledged, cluster as e2e, ctl, groups, rpc, watching
 
 FAR = 'partitions = ( { name = "near"; to = "m"; }, { name = "far"; from = "m"; nodes = ("n1"); } );\n'
 
@@ -77,25 +77,20 @@ class WithoutReplica(GroupsTest):
         nodes[2].client.put("leased", "v", lease=lease)
         nodes[2].client.put("z-leased", "v", lease=lease)
         streams = [watching.Stream(node.client) for node in nodes]
-        writers = [groups.Writer(nodes, i, ["x/"]) for i in range(3)]
+        writers = [acknowledged.Writer(nodes, i, ["x/"]) for i in range(3)]
         for stream in streams:
             stream.prefix("x/")
-        for writer in writers:
-            writer.start()
-            self.addCleanup(writer.end)
-        for name in ("n2", "n1"):
-            self.assertIn(f"place far on {name}\n", self.ok("partition", "move", "far", "--to", name))
-            self.wait_files(1, [name])
-            for writer in writers:
-                writer.wait_for_more()
-        for writer in writers:
-            writer.end()
-        stored = {kv.key: kv for kv in nodes[2].client.prefix("x/").kvs}
-        for writer, stream in zip(writers, streams):
-            writer.check(stored)
-            self.assertEqual([e.kv for e in stream.take_events(len(stored))], sorted(stored.values(), key=lambda kv: kv.mod_revision))
+        with acknowledged.writing(nodes[2], *writers):
+            for name in ("n2", "n1"):
+                self.assertIn(f"place far on {name}\n", self.ok("partition", "move", "far", "--to", name))
+                self.wait_files(1, [name])
+                for writer in writers:
+                    writer.wait_for_more()
+        stored = sorted(nodes[2].client.prefix("x/").kvs, key=lambda kv: kv.mod_revision)
+        for stream in streams:
+            self.assertEqual([e.kv for e in stream.take_events(len(stored))], stored)
             stream.close()
-        e2e.say(f"longest pause {max(w.longest_s for w in writers):.2f} s; {sum(w.tried - len(w.acknowledged) for w in writers)} errors")
+        e2e.say(f"longest pause {max(w.longest_gap_s() for w in writers):.2f} s; {sum(len(w.errors) for w in writers)} errors")
         self.assertEqual(ctl.ctl(nodes[2].client_address, "lease", "revoke", f"{lease:x}")[0], 0)
         self.assertEqual(nodes[1].client.range("z-leased").count, 0)
 

@@ -10,7 +10,7 @@ import contextlib
 import sqlite3
 import unittest
 
-from harness import cluster as e2e, groups, rpc
+from harness import acknowledged, cluster as e2e, groups, rpc
 
 ROUNDS_MAX = 20
 
@@ -27,7 +27,10 @@ class Kills(unittest.TestCase):
         self.cluster = e2e.Cluster(5, heartbeat_ms=100, extra=groups.FOUR)
         self.addCleanup(self.cluster.close)
         self.version = 1
-        self.writers = groups.writers(list(self.cluster.start()), 0.05)
+        self.cluster.start()
+        # Within the keys that groups.SPLIT separates, and across partitions
+        self.writers = [acknowledged.Writer(self.cluster, i, prefixes, 0.05)
+                        for i, prefixes in enumerate((["b/1/"], ["b/2/"], ["a/", "b/2/"], ["b/1/", "b/2/"], ["c/", "d/"]))]
         for writer in self.writers:
             writer.start()
             self.addCleanup(writer.end)
@@ -101,9 +104,8 @@ class Kills(unittest.TestCase):
         for writer in self.writers:
             writer.end()
         for node in self.cluster:
-            stored = e2e.wait_until(lambda node=node: {kv.key: kv for kv in node.client.range("a", "e").kvs}, "all keys can be read")
             for writer in self.writers:
-                writer.check(stored)
+                writer.check(node.client)
         self.cluster.check_logs()
         self.cluster.stop()
 

@@ -5,7 +5,7 @@ import re
 import unittest
 from types import SimpleNamespace
 
-from harness import acknowledged, cluster as e2e, groups, pace, promises, uncaught
+from harness import acknowledged, cluster as e2e, pace, promises, rpc, uncaught
 from harness.load import Attempt, Summary
 
 SAMPLE = """
@@ -72,27 +72,63 @@ class Uncaught(unittest.TestCase):
         self.assertIn("ZeroDivisionError", self.python("import harness.cluster, threading; threading.Thread(target=lambda: 1 / 0).start()"))
 
 
-class Checkers(unittest.TestCase):
-    def load(self, read_value):
-        """One put of "v" was acknowledged for each key. The node returns read_value()."""
-        def read(_key, revision):
-            return SimpleNamespace(kvs=[SimpleNamespace(create_revision=2, mod_revision=2, version=1, value=read_value())])
-        load = acknowledged.Load([SimpleNamespace(client=SimpleNamespace(range=read))])
-        load.attempts = {key: ["v"] for key in load.keys}
-        load.acknowledged = {key: [(2, "v")] for key in load.keys}
-        return load
+class Store:
+    """Applies every write, and keeps all versions in `kvs`."""
 
-    def test_the_history_check_reads_every_put(self):
-        load = self.load(lambda: b"v")
-        self.assertEqual(load.check_history(), len(load.keys))
-        self.assertRaisesRegex(AssertionError, "values that no client wrote", self.load(lambda: b"\xf6").check_history)
-        self.assertRaisesRegex(AssertionError, "ZeroDivisionError", self.load(lambda: 1 / 0).check_history)
+    def __init__(self):
+        self.kvs, self.revision = [], 1
+
+    def apply(self, write, error):
+        self.revision += 1
+        self.kvs += [SimpleNamespace(key=key, value=write.value, mod_revision=self.revision, create_revision=2,
+                                     version=1 + sum(kv.key == key for kv in self.kvs)) for key in write.keys]
+        if error:
+            failure = rpc.grpc.RpcError()
+            failure.details = lambda: error
+            raise failure
+        return SimpleNamespace(header=SimpleNamespace(revision=self.revision))
+
+    def prefix(self, prefix):
+        return SimpleNamespace(kvs=list({kv.key: kv for kv in self.kvs if kv.key.startswith(prefix.encode())}.values()))
+
+    def range(self, key, revision):
+        return SimpleNamespace(kvs=[kv for kv in self.kvs if kv.key == key and kv.mod_revision <= revision][-1:])
+
+
+class Checkers(unittest.TestCase):
+    def writer(self, prefixes, *errors, keys=0):
+        """A writer that has made an attempt for each of the errors (None: success), and a mock store with all those writes."""
+        writer, store = acknowledged.Writer(acknowledged.Route(None), 0, prefixes, keys=keys), Store()
+        for count, error in enumerate(errors):
+            writer.send = lambda _, write: store.apply(write, error)
+            writer.attempt(0 if keys else count, count)
+        return writer, store
+
+    def test_the_writer_accepts_both_outcomes_of_a_timeout(self):
+        writer, store = self.writer("a", None, "timeout", None, keys=1)
+        self.assertEqual(writer.check(store), 3)
+        del store.kvs[1]
+        store.kvs[1].version = 2
+        self.assertEqual(writer.check(store), 2)
+
+    def test_the_writer_finds_each_broken_promise(self):
+        for keys in 0, 1:
+            for harm, message in ((lambda kvs: kvs.clear(), "found: None. was acknowledged and lost"),
+                                  (lambda kvs: setattr(kvs[0], "value", b"\xf6"), "values that no client wrote"),
+                                  (lambda kvs: setattr(kvs[0], "version", 2), "versions do not count up"),
+                                  (lambda kvs: setattr(kvs[3], "mod_revision", 9), "revision 3, found: 9"),
+                                  (lambda kvs: kvs.pop(), "a part of a transaction")):
+                writer, store = self.writer(["a", "b"], None, None, "timeout", keys=keys)
+                if "revision 3" in message:
+                    del store.kvs[4:]
+                harm(store.kvs)
+                self.assertRaisesRegex(AssertionError, message, writer.check, store)
+        writer, store = self.writer("a", None, "etcdserver: no leader")
+        self.assertRaisesRegex(AssertionError, "was rejected, yet is there", writer.check, store)
 
     def test_a_client_that_did_nothing_fails_its_check(self):
-        load = self.load(lambda: b"v")
-        load.acknowledged = {key: [] for key in load.keys}
-        self.assertRaisesRegex(AssertionError, "no put was acknowledged", load.check_history)
-        self.assertRaisesRegex(AssertionError, "no acknowledged transaction", groups.Writer([], 0, ["a/"]).check, {})
+        writer, store = self.writer("a", "timeout")
+        self.assertRaisesRegex(AssertionError, "proves nothing", writer.check, store)
         watchers = promises.Watchers(None, SimpleNamespace(name="n1"), [(b"a", b"b")], False)
         self.assertRaisesRegex(AssertionError, "no event to check", watchers.check, [])
 

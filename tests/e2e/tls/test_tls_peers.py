@@ -3,10 +3,9 @@
 import os
 import re
 import socket
-import threading
 import unittest
 
-from harness import cluster as e2e, rpc, secured
+from harness import acknowledged, cluster as e2e, rpc, secured
 
 
 class WrongNode(unittest.TestCase):
@@ -99,38 +98,36 @@ class AnotherCa(unittest.TestCase):
         cluster.wait_healthy()
 
 
-class Writer(threading.Thread):
-    """Writes numbered keys, with a new connection for every few. After a failure it goes to the next node."""
+class Reconnecting(acknowledged.Failover):
+    """Connects to its own node again after every five puts. It tries the next node only if a put does not get through."""
 
-    def __init__(self, cluster, number):
-        super().__init__(daemon=True)
-        self.nodes, self.number = list(cluster), number
+    def __init__(self, cluster, home):
+        super().__init__(cluster, home, lambda address: rpc.Client(address, e2e.LIMIT_S, self.credentials))
+        self.home = home
         self.credentials = None
-        self.done = 0
-        self.failures = []  # the number of the key, for each call that did not get through to a running node
-        self.ended = threading.Event()
+        self.sent = 0  # without the failed puts
+        self.failures = []  # self.sent, for each put that did not get through to a running node
 
-    def run(self):
-        at = self.number
-        while not self.ended.is_set():
-            with rpc.Client(self.nodes[at % 3].client_address, e2e.LIMIT_S, self.credentials) as client:
-                try:
-                    for _ in range(5):
-                        client.put(f"w{self.number}/{self.done}", "x")
-                        self.done += 1
-                        self.ended.wait(0.01)
-                    at = self.number
-                except rpc.grpc.RpcError as error:
-                    if not any(word in error.details() for word in ("leader", "timed out")):  # elections on a busy machine
-                        at += 1
-                        self.failures.append(self.done)
+    def client(self):
+        if self.connection is not None and self.sent % 5 == 0:
+            self.close()
+            self.at = self.home
+        self.sent += 1
+        return super().client()
+
+    def failed(self, error):
+        self.sent -= 1
+        self.close()
+        if not any(word in error.details() for word in ("leader", "timed out")):  # elections on a busy machine
+            self.at += 1
+            self.failures.append(self.sent)
 
 
 class UnderLoad(unittest.TestCase):
     def progress(self):
         """Every writer has used a new connection."""
-        goals = [writer.done + 11 for writer in self.writers]
-        e2e.wait_until(lambda: all(w.done >= goal for w, goal in zip(self.writers, goals)), "all writers go on")
+        for writer in self.writers:
+            writer.wait_for_more(11)
 
     def roll(self, mode):
         for node in self.cluster:
@@ -142,7 +139,7 @@ class UnderLoad(unittest.TestCase):
 
     def use(self, credentials):
         for writer in self.writers:
-            writer.credentials = credentials
+            writer.route.credentials = credentials
         self.progress()
 
     def test_to_tls_to_new_certificates_and_back(self):
@@ -151,33 +148,31 @@ class UnderLoad(unittest.TestCase):
         for node in cluster:
             cluster.configure(node, "off", "off")
         cluster.start()
-        self.writers = [Writer(cluster, number) for number in range(3)]
+        self.writers = [acknowledged.Writer(Reconnecting(cluster, i), i, "w", 0.01) for i in range(3)]
         for writer in self.writers:
-            self.addCleanup(writer.ended.set)
             writer.start()
+            self.addCleanup(writer.end)
         self.roll("accept")
         self.use(cluster.root.credentials())
         e2e.wait_until(lambda: not any(cluster.metric(n, "holdfast_tls_plain_connections") for n in cluster), "no plain client is left")
         self.roll("require")
 
-        before = [list(writer.failures) for writer in self.writers]
+        before = [list(writer.route.failures) for writer in self.writers]
         cluster.certs("renew")
         for node in cluster:
             for address in (node.client_address, node.peer_address):
                 e2e.wait_until(lambda: cluster.shown(address) == cluster.files(node).der(), "the new certificate is in use", every_s=0.2)
         self.use(cluster.root.credentials())
-        self.assertEqual([writer.failures for writer in self.writers], before, "new certificates cost no call")
+        self.assertEqual([writer.route.failures for writer in self.writers], before, "new certificates cost no call")
 
         self.roll("accept")
         self.use(None)
         self.roll("off")
         for writer in self.writers:
-            writer.ended.set()
-            writer.join()
-            self.assertEqual(len(set(writer.failures)), len(writer.failures), "no call needs a second retry")
-            found = e2e.wait_until(lambda: cluster["n1"].client.range("w", range_end=b"x"), "a read works")
-            self.assertLessEqual({f"w{writer.number}/{i}".encode() for i in range(writer.done)}, {kv.key for kv in found.kvs})
-        e2e.say(f"{sum(w.done for w in self.writers)} puts, {sum(len(w.failures) for w in self.writers)} retried once")
+            writer.end()
+            self.assertEqual(len(set(writer.route.failures)), len(writer.route.failures), "no call needs a second retry")
+            writer.check(cluster["n1"].client)
+        e2e.say(f"{sum(len(w.acknowledged) for w in self.writers)} puts, {sum(len(w.route.failures) for w in self.writers)} retried once")
         cluster.check_logs()
 
 
