@@ -46,7 +46,7 @@ class Shell(unittest.TestCase):
 class Portability(unittest.TestCase):
     def test_install_never_reads_a_pipe(self):
         """uutils' install, the default on Ubuntu 26.04, fails if the source is a pipe and the target exists."""
-        top = pathlib.Path(__file__).resolve().parents[2]
+        top = pathlib.Path(e2e.ROOT)
         for page in (top / "README.md", *top.glob("docs/*.md")):
             self.assertEqual(re.findall(r"\binstall .*(?:/dev/stdin|/dev/fd/|<\().*", page.read_text(encoding="utf-8")), [], page)
 

@@ -63,7 +63,7 @@ class Decoding(unittest.TestCase):
 
     def test_unknown_protobuf_fields_in_every_unary_method(self):
         self.start()
-        table = (pathlib.Path(__file__).parents[2] / "src/api/method_table.h").read_text()
+        table = pathlib.Path(e2e.ROOT, "src/api/method_table.h").read_text()
         paths = re.findall(r'"(/[\w./]+)",[\s\\]+UNARY', table)
         self.assertGreater(len(paths), 60)
         for path in paths:
