@@ -140,8 +140,12 @@ void restore_print_next(const struct config *config, bool migrates)
 {
     const struct config_member *own = &config->members[config->node_index];
     if (config_discovers(config)) {
-        printf("next           start holdfastd here. Once DNS has this node, start the others with empty data "
-               "directories\n");
+        printf("next           start holdfastd here, and on the other nodes with empty data directories. They join "
+               "this one\n");
+        if (config->expect > 0) { /* so many empty nodes would bootstrap a second cluster */
+            printf("               Start no more than %" PRIu32 " of them before DNS has this node\n",
+                   config->expect - 1);
+        }
         return;
     }
     if (config->member_count == 1) {

@@ -116,6 +116,18 @@ class Recover(unittest.TestCase):
         self.cluster.check_logs()
         self.cluster.stop()
 
+    def test_the_advice_with_dns_discovery_allows_starting_all_expected_nodes_together(self):
+        """That is what a StatefulSet does."""
+        one, two, three = self.cluster.start()
+        two.kill9()
+        three.kill9()
+        one.drop_client()
+        one.terminate()
+        one.write_config(members=[one], extra='discovery_dns = "localhost"; expect = 3;')
+        code, out, err = recover(one, "--force")
+        self.assertEqual(code, 0, err)
+        self.assertRegex(out, r"start holdfastd here, and on the other nodes .*\n +Start no more than 2 of them before DNS has this node")
+
     def test_nothing_to_recover(self):
         one = self.cluster["n1"]
         self.assertEqual(recover(one, "--plan", "--force")[0], e2e.EXIT_USAGE)
