@@ -152,7 +152,7 @@ size_t archive_list_print(struct bucket *bucket, const struct family *f, uint64_
         each_cluster(&l, list_holes);
         each_cluster(&l, list_jumps);
         each_cluster(&l, list_origin);
-        printf("%s: full copies %" PRIu64 ", files %zu, %" PRIu64 " KiB\n", settings->to, l.copies, l.files,
+        printf("%s: full backups %" PRIu64 ", files %zu, %" PRIu64 " KiB\n", settings->to, l.copies, l.files,
                (l.bytes + 1023) >> 10);
     }
     if (f->stranger_count > 0) {
