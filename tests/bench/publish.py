@@ -182,8 +182,8 @@ def tail(block: Block) -> str:
 def faults(block: Block) -> str:
     rows = block.rows("sick", "latency (ms), client of all nodes")
     cases = dict.fromkeys(name.partition(":")[0] for name in rows)
-    return table(("From 10 s after the fault", "Put p99 (ms)", "Put p99, etcd", "Failed requests (%)", "Failed, etcd"),
-                 [[case.capitalize(), *(rows[f"{case}: {system}"][column] for column in ("put p99", "failed %") for system in SYSTEMS)]
+    return table(("From 10 s after the fault", "Put p90 (ms)", "Put p90, etcd", "Failed requests (%)", "Failed, etcd"),
+                 [[case.capitalize(), *(rows[f"{case}: {system}"][column] for column in ("put p90", "failed %") for system in SYSTEMS)]
                   for case in cases])
 
 
