@@ -46,7 +46,8 @@ uint32_t kv_scrub_permille(const struct kv_scrub *s);
 uint64_t kv_scrub_laps(const struct kv_scrub *s);
 /* Whether all rows had a checksum. */
 bool kv_scrub_had_checksums(const struct kv_scrub *s);
-/* Describes the damage that the scan has found. The text is borrowed from the scan. */
+/* Describes the damage that the scan has found, or after ERR_INVALID why holdfast cannot use the intact file. The text
+ * is borrowed from the scan. */
 const char *kv_scrub_damage(const struct kv_scrub *s);
 /* NULL is fine. */
 void kv_scrub_close(struct kv_scrub **s);

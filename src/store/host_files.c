@@ -199,7 +199,12 @@ enum err host_file_evict(int fd, uint64_t bytes)
     return OK;
 }
 
-enum err host_file_size(const char *path, uint64_t *out)
+static uint64_t allocated_bytes(const struct stat *file)
+{
+    return MIN((uint64_t)file->st_size, (uint64_t)file->st_blocks * S_BLKSIZE);
+}
+
+enum err host_allocated_bytes(const char *path, uint64_t *out)
 {
     struct stat there;
     *out = 0;
@@ -209,7 +214,7 @@ enum err host_file_size(const char *path, uint64_t *out)
     if (stat(path, &there) != 0) {
         return errno == ENOENT ? OK : ERR_IO;
     }
-    *out = (uint64_t)there.st_size;
+    *out = allocated_bytes(&there);
     return OK;
 }
 
@@ -227,11 +232,10 @@ enum err host_reserve_set(const char *path, uint64_t bytes)
     if (fd < 0) {
         return errno_error();
     }
-    if (fstat(fd, &there) != 0) {
+    if (fstat(fd, &there) != 0 ||
+        ((uint64_t)there.st_size > bytes && (ftruncate(fd, (off_t)bytes) != 0 || fstat(fd, &there) != 0))) {
         error = ERR_IO;
-    } else if ((uint64_t)there.st_size > bytes) {
-        error = ftruncate(fd, (off_t)bytes) == 0 ? OK : ERR_IO;
-    } else {
+    } else if (allocated_bytes(&there) < bytes) {
         int failed = posix_fallocate(fd, 0, (off_t)bytes);
         if (failed != 0) {
             error = failed == ENOSPC || failed == EDQUOT ? ERR_DISK_FULL : ERR_IO;

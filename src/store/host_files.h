@@ -41,10 +41,11 @@ bool host_lacks_inode_for(const char *path);
  */
 bool host_maps_without_room(const char *folder);
 
-/* Size of a file; 0 if there is none, and in the simulator. ERR_IO. */
-MUST_USE enum err host_file_size(const char *path, uint64_t *out);
-/* Gives the file at `path` this length, with its blocks allocated; 0 removes it. After ERR_DISK_FULL it is unchanged.
+/* The size of a file without its holes: the space that removing it frees. 0 if there is none, and in the simulator.
  * ERR_IO. */
+MUST_USE enum err host_allocated_bytes(const char *path, uint64_t *out);
+/* Gives the file at `path` this length, and asks for its blocks; 0 removes it. After ERR_DISK_FULL it is no longer than
+ * before. ERR_IO. */
 MUST_USE enum err host_reserve_set(const char *path, uint64_t bytes);
 
 /*

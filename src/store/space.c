@@ -11,6 +11,9 @@
  * size is free. The rest goes only at a start, so that a node that ended on a full disk can start and serve reads. The
  * reserve is made again when there is room for it, and also for 1.25 times low_space_bytes.
  *
+ * Only the file's blocks count, because a sparse copy has none. If the file system does not allocate blocks in advance,
+ * as ZFS, the node does without the file and adds its size to low_space_bytes.
+ *
  * Invariants
  *  1. While the reserve is not complete, `low` is true, however much is free: the room that the reserve gave back is
  *     not for new data.
@@ -63,9 +66,27 @@ void space_close(struct space **space)
     }
 }
 
+static enum err do_without_reserve(struct space *s)
+{
+    s->low_space_bytes += s->reserve_bytes;
+    s->reserve_bytes = 0;
+    log_event(LOG_WARNING, "reserve file holds no space",
+              "file=%s reason=\"the file system does not allocate blocks in advance\" low_space_bytes=%" PRIu64
+              " next=\"keep other programs from filling it, or put the data directory on ext4 or xfs\"",
+              s->reserve_path, s->low_space_bytes);
+    return host_reserve_set(s->reserve_path, 0);
+}
+
 static void set_reserve(struct space *s, uint64_t bytes)
 {
+    uint64_t allocated = 0;
     enum err error = host_reserve_set(s->reserve_path, bytes);
+    if (error == OK) {
+        error = host_allocated_bytes(s->reserve_path, &allocated);
+    }
+    if (error == OK && allocated < bytes) {
+        error = do_without_reserve(s);
+    }
     if (error != OK && !s->failure_logged) {
         log_event(LOG_WARNING, "reserve file failed", "file=%s wanted_bytes=%" PRIu64 " error=\"%s\"", s->reserve_path,
                   bytes, err_text(error));
@@ -93,7 +114,7 @@ static uint64_t wanted_reserve(const struct space *s, bool starting, const struc
 static enum err measure(const struct space *s, struct disk_usage *out)
 {
     enum err error = host_free_bytes(s->data_dir, &out->free_bytes);
-    return error == OK ? host_file_size(s->reserve_path, &out->reserve_bytes) : error;
+    return error == OK ? host_allocated_bytes(s->reserve_path, &out->reserve_bytes) : error;
 }
 
 /* This is not left to the space actor, because a lack of inodes can also fail the start, before that actor runs. */

@@ -72,7 +72,8 @@ static enum err scan_table(struct kv_scrub *scan, const char *file, struct probl
         }
     }
     if (error != OK) {
-        problem_set(remark, "%s", error == ERR_CORRUPT ? kv_scrub_damage(scan) : err_text(error));
+        problem_set(remark, "%s",
+                    error == ERR_CORRUPT || error == ERR_INVALID ? kv_scrub_damage(scan) : err_text(error));
     } else if (!kv_scrub_had_checksums(scan)) {
         problem_set(remark, "rows from before holdfast 0.3 have no checksums");
     }

@@ -71,6 +71,11 @@ static enum err check_kind(struct backup *b, const uint8_t header[FILE_HEADER_BY
                     b->path, fields.page_bytes, DB_PAGE_BYTES);
         return ERR_INVALID;
     }
+    if (fields.reserved_bytes != 0 || fields.is_utf16) {
+        problem_set(problem, "%s is damaged, or was rebuilt with %s; use the original backup", b->path,
+                    fields.is_utf16 ? "text in UTF-16" : "reserved bytes in each page");
+        return ERR_INVALID;
+    }
     b->db.format = (int)format;
     b->db.settings = (struct db_settings){.name = "backup", .application_id = DB_APPLICATION_KV};
     b->facts.plain_copy = fields.uses_wal;

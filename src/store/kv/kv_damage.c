@@ -203,7 +203,7 @@ bool kv_damage_mark_for_space(const char *data_dir, uint32_t group, uint64_t gen
     uint64_t free_bytes = 0, table_bytes = 0;
     char reason[LINE_BYTES];
     if (paths_of(data_dir, group, generation, &paths) != OK || host_free_bytes(data_dir, &free_bytes) != OK ||
-        host_file_size(paths.table, &table_bytes) != OK ||
+        host_allocated_bytes(paths.table, &table_bytes) != OK ||
         kv_damage_read(data_dir, group, generation, repairs_per_day, &damage) != OK) {
         return false;
     }

@@ -223,6 +223,10 @@ enum err kv_writer_open(const char *data_dir, uint32_t group, uint64_t generatio
     if (error != OK) {
         goto out;
     }
+    error = db_drop_statistics(&w->db);
+    if (error != OK) {
+        goto out;
+    }
     error = db_checkpoint_all(&w->db);
     if (error != OK) {
         goto out;

@@ -278,6 +278,10 @@ static enum err verify_and_start(struct log_db *db, const struct raft_mark_seal 
     if (error != OK) {
         return error;
     }
+    error = db_drop_statistics(&db->db);
+    if (error != OK) {
+        return error;
+    }
     error = db_checkpoint_all(&db->db);
     if (error != OK) {
         return error;

@@ -308,8 +308,13 @@ enum err db_give_back(struct db *db, bool scarce, bool *more)
     if (error != OK) {
         return error;
     }
+    int64_t auto_vacuum = 0; /* an operator may have turned it off, and then no slice would make progress */
+    error = is_worth_it(db, scarce, free_pages, pages) ? db_number(db, "PRAGMA auto_vacuum", &auto_vacuum) : OK;
+    if (error != OK) {
+        return error;
+    }
     bool was_giving_back = db->giving_back;
-    db->giving_back = is_worth_it(db, scarce, free_pages, pages);
+    db->giving_back = auto_vacuum != 0;
     if (db->giving_back) {
         error = db_vacuum_slice(db);
         if (error != OK) {

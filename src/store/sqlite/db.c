@@ -335,6 +335,36 @@ static enum err check_format(struct db *db, bool *empty, int *found, struct prob
     return OK;
 }
 
+/* ERR_INVALID: another program has rebuilt the file in a form that only SQLite itself could read. */
+static enum err check_layout(struct db *db, struct problem *problem)
+{
+    int64_t page_bytes = 0, is_utf8 = 0;
+    int reserved_bytes = -1; /* only asks */
+    int rc = sqlite3_file_control(db->handle, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved_bytes);
+    ASSERT(rc == SQLITE_OK);
+    enum err error = db_number(db, "PRAGMA page_size", &page_bytes);
+    if (error == OK) {
+        error = db_number(db, "SELECT length(CAST('a' AS BLOB)) = 1", &is_utf8);
+    }
+    if (error != OK || (page_bytes == DB_PAGE_BYTES && reserved_bytes == 0 && is_utf8)) {
+        return error;
+    }
+    error = db_check_structure(db, "sqlite_schema"); /* a corrupt header does not match the pages */
+    if (error != OK) {
+        return error;
+    }
+    if (page_bytes != DB_PAGE_BYTES) {
+        problem_set(problem,
+                    "%s has pages of %" PRId64 " bytes, but holdfast needs %d; convert it with: sqlite3 FILE "
+                    "'PRAGMA journal_mode=DELETE; PRAGMA page_size=%d; VACUUM'",
+                    db->path, page_bytes, DB_PAGE_BYTES, DB_PAGE_BYTES);
+    } else {
+        problem_set(problem, "%s has %s, which holdfast cannot use; put back the file from before it was rebuilt",
+                    db->path, is_utf8 ? "reserved bytes in each page" : "text in UTF-16");
+    }
+    return ERR_INVALID;
+}
+
 /* On failure SQLite returns another journal mode instead of an error. That happens where files cannot be mapped into
  * memory. */
 static enum err switch_to_wal(struct db *db, struct problem *problem)
@@ -369,6 +399,9 @@ static enum err set_up(struct db *db, bool *created, struct problem *problem)
     bool empty = false;
     int format = db->settings.first_format;
     enum err error = check_format(db, &empty, &format, problem);
+    if (error == OK && !empty) {
+        error = check_layout(db, problem);
+    }
     if (error != OK) {
         return error;
     }
@@ -686,6 +719,24 @@ enum err db_end(struct db *db, enum err error)
         return error;
     }
     return db_commit(db);
+}
+
+enum err db_drop_statistics(struct db *db)
+{
+    int64_t count = 0;
+    enum err error = db_number(db, "SELECT count(*) FROM sqlite_schema WHERE name GLOB 'sqlite_stat[14]'", &count);
+    if (error != OK || count == 0) {
+        return error;
+    }
+    error = db_begin(db);
+    if (error == OK) {
+        error = db_end(db, db_execute(db, "DROP TABLE IF EXISTS sqlite_stat1; DROP TABLE IF EXISTS sqlite_stat4"));
+    }
+    if (error != OK) {
+        return error == ERR_DISK_FULL ? OK : error; /* a node with a full disk must be able to start */
+    }
+    log_event(LOG_NOTICE, "statistics of ANALYZE removed", "file=%s", db->settings.name);
+    return db_execute(db, "PRAGMA writable_schema=RESET"); /* this connection still has them in memory */
 }
 
 enum err db_set_sync(struct db *db, bool synced)

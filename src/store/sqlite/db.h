@@ -130,6 +130,7 @@ struct db {
  * problem  out on error: one sentence for the operator
  *
  * ERR_NEWER_FORMAT, ERR_CORRUPT (also for a file that is not holdfast's), ERR_IO, ERR_BUSY_FILE, ERR_DISK_FULL.
+ * ERR_INVALID: the file is intact, but has another page size, reserved bytes or another text encoding.
  */
 MUST_USE enum err db_open(struct db *db, const struct db_settings *settings, bool *created, struct problem *problem);
 /*
@@ -218,6 +219,9 @@ MUST_USE enum err db_commit(struct db *db);
 MUST_USE enum err db_end(struct db *db, enum err error);
 /* Upgrades the file to a later format, as part of the current transaction. Does nothing if the file has that format. */
 MUST_USE enum err db_raise_format(struct db *db, int format);
+/* Removes what an operator's ANALYZE has left: statistics of a small table turn searches into scans when it grows. Call
+ * it before other connections open the file. On a full disk they stay. Errors are those of db_begin and db_commit. */
+MUST_USE enum err db_drop_statistics(struct db *db);
 /* Sets whether the next commits are synced; after opening they are. A commit without a sync becomes durable with the
  * next synced one; a crash before that may lose it, but only as a whole. Call it only between transactions. */
 MUST_USE enum err db_set_sync(struct db *db, bool synced);

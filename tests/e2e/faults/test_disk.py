@@ -137,6 +137,16 @@ class FullDisk(unittest.TestCase):
                        "the reserve is made again")
         self.cluster.check_logs()
 
+    def test_a_hash_needs_no_room(self):
+        pb = rpc.proto("rpc")
+        request = ("/etcdserverpb.Maintenance/HashKV", pb.HashKVRequest(), pb.HashKVResponse)
+        self.small.client.put("a", "1")
+        before = self.small.client.call(*request)
+        disks.fill(self.small.data_dir, 0)
+        self.small.wait_log("reserve_bytes=1048576")
+        disks.fill(self.small.data_dir, 0)
+        self.assertEqual(self.small.client.call(*request).hash, before.hash)
+
     def test_full_to_the_last_byte(self):
         """Without the reserve, too, the node stalls and later continues. No acknowledged write is lost."""
         self.cluster["n1"].client.put("a", "1")

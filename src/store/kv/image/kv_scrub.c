@@ -58,6 +58,7 @@ struct kv_scrub {
     char *data_dir;
     uint32_t group;
     uint64_t generation, structure_bytes_max;
+    struct problem refusal; /* why the file cannot be opened, although it is intact */
 
     enum phase phase;
     uint64_t from_number;   /* where the next slice begins: an offset, a change or a lease ... */
@@ -571,6 +572,9 @@ static enum err connect_own(struct kv_scrub *s)
     if (error == OK) {
         error = kv_connect(s->db, path, "kv.db", SCAN_CACHE_KIB, &problem);
     }
+    if (error == ERR_INVALID) {
+        s->refusal = problem;
+    }
     mem_free(path);
     return error;
 }
@@ -654,7 +658,7 @@ bool kv_scrub_had_checksums(const struct kv_scrub *s)
 
 const char *kv_scrub_damage(const struct kv_scrub *s)
 {
-    return s->db->damage;
+    return s->refusal.text[0] != '\0' ? s->refusal.text : s->db->damage;
 }
 
 void kv_scrub_close(struct kv_scrub **s)
