@@ -99,8 +99,8 @@ TSAN_STRESS := $(call tests_in,tests/stress)
 # All but TSAN_ACTOR
 TSAN_ITEMS   = $(call sanitized_script_items,tsan,$(wildcard tests/stress/test_*.py)) $(call unit_items,tsan,$(TSAN_STRESS) $(TSAN_NODE))
 
-# The files of the end-to-end tests with the names $(1)
-e2e_tests    = $(foreach t,$(1),$(or $(wildcard $(patsubst %,tests/%/test_$(t).py,e2e/* diff)),$(error no test is named $(t))))
+# The files of the end-to-end tests with the names $(1). The copies of mutants.sh lack tests/e2e.
+e2e_tests    = $(foreach t,$(1),$(or $(wildcard $(patsubst %,tests/%/test_$(t).py,e2e/* diff)),$(if $(wildcard tests/e2e),$(error no test is named $(t)))))
 # The end-to-end tests of `make test`: the cheapest ones of each feature, with the longest first. They need no browser
 # or released version. Every part of `make test-long` runs all those that are neither here nor in E2E_LONG.
 E2E_QUICK   := tests/upgrade/test_data.py $(call e2e_tests,backup lease groups ctl watch users crash member_add \
@@ -235,6 +235,7 @@ $(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(FUZZED)
 
 $(OUT)/tests/fuzz/fuzz_etcd_file: $(patsubst %,$(OUT)/src/files/foreign/%.o,bolt_reader etcd_log etcd_reader etcd_request etcd_users fields)
 $(OUT)/tests/fuzz/fuzz_members: $(OUT)/src/node/cluster/member_change.o
+$(OUT)/tests/fuzz/fuzz_sqlite: $(call folder_objects,store/sqlite) $(OUT)/src/store/host_files.o
 $(OUT)/tests/fuzz/fuzz_peer_wire: $(OUT)/src/node/consensus/comparison.o
 $(OUT)/tests/fuzz/fuzz_import: $(patsubst %,$(OUT)/src/cli/%.o,files/pair_json files/tree_layout restore/pair_list \
     output/listing output/table output/escape)

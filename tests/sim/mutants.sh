@@ -5,7 +5,7 @@
 # The simulator, built from that copy, must fail within the given number of seeds. A line "Try: ..." in the patch gives
 # other arguments for the simulator: the scenario that shows the fault fastest. The patch's first line names the fault.
 # A scenario gets several seeds, too. With a line "In: archive" the simulation of the archive must fail instead.
-# With "In: tests/unit/.../test_NAME" that unit test must fail, and "Try:" names its case.
+# With "In: tests/unit/.../test_NAME" that unit test must fail, and "Try:" names its case. "Form: long" runs its long form.
 #
 # A line "Caught by: ..." names the check that must fail, by a part of its text or of an assertion's condition. After any other
 # failure the next seed is tried. A failure counts only if the unchanged sources pass the same run.
@@ -110,6 +110,8 @@ try() { # tree, name
     sim=$(program_for "$patch")
     with=$(sed -n 's/^Try: //p' "$patch")
     check=$(sed -n 's/^Caught by: //p' "$patch")
+    unset HOLDFAST_LONG
+    ! grep -qx 'Form: long' "$patch" || export HOLDFAST_LONG=1
     case $with in
     *--scenario*) last=$scenario_seeds ;;
     *) last=$seeds ;;

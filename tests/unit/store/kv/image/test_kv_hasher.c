@@ -157,8 +157,13 @@ static void others_write_on(void)
     CU_ASSERT_EQUAL(kv_hasher_begin(h, 0, false, KV_HASH_STATE), OK);
     while (!done) {
         CU_ASSERT_EQUAL_FATAL(kv_hasher_step(h, &done), OK);
+        (void)fixture_delete(&f, "key-", "key.");
         fixture_put(&f, "key-00", "changed");
+        CU_ASSERT_EQUAL(fixture_error(&f, &(struct command){.op = COMMAND_COMPACT, .revision = kv_revision(f.kv)}), OK);
         fixture_flush(&f);
+        while (kv_writer_compacting(f.writer)) {
+            CU_ASSERT_EQUAL_FATAL(kv_writer_compact_slice(f.writer), OK);
+        }
     }
     kv_hasher_result(h, &during);
     CU_ASSERT_EQUAL(during.hash, before.hash);
@@ -166,8 +171,6 @@ static void others_write_on(void)
     kv_hasher_close(&h);
     CU_ASSERT_EQUAL_FATAL(kv_hasher_open(f.directory, 0, 0, &h, &problem), OK);
     CU_ASSERT_EQUAL(kv_hasher_begin(h, 0, false, KV_HASH_STATE), OK);
-    CU_ASSERT_EQUAL(kv_hasher_step(h, &done), OK);
-    CU_ASSERT_FALSE(done);
     fixture_put(&f, "key-00", "again");
     fixture_flush(&f);
     kv_hasher_close(&h);
